@@ -202,6 +202,12 @@ static void build_mirror_list(struct mirror_fetcher *fetcher)
     }
 }
 
+static void doubt_all_tasks(struct mirror_fetcher *fetcher)
+{
+    LIST_FOR_EACH (link, &fetcher->tasks)
+        mirror_task_doubt(task_at(link));
+}
+
 /* A broker that has restarted may have lost records, and only now is the connection known. */
 static void prepare_mirror_request(struct source_request *request)
 {
@@ -210,8 +216,7 @@ static void prepare_mirror_request(struct source_request *request)
     if (fetcher->connection != request->connection) {
         fetcher->connection = request->connection;
         fetcher->session_epoch = 0;
-        LIST_FOR_EACH (link, &fetcher->tasks)
-            mirror_task_doubt(task_at(link));
+        doubt_all_tasks(fetcher);
     }
     fetcher->sent_us = reactor_now_us(&fetcher->mirror->reactor);
     arena_clear(fetcher->arena);
@@ -324,7 +329,10 @@ static void take_mirror_fetch(struct mirror_fetcher *fetcher, const struct fetch
     if (fetcher->session_id == 0)
         fetcher->session_epoch = 0;
     if (response->error_code != KAFKA_NONE) {
-        if (!is_incremental || !is_session_error(response->error_code))
+        /* Behind a proxy that keeps the connection, only the lost session shows a broker's restart. */
+        if (is_incremental && is_session_error(response->error_code))
+            doubt_all_tasks(fetcher);
+        else
             fail_mirror_request(fetcher, kafka_error_name(response->error_code));
         return;
     }

@@ -5,7 +5,9 @@
 #include "broker/core/partition/partition_log.h"
 #include "common/minmax.h"
 
-#define MAGIC_AT offsetof(struct record_batch_header, magic)
+#define MAGIC_AT           offsetof(struct record_batch_header, magic)
+/* The position check compares no records of a batch that is larger when it is decompressed. */
+#define INFLATED_BYTES_MAX (16u << 20)
 
 static bool is_old_message(const uint8_t *records, size_t size_bytes)
 {
@@ -50,35 +52,81 @@ static bool may_be_rewritten(const struct record_batch_info *batch)
     return !has_all_records(batch) || (batch->attributes & RECORD_BATCH_DELETE_HORIZON) != 0;
 }
 
-/* Each side compacts at its own time. That changes a batch's CRC, but not its offsets or its producer.
- * Offsets alone prove nothing. */
-static void compare_batches(struct mirror_work *work, const struct record_batch_info *ours,
-                            const struct record_batch_info *theirs)
+static bool is_same_record(const struct record *ours, const struct record *theirs)
 {
-    bool has_same_crc = ours->crc == theirs->crc;
-    bool is_rewritten = work->compaction.is_on && (may_be_rewritten(ours) || may_be_rewritten(theirs));
-
-    if (ours->base_offset != theirs->base_offset || ours->last_offset != theirs->last_offset ||
-        ours->producer_id != theirs->producer_id || ours->producer_epoch != theirs->producer_epoch ||
-        ours->base_sequence != theirs->base_sequence || !(has_same_crc || is_rewritten))
-        stop_work(work, MIRROR_STOP_DIVERGED, ours->base_offset);
-    else
-        work->check = has_same_crc || ours->producer_id >= 0 ? MIRROR_CHECK_PASSED : MIRROR_CHECK_IMPOSSIBLE;
+    return ours->timestamp_ms == theirs->timestamp_ms && str_equal(ours->key, theirs->key) &&
+           str_equal(ours->value, theirs->value) && str_equal(ours->raw_headers, theirs->raw_headers);
 }
 
-/* Returns PST_EOF if no batch holds the log's last offset. */
-static enum pst_status read_last_batch(struct partition *partition, int64_t end_offset,
-                                       struct record_batch_info *ret)
+/* Compares the records that both batches still have. Returns PST_INVALID if two differ, PST_EOF if the
+ * batches have no record in common, or an error of the walkers. */
+static enum pst_status compare_survivors(struct record_walker *our_batch, struct record_walker *their_batch)
 {
-    struct batch_reader reader = BATCH_READER(.partition = partition, .view = VIEW_END, .may_block = true,
-                                              .reads_headers = true, .offset = end_offset - 1);
-    enum pst_status status = batch_reader_open(&reader, RECORD_BATCH_HEADER_BYTES);
+    struct record ours, theirs = {.offset = -1};
+    enum pst_status status;
+    bool has_match = false;
+
+    while ((status = record_walker_next(our_batch, &ours)) == PST_OK) {
+        while (status == PST_OK && theirs.offset < ours.offset)
+            status = record_walker_next(their_batch, &theirs);
+        if (status != PST_OK)
+            break;
+        if (theirs.offset == ours.offset && !is_same_record(&ours, &theirs))
+            return PST_INVALID;
+        has_match |= theirs.offset == ours.offset;
+    }
+    return status == PST_EOF && has_match ? PST_OK : status;
+}
+
+static void fail_reading(struct mirror_work *work, enum pst_status status)
+{
+    if (status == PST_BUSY || status == PST_AGAIN)
+        work->outcome = APPEND_MOVING;
+    else
+        work->outcome = status == PST_NOMEM ? APPEND_NOMEM : APPEND_OFFLINE;
+}
+
+/* Each side compacts at its own time. That changes a batch's CRC, but not its offsets, its producer or the
+ * records that remain. Offsets alone prove nothing. */
+static void compare_rewritten(struct mirror_work *work, struct batch_reader *ours,
+                              const struct record_batch_info *theirs)
+{
+    struct record_walker *our_batch = NULL, *their_batch = NULL;
+    const uint8_t *bytes;
+    enum pst_status status = batch_reader_bytes(ours, &bytes);
 
     if (status == PST_OK)
-        status = batch_reader_next(&reader);
-    *ret = reader.batch;
-    batch_reader_free(&reader);
-    return status;
+        status = record_walker_open(bytes, ours->batch.size_bytes, INFLATED_BYTES_MAX, &our_batch);
+    if (status == PST_OK)
+        status = record_walker_open(work->records, theirs->size_bytes, INFLATED_BYTES_MAX, &their_batch);
+    if (status == PST_OK)
+        status = compare_survivors(our_batch, their_batch);
+    record_walker_close(our_batch);
+    record_walker_close(their_batch);
+    if (status == PST_INVALID)
+        stop_work(work, MIRROR_STOP_DIVERGED, theirs->base_offset);
+    else if (status == PST_OK || status == PST_EOF || status == PST_FULL)
+        work->check =
+            status == PST_OK || theirs->producer_id >= 0 ? MIRROR_CHECK_PASSED : MIRROR_CHECK_IMPOSSIBLE;
+    else
+        fail_reading(work, status);
+}
+
+static void compare_batches(struct mirror_work *work, struct batch_reader *reader,
+                            const struct record_batch_info *theirs)
+{
+    const struct record_batch_info *ours = &reader->batch;
+    bool has_same_place =
+        ours->base_offset == theirs->base_offset && ours->last_offset == theirs->last_offset &&
+        ours->producer_id == theirs->producer_id && ours->producer_epoch == theirs->producer_epoch &&
+        ours->base_sequence == theirs->base_sequence;
+
+    if (has_same_place && ours->crc == theirs->crc)
+        work->check = MIRROR_CHECK_PASSED;
+    else if (has_same_place && (may_be_rewritten(ours) || may_be_rewritten(theirs)))
+        compare_rewritten(work, reader, theirs);
+    else
+        stop_work(work, MIRROR_STOP_DIVERGED, ours->base_offset);
 }
 
 /* A source that has lost its end either reuses the offsets, or continues after a gap as Penstock does.
@@ -86,30 +134,36 @@ static enum pst_status read_last_batch(struct partition *partition, int64_t end_
 static void compare_last_batch(struct mirror_work *work, const struct record_batch_info *theirs,
                                int64_t end_offset)
 {
-    struct record_batch_info ours;
-    enum pst_status status = read_last_batch(work->partition, end_offset, &ours);
+    struct batch_reader ours = BATCH_READER(.partition = work->partition, .view = VIEW_END, .may_block = true,
+                                            .reads_headers = true, .offset = end_offset - 1);
+    enum pst_status status = batch_reader_open(&ours, RECORD_BATCH_HEADER_BYTES);
     bool is_missing = theirs->base_offset >= end_offset;
 
+    if (status == PST_OK)
+        status = batch_reader_next(&ours); /* PST_EOF: no batch holds the log's last offset */
     if (!record_batch_crc_matches(work->records, theirs->size_bytes))
         work->outcome = APPEND_CORRUPT;
     else if (status != PST_OK && status != PST_EOF)
-        work->outcome = status == PST_BUSY || status == PST_AGAIN ? APPEND_MOVING : APPEND_OFFLINE;
+        fail_reading(work, status);
     else if (status == PST_EOF || (is_missing && work->compaction.is_on && !log_is_gap_marker(theirs)))
         work->check = MIRROR_CHECK_IMPOSSIBLE;
     else
         compare_batches(work, &ours, theirs);
+    batch_reader_free(&ours);
 }
 
 /* ---- compaction at the source ---- */
 
 /* The source keeps a tombstone or a marker for delete.retention.ms. All that the copy lacks was appended
- * after the copy was last complete, and also after the copy's newest record. */
+ * after the copy was last complete, and also after the copy's newest record.
+ *
+ * The copy's cleanup.policy does not count, because the source's may have been another one meanwhile. */
 static bool may_have_missed_removal(const struct mirror_work *work)
 {
     const struct mirror_compaction *compaction = &work->compaction;
     int64_t newest_ms;
 
-    if (!compaction->is_on || work->is_unused ||
+    if (work->is_unused ||
         (work->complete_us != MIRROR_NEVER_US &&
          (clock_monotonic_us(work->clock) - work->complete_us) / 1000 < compaction->delete_retention_ms))
         return false;
@@ -119,6 +173,14 @@ static bool may_have_missed_removal(const struct mirror_work *work)
                compaction->delete_retention_ms - compaction->timestamp_ahead_max_ms;
 }
 
+/* In a compacted topic, a gap after a lost end may also cover offsets that compaction has removed. */
+static bool continues_log(const struct mirror_work *work, const struct record_batch_info *batch,
+                          int64_t end_offset)
+{
+    return (batch->base_offset <= end_offset && has_all_records(batch)) ||
+           (!work->compaction.is_on && log_is_gap_marker(batch));
+}
+
 /* Returns how many bytes of the records continue the log without a missing record. *ret_has_hole tells
  * whether a batch follows them. */
 static size_t measure_until_hole(const struct mirror_work *work, int64_t end_offset, bool *ret_has_hole)
@@ -126,8 +188,8 @@ static size_t measure_until_hole(const struct mirror_work *work, int64_t end_off
     struct record_batch_info batch;
     size_t position = 0;
 
-    while ((*ret_has_hole = fetched_batch_at(work, position, &batch)) && batch.base_offset <= end_offset &&
-           has_all_records(&batch)) {
+    while ((*ret_has_hole = fetched_batch_at(work, position, &batch)) &&
+           continues_log(work, &batch, end_offset)) {
         end_offset = batch.last_offset + 1;
         position += batch.size_bytes;
     }
