@@ -7,6 +7,7 @@ import socketserver
 import struct
 import threading
 import time
+from pathlib import Path
 
 from tests.harness.batches import CONTROL, batch, raw_batches, record
 from tests.harness.messages import MESSAGES, ask, decode, encode, uuid_text
@@ -19,6 +20,8 @@ TOPIC_NUMBERS = itertools.count()
 HOUR_MS = 3600000
 LONG_AGO_MS = 1600000000000
 COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": str(24 * HOUR_MS)}
+GAP_MARKER = batch([b"\0\0\0\0\0\0"], keys=[b"\0\0\0\1"], attributes=CONTROL, base_offset=1999999)
+DELETE_HORIZON = 0x40
 SETTINGS = {"cleanup.policy": "delete", "retention.ms": "-1", "max.message.bytes": "9000000"}
 
 
@@ -184,16 +187,19 @@ def a_copy_begins_where_the_source_does_and_follows_its_start():
 
 
 def a_source_that_has_lost_records_stops_only_their_copies():
-    gap_marker = batch([b"\0\0\0\0\0\0"], keys=[b"\0\0\0\1"], attributes=CONTROL, base_offset=1999999)
     after = {"reused": [at(0, b"a"), at(1, b"x"), at(2, b"y")], "longer": [at(0, b"a"), at(1, b"b", b"y")], "shorter": [at(0, b"a")], "emptied": [],
-             "gap": [at(0, b"a"), gap_marker], "compacted.reused": [at(0, b"a"), at(1, b"x")], "compacted.gap": [at(0, b"a"), gap_marker],
-             "gap.above": [at(0, b"a"), at(1, b"b"), gap_marker, at(2000000, b"c")]}
-    source = Source(**{name: Topic(at(0, b"a"), at(1, b"b"), settings=COMPACTED if "compacted" in name else {}) for name in [*after, "elected"]})
+             "gap": [at(0, b"a"), GAP_MARKER], "compacted.reused": [at(0, b"a"), at(1, b"x")], "compacted.gap": [at(0, b"a"), GAP_MARKER],
+             "gap.above": [at(0, b"a"), at(1, b"b"), GAP_MARKER, at(2000000, b"c")]}
+    source = Source(**{name: Topic(at(0, b"a"), at(1, b"b"), settings=COMPACTED if "compacted" in name else {}) for name in [*after, "elected", "proxied"]})
     copy = Copy(source, "lost").start()
     copy.await_equal(*source.topics)
     with source.lock:  # an election keeps the connection
         source.topics["elected"].batches, source.topics["elected"].epoch = after["reused"], 6
     copy.await_stop("elected", "diverged at offset 1", 2)
+    source.await_fetches()  # the stop has ended the session
+    with source.lock:  # a proxy keeps the connection, and a single node its epoch
+        source.topics["proxied"].batches, source.session = after["reused"], None
+    copy.await_stop("proxied", "diverged at offset 1", 2)
     with source.restarted():
         for name, batches in after.items():
             source.topics[name].batches = batches
@@ -258,7 +264,8 @@ def an_old_message_format_stops_the_copy_after_the_batches_before_it():
 def a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone():
     def with_holes():
         return Topic(at(3, b"a"), at(7, b"b"), settings=COMPACTED)
-    source = Source(**{name: with_holes() for name in ("hole", "thinned", "whole", "short")}, last=with_holes())
+    source = Source(**{name: with_holes() for name in ("hole", "thinned", "whole", "short")}, last=with_holes(),
+                    briefly=Topic(at(7, b"b")), lost=Topic(at(7, b"b")))
     copy = Copy(source, "compacted", faults=True).start()
     copy.await_equal(*source.topics)  # however old the records are
     copy.kill()
@@ -272,10 +279,49 @@ def a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone():
     source.topics["hole"].batches += [at(8, b"c"), at(10, b"d")]
     source.topics["thinned"].batches.append(at(8, b"c", records=record(1, b"k", b"c"), last_delta=1))
     source.topics["whole"].batches.append(at(8, b"c"))
+    source.topics["briefly"].batches.append(at(10, b"d"))  # it was compacted only while the mirror was away
+    source.topics["lost"].batches.append(GAP_MARKER)
     copy.shift_clock(48 * HOUR_MS)
     copy.start().await_stop("hole", "compacted offset 9", 9)
     copy.await_stop("thinned", "compacted offset 8", 8)
-    copy.await_equal("whole")
+    copy.await_stop("briefly", "compacted offset 8", 8)
+    copy.await_equal("whole", "lost")
+    copy.stop()
+
+
+def a_rewritten_last_batch_is_compared_by_its_remaining_records():
+    def thinned(*records: bytes, **more) -> bytes:
+        return at(0, *records, records=b"".join(records), last_delta=2, **more)
+    first, last = record(0, b"k", b"a"), record(2, b"k", b"")
+    same = {"same": thinned(last), "horizon": thinned(record(2, b"k", b"", -5), timestamp=LONG_AGO_MS + 5, attributes=DELETE_HORIZON)}
+    other = {"value": thinned(first, record(2, b"k", b"x")), "null": thinned(record(2, b"k", None)), "key": thinned(record(2, b"x", b"")),
+             "time": thinned(record(2, b"k", b"", 1)), "header": thinned(record(2, b"k", b"", headers={"h": b"x"}))}
+    after = {**same, **other, "disjoint": thinned(record(1, b"k", b"b"))}
+    source = Source(**{name: Topic(thinned(first, last), settings=COMPACTED) for name in after})
+    copy = Copy(source, "rewritten").start()
+    copy.await_equal(*after)
+    with source.restarted():
+        for name, data in after.items():
+            source.topics[name].batches = [data, at(3, b"d")]
+    for name in other:
+        copy.await_stop(name, "diverged at offset 0", 3)
+    copy.await_equal(*same)
+    copy.await_equal("disjoint", unchecked=True)
+    copy.stop()
+
+
+def the_status_warns_at_half_of_the_tombstones_retention():
+    source = Source(t=Topic(at(0, b"a"), settings=COMPACTED), plain=Topic(at(0, b"a")))
+    copy = Copy(source, "risk", faults=True).start()
+    copy.await_equal("t", "plain")
+    for hours, is_at_risk in (11, False), (13, True):
+        copy.kill()
+        source.topics["t"].error = source.topics["plain"].error = NOT_ALLOWED
+        copy.shift_clock(hours * HOUR_MS)
+        copy.start().await_row("t", "allow the mirror's user READ", isAtRisk=is_at_risk)
+    copy.await_row("plain", "allow the mirror's user READ", isAtRisk=False)
+    source.topics["t"].error = 0
+    copy.await_row("t", lagMs=0, isAtRisk=False)
     copy.stop()
 
 
@@ -299,6 +345,17 @@ def a_failing_partition_waits_and_delays_no_other():
     copy.stop()
 
 
+def a_copy_maps_no_segment():
+    """Mapped windows would take hundreds of MB for 1,000 partitions."""
+    source = Source(t=Topic(at(0, b"a")))
+    copy = Copy(source, "unmapped").start()
+    for offset in range(1, 6):
+        source.topics["t"].batches.append(at(offset, b"b"))
+        copy.await_equal("t")
+    assert "/t-0/" not in Path("/proc/%d/maps" % copy.process.pid).read_text()
+    copy.stop()
+
+
 def a_throttled_response_says_nothing_about_the_end():
     source = Source(t=Topic(at(0, b"a")))
     copy = Copy(source, "throttled").start()
@@ -319,4 +376,5 @@ def a_throttled_response_says_nothing_about_the_end():
 run(a_copy_begins_where_the_source_does_and_follows_its_start, a_source_that_has_lost_records_stops_only_their_copies,
     records_that_were_deleted_before_they_were_copied_stop_the_copy, another_topic_or_cluster_stops_the_copy_until_the_original_is_back,
     an_old_message_format_stops_the_copy_after_the_batches_before_it, a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone,
-    a_failing_partition_waits_and_delays_no_other, a_throttled_response_says_nothing_about_the_end)
+    a_rewritten_last_batch_is_compared_by_its_remaining_records, the_status_warns_at_half_of_the_tombstones_retention,
+    a_failing_partition_waits_and_delays_no_other, a_copy_maps_no_segment, a_throttled_response_says_nothing_about_the_end)
