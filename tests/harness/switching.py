@@ -49,9 +49,9 @@ def copy_groups(target: Broker) -> dict:
 class Promotion:
     """A running `penstock mirror promote`."""
 
-    def __init__(self, port: int, *arguments: str) -> None:
+    def __init__(self, port: int, *arguments: str, stderr: int | None = None) -> None:
         command = [Path(BUILD, "penstock"), "mirror", "promote", "--json", "--timeout", "2m", *arguments, "-b", "127.0.0.1:%d" % port]
-        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=stderr, text=True)
 
     def waits_for(self, cause: str) -> str:
         """Reads the output until the command says that it waits for that, and returns its words."""

@@ -162,6 +162,21 @@ static bool may_groups_be_hidden(const struct mirror_view *view)
     return false;
 }
 
+static void warn_of_refused_topics(const struct cli *cli, const struct mirror_view *view)
+{
+    for (size_t i = 0; i < view->broker_count; i++) {
+        const struct describe_log_dirs_response *response = &view->brokers[i].response;
+
+        for (int32_t k = 0; k < response->mirror_refused_topics_count; k++) {
+            const struct describe_log_dirs_response_mirror_refused_topic *topic =
+                &response->mirror_refused_topics[k];
+
+            if (topic->name.length > 0 && (cli->argc <= 1 || mirror_view_find(view, topic->name) != NULL))
+                cli_error(cli, "warning: %.*s: %.*s", STR_FORMAT(topic->name), STR_FORMAT(topic->reason));
+        }
+    }
+}
+
 /* Warns of what the promotion does not wait for, although the operator may expect it. */
 static void warn_of_omissions(const struct promotion *promotion)
 {
@@ -176,13 +191,6 @@ static void warn_of_omissions(const struct promotion *promotion)
             age_ms = -1;
         else if (age_ms >= 0 && response->mirror_groups_age_ms > age_ms)
             age_ms = response->mirror_groups_age_ms;
-        for (int32_t k = 0; k < response->mirror_refused_topics_count; k++) {
-            const struct describe_log_dirs_response_mirror_refused_topic *topic =
-                &response->mirror_refused_topics[k];
-
-            if (topic->name.length > 0 && (cli->argc <= 1 || mirror_view_find(view, topic->name) != NULL))
-                cli_error(cli, "warning: %.*s: %.*s", STR_FORMAT(topic->name), STR_FORMAT(topic->reason));
-        }
     }
     if (may_groups_be_hidden(view) && (promotion->command->force || promotion->command->allows_no_groups))
         cli_error(cli,
@@ -320,6 +328,7 @@ static enum view_outcome cut_copies(struct promotion *promotion)
         return VIEW_DONE;
     outcome = mirror_view_set_stage(promotion->cli, &promotion->view, MIRROR_STAGE_PROMOTING, false);
     if (outcome == VIEW_DONE && promotion->at_cut.arena == NULL) {
+        warn_of_refused_topics(promotion->cli, &promotion->view);
         warn_of_moved_groups(promotion->cli, &promotion->view);
         promotion->at_cut = promotion->view;
         promotion->view = (struct mirror_view){0};
@@ -386,6 +395,7 @@ static int preview_promotion(struct promotion *promotion)
         }
         print_waits(promotion);
         warn_of_omissions(promotion);
+        warn_of_refused_topics(promotion->cli, &promotion->view);
         warn_of_moved_groups(promotion->cli, &promotion->view);
     }
     cli_executes(promotion->cli, false);

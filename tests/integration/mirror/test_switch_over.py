@@ -193,7 +193,7 @@ def the_commands_take_a_new_look_at_the_source():
     for broker, other, retention in (first, second, "-1"), (second, first, "5000000"):
         create(broker.client(), "namesake", {"retention.ms": retention})
         write(broker, "namesake", 3)
-        broker.settings += mirror_settings(broker.dir + ".properties", other)
+        broker.settings += mirror_settings(broker.dir + ".properties", other, "namesake" if broker is first else None)
         broker.restart()
     wait_for(lambda: "--force" in Target.mirror(first, "attach", "namesake", "--execute", status=1).stderr, "the refusal", 60)
     assert "no topic to attach" in Target.mirror(first, "attach", "--execute").stdout and not setting_of(first, "namesake")
@@ -204,10 +204,18 @@ def the_commands_take_a_new_look_at_the_source():
     assert values(second, "namesake") == [b"v0", b"v1", b"v2"]
 
     create(first.client(), "early")
+    producer = Producer(first.client(), "slow", timeout_ms=600000)
+    assert producer.send("early", [b"open"])[0] == 0
     await_copy(first, second, "early")
-    create(first.client(), "late")
-    write(first, "late", 2)
-    Target.mirror(second, "promote", *NOW)
+    promotion = Promotion(second.port, *NOW, stderr=subprocess.PIPE)
+    promotion.waits_for("transaction")
+    for broker, topic in (second, "clash"), (first, "late"):
+        create(broker.client(), topic)
+        write(broker, topic, 2)
+    create(first.client(), "clash")
+    assert producer.end() == 0
+    promotion.finish()
+    assert "warning: clash: " in promotion.process.stderr.read()
     assert write(second, "late", 1) == 2
     first.stop()
     second.stop()
