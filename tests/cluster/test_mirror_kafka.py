@@ -288,12 +288,12 @@ def batches_that_kafka_has_emptied(case: Case) -> None:
 
     source, topic = case.source, case.topic("table", settings=COMPACTED | {"delete.retention.ms": "500"})
     case.write(topic, b"replaced", producer=(123456, 0, 0))
-    case.producer("fenced").send(topic, 0, [b"fenced"])
+    case.producer("fenced").send(topic, 0, [b"hidden"])
     case.producer("fenced")  # Kafka 3.9 keeps an empty marker only if it has raised the producer's epoch
-    for name, outcomes in ("committed", [False, True]), ("aborted", [True, False]), ("last", [True]):
+    for name, outcomes in ("first", [False, True]), ("second", [True, False]), ("last", [True]):
         producer = case.producer(name)
         for outcome in outcomes:
-            producer.send(topic, 0, [name.encode()])
+            producer.send(topic, 0, [name.encode() if outcome else b"hidden"])
             case.end(producer, outcome)
     eventually(is_cleaned, 90, "empty batches")
     assert admin.alter(source.any(), admin.TOPIC, topic, {"delete.retention.ms": ageing.DAY_MS})[0] == 0
@@ -301,7 +301,7 @@ def batches_that_kafka_has_emptied(case: Case) -> None:
     await_copy(source, target, topic)
     case.write(topic, b"later", keys=[b"later"])
     log = await_copy(source, target.restart(), topic)[0]
-    assert log.stable == log.end and values_of(target, topic)[0] == b"last"
+    assert log.stable == log.end and {b"last", b"hidden"} & set(values_of(target, topic)) == {b"last"}
     target.mirror("verify", "--source", target.dir + ".source.properties")
     promote(routes_to(target))
 
