@@ -190,7 +190,8 @@ def a_source_that_has_lost_records_stops_only_their_copies():
     after = {"reused": [at(0, b"a"), at(1, b"x"), at(2, b"y")], "longer": [at(0, b"a"), at(1, b"b", b"y")], "shorter": [at(0, b"a")], "emptied": [],
              "gap": [at(0, b"a"), GAP_MARKER], "compacted.reused": [at(0, b"a"), at(1, b"x")], "compacted.gap": [at(0, b"a"), GAP_MARKER],
              "gap.above": [at(0, b"a"), at(1, b"b"), GAP_MARKER, at(2000000, b"c")]}
-    source = Source(**{name: Topic(at(0, b"a"), at(1, b"b"), settings=COMPACTED if "compacted" in name else {}) for name in [*after, "elected", "proxied"]})
+    source = Source(**{name: Topic(at(0, b"a"), at(1, b"b"), settings=COMPACTED if "compacted" in name else {})
+                       for name in [*after, "elected", "proxied"]})
     copy = Copy(source, "lost").start()
     copy.await_equal(*source.topics)
     with source.lock:  # an election keeps the connection
@@ -345,6 +346,21 @@ def a_failing_partition_waits_and_delays_no_other():
     copy.stop()
 
 
+def a_note_is_hidden_and_goes_with_its_topic():
+    def records() -> int:
+        return sum(path.read_bytes().count(b"config.topic.mirror.") for path in Path(copy.dir, "__cluster_metadata-0").glob("*.log"))
+    source = Source(t=Topic(at(0, b"a"), settings=COMPACTED))
+    copy = Copy(source, "notes").start()
+    copy.await_equal("t")
+    defaults = ask(copy.client(), "DescribeConfigs", 4, {"resources": [{"resourceType": 4, "resourceName": "", "configurationKeys": None}]})
+    before = records()
+    assert before > 0 and "topic.mirror" not in str(defaults) + copy.cli("export")
+    source.topics = {}
+    assert copy.client().delete_topic("t") == 0
+    wait_for(lambda: records() > before, "the removal of the note", 60)
+    copy.stop()
+
+
 def a_copy_maps_no_segment():
     """Mapped windows would take hundreds of MB for 1,000 partitions."""
     source = Source(t=Topic(at(0, b"a")))
@@ -377,4 +393,5 @@ run(a_copy_begins_where_the_source_does_and_follows_its_start, a_source_that_has
     records_that_were_deleted_before_they_were_copied_stop_the_copy, another_topic_or_cluster_stops_the_copy_until_the_original_is_back,
     an_old_message_format_stops_the_copy_after_the_batches_before_it, a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone,
     a_rewritten_last_batch_is_compared_by_its_remaining_records, the_status_warns_at_half_of_the_tombstones_retention,
-    a_failing_partition_waits_and_delays_no_other, a_copy_maps_no_segment, a_throttled_response_says_nothing_about_the_end)
+    a_failing_partition_waits_and_delays_no_other, a_note_is_hidden_and_goes_with_its_topic, a_copy_maps_no_segment,
+    a_throttled_response_says_nothing_about_the_end)
