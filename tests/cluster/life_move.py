@@ -37,6 +37,8 @@ class Move:
         self.judge.note_commits(committed)
         site.move_to(new)
         operator.daemon = new
+        for name in ("tls/broker.properties", "tls/client.properties", "tls/client.kcat") if site.is_secured else ():
+            manual.write(site.path(name), self.readdressed(name, new))
         apps.configure()
         if first == "consumers":
             self.await_offsets(committed)
@@ -53,9 +55,12 @@ class Move:
         if site.has_backup:
             new.add_settings(in_manual("bucket-backup.md", "penstock.tier.backup="))
         if site.is_secured:  # both machines have the address 127.0.0.1, so one certificate serves them
-            new.add_settings(disks.content(site.path("tls/broker.properties")).decode().replace(":%d" % self.old.port, ":%d" % new.port))
+            new.add_settings(self.readdressed("tls/broker.properties", new))
         self.operator.must("penstockd -c %s --check-config" % new.file)
         return new.launch().wait_until_ready()
+
+    def readdressed(self, name: str, new: Node) -> str:
+        return disks.content(self.site.path(name)).decode().replace(":%d" % self.old.port, ":%d" % new.port)
 
     def work_until(self, check: Callable[[], object], what: str) -> None:
         def attempt() -> object:
