@@ -142,7 +142,7 @@ class Copier:
 def added_memory(conditions: Conditions, program: str, sample: RawBatch, partitions: int) -> float:
     """Returns by how many MB the peak of a broker that mirrors the partitions exceeds that of their source, before anybody has read them.
 
-    Both append with write calls, because mapped segments would count as memory."""
+    The source appends with write calls, as a copy does, because mapped segments would count as memory."""
     plain = Penstock("plain", program, conditions, [APPEND_WRITE])
     with contextlib.ExitStack() as cleanup:
         plain.start()
@@ -150,7 +150,7 @@ def added_memory(conditions: Conditions, program: str, sample: RawBatch, partiti
         loads.create(plain, "many", partitions)
         send(Client(plain.port), "many", sample.data, partitions * BATCHES_EACH, partitions=partitions)
         without = plain.server.peak_rss_kb()
-        copy = Penstock("copy", program, conditions, [APPEND_WRITE, *mirror_settings(plain.folder + ".properties", plain)])
+        copy = Penstock("copy", program, conditions, mirror_settings(plain.folder + ".properties", plain))
         copy.start()
         cleanup.callback(copy.kill)
         await_records(Client(copy.port), "many", partitions * BATCHES_EACH * BATCH_RECORDS, partitions)
