@@ -4,7 +4,7 @@
 
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "client/cli/mirror/batch_reader.h"
+#include "client/cli/mirror/side_reader.h"
 #include "client/cli/mirror/topic_stages.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
@@ -24,7 +24,7 @@ struct verification {
 };
 
 struct partition_check {
-    struct batch_reader readers[SIDE_COUNT];
+    struct side_reader readers[SIDE_COUNT];
     struct comparison comparison;
     int64_t from; /* the compared offsets */
     int64_t to;   /* exclusive */
@@ -36,11 +36,11 @@ struct partition_check {
 /* The copy's end is read first, so that a copy that runs cannot be above the source's end. */
 static bool find_compared_range(struct partition_check *check)
 {
-    const struct batch_reader *source = &check->readers[SIDE_SOURCE], *copy = &check->readers[SIDE_COPY];
+    const struct side_reader *source = &check->readers[SIDE_SOURCE], *copy = &check->readers[SIDE_COPY];
 
-    if (!batch_reader_find_bounds(&check->readers[SIDE_COPY]))
+    if (!side_reader_find_bounds(&check->readers[SIDE_COPY]))
         check->failed = SIDE_COPY;
-    else if (!batch_reader_find_bounds(&check->readers[SIDE_SOURCE]))
+    else if (!side_reader_find_bounds(&check->readers[SIDE_SOURCE]))
         check->failed = SIDE_SOURCE;
     check->to = min_i64(source->end, copy->end);
     check->from = min_i64(max_i64(source->start, copy->start), check->to);
@@ -54,9 +54,9 @@ static bool compare_next_batches(struct verification *run, struct partition_chec
     const struct stored_batch *batches[SIDE_COUNT] = {0}, *first = NULL;
 
     for (enum mirror_side side = 0; side < SIDE_COUNT; side++) {
-        struct batch_reader *reader = &check->readers[side];
+        struct side_reader *reader = &check->readers[side];
 
-        switch (batch_reader_seek(reader, *offset, check->to)) {
+        switch (side_reader_seek(reader, *offset, check->to)) {
         case BATCH_FOUND:
             batches[side] = &reader->batch;
             if (first == NULL || reader->batch.info.base_offset < first->info.base_offset)
@@ -98,13 +98,13 @@ static bool compare_next_batches(struct verification *run, struct partition_chec
 /* The record that has replaced a missing one may be above the compared range, and newer than the command. */
 static bool read_later_batches(struct partition_check *check, enum mirror_side side)
 {
-    struct batch_reader *reader = &check->readers[side];
+    struct side_reader *reader = &check->readers[side];
     int64_t offset = check->to;
 
-    if (comparison_needs_more(&check->comparison) && !batch_reader_find_bounds(reader))
+    if (comparison_needs_more(&check->comparison) && !side_reader_find_bounds(reader))
         check->failed = side;
     while (check->failed == SIDE_COUNT && comparison_needs_more(&check->comparison)) {
-        switch (batch_reader_seek(reader, offset, reader->end)) {
+        switch (side_reader_seek(reader, offset, reader->end)) {
         case BATCH_FOUND:
             if (!comparison_add_later(&check->comparison, side, &reader->batch))
                 return false;
@@ -171,7 +171,7 @@ static void print_check_json(const struct partition_check *check)
 
 static void print_check_line(const struct partition_check *check)
 {
-    const struct batch_reader *copy = &check->readers[SIDE_COPY];
+    const struct side_reader *copy = &check->readers[SIDE_COPY];
 
     cli_printf(stdout, "%s-%" PRId32 ": ", copy->topic, copy->partition);
     if (check->comparison.difference != NULL) {
@@ -191,7 +191,7 @@ static void print_check_line(const struct partition_check *check)
 /* Returns whether the partition is known to be equal. */
 static bool report_partition_check(struct verification *run, const struct partition_check *check)
 {
-    const struct batch_reader *copy = &check->readers[SIDE_COPY];
+    const struct side_reader *copy = &check->readers[SIDE_COPY];
 
     cli_progress_end(&run->progress);
     if (check->failed != SIDE_COUNT) {
@@ -230,8 +230,8 @@ static bool verify_partitions(struct verification *run, const struct pst_topic_i
         compare_partition(run, &check, is_promoted);
         are_equal &= report_partition_check(run, &check);
         run->partitions_done++;
-        batch_reader_close(&check.readers[SIDE_SOURCE]);
-        batch_reader_close(&check.readers[SIDE_COPY]);
+        side_reader_close(&check.readers[SIDE_SOURCE]);
+        side_reader_close(&check.readers[SIDE_COPY]);
         comparison_clear(&check.comparison);
     }
     if (original->partition_count > copy->partition_count ||

@@ -1,4 +1,4 @@
-#include "client/cli/mirror/batch_reader.h"
+#include "client/cli/mirror/side_reader.h"
 
 #include "client/cli/core/cli.h"
 #include "protocol/api.h"
@@ -13,19 +13,19 @@
 #define READER_FETCH_BYTES (4 << 20)
 #define READER_WAIT_MS     500
 
-bool batch_reader_find_bounds(struct batch_reader *reader)
+bool side_reader_find_bounds(struct side_reader *reader)
 {
     return pst_watermarks(reader->client, reader->topic, reader->partition, CLI_TIMEOUT_MS, &reader->start,
                           &reader->end, &reader->error) == 0;
 }
 
-void batch_reader_close(struct batch_reader *reader)
+void side_reader_close(struct side_reader *reader)
 {
     reply_free(&reader->reply);
     reader->rest = str_null();
 }
 
-static pst_err_t fail_reader(struct batch_reader *reader, pst_err_t code, int64_t offset)
+static pst_err_t fail_reader(struct side_reader *reader, pst_err_t code, int64_t offset)
 {
     reader->error.code = code;
     snprintf(reader->error.text, sizeof reader->error.text, "offset %" PRId64 " cannot be read: %s", offset,
@@ -33,7 +33,7 @@ static pst_err_t fail_reader(struct batch_reader *reader, pst_err_t code, int64_
     return code;
 }
 
-static void find_reader_leader(struct batch_reader *reader)
+static void find_reader_leader(struct side_reader *reader)
 {
     const struct pst_topics *topics;
 
@@ -46,7 +46,7 @@ static void find_reader_leader(struct batch_reader *reader)
 }
 
 /* Succeeds without records if the broker throttles the client. */
-static pst_err_t fetch_from_leader(struct batch_reader *reader, int64_t offset, int64_t deadline_us)
+static pst_err_t fetch_from_leader(struct side_reader *reader, int64_t offset, int64_t deadline_us)
 {
     struct fetch_request_partition part;
     struct fetch_request_topic topic = {
@@ -75,7 +75,7 @@ static pst_err_t fetch_from_leader(struct batch_reader *reader, int64_t offset, 
     request.min_bytes = 1;
     request.topics = &topic;
     request.topics_count = 1;
-    batch_reader_close(reader);
+    side_reader_close(reader);
     if (reader->leader < 0)
         return fail_reader(reader, KAFKA_LEADER_NOT_AVAILABLE, offset);
     if (call_send(reader->client, &call, &reply, &reader->error) != 0)
@@ -101,7 +101,7 @@ static bool is_worth_another_fetch(pst_err_t code)
     return code == PST_ERR_TRANSPORT || (code > 0 && kafka_error_is_retriable(code));
 }
 
-static pst_err_t refill_reader(struct batch_reader *reader, int64_t offset)
+static pst_err_t refill_reader(struct side_reader *reader, int64_t offset)
 {
     int64_t deadline_us = call_deadline_us(reader->client, CLI_TIMEOUT_MS);
     pst_err_t code;
@@ -118,7 +118,7 @@ static pst_err_t refill_reader(struct batch_reader *reader, int64_t offset)
 }
 
 /* Drops the batches that end below the offset. Returns PST_TRUNCATED if no whole batch is left. */
-static enum pst_status skip_to_offset(struct batch_reader *reader, int64_t offset)
+static enum pst_status skip_to_offset(struct side_reader *reader, int64_t offset)
 {
     struct record_batch_info *info = &reader->batch.info;
 
@@ -137,7 +137,7 @@ static enum pst_status skip_to_offset(struct batch_reader *reader, int64_t offse
     }
 }
 
-enum batch_read batch_reader_seek(struct batch_reader *reader, int64_t offset, int64_t limit)
+enum batch_read side_reader_seek(struct side_reader *reader, int64_t offset, int64_t limit)
 {
     enum pst_status status;
 
@@ -147,7 +147,7 @@ enum batch_read batch_reader_seek(struct batch_reader *reader, int64_t offset, i
     while (status == PST_TRUNCATED) {
         pst_err_t code = refill_reader(reader, offset);
 
-        if (code == KAFKA_OFFSET_OUT_OF_RANGE && batch_reader_find_bounds(reader)) {
+        if (code == KAFKA_OFFSET_OUT_OF_RANGE && side_reader_find_bounds(reader)) {
             if (reader->start > offset)
                 return BATCH_DELETED;
             fail_reader(reader, code, offset);

@@ -1,13 +1,13 @@
 /* Reads the batches of one partition as they are stored, with markers and aborted records.
  *
  * Thread: the command's; the functions block. */
-#ifndef PENSTOCK_CLIENT_CLI_MIRROR_BATCH_READER_H
-#define PENSTOCK_CLIENT_CLI_MIRROR_BATCH_READER_H
+#ifndef PENSTOCK_CLIENT_CLI_MIRROR_SIDE_READER_H
+#define PENSTOCK_CLIENT_CLI_MIRROR_SIDE_READER_H
 
 #include "client/cli/mirror/comparison.h"
 #include "client/core/call.h"
 
-struct batch_reader {
+struct side_reader {
     /* in; all other fields begin as zero */
     struct pst_client *client; /* with isolation.level=read_uncommitted */
     const char *topic;
@@ -33,9 +33,9 @@ enum batch_read {
 };
 
 /* Sets `start` and `end`. */
-MUST_CHECK bool batch_reader_find_bounds(struct batch_reader *reader);
+MUST_CHECK bool side_reader_find_bounds(struct side_reader *reader);
 /* Finds the first batch that reaches `offset`, which must never go down. `limit` is at most `end`. */
-MUST_CHECK enum batch_read batch_reader_seek(struct batch_reader *reader, int64_t offset, int64_t limit);
-void batch_reader_close(struct batch_reader *reader);
+MUST_CHECK enum batch_read side_reader_seek(struct side_reader *reader, int64_t offset, int64_t limit);
+void side_reader_close(struct side_reader *reader);
 
 #endif
