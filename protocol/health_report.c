@@ -83,6 +83,9 @@ static const struct {
     [CHECK_MIRROR_STOPPED] = {"mirror_stopped", HEALTH_LEVEL_DEGRADED, NULL, NULL,
                               "the mirror has stopped a copy that could not stay exact: `penstock mirror "
                               "status` gives the reason and the remedy"},
+    [CHECK_MIRROR_UNPROTECTED] =
+        {"mirror_unprotected", HEALTH_LEVEL_DEGRADED, NULL, NULL,
+         "a copy has a replica on a broker that would let clients write to it: see `penstock mirror status`"},
     [CHECK_MIRROR_WAITING] =
         {"mirror_waiting", HEALTH_LEVEL_DEGRADED, NULL, NULL,
          "the mirror cannot copy for now, so its copies fall behind: see `penstock mirror status`"},

@@ -2,6 +2,8 @@
 #ifndef PENSTOCK_PROTOCOL_MIRROR_STATE_H
 #define PENSTOCK_PROTOCOL_MIRROR_STATE_H
 
+#include <inttypes.h>
+
 #define MIRROR_DESCRIBE_VERSION 3 /* of DescribeLogDirs: the first with a top-level error */
 
 /* The numbers are part of the protocol. */
@@ -13,5 +15,10 @@ enum mirror_partition_state {
     MIRROR_PARTITION_READY = 4,     /* those records are committed, so the topic may become writable */
     MIRROR_PARTITION_WAITING = 5,   /* something that may pass is in the way, and the leader tries again */
 };
+
+/* For the status and the health check. It takes the broker's id. */
+#define UNPROTECTED_COPY_FORMAT                                                                              \
+    "broker %" PRId32 " has a replica, but runs Apache Kafka or a release without mirroring, so as the "     \
+    "leader it lets clients write to the copy; upgrade that broker, or drain it"
 
 #endif

@@ -410,7 +410,7 @@ groups:
           summary: "The copy of {{ $labels.topic }} is more than a minute behind"
           action: Unless this is the first copy, check the network, this broker's disk and the source's quotas.
       - alert: PenstockMirrorIncomplete
-        expr: penstock_health_problems{check=~"mirror_incomplete|mirror_behind"} > 0
+        expr: penstock_health_problems{check=~"mirror_incomplete|mirror_behind|mirror_unprotected"} > 0
         for: 5m
         labels: {severity: ticket}
         annotations:

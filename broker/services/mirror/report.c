@@ -1,6 +1,8 @@
 #include "broker/services/mirror/report.h"
 
 #include "broker/core/api/admin/node_health.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/request/health.h"
 #include "broker/services/mirror/groups.h"
 #include "broker/services/mirror/progress.h"
@@ -8,6 +10,7 @@
 #include "broker/services/mirror/topics.h"
 #include "common/minmax.h"
 #include "common/text/prometheus.h"
+#include "protocol/mirror_state.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,7 +56,7 @@ static void report_task_health(const struct mirror_progress *task, struct node_h
     else if (is_task_waiting(task))
         node_problem_add(health, CHECK_MIRROR_WAITING, "the copy %s-%" PRId32 ": %s", task->topic,
                          task->partition, task->reason[0] != '\0' ? task->reason : "its lag is not known");
-    else if (task->is_at_risk)
+    if (task->is_at_risk)
         node_problem_add(health, CHECK_MIRROR_BEHIND,
                          "the copy %s-%" PRId32 " is behind by half of delete.retention.ms", task->topic,
                          task->partition);
@@ -80,6 +83,33 @@ static void report_source_health(struct mirror *mirror, struct node_health *heal
         node_problem_add(health, CHECK_MIRROR_INCOMPLETE, "the mirror of the groups: %s", problem);
 }
 
+struct replica_check {
+    const struct metadata_image *image;
+    struct node_health *health;
+};
+
+static bool check_copy_replicas(void *arg, const struct metadata_topic *topic)
+{
+    const struct replica_check *check = arg;
+    int32_t partition = -1, broker = copy_replica_without_mirroring(check->image, topic, &partition);
+
+    if (broker >= 0)
+        node_problem_add(check->health, CHECK_MIRROR_UNPROTECTED,
+                         "the copy %.*s-%" PRId32 ": " UNPROTECTED_COPY_FORMAT,
+                         STR_FORMAT(metadata_topic_name(topic)), partition, broker);
+    return broker < 0;
+}
+
+/* Every broker checks all copies, because the older broker may be the leader. */
+static void report_replica_health(struct metadata *md, struct node_health *health)
+{
+    struct replica_check check = {metadata_acquire(md), health};
+
+    if (!metadata_is_standalone(md) && broker_without_mirroring(check.image) >= 0)
+        metadata_topic_each(check.image, check_copy_replicas, &check);
+    metadata_release(check.image);
+}
+
 void mirror_report_health(const struct api_env *api, struct node_health *health)
 {
     struct mirror *mirror = mirror_of(api);
@@ -88,6 +118,7 @@ void mirror_report_health(const struct api_env *api, struct node_health *health)
 
     if (mirror == NULL)
         return;
+    report_replica_health(api->metadata, health);
     if (api->health->has_stalled_dir) {
         node_problem_add(health, CHECK_MIRROR_WAITING,
                          "the state of the copies is not known while a disk is stalled");

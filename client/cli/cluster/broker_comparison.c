@@ -2,7 +2,9 @@
 
 #include "client/admin/admin_configs.h"
 #include "client/cli/cluster/topic_settings.h"
+#include "client/cli/ops/cli_sender.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/mirror/status.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -38,6 +40,7 @@ struct topic_cleanup {
     enum { TOPIC_UNREADABLE, TOPIC_ABSENT, TOPIC_READ } state;
     bool does[CLEANUP_ACTION_COUNT];
     int64_t limits[LIMIT_COUNT];
+    bool is_copy; /* of another cluster's topic */
 };
 
 /* Who may use a resource that has no ACL. */
@@ -57,6 +60,8 @@ struct compared_broker {
     const char *authorizer;  /* NULL unless the broker has one and has named it */
     int64_t offsets_minutes; /* -1 if unknown */
     struct topic_cleanup *topics;
+    bool is_asked_about_copies;
+    enum kafka_error copies_error; /* of mirror_status_request */
 };
 
 struct broker_comparison {
@@ -116,9 +121,12 @@ static struct topic_cleanup read_topic_cleanup(const struct pst_resource_configs
 {
     const char *policy = shown_value(settings, POLICY_KEY);
     struct topic_cleanup cleanup = {.state = policy != NULL ? TOPIC_READ : TOPIC_UNREADABLE};
+    struct mirror_setting mirror;
 
     if (settings->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) /* it has just been created or deleted */
         return (struct topic_cleanup){.state = TOPIC_ABSENT};
+    mirror_setting_parse(str_of(shown_value(settings, MIRROR_SETTING)), &mirror);
+    cleanup.is_copy = mirror_stage_is_copy(mirror.stage);
     for (size_t i = 0; policy != NULL && i < CLEANUP_ACTION_COUNT; i++)
         cleanup.does[i] = str_list_has(str_of(policy), str_of(cleanup_words[i]));
     for (size_t i = 0; i < LIMIT_COUNT; i++) {
@@ -137,13 +145,13 @@ static bool ask_about_topics(const struct broker_comparison *comparison, int32_t
 {
     const struct pst_topics *topics = comparison->topics;
     struct pst_resource resources[TOPICS_PER_QUERY];
-    struct str keys[LIMIT_COUNT + 1] = {STR_LITERAL(POLICY_KEY)};
+    struct str keys[LIMIT_COUNT + 2] = {STR_LITERAL(POLICY_KEY), STR_LITERAL(MIRROR_SETTING)};
     struct config_query query = {
-        .resources = resources, .broker = id, .keys = keys, .key_count = LIMIT_COUNT + 1};
+        .resources = resources, .broker = id, .keys = keys, .key_count = LIMIT_COUNT + 2};
     bool has_responded = true;
 
     for (size_t i = 0; i < LIMIT_COUNT; i++)
-        keys[i + 1] = str_of(cleanup_limits[i].key);
+        keys[i + 2] = str_of(cleanup_limits[i].key);
     broker->topics = require_memory(comparison->cli,
                                     arena_array(comparison->arena, topics->count, sizeof *broker->topics));
     for (size_t first = 0; first < topics->count && has_responded; first += query.count) {
@@ -228,8 +236,8 @@ __attribute__((format(printf, 4, 5))) static void note_difference(struct broker_
 }
 
 /* Returns NULL, and says so in *ret, if the broker has not described its settings. */
-static const struct compared_broker *find_compared_broker(struct broker_comparison *comparison, int32_t id,
-                                                          struct broker_difference *ret)
+static struct compared_broker *find_compared_broker(struct broker_comparison *comparison, int32_t id,
+                                                    struct broker_difference *ret)
 {
     for (size_t i = 0; i < comparison->cluster->broker_count; i++) {
         struct compared_broker *broker = &comparison->brokers[i];
@@ -246,6 +254,38 @@ static const struct compared_broker *find_compared_broker(struct broker_comparis
     note_difference(ret, DIFFERENCE_SILENT, NULL,
                     "broker %" PRId32 " does not describe its settings; try again when it responds", id);
     return NULL;
+}
+
+/* ---- the mirror's copies ---- */
+
+/* Only a broker with the feature penstock.mirroring keeps clients from writing to a copy. Clients cannot read
+ * a broker's features, but the same brokers understand the request for the mirror's state. */
+static void check_copy_protection(const struct broker_comparison *comparison, const char *topic, int32_t id,
+                                  struct compared_broker *broker, struct broker_difference *ret)
+{
+    if (!broker->is_asked_about_copies) {
+        struct cli_sender sender = cli_sender_of(comparison->cli, comparison->timeout_ms);
+        struct mirror_status status = {.sender = &sender.base, .arena = comparison->arena};
+        struct describe_log_dirs_response response;
+
+        broker->copies_error = mirror_status_request(&status, id, false, &response);
+        broker->is_asked_about_copies = true;
+    }
+    if (broker->copies_error == KAFKA_UNSUPPORTED_VERSION)
+        note_difference(ret, DIFFERENCE_HARMFUL, MIRROR_SETTING,
+                        "broker %" PRId32 " would let clients write to the mirror's copy %s, because it runs "
+                        "Apache Kafka or a release without mirroring; upgrade that broker",
+                        id, topic);
+    else if (broker->copies_error ==
+             KAFKA_CLUSTER_AUTHORIZATION_FAILED) /* such a user cannot move replicas */
+        note_difference(ret, DIFFERENCE_UNKNOWN, NULL,
+                        "whether broker %" PRId32
+                        " keeps clients from writing to the mirror's copy %s (DESCRIBE on the cluster)",
+                        id, topic);
+    else if (broker->copies_error != KAFKA_NONE)
+        note_difference(
+            ret, DIFFERENCE_SILENT, NULL,
+            "broker %" PRId32 " does not say whether it supports mirroring; try again when it responds", id);
 }
 
 /* ---- retention and compaction ---- */
@@ -275,7 +315,7 @@ void compare_broker_cleanup(struct broker_comparison *comparison, size_t topic, 
                             struct broker_difference *ret)
 {
     const struct compared_broker *source = find_compared_broker(comparison, from, ret);
-    const struct compared_broker *target = source == NULL ? NULL : find_compared_broker(comparison, to, ret);
+    struct compared_broker *target = source == NULL ? NULL : find_compared_broker(comparison, to, ret);
     const char *name = comparison->topics->topics[topic].name;
     const struct topic_cleanup *kept, *other;
 
@@ -313,6 +353,8 @@ void compare_broker_cleanup(struct broker_comparison *comparison, size_t topic, 
                         " keeps, because its " OFFSETS_KEY " is %" PRId64 " instead of %" PRId64
                         "; put the same value into both files, and restart the broker that you change",
                         to, from, target->offsets_minutes, source->offsets_minutes);
+    else if (kept->is_copy || other->is_copy)
+        check_copy_protection(comparison, name, to, target, ret);
 }
 
 /* ---- access ---- */

@@ -37,6 +37,7 @@ void broker_comparison_free(struct broker_comparison *comparison);
 typedef void (*compare_brokers_fn)(struct broker_comparison *comparison, size_t topic, int32_t from,
                                    int32_t to, struct broker_difference *ret);
 
+/* Also finds a broker that would let clients write to a mirror's copy. */
 void compare_broker_cleanup(struct broker_comparison *comparison, size_t topic, int32_t from, int32_t to,
                             struct broker_difference *ret);
 /* Also accepts ANY_TOPIC, which stands for a topic without ACLs. */

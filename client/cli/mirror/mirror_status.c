@@ -11,7 +11,6 @@
 
 #define STATUS_ARENA_BYTES (256u << 20)
 #define STATUS_WAIT_MS     10000 /* for each broker */
-#define STATUS_BEHIND      3     /* the exit status if only --max-lag is exceeded */
 
 struct status_run {
     const struct mirror_command *command;
@@ -19,8 +18,10 @@ struct status_run {
     struct cli_sender sender;
     struct mirror_status status;
     struct topic_stages topics;
-    int32_t source_broker; /* the first that has a source, or -1 */
-    size_t answered;       /* how many brokers */
+    int32_t source_broker;    /* the first that has a source, or -1 */
+    int32_t mirroring_broker; /* one that has responded and supports mirroring, or -1 */
+    int32_t *older_brokers;   /* those without mirroring; in the status's arena */
+    size_t older_count;
     bool has_problem;
     bool is_behind;
 };
@@ -41,8 +42,8 @@ static const char *explain_silent_broker(const struct status_run *run, enum kafk
     if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
         return "you need DESCRIBE on the cluster";
     if (error == KAFKA_UNSUPPORTED_VERSION)
-        return "it runs Apache Kafka, or a release without mirroring; give -b the cluster that has the "
-               "copies";
+        return "it runs Apache Kafka, or a release without mirroring; upgrade it, or give -b the cluster "
+               "that has the copies";
     return run->sender.base.problem != NULL ? run->sender.base.problem : kafka_error_text(error);
 }
 
@@ -55,7 +56,10 @@ static bool ask_brokers_about_mirror(struct status_run *run)
         cli_report_error(run->cli, "brokers", &failure);
         return false;
     }
-    for (size_t i = 0; i < cluster->broker_count; i++) {
+    run->older_brokers = arena_array(run->status.arena, cluster->broker_count, sizeof *run->older_brokers);
+    if (run->older_brokers == NULL)
+        cli_error(run->cli, "out of memory");
+    for (size_t i = 0; run->older_brokers != NULL && i < cluster->broker_count; i++) {
         int32_t broker = cluster->brokers[i].id;
         enum kafka_error error;
 
@@ -64,13 +68,16 @@ static bool ask_brokers_about_mirror(struct status_run *run)
         if (error != KAFKA_NONE)
             cli_error(run->cli, "the copies of broker %" PRId32 " are not known: %s", broker,
                       explain_silent_broker(run, error));
+        if (error == KAFKA_UNSUPPORTED_VERSION)
+            run->older_brokers[run->older_count++] = broker;
         run->has_problem |= error != KAFKA_NONE;
-        run->answered += error == KAFKA_NONE;
+        if (error == KAFKA_NONE)
+            run->mirroring_broker = broker;
         if (run->source_broker < 0 && run->status.source.length > 0)
             run->source_broker = broker;
     }
     pst_result_free(cluster);
-    return run->answered > 0;
+    return run->mirroring_broker >= 0;
 }
 
 static bool has_leaderless_partition(const struct pst_topic_info *topic)
@@ -82,6 +89,22 @@ static bool has_leaderless_partition(const struct pst_topic_info *topic)
     return false;
 }
 
+static struct unprotected_replica find_unprotected_replica(const struct status_run *run,
+                                                           const struct pst_topic_info *topic)
+{
+    for (size_t older = 0; older < run->older_count; older++) {
+        for (size_t index = 0; index < topic->partition_count; index++) {
+            const struct pst_partition_info *partition = &topic->partitions[index];
+
+            for (size_t i = 0; i < partition->replica_count; i++) {
+                if (partition->replicas[i] == run->older_brokers[older])
+                    return (struct unprotected_replica){partition->replicas[i], (int32_t)index};
+            }
+        }
+    }
+    return NO_UNPROTECTED_REPLICA;
+}
+
 /* If the user may not read a topic's settings, only the leaders of its partitions can tell that it is a copy.
  */
 static void add_topic_to_status(struct status_run *run, const struct topic_stage *topic)
@@ -91,15 +114,16 @@ static void add_topic_to_status(struct status_run *run, const struct topic_stage
                         topic->info->name);
         run->has_problem = true;
     }
-    mirror_status_add_topic(&run->status, str_of(topic->info->name), topic->stage,
-                            (int32_t)topic->info->partition_count);
+    mirror_status_add_topic(&run->status, str_of(topic->info->name), topic->setting.stage,
+                            (int32_t)topic->info->partition_count,
+                            find_unprotected_replica(run, topic->info));
 }
 
 static bool read_mirror_status(struct status_run *run)
 {
     const struct cli *cli = run->cli;
 
-    if (!topic_stages_read(cli, &run->topics) || !ask_brokers_about_mirror(run))
+    if (!ask_brokers_about_mirror(run) || !topic_stages_read(cli, run->mirroring_broker, &run->topics))
         return false;
     for (size_t i = 0; i < run->topics.count; i++)
         add_topic_to_status(run, &run->topics.at[i]);
@@ -212,8 +236,8 @@ static void print_copy_notes(const struct copy_status *copy)
                    STR_FORMAT(copy->topic));
     if (copy->is_at_risk && copy->state != COPY_STOPPED)
         cli_printf(stdout,
-                   "%.*s: the copy is behind by half of delete.retention.ms, and stops at that time; raise "
-                   "the setting at the source\n",
+                   "%.*s: the copy is behind by half of delete.retention.ms or more, and stops if it falls "
+                   "behind by the whole time; raise the setting at the source\n",
                    STR_FORMAT(copy->topic));
     if (copy->unchecked_count > 0)
         cli_printf(stdout,
@@ -270,7 +294,8 @@ int mirror_run_status(void *arg)
                              .cli = &command->cli,
                              .sender = cli_sender_of(&command->cli, STATUS_WAIT_MS),
                              .status = {.sender = &run.sender.base, .arena = arena_new(STATUS_ARENA_BYTES)},
-                             .source_broker = -1};
+                             .source_broker = -1,
+                             .mirroring_broker = -1};
     int code = CLI_FAILED;
 
     if (run.status.arena == NULL) {
@@ -284,7 +309,7 @@ int mirror_run_status(void *arg)
         if (run.source_broker >= 0 && run.cli->argc == 1)
             missing_access_print(run.cli, &run.status, run.source_broker);
         judge_mirror_status(&run);
-        code = run.has_problem ? CLI_FAILED : run.is_behind ? STATUS_BEHIND : CLI_OK;
+        code = run.has_problem ? CLI_FAILED : run.is_behind ? EXIT_COPY_BEHIND : CLI_OK;
     }
     topic_stages_free(&run.topics);
     arena_free(run.status.arena);

@@ -10,8 +10,11 @@
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 #define PROGRESS_PER_PARTITION 1000
+#define COPY_WAIT_US           10000000
+#define COPY_POLL_US           20000
 
 struct verification {
     struct cli *cli;
@@ -21,6 +24,8 @@ struct verification {
     uint64_t partitions_done;
     uint64_t batches;
     uint64_t bytes;
+    uint64_t incomplete_count; /* of partitions without a difference */
+    bool has_waited_in_vain;   /* the command then waits for no other partition */
 };
 
 struct partition_check {
@@ -30,22 +35,56 @@ struct partition_check {
     int64_t to;   /* exclusive */
     int64_t batches;
     int64_t uncopied;        /* the source's offsets above the copy's end */
+    bool lacks_end;          /* the copy has not reached the end that the source had at first */
     enum mirror_side failed; /* the side that could not be read, or SIDE_COUNT */
 };
 
-/* The copy's end is read first, so that a copy that runs cannot be above the source's end. */
-static bool find_compared_range(struct partition_check *check)
+static bool find_side_bounds(struct partition_check *check, enum mirror_side side)
+{
+    if (!side_reader_find_bounds(&check->readers[side]))
+        check->failed = side;
+    return check->failed == SIDE_COUNT;
+}
+
+/* `done` is the share of the current partition. */
+static void show_verify_progress(struct verification *run, double done)
+{
+    cli_progress_show(&run->progress, run->batches, run->bytes,
+                      (uint64_t)(((double)run->partitions_done + done) * PROGRESS_PER_PARTITION),
+                      run->partition_count * PROGRESS_PER_PARTITION);
+}
+
+/* A running mirror is always a little behind, so the copy gets some time to reach the source's present end.
+ */
+static bool await_source_end(struct verification *run, struct partition_check *check, bool is_promoted)
+{
+    int64_t deadline_us = is_promoted || run->has_waited_in_vain ? 0 : cli_now_us() + COPY_WAIT_US;
+
+    if (!find_side_bounds(check, SIDE_SOURCE))
+        return false;
+    while (find_side_bounds(check, SIDE_COPY)) {
+        check->lacks_end = check->readers[SIDE_COPY].end < check->readers[SIDE_SOURCE].end;
+        if (!check->lacks_end || cli_now_us() >= deadline_us) {
+            run->has_waited_in_vain |= check->lacks_end && !is_promoted;
+            return true;
+        }
+        show_verify_progress(run, 0);
+        usleep(COPY_POLL_US);
+    }
+    return false;
+}
+
+/* The source's end is read last, so that a copy that runs cannot be above it. */
+static bool find_compared_range(struct verification *run, struct partition_check *check, bool is_promoted)
 {
     const struct side_reader *source = &check->readers[SIDE_SOURCE], *copy = &check->readers[SIDE_COPY];
 
-    if (!side_reader_find_bounds(&check->readers[SIDE_COPY]))
-        check->failed = SIDE_COPY;
-    else if (!side_reader_find_bounds(&check->readers[SIDE_SOURCE]))
-        check->failed = SIDE_SOURCE;
+    if (!await_source_end(run, check, is_promoted) || !find_side_bounds(check, SIDE_SOURCE))
+        return false;
     check->to = min_i64(source->end, copy->end);
     check->from = min_i64(max_i64(source->start, copy->start), check->to);
-    check->uncopied = max_i64(source->end - max_i64(copy->end, source->start), 0);
-    return check->failed == SIDE_COUNT;
+    check->uncopied = max_i64(source->end - copy->end, 0);
+    return true;
 }
 
 /* Compares the batches that begin first at or after *offset, and moves it past them. */
@@ -129,15 +168,11 @@ static void compare_partition(struct verification *run, struct partition_check *
 {
     bool has_own_end;
 
-    if (!find_compared_range(check))
+    if (!find_compared_range(run, check, is_promoted))
         return;
     has_own_end = check->readers[SIDE_COPY].end > check->to && !is_promoted;
     for (int64_t offset = check->from; offset < check->to;) {
-        double done = (double)(offset - check->from) / (double)(check->to - check->from);
-
-        cli_progress_show(&run->progress, run->batches, run->bytes,
-                          (uint64_t)(((double)run->partitions_done + done) * PROGRESS_PER_PARTITION),
-                          run->partition_count * PROGRESS_PER_PARTITION);
+        show_verify_progress(run, (double)(offset - check->from) / (double)(check->to - check->from));
         if (!compare_next_batches(run, check, &offset))
             return;
     }
@@ -150,6 +185,13 @@ static void compare_partition(struct verification *run, struct partition_check *
     }
 }
 
+/* Retention removes old records at different times on the two sides. So the copy may start later than the
+ * source, but it must have some of the source's records. */
+static bool is_copy_incomplete(const struct partition_check *check)
+{
+    return check->lacks_end || (check->from == check->to && check->readers[SIDE_SOURCE].start < check->to);
+}
+
 static void print_check_json(const struct partition_check *check)
 {
     const struct comparison *comparison = &check->comparison;
@@ -157,7 +199,7 @@ static void print_check_json(const struct partition_check *check)
 
     json_put_text(json, "topic", str_of(check->readers[SIDE_COPY].topic));
     json_put_number(json, "partition", check->readers[SIDE_COPY].partition);
-    json_put_bool(json, "equal", comparison->difference == NULL);
+    json_put_bool(json, "equal", comparison->difference == NULL && !is_copy_incomplete(check));
     json_put_number(json, "first_offset", check->from);
     json_put_number(json, "end_offset", check->to);
     json_put_number(json, "batches", check->batches);
@@ -172,6 +214,7 @@ static void print_check_json(const struct partition_check *check)
 static void print_check_line(const struct partition_check *check)
 {
     const struct side_reader *copy = &check->readers[SIDE_COPY];
+    int64_t source_start = check->readers[SIDE_SOURCE].start;
 
     cli_printf(stdout, "%s-%" PRId32 ": ", copy->topic, copy->partition);
     if (check->comparison.difference != NULL) {
@@ -179,16 +222,20 @@ static void print_check_line(const struct partition_check *check)
                check->comparison.difference);
         return;
     }
+    if (is_copy_incomplete(check))
+        fputs("INCOMPLETE: ", stdout);
     if (check->from == check->to)
         fputs("no offsets to compare", stdout);
     else
         printf("equal from offset %" PRId64 " to %" PRId64, check->from, check->to - 1);
+    if (source_start < check->from)
+        printf("; %" PRId64 " older at the source", check->from - source_start);
     if (check->uncopied > 0)
         printf("; %" PRId64 " more at the source", check->uncopied);
     putchar('\n');
 }
 
-/* Returns whether the partition is known to be equal. */
+/* Returns whether the partition was compared, and has no difference. */
 static bool report_partition_check(struct verification *run, const struct partition_check *check)
 {
     const struct side_reader *copy = &check->readers[SIDE_COPY];
@@ -205,9 +252,10 @@ static bool report_partition_check(struct verification *run, const struct partit
         cli_error(run->cli, "%s-%" PRId32 " was not compared: out of memory", copy->topic, copy->partition);
         return false;
     }
+    run->incomplete_count += check->comparison.difference == NULL && is_copy_incomplete(check);
     if (run->cli->json)
         print_check_json(check);
-    else if (!run->cli->quiet || check->comparison.difference != NULL)
+    else if (!run->cli->quiet || check->comparison.difference != NULL || is_copy_incomplete(check))
         print_check_line(check);
     return check->comparison.difference == NULL;
 }
@@ -216,7 +264,7 @@ static bool verify_partitions(struct verification *run, const struct pst_topic_i
                               const struct topic_stage *topic)
 {
     const struct pst_topic_info *copy = topic->info;
-    bool is_promoted = topic->stage != MIRROR_STAGE_COPYING; /* it may have records of its own */
+    bool is_promoted = topic->setting.stage != MIRROR_STAGE_COPYING; /* it may have records of its own */
     bool are_equal = true;
 
     for (size_t i = 0; i < copy->partition_count && i < original->partition_count; i++) {
@@ -270,22 +318,29 @@ static int verify_topics(struct verification *run, const struct topic_stages *to
 
     for (size_t i = 0; i < topics->count; i++)
         run->partition_count +=
-            topics->at[i].stage != MIRROR_STAGE_NONE ? topics->at[i].info->partition_count : 0;
+            topics->at[i].setting.stage != MIRROR_STAGE_NONE ? topics->at[i].info->partition_count : 0;
     cli_progress_start(&run->progress, run->cli);
     run->progress.unit = "batches";
     for (const struct topic_stage *topic = topics->at; topic < topics->at + topics->count; topic++) {
         if (topic->code != 0)
             cli_report_code(run->cli, topic->code, NULL, "%s", topic->info->name);
-        else if (topic->stage == MIRROR_STAGE_NONE && are_named)
+        else if (topic->setting.stage == MIRROR_STAGE_NONE && are_named)
             cli_error(run->cli, "%s is not a copy; penstock mirror status lists the copies",
                       topic->info->name);
-        else if (topic->stage == MIRROR_STAGE_NONE || verify_topic(run, topic))
+        else if (topic->setting.stage == MIRROR_STAGE_NONE || verify_topic(run, topic))
             continue;
         are_equal = false;
     }
     if (run->partition_count == 0 && are_equal) {
         cli_error(run->cli, "this cluster has no copies; see penstock mirror status");
         return CLI_FAILED;
+    }
+    if (are_equal && run->incomplete_count > 0) {
+        cli_error(run->cli,
+                  "the copies lack records of the source in %" PRIu64 " of %" PRIu64
+                  " partitions; see penstock mirror status",
+                  run->incomplete_count, run->partition_count);
+        return EXIT_COPY_BEHIND;
     }
     if (are_equal && !run->cli->json && !run->cli->quiet)
         printf("found no difference in %" PRIu64 " %s\n", run->partition_count,
@@ -346,7 +401,7 @@ int mirror_run_verify(void *arg)
     if (command->source_file == NULL)
         return cli_usage(run.cli, "verify needs --source FILE, with the client settings for the source");
     if (connect_for_raw_reads(run.cli) && connect_to_source(&run, command->source_file) &&
-        are_two_clusters(&run) && topic_stages_read(run.cli, &topics))
+        are_two_clusters(&run) && topic_stages_read(run.cli, -1, &topics))
         code = verify_topics(&run, &topics);
     topic_stages_free(&topics);
     cli_end(&run.source);

@@ -1,75 +1,53 @@
 #include "client/cli/mirror/topic_stages.h"
 
-#include "client/core/call.h"
-#include "protocol/api.h"
-#include "protocol/error_codes.h"
-
-#include "msg/describe_configs.h"
-
-#include <stdlib.h>
+#include "client/admin/admin_configs.h"
+#include "client/cli/cluster/topic_settings.h"
 
 #define STAGES_PER_REQUEST 500u
+#define POLICY_KEY         "cleanup.policy"
 
-static void take_topic_stage(struct topic_stage *topic, const struct describe_configs_response_result *result)
+static void take_topic_stage(struct topic_stage *topic, const struct pst_resource_configs *settings,
+                             struct arena *arena)
 {
-    topic->code = topic->info->code != 0 ? topic->info->code : result->error_code;
-    for (int32_t i = 0; topic->code == 0 && i < result->configs_count; i++) {
-        struct str name = result->configs[i].name, value = result->configs[i].value;
-        struct mirror_setting setting;
+    const struct pst_config_value *mirror = topic_settings_find(settings, MIRROR_SETTING);
+    const struct pst_config_value *policy = topic_settings_find(settings, POLICY_KEY);
+    const char *value =
+        mirror == NULL || mirror->value == NULL ? "" : arena_str_dup(arena, str_of(mirror->value));
 
-        if (str_equal_text(name, MIRROR_SETTING)) {
-            mirror_setting_parse(value, &setting);
-            topic->stage = setting.stage;
-        } else if (str_equal_text(name, "cleanup.policy")) {
-            topic->is_compacted = value.length > 0 && memmem(value.at, value.length, "compact", 7) != NULL;
-        }
-    }
+    if (topic->code == 0)
+        topic->code = value == NULL ? PST_ERR_NO_MEMORY : settings->code;
+    if (topic->code != 0)
+        return;
+    mirror_setting_parse(str_of(value), &topic->setting);
+    topic->is_compacted = policy != NULL && policy->value != NULL &&
+                          str_list_has(str_of(policy->value), STR_LITERAL("compact"));
 }
 
-static int compare_name_with_stage(const void *name, const void *topic)
+pst_err_t topic_stages_ask(const struct cli *cli, int32_t broker, int64_t timeout_ms, struct arena *arena,
+                           struct topic_stage *topics, size_t count, struct pst_error *error)
 {
-    return str_compare(*(const struct str *)name, str_of(((const struct topic_stage *)topic)->info->name));
+    struct str keys[] = {STR_LITERAL(MIRROR_SETTING), STR_LITERAL(POLICY_KEY)};
+    struct pst_resource resources[STAGES_PER_REQUEST];
+    struct config_query query = {.resources = resources, .broker = broker, .keys = keys, .key_count = 2};
+
+    for (size_t first = 0; first < count; first += query.count) {
+        const struct pst_configs *configs;
+        pst_err_t code;
+
+        query.count = count - first < STAGES_PER_REQUEST ? count - first : STAGES_PER_REQUEST;
+        for (size_t i = 0; i < query.count; i++)
+            resources[i] = (struct pst_resource){PST_RESOURCE_TOPIC, topics[first + i].name};
+        code = admin_query_configs(cli->client, &query, timeout_ms, &configs, error);
+        if (code != 0)
+            return code;
+        for (size_t i = 0; i < query.count; i++)
+            take_topic_stage(&topics[first + i], &configs->resources[i], arena);
+        pst_result_free(configs);
+    }
+    return 0;
 }
 
-static bool read_some_stages(const struct cli *cli, struct topic_stage *topics, size_t count)
-{
-    struct str keys[] = {STR_LITERAL(MIRROR_SETTING), STR_LITERAL("cleanup.policy")};
-    struct describe_configs_request_resource resources[STAGES_PER_REQUEST];
-    struct describe_configs_request request = {.resources = resources, .resources_count = (int32_t)count};
-    const struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
-                                     .version_min = 1,
-                                     .version_max = 4,
-                                     .request_schema = &describe_configs_request_schema,
-                                     .request = &request,
-                                     .response_schema = &describe_configs_response_schema,
-                                     .deadline_us = call_deadline_us(cli->client, CLI_TIMEOUT_MS)};
-    const struct describe_configs_response *response;
-    struct pst_error error;
-    struct reply reply;
-
-    for (size_t i = 0; i < count; i++)
-        resources[i] =
-            (struct describe_configs_request_resource){.resource_type = PST_RESOURCE_TOPIC,
-                                                       .resource_name = str_of(topics[i].info->name),
-                                                       .configuration_keys = keys,
-                                                       .configuration_keys_count = 2};
-    if (call_send(cli->client, &call, &reply, &error) != 0) {
-        cli_report_error(cli, "settings", &error);
-        return false;
-    }
-    response = reply.message;
-    for (int32_t i = 0; i < response->results_count; i++) {
-        struct topic_stage *topic = bsearch(&response->results[i].resource_name, topics, count,
-                                            sizeof *topics, compare_name_with_stage);
-
-        if (topic != NULL)
-            take_topic_stage(topic, &response->results[i]);
-    }
-    reply_free(&reply);
-    return true;
-}
-
-bool topic_stages_read(const struct cli *cli, struct topic_stages *ret)
+bool topic_stages_read(const struct cli *cli, int32_t broker, struct topic_stages *ret)
 {
     struct pst_error error;
 
@@ -79,27 +57,27 @@ bool topic_stages_read(const struct cli *cli, struct topic_stages *ret)
         cli_report_error(cli, "topics", &error);
         return false;
     }
-    ret->at = calloc(ret->topics->count + 1, sizeof *ret->at);
+    ret->arena = arena_new(SIZE_MAX / 2);
+    ret->at = ret->arena == NULL ? NULL : arena_array(ret->arena, ret->topics->count + 1, sizeof *ret->at);
     if (ret->at == NULL) {
         cli_error(cli, "out of memory");
         return false;
     }
     for (size_t i = 0; i < ret->topics->count; i++) {
-        if (ret->topics->topics[i].name != NULL)
-            ret->at[ret->count++] =
-                (struct topic_stage){.info = &ret->topics->topics[i], .code = KAFKA_UNKNOWN_SERVER_ERROR};
-    }
-    for (size_t first = 0; first < ret->count; first += STAGES_PER_REQUEST) {
-        size_t left = ret->count - first;
+        const struct pst_topic_info *info = &ret->topics->topics[i];
 
-        if (!read_some_stages(cli, &ret->at[first], left < STAGES_PER_REQUEST ? left : STAGES_PER_REQUEST))
-            return false;
+        if (info->name != NULL)
+            ret->at[ret->count++] =
+                (struct topic_stage){.name = info->name, .info = info, .code = info->code};
     }
-    return true;
+    if (topic_stages_ask(cli, broker, CLI_TIMEOUT_MS, ret->arena, ret->at, ret->count, &error) == 0)
+        return true;
+    cli_report_error(cli, "settings", &error);
+    return false;
 }
 
 void topic_stages_free(struct topic_stages *stages)
 {
-    free(stages->at);
+    arena_free(stages->arena);
     pst_result_free(stages->topics);
 }

@@ -17,6 +17,8 @@ struct copy_row {
     const struct describe_log_dirs_response_mirror_partition *facts;
     enum mirror_stage stage;
     int32_t partition_count;
+    const char *unprotected; /* the problem of unprotected_partition, or NULL */
+    int32_t unprotected_partition;
 };
 
 struct broker_response {
@@ -27,9 +29,9 @@ struct broker_response {
 const char *copy_state_name(enum copy_state state)
 {
     static const char *const names[] = {
-        [COPY_PROMOTED] = "promoted",   [COPY_CAUGHT_UP] = "caught_up", [COPY_BEHIND] = "behind",
-        [COPY_PROMOTING] = "promoting", [COPY_STARTING] = "starting",   [COPY_WAITING] = "waiting",
-        [COPY_UNKNOWN] = "unknown",     [COPY_STOPPED] = "stopped"};
+        [COPY_PROMOTED] = "promoted",   [COPY_CAUGHT_UP] = "caught_up",     [COPY_BEHIND] = "behind",
+        [COPY_PROMOTING] = "promoting", [COPY_STARTING] = "starting",       [COPY_WAITING] = "waiting",
+        [COPY_UNKNOWN] = "unknown",     [COPY_UNPROTECTED] = "unprotected", [COPY_STOPPED] = "stopped"};
 
     return names[state];
 }
@@ -49,12 +51,20 @@ static void add_copy_row(struct mirror_status *status, struct copy_row row)
 }
 
 void mirror_status_add_topic(struct mirror_status *status, struct str topic, enum mirror_stage stage,
-                             int32_t partition_count)
+                             int32_t partition_count, struct unprotected_replica unprotected)
 {
+    const char *problem = NULL;
+
+    if (unprotected.broker >= 0 && mirror_stage_is_copy(stage)) {
+        problem = arena_printf(status->arena, UNPROTECTED_COPY_FORMAT, unprotected.broker);
+        status->is_out_of_memory |= problem == NULL;
+    }
     add_copy_row(status, (struct copy_row){.topic = topic,
                                            .partition = WHOLE_TOPIC,
                                            .stage = stage,
-                                           .partition_count = partition_count});
+                                           .partition_count = partition_count,
+                                           .unprotected = problem,
+                                           .unprotected_partition = unprotected.partition});
 }
 
 enum kafka_error mirror_status_request(struct mirror_status *status, int32_t broker, bool wants_source_access,
@@ -166,6 +176,7 @@ static struct copy_status sum_up_copy(const struct copy_row *rows, size_t count)
 {
     struct copy_status copy = {.topic = rows->topic, .problem_partition = -1};
     int32_t unreported = 0; /* the first such partition */
+    int32_t source_partition_count = 0;
 
     copy.partition_count = rows->partition_count;
     if (rows->stage == MIRROR_STAGE_PROMOTED) {
@@ -176,6 +187,8 @@ static struct copy_status sum_up_copy(const struct copy_row *rows, size_t count)
         if (row->facts == NULL || (row > rows && row->partition == row[-1].partition))
             continue;
         add_partition_to_copy(&copy, row->facts);
+        if (row->facts->source_partition_count > source_partition_count)
+            source_partition_count = row->facts->source_partition_count;
         unreported += row->partition == unreported;
         if (row->partition >= copy.partition_count && row->partition < INT32_MAX)
             copy.partition_count = row->partition + 1;
@@ -184,7 +197,13 @@ static struct copy_status sum_up_copy(const struct copy_row *rows, size_t count)
         raise_copy_state(&copy, COPY_UNKNOWN, unreported,
                          str_of("no broker reports this partition; see penstock cluster status"));
         copy.lag_records = copy.lag_ms = -1;
+    } else if (source_partition_count > copy.partition_count && copy.state != COPY_PROMOTING) {
+        raise_copy_state(&copy, COPY_WAITING, copy.partition_count,
+                         str_of("the source has this partition, and the mirror has not added it here yet"));
+        copy.lag_records = copy.lag_ms = -1;
     }
+    if (rows->unprotected != NULL)
+        raise_copy_state(&copy, COPY_UNPROTECTED, rows->unprotected_partition, str_of(rows->unprotected));
     return copy;
 }
 

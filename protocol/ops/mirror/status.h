@@ -20,6 +20,7 @@ enum copy_state {
     COPY_STARTING,
     COPY_WAITING,
     COPY_UNKNOWN,
+    COPY_UNPROTECTED,
     COPY_STOPPED,
 };
 
@@ -35,6 +36,14 @@ struct copy_status {
     struct str stop_cause; /* a word for programs; null unless the copy has stopped */
     bool is_at_risk;       /* a compacted copy is behind by half of delete.retention.ms */
 };
+
+/* A replica on a broker that runs Apache Kafka or a release without mirroring. */
+struct unprotected_replica {
+    int32_t broker; /* -1: there is none */
+    int32_t partition;
+};
+
+#define NO_UNPROTECTED_REPLICA ((struct unprotected_replica){-1, -1})
 
 /* Set `sender` and `arena`, and leave the rest zero. All data is in the arena. */
 struct mirror_status {
@@ -69,7 +78,7 @@ MUST_CHECK enum kafka_error mirror_status_add_broker(struct mirror_status *statu
 /* Adds a topic of the metadata, whose name is borrowed. A topic with MIRROR_STAGE_NONE is listed only if a
  * broker reports it. */
 void mirror_status_add_topic(struct mirror_status *status, struct str topic, enum mirror_stage stage,
-                             int32_t partition_count);
+                             int32_t partition_count, struct unprotected_replica unprotected);
 /* Returns false if memory has run out, now or before. */
 MUST_CHECK bool mirror_status_finish(struct mirror_status *status);
 

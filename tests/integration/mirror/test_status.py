@@ -91,6 +91,19 @@ def each_state_reaches_the_operator():
     target.stop()
 
 
+def a_compacted_copy_warns_while_the_source_is_away():
+    source = Broker("table-source", SMALL).start()
+    create(source.client(), "table", {"cleanup.policy": "compact", "delete.retention.ms": "20000"})
+    assert source.client().produce("table", batch([b"a"], keys=[b"a"]))[0] == 0
+    target = Target(source, "table-target", SMALL, properties=QUICK, http=True).start()
+    assert not await_state(target, "table", "caught_up")["at_risk"] and "mirror_behind" not in failed_checks(target)
+    source.stop()
+    wait_for(lambda: {"mirror_behind", "mirror_waiting"} <= failed_checks(target), "the warning", 60)
+    assert "table: the copy is behind by half of delete.retention.ms" in target.mirror("status", status=1).stdout
+    assert target.get("/mirror")["copies"][0]["at_risk"]
+    target.stop()
+
+
 def missing_acls_and_users_are_named():
     source = Broker("secured-source", SECURED).start()
     create(source.client(), "t")
@@ -113,6 +126,10 @@ def missing_acls_and_users_are_named():
     assert [line["operation"] for line in lines if line["type"] == "missing_acl" and line["principal"] == "User:bob"] == ["WRITE"]
     assert [line["user"] for line in lines if line["type"] == "missing_user"] == ["dave"]
     assert "  allow bob write topic t --host 127.0.0.1\n" in Target.mirror(target, "status", status=None).stdout
+
+    grant(source.client(), "eve\x1b[2J", "READ Topic t")
+    printed = Target.mirror(target, "status", status=None).stdout
+    assert "eve" in printed and "\x1b" not in printed, printed
 
     try:
         raise AssertionError(TeamBroker.command_of(target, "bob", "mirror", "status"))
@@ -139,4 +156,5 @@ def the_examples_of_the_help_work():
     source.stop()
 
 
-run(a_broker_without_a_mirror_says_so, each_state_reaches_the_operator, missing_acls_and_users_are_named, the_examples_of_the_help_work)
+run(a_broker_without_a_mirror_says_so, each_state_reaches_the_operator, a_compacted_copy_warns_while_the_source_is_away,
+    missing_acls_and_users_are_named, the_examples_of_the_help_work)

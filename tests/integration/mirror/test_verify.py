@@ -3,12 +3,15 @@
 
 To plant a difference, a test writes to both brokers, and then marks the topic of one as a copy."""
 import json
+import os
+import pty
+import subprocess
 import threading
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.mirroring import Target, await_copy, read_log, records_of
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.transactions import Producer, patient
 
 TIME = 1700000000000
@@ -44,16 +47,21 @@ def mark(topic: str, stage: str = "copying") -> None:
     assert alter(target.client(), TOPIC, topic, {"penstock.mirror": stage + ":other/" + "A" * 21 + "Q"})[0] == 0
 
 
+def freeze(topic: str) -> None:
+    """The command does not wait for a copy in this stage to reach the source's end."""
+    mark(topic, "promoting")
+
+
 def verify(topic: str) -> dict:
     done = target.mirror("verify", topic, "--source", SOURCE_FILE, "-J", status=None)
     found = json.loads(done.stdout)
-    assert done.returncode == (0 if found["equal"] else 1), done
+    assert done.returncode == (0 if found["equal"] else 1 if "difference" in found else 3), done
     return found
 
 
 def verdict(topic: str) -> str:
     found = verify(topic)
-    return "equal" if found["equal"] else "%(difference_offset)d: %(difference)s" % found
+    return "%(difference_offset)d: %(difference)s" % found if "difference" in found else "equal" if found["equal"] else "incomplete"
 
 
 def planted(topic: str, theirs: list[bytes], ours: list[bytes], settings: dict[str, str] = FOREVER) -> str:
@@ -87,10 +95,39 @@ def the_first_difference_is_named():
 
 def only_the_offsets_that_both_have_are_compared():
     a, b, c = data(b"a"), data(b"b"), data(b"c")
-    assert planted("trimmed", [c, b, a, a], [a, b, a]).startswith("0: ")
+    assert planted("trimmed", [c, b, a], [a, b, a]).startswith("0: ")
     assert source.client().delete_records("trimmed", 1) == (0, 1)
     found = verify("trimmed")
-    assert [found[key] for key in ("equal", "first_offset", "end_offset", "batches", "not_copied")] == [True, 1, 3, 2, 1], found
+    assert [found[key] for key in ("equal", "first_offset", "end_offset", "batches", "not_copied")] == [True, 1, 3, 2, 0], found
+    assert source.client().produce("trimmed", c)[0] == 0
+    freeze("trimmed")
+    found = verify("trimmed")
+    assert [found[key] for key in ("equal", "end_offset", "not_copied")] == [False, 3, 1] and "difference" not in found, found
+
+
+def a_copy_that_has_deleted_all_records_is_not_equal():
+    fill(source, "expired", [data(b"a"), data(b"b")], FOREVER)
+    fill(target, "expired", [data(b"a"), data(b"b")], FOREVER)
+    assert target.client().delete_records("expired", 2) == (0, 2)
+    mark("expired")
+    printed = target.mirror("verify", "expired", "--source", SOURCE_FILE, status=3).stdout
+    assert printed == "expired-0: INCOMPLETE: no offsets to compare; 2 older at the source\n"
+
+
+def an_empty_copy_is_awaited_with_a_progress_bar_and_is_not_equal():
+    fill(source, "empty", [data(b"a")], FOREVER)
+    fill(target, "empty", [], FOREVER)
+    mark("empty")
+    screen, terminal = pty.openpty()
+    command = [os.path.join(BUILD, "penstock"), "mirror", "verify", "empty", "--source", SOURCE_FILE, "-b", "127.0.0.1:%d" % target.port]
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=terminal, text=True) as process:
+        os.close(terminal)
+        shown = b""
+        while b"see penstock mirror status" not in shown:
+            shown += os.read(screen, 4096)
+        assert process.stdout.read() == "empty-0: INCOMPLETE: no offsets to compare; 1 more at the source\n" and process.wait() == 3
+    os.close(screen)
+    assert b"..]   0 %  0 batches" in shown and b"\r\x1b[Kpenstock mirror" in shown, shown
 
 
 def compaction_may_remove_only_what_is_replaced():
@@ -102,8 +139,10 @@ def compaction_may_remove_only_what_is_replaced():
         fill(target, topic, batches, NOT_YET_COMPACTED)
         mark(topic)
     assert verdict("table") == "equal"
+    for topic in copies:
+        freeze(topic)
     compact_away(source, "table", 0, 2, 4)
-    assert verdict("table") == "equal"
+    assert verdict("table") == "incomplete"  # it lacks only the records that have rolled the segment
     compact_away(source, "behind", 0, 2, 4)  # the copy has missed the tombstone for good
     assert verdict("behind").startswith("2: the copy has a record that the source lacks")
     compact_away(source, "changed", 0, 2, 4)
@@ -116,8 +155,9 @@ def the_replacing_record_may_not_be_copied_yet():
     fill(source, "early", [pairs("a=1"), pairs("b=1"), pairs("a=2")], COMPACTED)
     fill(target, "early", [pairs("a=1"), pairs("b=1")], NOT_YET_COMPACTED)
     mark("early")
+    freeze("early")
     compact_away(source, "early", 0)
-    assert verdict("early") == "equal"
+    assert verdict("early") == "incomplete"
 
 
 def compaction_may_remove_aborted_records():
@@ -133,7 +173,7 @@ def compaction_may_remove_aborted_records():
         mark(topic)
     assert verdict("disputed") == "1: one side commits a transaction that the other aborts"  # no later record has rolled the segment
     compact_away(source, "aborted", 0)
-    assert verdict("aborted") == "equal"
+    assert verdict("aborted") == "incomplete"  # it lacks only the records that have rolled the segment
 
 
 def a_running_mirror_is_equal():
@@ -172,7 +212,8 @@ def what_was_not_compared_is_no_success():
     assert "the same cluster" in target.mirror("verify", "--source", file.name, status=1).stderr
 
 
-run(the_first_difference_is_named, only_the_offsets_that_both_have_are_compared, compaction_may_remove_only_what_is_replaced,
+run(the_first_difference_is_named, only_the_offsets_that_both_have_are_compared, a_copy_that_has_deleted_all_records_is_not_equal,
+    an_empty_copy_is_awaited_with_a_progress_bar_and_is_not_equal, compaction_may_remove_only_what_is_replaced,
     the_replacing_record_may_not_be_copied_yet, compaction_may_remove_aborted_records, a_running_mirror_is_equal, what_was_not_compared_is_no_success)
 target.stop()
 source.stop()

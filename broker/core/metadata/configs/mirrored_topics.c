@@ -38,3 +38,23 @@ int32_t broker_without_mirroring(const struct metadata_image *image)
     }
     return -1;
 }
+
+int32_t copy_replica_without_mirroring(const struct metadata_image *image, const struct metadata_topic *topic,
+                                       int32_t *ret_partition)
+{
+    if (!topic_is_mirror_copy(image, metadata_topic_name(topic)))
+        return -1;
+    for (int32_t index = 0; index < topic->partition_count; index++) {
+        const struct metadata_partition *partition = topic->partitions[index];
+
+        for (int32_t i = 0; i < partition->replica_count; i++) {
+            const struct metadata_broker *broker = metadata_broker_find(image, partition->replicas[i]);
+
+            if (broker != NULL && !record_broker_has_feature(broker, FEATURE_MIRRORING)) {
+                *ret_partition = index;
+                return broker->id;
+            }
+        }
+    }
+    return -1;
+}

@@ -19,4 +19,9 @@ bool image_has_mirror_copy(const struct metadata_image *image);
  * or an older release, or -1. Call it only in a cluster. */
 int32_t broker_without_mirroring(const struct metadata_image *image);
 
+/* Returns the id of such a broker that has a replica of the topic, and sets *ret_partition. Returns -1 if
+ * there is none, or if the topic is no copy. Call it only in a cluster. */
+int32_t copy_replica_without_mirroring(const struct metadata_image *image, const struct metadata_topic *topic,
+                                       int32_t *ret_partition);
+
 #endif

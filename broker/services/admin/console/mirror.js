@@ -6,7 +6,7 @@ import { NONE, count, plural, span } from './text.js';
 
 const ROWS_MAX = 500;
 /** The colour of each state, with the states that need attention first. */
-const STATES = { stopped: 'bad', unknown: 'warn', waiting: 'warn', starting: '', promoting: '', behind: '', caught_up: 'ok', promoted: '' };
+const STATES = { stopped: 'bad', unprotected: 'bad', unknown: 'warn', waiting: 'warn', starting: '', promoting: '', behind: '', caught_up: 'ok', promoted: '' };
 const ORDER = Object.keys(STATES);
 
 /** @type {(copy: Api['MirrorCopy'], value: number | null, say: (value: number) => string) => string} */
@@ -43,6 +43,7 @@ function show({ source, source_problem, groups_problem, may_hide_groups, copies,
     ${source && html`<p class="outcome dim">This cluster copies topics from ${source}. Clients can read a copy, but not write to it.</p>`}
     ${source_problem && html`<p class="note bad">The source cannot be read: ${source_problem}</p>`}
     ${groups_problem && html`<p class="note bad">The offsets of groups are not copied: ${groups_problem}</p>`}
+    ${copies.some((copy) => copy.at_risk) && html`<p class="note bad">A compacted copy is behind by half of delete.retention.ms or more, and stops if it falls behind by the whole time. Raise that setting at the source.</p>`}
     ${may_hide_groups && html`<p class="note">The source shows no groups. If it has some, give the mirror's user DESCRIBE on them.</p>`}
     ${!complete && html`<p class="note">A broker does not respond, so the state of its partitions is not known.</p>`}
     ${rows.length > 0

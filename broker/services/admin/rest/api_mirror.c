@@ -1,6 +1,7 @@
 #include "broker/services/admin/rest/api_mirror.h"
 
 #include "broker/core/metadata/configs/mirrored_topics.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
@@ -30,9 +31,14 @@ static bool add_mirrored_topic(void *arg, const struct metadata_topic *topic)
 {
     struct mirror_call *found = arg;
     enum mirror_stage stage = topic_mirror_setting(found->image, metadata_topic_name(topic)).stage;
+    struct unprotected_replica unprotected = NO_UNPROTECTED_REPLICA;
 
-    if (stage != MIRROR_STAGE_NONE)
-        mirror_status_add_topic(&found->status, metadata_topic_name(topic), stage, topic->partition_count);
+    if (stage == MIRROR_STAGE_NONE)
+        return true;
+    if (!metadata_is_standalone(found->call->admin->api->metadata))
+        unprotected.broker = copy_replica_without_mirroring(found->image, topic, &unprotected.partition);
+    mirror_status_add_topic(&found->status, metadata_topic_name(topic), stage, topic->partition_count,
+                            unprotected);
     return true;
 }
 

@@ -71,8 +71,8 @@ static const char *finding_link(enum health_check check, bool standalone)
         return "#/disk";
     if (check == CHECK_QUEUE_INCOMPLETE || check == CHECK_QUEUE_BLOCKED || check == CHECK_QUEUE_AT_LIMIT)
         return "#/queues";
-    if (check == CHECK_MIRROR_STOPPED || check == CHECK_MIRROR_WAITING || check == CHECK_MIRROR_BEHIND ||
-        check == CHECK_MIRROR_INCOMPLETE)
+    if (check == CHECK_MIRROR_STOPPED || check == CHECK_MIRROR_UNPROTECTED || check == CHECK_MIRROR_WAITING ||
+        check == CHECK_MIRROR_BEHIND || check == CHECK_MIRROR_INCOMPLETE)
         return "#/mirror";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
         check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_INODES_LOW ||

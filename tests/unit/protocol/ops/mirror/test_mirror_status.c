@@ -42,8 +42,9 @@ static struct copy_status sum_of(enum mirror_stage stage, reported_partition *pa
     struct mirror_status status = {.sender = &brokers.sender, .arena = arena_new(1u << 20)};
     struct copy_status copy;
 
-    mirror_status_add_topic(&status, str_of("ordinary"), MIRROR_STAGE_NONE, 1);
-    mirror_status_add_topic(&status, str_of("t"), stage, 2);
+    mirror_status_add_topic(&status, str_of("ordinary"), MIRROR_STAGE_NONE, 1,
+                            (struct unprotected_replica){7, 0});
+    mirror_status_add_topic(&status, str_of("t"), stage, 2, NO_UNPROTECTED_REPLICA);
     for (int32_t broker = 0; broker < count; broker++)
         assert_int_equal(mirror_status_add_broker(&status, broker), KAFKA_NONE);
     assert_true(mirror_status_finish(&status));
@@ -86,6 +87,18 @@ static void a_partition_without_a_report_is_never_caught_up(void **state)
     assert_copy(sum_of(MIRROR_STAGE_PROMOTED, twice, 0), COPY_PROMOTED, -1, -1);
 }
 
+static void a_copy_with_fewer_partitions_than_its_source_has_not_caught_up(void **state)
+{
+    reported_partition partitions[] = {copying(0, 0, 0), copying(1, 0, 0)};
+
+    (void)state;
+    partitions[0].source_partition_count = 2;
+    assert_copy(sum_of(MIRROR_STAGE_COPYING, partitions, 2), COPY_CAUGHT_UP, 0, 0);
+    partitions[1].source_partition_count = 3;
+    assert_copy(sum_of(MIRROR_STAGE_COPYING, partitions, 2), COPY_WAITING, -1, -1);
+    assert_int_equal(sum_of(MIRROR_STAGE_COPYING, partitions, 2).problem_partition, 2);
+}
+
 static void a_stop_outweighs_other_problems(void **state)
 {
     reported_partition partitions[] = {copying(1, 0, -1), copying(0, 0, -1)};
@@ -108,6 +121,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_lag_sums_the_records_and_takes_the_longest_time),
         cmocka_unit_test(a_partition_without_a_report_is_never_caught_up),
+        cmocka_unit_test(a_copy_with_fewer_partitions_than_its_source_has_not_caught_up),
         cmocka_unit_test(a_stop_outweighs_other_problems),
     };
 
