@@ -81,7 +81,8 @@ AREAS = {
     "controller": Area("broker/services/controller conf/controller", "integration/*/test_controller_* fuzz/fuzz_raft_log.c fuzz/fuzz_node_query.c"),
     "http": Area("broker/services/http", "integration/http/test_http* */test_api.py */test_api_access.py */test_route_* fuzz/fuzz_http_*"),
     "lookup": Area("broker/services/lookup", "integration/*/test_lookup*"),
-    "mirror": Area("broker/services/mirror protocol/ops/mirror client/cli/mirror", "integration/mirror fuzz/fuzz_mirror_note.c"),
+    "mirror": Area("broker/services/mirror protocol/ops/mirror client/cli/mirror",
+                   "integration/mirror fuzz/fuzz_mirror_note.c fuzz/fuzz_mirror_setting.c"),
     "queue": Area("broker/services/queue protocol/ops/*.h protocol/ops/queue protocol/ops/redrive protocol/ops/scheduled client/cli/ops",
                   """*/test_http_queue* */test_queue* */test_redrive* */test_scheduled.py */test_route_* */test_apply.py fuzz/fuzz_receipt.c
                   fuzz/fuzz_redrive.c */test_release_http.py */test_job_cost.py */test_repeated_sends.py"""),

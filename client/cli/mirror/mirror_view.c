@@ -1,10 +1,10 @@
 #include "client/cli/mirror/mirror_view.h"
 
+#include "client/cli/mirror/topic_stages.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/api.h"
 #include "protocol/message_array.h"
 
-#include "msg/describe_configs.h"
 #include "msg/incremental_alter_configs.h"
 #include "msg/metadata.h"
 
@@ -13,9 +13,7 @@
 #define VIEW_ARENA_BYTES         (1u << 30)
 #define VIEW_WAIT_MS             5000 /* for one request */
 #define VIEW_METADATA_VERSION    9
-#define VIEW_CONFIGS_VERSION     4
 #define VIEW_ALTER_VERSION       1
-#define SIZE_LIMIT_SETTING       "max.message.bytes"
 #define VIEW_OPERATION_DELETE    1
 #define VIEW_RESOURCE_TYPE_TOPIC 2
 
@@ -127,37 +125,26 @@ static enum view_outcome judge_topic_error(const struct cli *cli, struct mirror_
 
 static enum view_outcome view_mirror_settings(const struct cli *cli, struct mirror_view *view)
 {
-    struct str keys[] = {STR_LITERAL(MIRROR_SETTING), STR_LITERAL(SIZE_LIMIT_SETTING)};
-    struct describe_configs_request request = {0};
-    struct describe_configs_response response;
-    const char *problem;
+    struct topic_stage *stages = arena_array(view->arena, view->topic_count, sizeof *stages);
+    struct pst_error error;
 
-    if (!MESSAGE_ARRAY(view->arena, request.resources, view->topic_count))
+    if (stages == NULL)
         return view_lacks_memory(cli);
-    for (size_t i = 0; i < view->topic_count; i++)
-        request.resources[i] =
-            (struct describe_configs_request_resource){.resource_type = VIEW_RESOURCE_TYPE_TOPIC,
-                                                       .resource_name = view->topics[i].name,
-                                                       .configuration_keys = keys,
-                                                       .configuration_keys_count = 2};
-    problem = send_for_view(cli, &(struct outgoing_request){TO_ANY_BROKER, API_DESCRIBE_CONFIGS,
-                                                            VIEW_CONFIGS_VERSION, &request, &response,
-                                                            view->arena});
-    if (problem != NULL)
-        return retry_view(view, problem);
-    for (int32_t i = 0; i < response.results_count; i++) {
-        const struct describe_configs_response_result *result = &response.results[i];
-        struct viewed_topic *topic = mirror_view_find(view, result->resource_name);
-
-        if (result->error_code != KAFKA_NONE)
-            return judge_topic_error(cli, view, result->resource_name, result->error_code,
-                                     result->error_message, "you need DESCRIBE_CONFIGS on the topic");
-        for (int32_t k = 0; topic != NULL && k < result->configs_count; k++) {
-            if (str_equal_text(result->configs[k].name, MIRROR_SETTING))
-                mirror_setting_parse(result->configs[k].value, &topic->setting);
-            else if (str_equal_text(result->configs[k].name, SIZE_LIMIT_SETTING))
-                topic->has_zero_size_limit = str_equal_text(result->configs[k].value, "0");
-        }
+    for (size_t i = 0; i < view->topic_count; i++) {
+        stages[i] = (struct topic_stage){.name = arena_str_dup(view->arena, view->topics[i].name)};
+        if (stages[i].name == NULL)
+            return view_lacks_memory(cli);
+    }
+    if (topic_stages_ask(cli, -1, VIEW_WAIT_MS, view->arena, stages, view->topic_count, &error) != 0)
+        return retry_view(view, error.text);
+    for (size_t i = 0; i < view->topic_count; i++) {
+        if (stages[i].code < 0) /* the client's own error */
+            return retry_view(view, pst_err_text(stages[i].code));
+        if (stages[i].code != 0)
+            return judge_topic_error(cli, view, view->topics[i].name, stages[i].code, str_null(),
+                                     "you need DESCRIBE_CONFIGS on the topic");
+        view->topics[i].setting = stages[i].setting;
+        view->topics[i].has_zero_size_limit = stages[i].has_zero_size_limit;
     }
     return VIEW_DONE;
 }

@@ -11,6 +11,7 @@ static void take_topic_stage(struct topic_stage *topic, const struct pst_resourc
 {
     const struct pst_config_value *mirror = topic_settings_find(settings, MIRROR_SETTING);
     const struct pst_config_value *policy = topic_settings_find(settings, POLICY_KEY);
+    const struct pst_config_value *limit = topic_settings_find(settings, SIZE_LIMIT_SETTING);
     const char *value =
         mirror == NULL || mirror->value == NULL ? "" : arena_str_dup(arena, str_of(mirror->value));
 
@@ -19,6 +20,7 @@ static void take_topic_stage(struct topic_stage *topic, const struct pst_resourc
     if (topic->code != 0)
         return;
     mirror_setting_parse(str_of(value), &topic->setting);
+    topic->has_zero_size_limit = limit != NULL && str_equal_text(str_of(limit->value), "0");
     topic->is_compacted = policy != NULL && policy->value != NULL &&
                           str_list_has(str_of(policy->value), STR_LITERAL("compact"));
 }
@@ -26,9 +28,11 @@ static void take_topic_stage(struct topic_stage *topic, const struct pst_resourc
 pst_err_t topic_stages_ask(const struct cli *cli, int32_t broker, int64_t timeout_ms, struct arena *arena,
                            struct topic_stage *topics, size_t count, struct pst_error *error)
 {
-    struct str keys[] = {STR_LITERAL(MIRROR_SETTING), STR_LITERAL(POLICY_KEY)};
+    struct str keys[] = {STR_LITERAL(MIRROR_SETTING), STR_LITERAL(POLICY_KEY),
+                         STR_LITERAL(SIZE_LIMIT_SETTING)};
     struct pst_resource resources[STAGES_PER_REQUEST];
-    struct config_query query = {.resources = resources, .broker = broker, .keys = keys, .key_count = 2};
+    struct config_query query = {
+        .resources = resources, .broker = broker, .keys = keys, .key_count = sizeof keys / sizeof *keys};
 
     for (size_t first = 0; first < count; first += query.count) {
         const struct pst_configs *configs;

@@ -8,14 +8,17 @@
 #include "protocol/mirror_setting.h"
 
 /* The exit status of `status` and `verify` if the only fault is that a copy lacks records. */
-#define EXIT_COPY_BEHIND 3
+#define EXIT_COPY_BEHIND   3
+
+#define SIZE_LIMIT_SETTING "max.message.bytes"
 
 struct topic_stage {
     const char *name;
     const struct pst_topic_info *info; /* only from topic_stages_read */
-    pst_err_t code; /* why the topic or its settings cannot be read; the next two are zero then */
+    pst_err_t code; /* why the topic or its settings cannot be read; the rest is zero then */
     struct mirror_setting setting;
     bool is_compacted;
+    bool has_zero_size_limit; /* max.message.bytes is 0 */
 };
 
 struct topic_stages {

@@ -389,7 +389,25 @@ def a_throttled_response_says_nothing_about_the_end():
     copy.stop()
 
 
-run(a_copy_begins_where_the_source_does_and_follows_its_start, a_source_that_has_lost_records_stops_only_their_copies,
+def the_status_exits_with_3_if_a_copy_is_only_behind():
+    class Withholding(Source):
+        def read(self, key, asked):
+            return {**super().read(key, asked), "highWatermark": 5}
+
+        def ListGroups(self, _):
+            return {}
+
+    source = Withholding(t=Topic(at(0, b"a")))
+    source.versions["ListGroups"] = 4
+    copy = Copy(source, "behind").start()
+    wait_for(lambda: (done := copy.mirror("status", "t", "--max-lag", "0s", status=None)).returncode == 3 and " behind\n" in done.stdout,
+             "the status 3", 60)
+    wait_for(lambda: copy.mirror("status", "t", status=None).returncode == 0, "the status 0 without a limit", 60)
+    copy.stop()
+
+
+run(the_status_exits_with_3_if_a_copy_is_only_behind,
+    a_copy_begins_where_the_source_does_and_follows_its_start, a_source_that_has_lost_records_stops_only_their_copies,
     records_that_were_deleted_before_they_were_copied_stop_the_copy, another_topic_or_cluster_stops_the_copy_until_the_original_is_back,
     an_old_message_format_stops_the_copy_after_the_batches_before_it, a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone,
     a_rewritten_last_batch_is_compared_by_its_remaining_records, the_status_warns_at_half_of_the_tombstones_retention,
