@@ -42,7 +42,7 @@ def the_leaders_say_whether_a_topic_has_records() -> None:
     first, second = cluster.brokers[1], cluster.brokers[2]
     await_copy_of(first, "empty", "-1", 2)
     eventually(lambda: second.client().produce("empty", batch([b"refused"]))[0] == POLICY_VIOLATION, 60)
-    first.wait_for_event("mirror attach -t live")
+    first.wait_for_event("mirror attach live")
     assert second.client().produce("live", batch([b"local"]))[0] == 0 and retention_of(second, "live") is None
 
 

@@ -30,6 +30,7 @@ const char *mirror_stop_name(enum mirror_stop stop)
         [MIRROR_STOP_SOURCE_CHANGED] = "source_changed",
         [MIRROR_STOP_TOO_FAR_BEHIND] = "too_far_behind",
         [MIRROR_STOP_OLD_FORMAT] = "old_format",
+        [MIRROR_STOP_HIDDEN] = "records_hidden",
     };
 
     return names[stop];

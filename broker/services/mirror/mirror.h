@@ -29,6 +29,7 @@ enum mirror_stop {
     MIRROR_STOP_SOURCE_CHANGED, /* the source's topic is gone, or has another id */
     MIRROR_STOP_TOO_FAR_BEHIND, /* compaction at the source may have removed tombstones or markers */
     MIRROR_STOP_OLD_FORMAT,     /* the source has messages in format 0 or 1 */
+    MIRROR_STOP_HIDDEN,         /* the source's topic has got penstock.ttl.ms */
     MIRROR_STOP_COUNT
 };
 

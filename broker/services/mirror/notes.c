@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/services/mirror/source.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
@@ -11,6 +12,7 @@
 
 #define NOTE_PREFIX         "penstock.config.topic.mirror."
 #define NOTE_KEY_BYTES      (sizeof NOTE_PREFIX + UUID_TEXT_LENGTH + sizeof ".-2147483648")
+#define PROMOTED_PREFIX     "penstock.config.topic.promoted."
 #define WRITES_MAX          500
 #define WRITE_BYTES_MAX     (4u << 20)
 #define RETRY_US            1000000
@@ -26,17 +28,23 @@ struct note_write {
     struct mail done;
 };
 
-static const struct metadata_configs *all_notes(const struct mirror *mirror)
+static const struct metadata_configs *all_notes(const struct metadata_image *image)
 {
-    return metadata_configs_find(mirror->image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+    return metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
 }
 
-static struct str note_key_of(const struct mirror_task *task, char room[NOTE_KEY_BYTES])
+static struct str note_key_of(const struct uuid *topic_id, int32_t index, char room[NOTE_KEY_BYTES])
 {
     char id[UUID_TEXT_LENGTH + 1];
 
-    uuid_format(&task->topic_id, id);
-    snprintf(room, NOTE_KEY_BYTES, NOTE_PREFIX "%s.%d", id, task->index);
+    uuid_format(topic_id, id);
+    snprintf(room, NOTE_KEY_BYTES, NOTE_PREFIX "%s.%d", id, index);
+    return str_of(room);
+}
+
+static struct str promotion_key_of(struct str topic, char room[EXTRA_KEY_BYTES_MAX])
+{
+    snprintf(room, EXTRA_KEY_BYTES_MAX, PROMOTED_PREFIX "%.*s", STR_FORMAT(topic));
     return str_of(room);
 }
 
@@ -72,7 +80,8 @@ void mirror_note_load(struct mirror_task *task, bool is_new_task)
 {
     const struct clock *clock = task->mirror->api->clock;
     char key[NOTE_KEY_BYTES];
-    struct str value = metadata_config_get(all_notes(task->mirror), note_key_of(task, key));
+    struct str value =
+        metadata_config_get(all_notes(task->mirror->image), note_key_of(&task->topic_id, task->index, key));
     int64_t age_ms;
 
     task->note = str_is_null(value) ? (struct mirror_note){0} : mirror_note_parse(&value);
@@ -90,7 +99,31 @@ void mirror_note_load(struct mirror_task *task, bool is_new_task)
               mirror_stop_name(task->stop), task->reason);
 }
 
+struct mirror_setting mirror_noted_promotion(const struct metadata_image *image, struct str topic)
+{
+    char key[EXTRA_KEY_BYTES_MAX];
+    struct mirror_setting noted;
+
+    mirror_setting_parse(metadata_config_get(all_notes(image), promotion_key_of(topic, key)), &noted);
+    return noted;
+}
+
 /* ---- writing ---- */
+
+bool mirror_note_make_stop(const struct metadata_image *image, const struct uuid *topic_id, int32_t index,
+                           enum mirror_stop stop, const char *reason, struct arena *arena,
+                           struct metadata_config *ret)
+{
+    char room[NOTE_KEY_BYTES];
+    struct str key = note_key_of(topic_id, index, room), value = metadata_config_get(all_notes(image), key);
+    enum mirror_stop before = str_is_null(value) ? MIRROR_STOP_NONE : mirror_note_parse(&value).stop;
+
+    if (before != MIRROR_STOP_NONE && before != MIRROR_STOP_SOURCE_CHANGED)
+        return false;
+    ret->name = str_of(arena_str_dup(arena, key));
+    ret->value = str_of(arena_printf(arena, "0 0 %s %s", mirror_stop_name(stop), reason));
+    return !str_is_null(ret->name) && !str_is_null(ret->value);
+}
 
 static void free_note_write(struct note_write *write)
 {
@@ -166,12 +199,12 @@ static void add_task_note(const struct mirror_task *task, struct note_write **wr
     /* A reason can quote the source, and Kafka's nodes would resolve a "${" in it. */
     for (char *dollar; (dollar = strchr(value, '$')) != NULL;)
         *dollar = '?';
-    add_note(task->mirror, write, note_key_of(task, key), str_of(value));
+    add_note(task->mirror, write, note_key_of(&task->topic_id, task->index, key), str_of(value));
 }
 
 static void add_stale_notes(struct mirror *mirror, struct note_write **write)
 {
-    const struct metadata_configs *all = all_notes(mirror);
+    const struct metadata_configs *all = all_notes(mirror->image);
 
     for (unsigned i = metadata_config_index(all, STR_LITERAL(NOTE_PREFIX)); all != NULL && i < all->count;
          i++) {
@@ -188,6 +221,65 @@ static void add_stale_notes(struct mirror *mirror, struct note_write **write)
     }
 }
 
+static bool is_mirror_setting(enum extra_config which)
+{
+    return which == EXTRA_TOPIC_MIRROR;
+}
+
+static void add_promotion_notes(struct mirror *mirror, struct note_write **write)
+{
+    char key_room[EXTRA_KEY_BYTES_MAX], value_room[MIRROR_SETTING_BYTES_MAX];
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; extra_config_next_if(mirror->image, is_mirror_setting, &cursor, &entry);) {
+        struct str topic = extra_entry_owner(mirror->image, &entry), key, value;
+        struct mirror_setting setting;
+
+        if (str_is_null(topic) || !mirror_setting_parse(entry.value, &setting) ||
+            setting.stage < MIRROR_STAGE_PROMOTING)
+            continue;
+        setting.stage = MIRROR_STAGE_PROMOTED;
+        key = promotion_key_of(topic, key_room);
+        value = mirror_setting_format(&setting, value_room);
+        if (!str_equal(value, metadata_config_get(all_notes(mirror->image), key)))
+            add_note(mirror, write, key, value);
+    }
+}
+
+/* A listing also lacks the topics that the mirror may not see, so the source is asked for such a name. */
+static bool has_source_lost(struct mirror_source *source, struct str name, struct mirror_setting noted)
+{
+    const struct source_topic *topic;
+
+    if (source == NULL || source_cluster_id(source) == NULL ||
+        !str_equal_text(noted.cluster_id, source_cluster_id(source)))
+        return false;
+    topic = source_find_topic(source, name);
+    if (topic == NULL)
+        source_refresh(source, name);
+    return topic != NULL && (topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+                             (topic->error == KAFKA_NONE && !uuid_equal(&topic->id, &noted.topic_id)));
+}
+
+static void add_stale_promotion_notes(struct mirror *mirror, struct note_write **write)
+{
+    const struct metadata_configs *all = all_notes(mirror->image);
+
+    for (unsigned i = metadata_config_index(all, STR_LITERAL(PROMOTED_PREFIX)); all != NULL && i < all->count;
+         i++) {
+        struct str topic = all->configs[i].name;
+        enum mirror_stage stage;
+
+        if (!str_take_prefix(&topic, PROMOTED_PREFIX))
+            return;
+        stage = topic_mirror_setting(mirror->image, topic).stage;
+        if (stage == MIRROR_STAGE_COPYING ||
+            (stage == MIRROR_STAGE_NONE &&
+             has_source_lost(mirror->source, topic, mirror_noted_promotion(mirror->image, topic))))
+            add_note(mirror, write, all->configs[i].name, str_null());
+    }
+}
+
 void mirror_notes_store(struct mirror *mirror)
 {
     struct note_write *write = NULL;
@@ -200,8 +292,11 @@ void mirror_notes_store(struct mirror *mirror)
         if (!task->is_retired)
             add_task_note(task, &write);
     }
-    if (metadata_is_first_active(mirror->api->metadata, mirror->image))
+    if (metadata_is_first_active(mirror->api->metadata, mirror->image)) {
+        add_promotion_notes(mirror, &write);
+        add_stale_promotion_notes(mirror, &write);
         add_stale_notes(mirror, &write);
+    }
     if (write == NULL)
         return;
     if (write->count == 0) {

@@ -264,10 +264,12 @@ static bool route_task(struct mirror_task *task, int64_t now_us)
 
 /* ---- planning ---- */
 
-/* A new leader epoch needs the step again, and the partition may get it after the image. */
+/* A new leader epoch needs the step again, and the partition may get it after the image. The step waits
+ * for the promotion's note, because an application may delete the topic as soon as it is promoted. */
 static void promote_task(struct mirror_plan *plan, struct mirror_task *task, int64_t now_us)
 {
-    if (mirror_task_begin_promotion(task, now_us))
+    if (mirror_noted_promotion(plan->mirror->image, str_of(task->topic)).stage != MIRROR_STAGE_NONE &&
+        mirror_task_begin_promotion(task, now_us))
         mirror_jobs_add(&plan->promotions, task, NULL);
     mirror_plan_after(plan->mirror, RETRY_US);
 }

@@ -6,6 +6,7 @@
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
+#include "broker/services/mirror/notes.h"
 #include "broker/services/mirror/topic_calls.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -23,7 +24,10 @@
 #define DESCRIBE_PER_TOPIC_US 10000 /* so the settings of 10,000 topics are compared every 100 seconds */
 #define PASS_ARENA_BYTES      ((size_t)1 << 30)
 #define PROBLEM_BYTES         700
-#define ATTACH_HINT           "to continue it from the source, run penstock mirror attach -t %.*s"
+#define ATTACH_HINT           "to continue it from the source, run penstock mirror attach %.*s"
+#define HIDDEN_REASON                                                                                        \
+    "the source's topic has got penstock.ttl.ms, which hides records from the mirror. Remove that setting "  \
+    "and delete the topic here to copy it again, or promote it with --force"
 
 /* The source's values in effect replace the defaults of this cluster, which could delete records sooner, or
  * refuse what the source's producers send. The last four are only read. */
@@ -371,18 +375,24 @@ static bool is_copy_of_listed(const struct mirror_topics *topics, struct mirror_
            uuid_equal(&setting.topic_id, &listed->id);
 }
 
+static bool source_hides_records(const struct topic_plan *plan)
+{
+    int64_t ttl_ms;
+
+    return str_parse_i64(described_value(plan, TOPIC_TTL_MS), &ttl_ms) && ttl_ms > 0;
+}
+
 /* Returns NULL, or why the source's topic cannot have a copy. */
 static const char *source_topic_fault(const struct topic_batch *batch, const struct topic_plan *plan)
 {
     struct mirror_setting theirs;
-    int64_t ttl_ms;
 
     if (described_value(plan, TOPIC_QUEUE).length > 0)
         return "it is part of a queue, and queues cannot be mirrored; leave it out of penstock.mirror.topics";
     if (described_value(plan, TOPIC_DELIVER_TO).length > 0)
         return "it is a delay topic, and delay topics cannot be mirrored; leave it out of "
                "penstock.mirror.topics";
-    if (str_parse_i64(described_value(plan, TOPIC_TTL_MS), &ttl_ms) && ttl_ms > 0)
+    if (source_hides_records(plan))
         return "it has penstock.ttl.ms, which hides records and transaction markers from the mirror; remove "
                "that setting at the source, or leave the topic out of penstock.mirror.topics";
     if (mirror_setting_parse(described_value(plan, TOPIC_MIRROR), &theirs) &&
@@ -423,7 +433,8 @@ static const char *local_topic_use(const struct metadata_image *image, struct st
 
 /* Only an operator makes a copy of a topic that may be in use. */
 static bool plan_existing_topic(struct topic_batch *batch, const struct metadata_image *image,
-                                const struct metadata_topic *local, struct topic_plan *plan)
+                                const struct metadata_topic *local, bool was_promoted,
+                                struct topic_plan *plan)
 {
     bool has_records = uuid_equal(&plan->note->written_id, &local->id);
     const char *fault = NULL, *use;
@@ -440,10 +451,29 @@ static bool plan_existing_topic(struct topic_batch *batch, const struct metadata
                     "a topic of this name %s here; " ATTACH_HINT
                     "; or delete it, or leave it out of penstock.mirror.topics",
                     use, STR_FORMAT(plan->name));
+    } else if (was_promoted) {
+        plan->may_attach = plan->is_related = true;
+        refuse_plan(plan, "it was promoted and then deleted here, and a new topic has its name; " ATTACH_HINT,
+                    STR_FORMAT(plan->name));
     } else {
         plan->step = STEP_CLOSE;
     }
     return true;
+}
+
+/* The tasks may have passed over hidden batches before this pass, so the stop lasts. If a write fails, the
+ * next pass repeats it. */
+static bool stop_hidden_copy(struct topic_batch *batch, const struct metadata_image *image,
+                             const struct metadata_topic *local)
+{
+    struct metadata_config *notes = arena_array(batch->arena, (size_t)local->partition_count, sizeof *notes);
+    unsigned count = 0;
+    const char *fault;
+
+    for (int32_t i = 0; notes != NULL && i < local->partition_count && count < BATCH_PARTITIONS; i++)
+        count += mirror_note_make_stop(image, &local->id, i, MIRROR_STOP_HIDDEN, HIDDEN_REASON, batch->arena,
+                                       &notes[count]);
+    return notes != NULL && topic_batch_store_extras(batch, notes, count, &fault);
 }
 
 static bool was_promoted_from(struct mirror_setting setting, struct str cluster_id,
@@ -459,6 +489,8 @@ static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *b
     const struct metadata_topic *local = metadata_topic_find(image, plan->name);
     struct mirror_setting setting = topic_mirror_setting(image, plan->name);
     struct mirror_setting theirs;
+    bool was_promoted =
+        was_promoted_from(mirror_noted_promotion(image, plan->name), topics->cluster_id, &plan->listed->id);
     const char *fault;
 
     mirror_setting_parse(described_value(plan, TOPIC_MIRROR), &theirs);
@@ -479,8 +511,16 @@ static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *b
         return true;
     if (local != NULL)
         plan->local_id = local->id;
+    if (is_copy_of_listed(topics, setting, plan->listed) && source_hides_records(plan) &&
+        !stop_hidden_copy(batch, image, local))
+        return false;
     if ((fault = source_topic_fault(batch, plan)) != NULL)
         refuse_plan(plan, "%s", fault);
+    else if (local == NULL && was_promoted)
+        refuse_plan(plan,
+                    "it was promoted and then deleted here; to copy it again, create it, and run penstock "
+                    "mirror attach %.*s",
+                    STR_FORMAT(plan->name));
     else if (local == NULL)
         plan->step = STEP_CREATE;
     else if (setting.stage != MIRROR_STAGE_NONE)
@@ -490,7 +530,7 @@ static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *b
                     "the topic of this name here %s; delete it, or leave it out of penstock.mirror.topics",
                     fault);
     else
-        return plan_existing_topic(batch, image, local, plan);
+        return plan_existing_topic(batch, image, local, was_promoted, plan);
     return true;
 }
 

@@ -4,6 +4,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch
@@ -117,7 +118,7 @@ def only_a_local_topic_that_never_had_records_is_closed():
     source.cli("produce", "-t", "b.empty", "-p", "1", stdin="remote\n")
     await_copy(source, target, "b.empty")
     await_setting(target, "b.empty", "retention.ms", "5000000")
-    for name, words in (("b.live", "mirror attach -t b.live"), ("b.emptied", "records of its own"), ("b.wide", "more partitions")):
+    for name, words in (("b.live", "mirror attach b.live"), ("b.emptied", "records of its own"), ("b.wide", "more partitions")):
         await_problem(target, name, words)
         assert (setting(target, name), setting(target, name, "retention.ms")) == ("", "99999999")
         target.cli("produce", "-t", name, stdin="still writable\n")
@@ -147,6 +148,57 @@ def a_promoted_topic_is_left_alone():
     target.restart()
     await_passes(target, "c")
     assert (setting(target, "c.moved"), setting(target, "c.moved", "retention.ms")) == ("promoted:" + ids, "-1")
+    target.stop()
+
+
+def a_promoted_topic_that_is_deleted_is_not_copied_again():
+    def note_records() -> int:
+        return sum(path.read_bytes().count(b"topic.promoted.k.gone") for path in Path(target.dir, "__cluster_metadata-0").glob("*.log"))
+
+    promoted = ("k.again", "k.gone", "k.replaced")
+    target = Target(source, "deleted", topics=r"k\..*", properties=QUICK).start()
+    for name in promoted:
+        create(source.client(), name)
+        source.cli("produce", "-t", name, stdin="1\n")
+        await_copy(source, target, name)
+    target.mirror("promote", "--force", "--execute")
+    for name in promoted:
+        assert target.client().delete_topic(name) == 0
+    target.restart()
+    await_passes(target, "k")
+    assert not names(target) & set(promoted)
+    create(target.client(), "k.again")
+    await_passes(target, "k")
+    assert setting(target, "k.again") == ""
+    await_problem(target, "k.again", "promoted and then deleted")
+
+    target.mirror("attach", "k.again", "--execute")
+    await_copy(source, target, "k.again")
+    before = note_records()
+    for name in ("k.gone", "k.replaced"):
+        source.client().delete_topic(name)
+    create(source.client(), "k.replaced")
+    await_closed(target, "k.replaced")
+    wait_for(lambda: note_records() > before, "the removal of the note", 60)
+    assert target.client().delete_topic("k.again") == 0
+    await_copy(source, target, "k.again")
+    target.stop()
+
+
+def a_copy_stops_when_its_source_begins_to_hide_records():
+    def stops() -> int:
+        return target.text().count("kind=records_hidden")
+
+    create(source.client(), "l.expiring", {}, 2)
+    source.cli("produce", "-t", "l.expiring", stdin="1\n")
+    target = Target(source, "hidden", topics=r"l\..*", properties=QUICK).start()
+    await_copy(source, target, "l.expiring")
+    assert alter(source.client(), TOPIC, "l.expiring", {"penstock.ttl.ms": "3600000"})[0] == 0
+    wait_for(lambda: stops() == 2, "the stop of both partitions", 60)
+    assert alter(source.client(), TOPIC, "l.expiring", {"penstock.ttl.ms": None})[0] == 0
+    target.restart()
+    await_passes(target, "l")
+    wait_for(lambda: "stopped" in target.mirror("status", "l.expiring", status=None).stdout, "the stop after the restart", 60)
     target.stop()
 
 
@@ -276,5 +328,6 @@ run(a_copy_has_the_settings_in_effect_and_follows_them, only_a_local_topic_that_
     two_brokers_that_mirror_each_other_keep_the_original_open, the_copy_of_the_schemas_stays_the_registry_s_own,
     a_topic_that_is_replaced_just_after_the_listing_changes_no_copy, a_topic_that_this_broker_writes_to_is_not_closed,
     a_copy_that_never_got_its_size_limit_is_writable_after_the_promotion, a_name_that_no_topic_can_have_is_ignored,
-    a_cluster_id_that_cannot_be_stored_is_refused)
+    a_cluster_id_that_cannot_be_stored_is_refused, a_promoted_topic_that_is_deleted_is_not_copied_again,
+    a_copy_stops_when_its_source_begins_to_hide_records)
 source.stop()
