@@ -6,6 +6,7 @@
 #include "broker/services/mirror/source.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
+#include "protocol/api.h"
 #include "protocol/link/backoff.h"
 
 #include "msg/fetch.h"
@@ -15,13 +16,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PAUSE_FIRST_US  20000
-#define PAUSE_MAX_US    2000000
-#define FAILURES_TO_LOG 8 /* about three seconds, so that an election is not logged */
+#define PAUSE_FIRST_US    20000
+#define PAUSE_MAX_US      2000000
+#define FAILURES_TO_LOG   8 /* about three seconds, so that an election is not logged */
+#define SETTINGS_VALID_US 10000000
 
-#define STOP_REMEDY     "Delete the topic here to copy it again, or promote it with --force"
-#define FULL_DISK_TEXT  "the disk of the copy is full; free some space"
-#define OFFLINE_TEXT    "the copy's log cannot be used; see penstock cluster status"
+#define STOP_REMEDY       "Delete the topic here to copy it again, or promote it with --force"
+#define FULL_DISK_TEXT    "the disk of the copy is full; free some space"
+#define OFFLINE_TEXT      "the copy's log cannot be used; see penstock cluster status"
 
 struct mirror_task *mirror_task_new(struct mirror *mirror, const struct metadata_topic *topic, int32_t index,
                                     const struct mirror_setting *setting)
@@ -61,6 +63,8 @@ struct mirror_task *mirror_task_new(struct mirror *mirror, const struct metadata
 
 void mirror_task_free(struct mirror_task *task)
 {
+    if (task->settings.is_pending)
+        source_cancel(&task->settings.request);
     list_remove(&task->link);
     partition_unref(task->partition);
     free(task->topic);
@@ -136,6 +140,7 @@ void mirror_task_doubt(struct mirror_task *task)
     task->listed_start = -1;
     task->question = MIRROR_ASK_RECORDS;
     task->is_doubted_again = true;
+    task->settings.valid_until_us = 0;
 }
 
 static void take_source_error(struct mirror_task *task, int16_t error)
@@ -251,6 +256,60 @@ static void add_latest_sample(struct mirror_task *task)
     task->samples[task->sample_count++] = task->latest;
 }
 
+/* ---- the source's settings ---- */
+
+static void take_task_settings(struct source_request *request, link_err_t error, const char *text,
+                               const void *message)
+{
+    struct mirror_task *task = CONTAINER_OF(request, struct mirror_task, settings.request);
+    const struct describe_configs_response *response = message;
+    struct mirror_settings_query *query = &task->settings;
+
+    (void)text;
+    query->is_pending = false;
+    if (error != LINK_ERR_NONE || response->results_count != 1 ||
+        response->results[0].error_code != KAFKA_NONE)
+        return;
+    query->valid_until_us = reactor_now_us(&task->mirror->reactor) + SETTINGS_VALID_US;
+    query->delete_retention_ms = INT64_MAX;
+    for (int32_t i = 0; i < response->results[0].configs_count; i++) {
+        struct str name = response->results[0].configs[i].name;
+        int64_t number;
+
+        if (!str_parse_i64(response->results[0].configs[i].value, &number))
+            continue;
+        if (str_equal(name, query->keys[0]))
+            query->delete_retention_ms = number;
+        else if (str_equal(name, query->keys[1]) && number > 0)
+            mirror_task_stop(task, MIRROR_STOP_HIDDEN,
+                             "the source's topic has got penstock.ttl.ms, which hides records from the "
+                             "mirror; remove that setting");
+    }
+}
+
+/* The task pauses, and then fetches the same records again. */
+static void ask_task_settings(struct mirror_task *task)
+{
+    struct mirror_settings_query *query = &task->settings;
+
+    wait_quietly(
+        task,
+        "the source does not report the topic's settings; the mirror's user needs DESCRIBE_CONFIGS on it");
+    if (query->is_pending)
+        return;
+    *query = (struct mirror_settings_query){
+        .request = {.api_key = API_DESCRIBE_CONFIGS,
+                    .version_min = 1,
+                    .version_max = 4,
+                    .body = &query->body,
+                    .on_response = take_task_settings},
+        .body = {.resources = &query->resource, .resources_count = 1},
+        .resource = {METADATA_RESOURCE_TOPIC, str_of(task->topic), query->keys, 2},
+        .keys = {STR_LITERAL("delete.retention.ms"), STR_LITERAL("penstock.ttl.ms")},
+        .is_pending = true};
+    source_send(task->mirror->source, SOURCE_ANY_BROKER, &query->request);
+}
+
 /* ---- responses ---- */
 
 int64_t mirror_task_fetch_offset(const struct mirror_task *task)
@@ -277,7 +336,11 @@ static void begin_copying(struct mirror_task *task, const struct wire_records *r
         .source_high_watermark = task->latest.offset,
         .compaction = task->compaction,
         .complete_us = task->offsets.end >= task->complete_offset ? task->complete_us : MIRROR_NEVER_US,
+        .has_old_settings = task->latest.sent_us >= task->settings.valid_until_us,
     };
+    if (!task->work.has_old_settings)
+        task->work.compaction.delete_retention_ms =
+            min_i64(task->compaction.delete_retention_ms, task->settings.delete_retention_ms);
 }
 
 static bool lags_source_start(const struct mirror_task *task)
@@ -451,6 +514,8 @@ void mirror_task_end_work(struct mirror_task *task)
         take_work_stop(task, work->stop, work->stop_offset);
     } else if (work->outcome != APPEND_OK) {
         take_work_failure(task, work->outcome);
+    } else if (work->needs_settings) {
+        ask_task_settings(task);
     } else {
         end_waiting(task);
         if (work->promotes)

@@ -5,8 +5,11 @@
 #ifndef PENSTOCK_BROKER_SERVICES_MIRROR_TASK_H
 #define PENSTOCK_BROKER_SERVICES_MIRROR_TASK_H
 
+#include "broker/services/mirror/source.h"
 #include "broker/services/mirror/work.h"
 #include "protocol/mirror_setting.h"
+
+#include "msg/describe_configs.h"
 
 #define MIRROR_SAMPLES_MAX          8
 #define MIRROR_NOTE_INTERVAL_MIN_MS 10000
@@ -29,6 +32,18 @@ struct mirror_note {
     int64_t complete_offset; /* these two are as in struct mirror_task */
     int64_t complete_ms;     /* since 1970; 0: unknown */
     enum mirror_stop stop;
+};
+
+/* The copy's settings follow the source's only after a while. So a task reads those itself on which it
+ * depends whether a record may be missing. */
+struct mirror_settings_query {
+    struct source_request request;
+    struct describe_configs_request body;
+    struct describe_configs_request_resource resource;
+    struct str keys[2];
+    bool is_pending;
+    int64_t valid_until_us; /* 0 if the settings must be read */
+    int64_t delete_retention_ms;
 };
 
 struct mirror_task {
@@ -83,6 +98,8 @@ struct mirror_task {
     /* At this time the source had nothing beyond complete_offset, or the copy was still empty. */
     int64_t complete_us; /* or MIRROR_NEVER_US */
     int64_t complete_offset;
+
+    struct mirror_settings_query settings;
 
     /* trouble */
     enum mirror_stop stop;

@@ -461,7 +461,7 @@ static bool plan_existing_topic(struct topic_batch *batch, const struct metadata
     return true;
 }
 
-/* The tasks may have passed over hidden batches before this pass, so the stop lasts. If a write fails, the
+/* The tasks may already have skipped hidden batches, so the stop lasts. If a write fails, the
  * next pass repeats it. */
 static bool stop_hidden_copy(struct topic_batch *batch, const struct metadata_image *image,
                              const struct metadata_topic *local)

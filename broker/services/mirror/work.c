@@ -204,11 +204,14 @@ static void append_fetched(struct mirror_work *work, int64_t end_offset)
                                        .leader_epoch = work->leader_epoch};
     struct record_batch_info batch;
     bool has_hole = false;
+    bool has_old_settings = work->has_old_settings && !work->is_unused;
 
-    if (may_have_missed_removal(work))
+    if (has_old_settings || may_have_missed_removal(work))
         batches.size_bytes = measure_until_hole(work, end_offset, &has_hole);
     if (has_hole && batches.size_bytes == 0) {
-        stop_work(work, MIRROR_STOP_TOO_FAR_BEHIND, end_offset);
+        work->needs_settings = has_old_settings;
+        if (!has_old_settings)
+            stop_work(work, MIRROR_STOP_TOO_FAR_BEHIND, end_offset);
         return;
     }
     work->outcome = partition_append_mirrored(work->partition, &batches);

@@ -24,10 +24,11 @@ struct mirror_work {
     struct partition *partition;
     const struct clock *clock;
     int32_t leader_epoch;
-    bool promotes;    /* the leader's step of a promotion, which needs no further input */
-    bool checks;      /* the records were fetched from the copy's last offset */
-    bool is_unused;   /* the log has never had a record, so it may begin where the source does */
-    uint8_t *records; /* in the source's response */
+    bool promotes;         /* the leader's step of a promotion, which needs no further input */
+    bool checks;           /* the records were fetched from the copy's last offset */
+    bool is_unused;        /* the log has never had a record, so it may begin where the source does */
+    bool has_old_settings; /* the source's settings must be read before a missing record is accepted */
+    uint8_t *records;      /* in the source's response */
     size_t records_bytes;
     int64_t source_start_offset; /* -1: unknown */
     int64_t source_high_watermark;
@@ -35,6 +36,7 @@ struct mirror_work {
     int64_t complete_us; /* as in struct mirror_task */
 
     /* out */
+    bool needs_settings; /* the next record is missing, and has_old_settings is set */
     enum append_outcome outcome;
     enum mirror_check check;
     enum mirror_stop stop;

@@ -290,6 +290,29 @@ def a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone():
     copy.stop()
 
 
+def a_hole_is_judged_by_the_settings_that_the_source_has_now():
+    def describe(request):
+        """The comparison of all settings gets no result, so the copies keep their old ones."""
+        return Source.DescribeConfigs(source, request) if "cleanup.policy" not in request["resources"][0]["configurationKeys"] else {"results": []}
+
+    source = Source(**{name: Topic(at(7, b"a"), settings=COMPACTED) for name in ("same", "lowered", "expiring")})
+    copy = Copy(source, "changed", faults=True).start()
+    copy.await_equal(*source.topics)
+    copy.kill()
+    source.DescribeConfigs = describe
+    source.topics["lowered"].settings["delete.retention.ms"] = str(HOUR_MS)
+    source.topics["expiring"].settings["penstock.ttl.ms"] = "1000"
+    for topic in source.topics.values():
+        topic.batches.append(at(10, b"b"))
+    copy.shift_clock(2 * HOUR_MS)
+    copy.start().await_equal("same")
+    wait_for(lambda: all(row["state"] == STOPPED or row["endOffset"] > 8 for row in map(copy.row, ("lowered", "expiring"))), "the decisions", 60)
+    assert [copy.row(name)["endOffset"] for name in ("lowered", "expiring")] == [8, 8]
+    copy.await_stop("lowered", "compacted offset 8", 8)
+    copy.await_stop("expiring", "penstock.ttl.ms", 8)
+    copy.stop()
+
+
 def a_rewritten_last_batch_is_compared_by_its_remaining_records():
     def thinned(*records: bytes, **more) -> bytes:
         return at(0, *records, records=b"".join(records), last_delta=2, **more)
@@ -412,4 +435,4 @@ run(the_status_exits_with_3_if_a_copy_is_only_behind,
     an_old_message_format_stops_the_copy_after_the_batches_before_it, a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone,
     a_rewritten_last_batch_is_compared_by_its_remaining_records, the_status_warns_at_half_of_the_tombstones_retention,
     a_failing_partition_waits_and_delays_no_other, a_note_is_hidden_and_goes_with_its_topic, a_copy_maps_no_segment,
-    a_throttled_response_says_nothing_about_the_end)
+    a_throttled_response_says_nothing_about_the_end, a_hole_is_judged_by_the_settings_that_the_source_has_now)
