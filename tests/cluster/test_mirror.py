@@ -194,6 +194,7 @@ class Round:
     def hold_at_reset(self) -> int:
         """Begins a promotion whose reset records cannot be committed, because a broker is missing. Returns that broker."""
         self.stop_producers()
+        self.await_copy_of(self.ends(source))  # without the broker, the high watermark could not reach the last records
         self.demand_replicas(3)
         absent = self.chance.choice(others(target.leader(self.ledger)))
         target.stop(absent)
