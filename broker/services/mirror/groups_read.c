@@ -92,7 +92,7 @@ static void find_next_source_broker(void *arg)
 static void list_groups_of_source_broker(struct group_round *round, int32_t broker)
 {
     struct list_groups_request request = {0};
-    struct list_groups_response response;
+    struct list_groups_response response = {0};
     struct source_query query = {{API_LIST_GROUPS, 0, 5, &request}, broker, .response = &response};
 
     if (!query_source(round, &query) || response.error_code != KAFKA_NONE) {
@@ -131,7 +131,7 @@ bool source_lists_all_groups(struct group_round *round)
 {
     struct describe_cluster_request request = {.include_cluster_authorized_operations = true,
                                                .endpoint_type = 1};
-    struct describe_cluster_response response;
+    struct describe_cluster_response response = {0};
     struct source_query query = {
         {API_DESCRIBE_CLUSTER, 0, 0, &request}, SOURCE_ANY_BROKER, .response = &response};
 

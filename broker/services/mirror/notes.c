@@ -84,7 +84,9 @@ void mirror_note_load(struct mirror_task *task, bool is_new_task)
         metadata_config_get(all_notes(task->mirror->image), note_key_of(&task->topic_id, task->index, key));
     int64_t age_ms;
 
-    task->note = str_is_null(value) ? (struct mirror_note){0} : mirror_note_parse(&value);
+    task->note = (struct mirror_note){0};
+    if (!str_is_null(value))
+        task->note = mirror_note_parse(&value);
     age_ms = clock_wall_ms(clock) - task->note.complete_ms;
     if (task->complete_us == MIRROR_NEVER_US && task->note.complete_ms > 0 && age_ms >= 0) {
         task->complete_us = clock_monotonic_us(clock) - age_ms * 1000;

@@ -262,7 +262,7 @@ void cluster_plan_format(const struct cluster_plan *plan, unsigned index, struct
     buf_free(&base.text);
     if (ret->status == PST_OK && plan->bound_host[0] != '\0')
         bind_to_own_address(plan, index, ret);
-    if (index > 0) {
+    if (index != 0) {
         move_http_listener(plan, index, "penstock.http.listener", ret);
         move_http_listener(plan, index, "penstock.registry.listener", ret);
         allow_own_http_host(&plan->nodes.at[index], ret);

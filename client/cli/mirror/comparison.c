@@ -263,7 +263,7 @@ static const char *header_difference(const struct record_batch_info *a, const st
 bool comparison_add(struct comparison *comparison, const struct stored_batch *batches[SIDE_COUNT])
 {
     const struct stored_batch *source = batches[SIDE_SOURCE], *copy = batches[SIDE_COPY];
-    int64_t offset = (source != NULL ? source : copy)->info.base_offset;
+    int64_t offset = batches[source != NULL ? SIDE_SOURCE : SIDE_COPY]->info.base_offset;
     bool are_equal = false;
 
     for (enum mirror_side side = 0; side < SIDE_COUNT; side++) {
