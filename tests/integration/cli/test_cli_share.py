@@ -109,7 +109,7 @@ def mistakes_are_explained() -> None:
                                 ("consume --share g nothing -e", 1, "there is no topic nothing"),
                                 ("consume --share plain jobs", 1, "not a share group"),
                                 ("groups reset-offsets plain --share -t jobs --to-latest", 1, "is a consumer group"),
-                                ("configs set -G g share.heartbeat.interval.ms=1", 1, "group.share.min.heartbeat.interval.ms")):
+                                ("configs set -G g share.heartbeat.interval.ms=1", 1, "in the range 5000 to 15000")):
         assert words in penstock(line, status=status), line
 
 
