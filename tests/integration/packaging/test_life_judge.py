@@ -114,7 +114,7 @@ def an_entry_that_outlives_its_fault_fails_the_run():
 
 def the_seeds_of_ci_have_every_step_of_a_single_node():
     steps = {step.name for seed in life_trial.IN_CI for step in life_history.draw(seed)}
-    assert steps == {*life_history.possible([], False), *life_history.possible(["upgrade", "back_up"], False)}
+    assert steps == {"move", *life_history.possible([], False), *life_history.possible(["upgrade", "back_up"], False)}
 
 
 run(only_a_reported_accident_excuses_a_missing_record, a_reported_loss_does_not_excuse_an_offset_that_returns, a_group_must_not_skip_a_record,
