@@ -194,9 +194,13 @@ class Round:
     def hold_at_reset(self) -> int:
         """Begins a promotion whose reset records cannot be committed, because a broker is missing. Returns that broker."""
         self.stop_producers()
-        self.await_copy_of(self.ends(source))  # without the broker, the high watermark could not reach the last records
+        # Without the broker, no high watermark rises. A new leader's may be below its end, so the broker must lead nothing when it stops.
+        leader = target.leader(self.ledger)
+        for topic in self.topics:
+            target.make_leader(leader, topic)
+        self.await_copy_of(self.ends(source))
         self.demand_replicas(3)
-        absent = self.chance.choice(others(target.leader(self.ledger)))
+        absent = self.chance.choice(others(leader))
         target.stop(absent)
         self.begin_promotion()
         self.await_state("promoting")
