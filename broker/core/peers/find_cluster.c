@@ -1,7 +1,5 @@
-#include "broker/core/options/cluster_options.h"
-#include "broker/core/peers/peers_internal.h"
+#include "broker/core/peers/controller_question.h"
 #include "common/minmax.h"
-#include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "msg/describe_cluster.h"
 #include "protocol/api.h"
@@ -17,12 +15,8 @@
 /* A DescribeCluster request to one controller. The calling thread waits while the peers thread does the
  * I/O. */
 struct cluster_id_lookup {
-    struct peer_request request;
-    struct peers *peers;
+    struct controller_question question;
     struct describe_cluster_request body;
-    const struct controller_address *address;
-    struct peer_connection *connection;
-    struct completion done;
     bool found;
     bool has_our_id;        /* the active controller has this broker's node.id */
     unsigned too_old_count; /* controllers in this round that do not support the request */
@@ -33,13 +27,14 @@ struct cluster_id_lookup {
 
 static void refuse_controller(struct cluster_id_lookup *lookup, const char *why)
 {
-    buf_printf(lookup->messages, "%s:%u: %s\n", lookup->address->host, lookup->address->port, why);
+    buf_printf(lookup->messages, "%s:%u: %s\n", lookup->question.address->host,
+               lookup->question.address->port, why);
 }
 
 static void note_cluster(struct peer_request *request, link_err_t error, const char *text,
                          const void *message)
 {
-    struct cluster_id_lookup *lookup = CONTAINER_OF(request, struct cluster_id_lookup, request);
+    struct cluster_id_lookup *lookup = CONTAINER_OF(request, struct cluster_id_lookup, question.request);
     const struct describe_cluster_response *response = message;
 
     if (error != LINK_ERR_NONE) {
@@ -48,7 +43,7 @@ static void note_cluster(struct peer_request *request, link_err_t error, const c
         buf_printf(lookup->messages, "%s\n", text);
     } else if (response->error_code != KAFKA_NONE) {
         refuse_controller(lookup, kafka_error_text(response->error_code));
-    } else if (response->controller_id == lookup->peers->options->node_id) {
+    } else if (response->controller_id == lookup->question.peers->options->node_id) {
         lookup->has_our_id = true;
         buf_printf(lookup->messages,
                    "error: node.id=%" PRId32 " is the id of a controller: give this broker a node.id that no "
@@ -61,42 +56,18 @@ static void note_cluster(struct peer_request *request, link_err_t error, const c
         lookup->ret[response->cluster_id.length] = '\0';
         lookup->found = true;
     }
-    completion_signal(&lookup->done);
-}
-
-static void begin_cluster_id_lookup(void *arg)
-{
-    struct cluster_id_lookup *lookup = arg;
-
-    lookup->connection =
-        peer_connection_new(lookup->peers, PEER_CONTROLLER, lookup->address->host, lookup->address->port);
-    if (lookup->connection == NULL) {
-        note_cluster(&lookup->request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
-        return;
-    }
-    peer_connection_mute(lookup->connection);
-    peer_connection_send(lookup->connection, &lookup->request);
-}
-
-static void end_cluster_id_lookup(void *arg)
-{
-    struct cluster_id_lookup *lookup = arg;
-
-    peer_connection_free(lookup->connection);
+    completion_signal(&lookup->question.done);
 }
 
 static bool request_cluster_id(struct cluster_id_lookup *lookup, int64_t timeout_ms)
 {
-    lookup->request = (struct peer_request){.api_key = API_DESCRIBE_CLUSTER,
-                                            .version_min = 1,
-                                            .version_max = 2,
-                                            .body = &lookup->body,
-                                            .timeout_ms = min_i64(timeout_ms, ATTEMPT_MS),
-                                            .on_response = note_cluster};
-    completion_init(&lookup->done);
-    reactor_run(&lookup->peers->reactor, begin_cluster_id_lookup, lookup);
-    completion_wait(&lookup->done);
-    reactor_run(&lookup->peers->reactor, end_cluster_id_lookup, lookup);
+    lookup->question.request = (struct peer_request){.api_key = API_DESCRIBE_CLUSTER,
+                                                     .version_min = 1,
+                                                     .version_max = 2,
+                                                     .body = &lookup->body,
+                                                     .timeout_ms = min_i64(timeout_ms, ATTEMPT_MS),
+                                                     .on_response = note_cluster};
+    controller_question_ask(&lookup->question);
     return lookup->found;
 }
 
@@ -104,7 +75,7 @@ enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char
                                    struct buf *messages)
 {
     struct cluster_id_lookup lookup = {
-        .peers = peers, .ret = ret, .ret_size = ret_size, .messages = messages};
+        .question.peers = peers, .ret = ret, .ret_size = ret_size, .messages = messages};
     int64_t until_us = peers_deadline_us(peers, timeout_ms);
     size_t initial_length = messages->length;
     struct controller_addresses controllers;
@@ -134,7 +105,7 @@ enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char
             messages->length = initial_length; /* keep only the errors of the last round */
             i = 0;
         }
-        lookup.address = &controllers.at[i];
+        lookup.question.address = &controllers.at[i];
         if (request_cluster_id(&lookup, left_us / 1000 + 1))
             return PST_OK;
         if (lookup.has_our_id) /* fail before the node id is written into the new log directories */

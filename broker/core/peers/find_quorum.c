@@ -1,7 +1,5 @@
 /* Asks a controller who the voters are, for a node that has not started its broker. */
-#include "broker/core/options/cluster_options.h"
-#include "broker/core/peers/peers_internal.h"
-#include "common/os/completion.h"
+#include "broker/core/peers/controller_question.h"
 #include "msg/describe_cluster.h"
 #include "msg/describe_quorum.h"
 #include "protocol/api.h"
@@ -14,11 +12,7 @@
 
 /* The calling thread waits while the peers thread does the I/O. */
 struct quorum_lookup {
-    struct peer_request request;
-    struct peers *peers;
-    struct peer_connection *connection;
-    struct completion done;
-    struct controller_address address;
+    struct controller_question question;
     const char *cluster_id;
     struct controller_address leader; /* its port is 0 if it is unknown */
     bool is_our_cluster;
@@ -30,7 +24,7 @@ struct quorum_lookup {
 static void note_active_controller_address(struct peer_request *request, link_err_t error, const char *text,
                                            const void *message)
 {
-    struct quorum_lookup *lookup = CONTAINER_OF(request, struct quorum_lookup, request);
+    struct quorum_lookup *lookup = CONTAINER_OF(request, struct quorum_lookup, question.request);
     const struct describe_cluster_response *response = message;
 
     (void)text;
@@ -43,13 +37,13 @@ static void note_active_controller_address(struct peer_request *request, link_er
                  STR_FORMAT(response->brokers[i].host));
         lookup->leader.port = (uint16_t)response->brokers[i].port;
     }
-    completion_signal(&lookup->done);
+    completion_signal(&lookup->question.done);
 }
 
 static void note_quorum_description(struct peer_request *request, link_err_t error, const char *text,
                                     const void *message)
 {
-    struct quorum_lookup *lookup = CONTAINER_OF(request, struct quorum_lookup, request);
+    struct quorum_lookup *lookup = CONTAINER_OF(request, struct quorum_lookup, question.request);
     const struct describe_quorum_response *response = message;
 
     (void)text;
@@ -58,45 +52,24 @@ static void note_quorum_description(struct peer_request *request, link_err_t err
                            response->topics[0].partitions[0].error_code == KAFKA_NONE;
     if (lookup->is_described)
         lookup->reader(lookup->arg, response->topics[0].partitions);
-    completion_signal(&lookup->done);
-}
-
-static void begin_quorum_lookup(void *arg)
-{
-    struct quorum_lookup *lookup = arg;
-
-    lookup->connection =
-        peer_connection_new(lookup->peers, PEER_CONTROLLER, lookup->address.host, lookup->address.port);
-    if (lookup->connection == NULL) {
-        lookup->request.on_response(&lookup->request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
-        return;
-    }
-    peer_connection_mute(lookup->connection);
-    peer_connection_send(lookup->connection, &lookup->request);
-}
-
-static void end_quorum_lookup(void *arg)
-{
-    struct quorum_lookup *lookup = arg;
-
-    peer_connection_free(lookup->connection);
+    completion_signal(&lookup->question.done);
 }
 
 static void ask_one_controller(struct quorum_lookup *lookup, const struct peer_request *request)
 {
-    lookup->request = *request;
-    lookup->request.timeout_ms = ATTEMPT_MS;
-    completion_init(&lookup->done);
-    reactor_run(&lookup->peers->reactor, begin_quorum_lookup, lookup);
-    completion_wait(&lookup->done);
-    reactor_run(&lookup->peers->reactor, end_quorum_lookup, lookup);
+    lookup->question.request = *request;
+    lookup->question.request.timeout_ms = ATTEMPT_MS;
+    controller_question_ask(&lookup->question);
 }
 
 bool peers_find_quorum(struct peers *peers, const struct controller_address *address, const char *cluster_id,
                        quorum_reader reader, void *arg)
 {
-    struct quorum_lookup lookup = {
-        .peers = peers, .address = *address, .cluster_id = cluster_id, .reader = reader, .arg = arg};
+    struct quorum_lookup lookup = {.question.peers = peers,
+                                   .question.address = address,
+                                   .cluster_id = cluster_id,
+                                   .reader = reader,
+                                   .arg = arg};
     const struct describe_cluster_request cluster = {.endpoint_type = ENDPOINT_CONTROLLERS};
     struct describe_quorum_request_partition_data partition = {0};
     struct describe_quorum_request_topic_data topic = {
@@ -117,7 +90,7 @@ bool peers_find_quorum(struct peers *peers, const struct controller_address *add
         return false;
     ask_one_controller(&lookup, &describe);
     if (!lookup.is_described && lookup.leader.port != 0) { /* this node's options may not list the leader */
-        lookup.address = lookup.leader;
+        lookup.question.address = &lookup.leader;
         ask_one_controller(&lookup, &describe);
     }
     return lookup.is_described;
