@@ -1,4 +1,4 @@
-# Publishes the files of `make release` for a tag such as v0.5.0. conf/packages/README.md describes the procedure.
+# Publishes the files of `make release` for a tag such as v0.6.0. conf/packages/README.md describes the procedure.
 name: Release
 
 on:
