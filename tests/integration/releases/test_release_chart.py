@@ -88,7 +88,7 @@ def render(chart, name, values, version):
     objects = {"%s %s" % key: by_names(each) for key, each in parse_objects(re.sub(version, "VERSION", done.stdout)).items()}
     for each in objects.values():
         if each["kind"] == "Secret":
-            each.update(mark_varying(each, {"data", "stringData", "penstock/checksum"}))
+            each.update(mark_varying(each, {"data", "stringData", "penstock/checksum", "penstock/renew-after"}))
     return {"status": 0, "objects": objects}
 
 
