@@ -1,6 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """What the Helm chart renders, alone, as a dependency and in an upgrade. tests/deploy/test_kubernetes.py installs it."""
-import json, os, re, subprocess, sys
+import json, os, re, shutil, subprocess, sys
 from pathlib import Path
 
 from tests import ROOT
@@ -181,8 +181,26 @@ def the_values_name_a_dependency_unless_it_has_data():
     assert service("", *ONLINE) == service("penstock.useReleaseName=false", *ONLINE) == plain, "the release is installed again"
     for version, kind in ("apps/v1", "StatefulSet"), ("v1", "Service"):
         api.objects = [{"apiVersion": version, "kind": kind, "metadata": {"name": "kafka"}}]
-        assert "set penstock.nameOverride" in template("penstock.secured=false", *UPGRADE, chart=PARENT).stderr, "the name is the application's"
-        assert service("penstock.nameOverride=penstock", *UPGRADE) == own
+        assert service("", *UPGRADE) == service("penstock.nameOverride=penstock", *UPGRADE) == own, "the name is the application's"
+        assert "set penstock.nameOverride" in template("penstock.secured=false,penstock.useReleaseName=true", *UPGRADE, chart=PARENT).stderr
+
+
+def a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create():
+    parent = Path(TMP, "created", "kafka")
+    parent.parent.mkdir()
+    subprocess.run(["helm", "create", parent], check=True)
+    for unknown_to_the_mock in "deployment.yaml", "serviceaccount.yaml", "tests/test-connection.yaml":
+        (parent / "templates" / unknown_to_the_mock).unlink()
+    shutil.copytree(CHART, parent / "charts/penstock")
+
+    def names(kind, *flags):
+        return re.findall(r"(?m)^kind: %s\nmetadata:\n  name: (\S+)" % kind, render("penstock.secured=false", *flags, chart=parent))
+
+    api.objects = []
+    assert names("StatefulSet", *ONLINE) == ["kafka-penstock"] and names("Service", *ONLINE).count("kafka") == 1
+    assert names("StatefulSet") == ["kafka"], "Argo CD may have volumes with this name"
+    api.objects = [parse_objects(render("penstock.secured=false", chart=parent))["StatefulSet", "kafka"]]
+    assert names("StatefulSet", *ONLINE) == ["kafka"], "Helm takes over from Argo CD"
 
 
 def applications_of_0_5_0_find_a_new_dependency():
@@ -211,4 +229,4 @@ run(the_plain_manifests_are_current, the_chart_names_this_releases_images, own_s
     the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained,
     the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
     an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, applications_of_0_5_0_find_a_new_dependency,
-    the_schema_and_the_broker_know_the_same_fields)
+    a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, the_schema_and_the_broker_know_the_same_fields)

@@ -37,7 +37,8 @@
 {{- end }}
 
 {{- /* By default, the objects have the release's name and the selector `app`. An override gives them Helm's usual name and selector.
-The values alone decide that, unless the release already has data: its claims have the old name, and a selector cannot change. */}}
+The values decide that, with two exceptions. A release that already has data keeps its name, because the claims have that name and a selector
+cannot change. A new dependency avoids the release's name if the application has that name. */}}
 {{- define "penstock.chooseNames" }}
 {{- $release := .Release.Name }}
 {{- $chart := include "penstock.name" . }}
@@ -62,7 +63,8 @@ The values alone decide that, unless the release already has data: its claims ha
 {{- if not (contains "/charts/" .Template.BasePath) }}
 {{- $isPlain = true }}
 {{- else if not (include "penstock.hasLeftClaim" (list .Release $usual "app.kubernetes.io/instance")) }}
-{{- $isPlain = or (ne $choice "false") (include "penstock.hasLeftClaim" (list .Release $release "app")) }}
+{{- $isWanted := and (ne $choice "false") (not (include "penstock.applicationHasReleaseName" .)) }}
+{{- $isPlain = or $isWanted (include "penstock.hasLeftClaim" (list .Release $release "app")) }}
 {{- end }}
 {{- end }}
 {{- if $isPlain }}
@@ -79,6 +81,29 @@ further name, because that would replace its certificate during the upgrade. */}
 {{- else }}
 {{- $_ = set . "FullName" $usual }}
 {{- $_ = set . "Selector" (dict "app.kubernetes.io/name" $chart "app.kubernetes.io/instance" $release) }}
+{{- end }}
+{{- end }}
+
+{{- /* Is empty unless another Service or StatefulSet has the release's name. */}}
+{{- define "penstock.isReleaseNameTaken" }}
+{{- $owner := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $service := lookup "v1" "Service" .Release.Namespace .Release.Name }}
+{{- $isOther := or $owner (and $service (ne (toJson (dig "spec" "selector" dict $service)) (toJson (dict "app" .Release.Name)))) }}
+{{- if and $isOther (not (dig "metadata" "annotations" "penstock/fixed-values" "" $owner)) }}true{{ end }}
+{{- end }}
+
+{{- /* Is empty unless the release's name is taken, or the parent has the name helper of `helm create` and that helper gives this name by default.
+The parent's values are not visible here. Without access to the cluster, the result is empty, because volumes with the release's name may exist. */}}
+{{- define "penstock.applicationHasReleaseName" }}
+{{- $parent := splitList "/" .Template.BasePath | first }}
+{{- if or (not (contains $parent .Release.Name)) (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
+{{- include "penstock.isReleaseNameTaken" . }}
+{{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
+{{- /* An empty definition replaces no template, so it only keeps `include` from failing if the parent lacks the helper. */}}
+{{- $helper := print $parent ".fullname" }}
+{{- $context := dict "Release" .Release "Template" .Template "Chart" (dict "Name" $parent) "Values" (pick .Values "global") }}
+{{- $parentName := tpl (printf "{{ define %q }}{{ end }}{{ include %q . }}" $helper $helper) $context | trim }}
+{{- if or (eq $parentName .Release.Name) (include "penstock.isReleaseNameTaken" .) }}true{{ end }}
 {{- end }}
 {{- end }}
 

@@ -9,10 +9,7 @@
 {{- end }}
 {{- end }}
 {{- if and (contains "/charts/" .Template.BasePath) (not .Installed) (eq $name .Release.Name) }}
-{{- $owner := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $service := lookup "v1" "Service" .Release.Namespace $name }}
-{{- $isTaken := or $owner (and $service (ne (toJson (dig "spec" "selector" dict $service)) (toJson .Selector))) }}
-{{- if and $isTaken (not (dig "metadata" "annotations" "penstock/fixed-values" "" $owner)) }}
+{{- if include "penstock.isReleaseNameTaken" . }}
 {{- fail (printf "another Service or StatefulSet is already named %s; set %s.nameOverride=penstock" $name .Chart.Name) }}
 {{- end }}
 {{- end }}
