@@ -304,7 +304,7 @@ class Bench:
                 for broker, start_ms in zip(ordered, footprint.starts_ms(ordered, anew=True)):
                     self.series.measure(broker.name, PLAIN, lambda: {PLAIN: {"ms": start_ms, "MB": broker.rss_mb(), **self.local_cost(broker)}})
 
-    def report(self) -> str:
+    def report(self, with_other_build: bool = True) -> str:
         series, many = self.series, "start with {:,} objects".format(self.objects)
         figures = [*((row + label, row, key, "kafka") for row in (UPLOAD, READ)
                      for label, key in ((", CPU-ms/GB of the process", "process"), (", CPU-ms/GB with writeback", "total"))),
@@ -316,7 +316,8 @@ class Bench:
         figures += [(store + row + label, store + row, key, "before") for store in (IN_DIRECTORY, IN_S3) for row in (UPLOAD, READ)
                     for label, key in ((", CPU-ms/GB", "process"), (", MB/s", "MB/s"))]
         rows = [[label, spread(series.values(row, "penstock", key)), other, spread(series.values(row, other, key)),
-                 spread(series.ratios(row, "penstock", other, key), 2)] for label, row, key, other in figures if series.values(row, "penstock", key)]
+                 spread(series.ratios(row, "penstock", other, key), 2)] for label, row, key, other in figures
+                if series.values(row, "penstock", key) and (with_other_build or other != "before")]
         return "%s\n\n%s A pass has %d MiB." % (table([["figure", "Penstock", "compared with", "its figure", "ratio"], *rows]),
                                                 series.describe(self.conditions), self.size_bytes >> 20)
 
@@ -338,10 +339,10 @@ def main() -> int:
                 bench.series.attempt(part, getattr(bench, part))
             except install.Skip as why:
                 bench.series.notes.append("Left out: %s: %s." % (part, why))
-        text = bench.report()
+        text, recorded = bench.report(), bench.report(with_other_build=False)
     print(text)
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "tiered figures", text, "tests/bench/tiered.py")
+        record(os.path.join(HERE, "DETAILS.md"), "tiered figures", recorded, "tests/bench/tiered.py")
     return 1 if bench.series.failures else 0
 
 
