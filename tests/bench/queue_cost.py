@@ -42,7 +42,7 @@ class QueueWorker(Worker):
 
 class QueueServer:
     name = "auto"
-    QUEUE = "mail"  # as in the manual
+    QUEUE = "thumbnails"  # as in the manual
 
     def __init__(self, broker: Penstock, folder: str) -> None:
         self.http, self.process, self.program = broker.server, broker.process, Path(folder, "worker.mjs")

@@ -239,16 +239,16 @@ def the_manuals_worker_goes_on_beside_a_slow_job() -> None:
     if not shutil.which("node"):
         left_out("the manual's worker needs node")
         return
-    queue, path = create_queue(broker, "mail", max_attempts=2, backoff_ms=[1]), Path(TMP, "worker.mjs")
+    queue, path = create_queue(broker, "thumbnails", max_attempts=2, backoff_ms=[1]), Path(TMP, "worker.mjs")
     program, = (block.text for block in manual.blocks("broker/docs/http-queue.md") if "tested by" in block.notes)
     path.write_text(program.replace("console.log(body);", 'if (body === "slow") await sleep(1e6); console.log(body.trim());'))
     queue.put({"body": "slow"})
     with subprocess.Popen(["node", path, "http://127.0.0.1:%d" % broker.http_port], stdout=subprocess.PIPE) as process:
         try:
-            wait_for(lambda: broker.get("/queues/mail")["status"]["running"] == 1, "the slow job", 60)
+            wait_for(lambda: broker.get("/queues/thumbnails")["status"]["running"] == 1, "the slow job", 60)
             queue.put({"body": None}, {"body": "quick"})
             wanted = {"ready": 0, "running": 1, "dead": 1}
-            wait_for(lambda: wanted.items() <= broker.get("/queues/mail")["status"].items(), "the end of the other jobs", 60)
+            wait_for(lambda: wanted.items() <= broker.get("/queues/thumbnails")["status"].items(), "the end of the other jobs", 60)
         finally:
             process.kill()
         assert process.stdout.read() == b"quick\n"
