@@ -6,7 +6,8 @@ from typing import Any
 from tests import ROOT
 from tests.clients.decoders import python_with_judges
 from tests.clients.install import CACHE, HERE, copied, installed, need, need_go
-from tests.harness import manual, penstock
+from tests.harness import penstock
+from tests.harness.reader import Reader
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.schemas import ADDRESS_SUBJECTS, FORMATS, Schemas, address_schema, order_schema
@@ -77,7 +78,7 @@ def confluent_tests(suite: Any, part: str) -> None:
 
 def guide() -> None:
     wrapper = {"BASH_FUNC_python3%%": '() { "%s" "$@"; }' % python_with_judges()}
-    manual.Session("broker/docs/schema-registry.md", "tests/clients/registry_clients.py").run(**wrapper)
+    Reader("tests/clients/registry_clients.py", variables=wrapper).follow("broker/docs/schema-registry.md")
 
 
 def registry_clients(suite: Any) -> None:

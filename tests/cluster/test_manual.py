@@ -5,22 +5,14 @@ import os
 
 from tests.clients.install import tail
 from tests.cluster import combined
-from tests.harness.manual import Session
+from tests.harness.reader import Reader
 
-
-class ClusterSession(Session):
-    def install_wrappers(self) -> None:
-        super().install_wrappers()
-        with open(os.path.join(self.control, "defaults.properties"), "a") as f:
-            # with a longer session, a busy machine does not fence a broker in the middle of a procedure
-            f.writelines(line + "\n" for line in [*combined.controller_settings(), "broker.session.timeout.ms=9000"])
-
-
-session = ClusterSession("broker/docs/cluster-operations.md", tester="tests/cluster/test_manual.py")
+# With a longer session, a busy machine does not fence a broker in the middle of a procedure.
+reader = Reader("tests/cluster/test_manual.py", [*combined.controller_settings(), "broker.session.timeout.ms=9000"])
 try:
-    session.run(seconds=combined.START_SECONDS)
+    reader.follow("broker/docs/cluster-operations.md", combined.START_SECONDS)
 except AssertionError:
-    for log in sorted(glob.glob(os.path.join(session.folder, "node*.log"))):
+    for log in sorted(glob.glob(os.path.join(reader.home, "node*.log"))):
         print(log, tail(log, 15))
     raise
 print("ok")

@@ -1,14 +1,14 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""The manual's code blocks work, the commands, options and limits that it names exist, and every Markdown link resolves.
+"""A reader can follow the manual from start to end, the commands, options and limits that it names exist, and every Markdown link resolves.
 
 Arguments restrict the test to the pages whose paths contain one of them."""
 import functools, glob, os, re, shutil, subprocess, sys, urllib.parse
-from concurrent.futures import ThreadPoolExecutor
 
 from tests import ROOT
 from tests.bench import chart
-from tests.harness.manual import FENCE, PROGRAMS, Session, blocks, pages, read
+from tests.harness.manual import PROGRAMS, blocks, indexed_pages, pages, prose, read
 from tests.harness.penstock import TMP
+from tests.harness.reader import Reader
 
 CODE_SPAN = re.compile(r"`([^`]+)`")
 INVOCATION = re.compile(r"(?:^|[;&|(]|\bsudo(?: -u \w+)?|\bexec(?: -\w+)* \S+(?: --)?) *(?:\w+=\S* +)*(penstockd?) +([^;&|)<>#\n]*)", re.M)
@@ -22,10 +22,6 @@ def markdown_files():
     for folder, folders, names in os.walk(ROOT):
         folders[:] = [name for name in folders if name not in (".git", "build", "node_modules")]
         yield from (os.path.relpath(os.path.join(folder, name), ROOT) for name in names if name.endswith(".md"))
-
-
-def prose(page):
-    return FENCE.sub("", read(page))
 
 
 @functools.cache
@@ -106,17 +102,17 @@ def wrong_limits(page):
             yield "%s: %s is given as %s%s, but the code has %s" % (page, name, number, unit, defined)
 
 
-def page_failures(page):
+def page_failures(reader, page):
+    if "<!-- setup" in read(page):
+        yield "%s: a reader does not see a setup comment, so show its commands in a block" % page
+    if page not in indexed_pages():
+        yield "%s: the index lacks this page" % page
     try:
-        failures = [*unknown_names(page), *wrong_limits(page)]
-        session = Session(page)
+        yield from unknown_names(page)
+        yield from wrong_limits(page)
+        reader.follow(page)
     except AssertionError as failure:
-        return [str(failure)]
-    try:
-        session.run()
-    except AssertionError as failure:
-        failures.append(str(failure))
-    return failures
+        yield str(failure)
 
 
 def broken_installed_links():
@@ -126,20 +122,22 @@ def broken_installed_links():
     return [failure for page in filter(is_chosen, pages()) for failure in broken_links(os.path.join(folder, page))]
 
 
-def pages_without_index_entry():
-    index = read("broker/docs/README.md")
-    return ["%s: the index lacks this page" % page for page in filter(is_chosen, pages())
-            if not page.endswith("README.md") and not re.search(r"[(/]%s\)" % os.path.basename(page), index)]
+def all_failures(chosen):
+    reader = Reader()
+    for page in chosen:
+        yield from page_failures(reader, page)
+    for page in filter(is_chosen, markdown_files()):
+        yield from broken_links(page)
+    yield from wrong_limits("broker/core/BUDGETS.md")
+    yield from broken_installed_links()
+    if chart.CHART.read_text(encoding="utf-8") != chart.svg():
+        yield "the README's chart is out of date: run python3 -m tests.bench.chart"
 
 
-chosen = list(filter(is_chosen, pages()))
+chosen, failures = list(filter(is_chosen, pages())), 0
 assert chosen, "no page matches"
-with ThreadPoolExecutor(3) as pool:
-    failures = [failure for found in pool.map(page_failures, chosen) for failure in found]
-failures += [failure for page in filter(is_chosen, markdown_files()) for failure in broken_links(page)]
-failures += wrong_limits("broker/core/BUDGETS.md")
-failures += broken_installed_links() + pages_without_index_entry()
-if chart.CHART.read_text(encoding="utf-8") != chart.svg():
-    failures.append("the README's chart is out of date: run python3 -m tests.bench.chart")
-print("\n".join([*failures, "%d pages, %d failures" % (len(chosen), len(failures))]))
+for failure in all_failures(chosen):
+    print(failure, flush=True)
+    failures += 1
+print("%d pages, %d failures" % (len(chosen), failures))
 sys.exit(bool(failures))
