@@ -1,10 +1,17 @@
 #include "broker/services/http/http_guard.h"
 
+#include "broker/core/options/environment.h"
+
 #include <arpa/inet.h>
 #include <strings.h>
 
 #define FORBIDDEN 403
 #define BAD_TYPE  415
+
+const char *http_hosts_setting(void)
+{
+    return environment_is_container() ? "the variable KAFKA_PENSTOCK_HTTP_HOSTS" : "penstock.http.hosts";
+}
 
 struct str http_host_name(struct str host)
 {
@@ -127,8 +134,8 @@ int http_guard(const struct http_head *head, const char *hosts, struct buf *deta
         buf_printf(detail,
                    "a page of origin %.200s may not make changes; if that is a proxy for this broker, make "
                    "it forward the Host header with its port (nginx: proxy_set_header Host $http_host), or "
-                   "add that origin to penstock.http.hosts",
-                   head->origin);
+                   "add that origin to %s",
+                   head->origin, http_hosts_setting());
         return FORBIDDEN;
     }
     if (head->fetch_site != NULL && strcmp(head->fetch_site, "same-origin") != 0 &&

@@ -28,6 +28,8 @@ int http_guard(const struct http_head *head, const char *hosts, struct buf *deta
  * cannot have. Only requests without credentials need this check, because browsers send credentials to a
  * single origin. */
 bool http_host_is_known(const char *host, const char *hosts, const char *name);
+/* Returns the name of penstock.http.hosts for a message: in the container image, that of its variable. */
+const char *http_hosts_setting(void);
 /* Returns the host part of "host:port", "[host]:port" or "scheme://host:port". */
 struct str http_host_name(struct str host);
 

@@ -1,6 +1,7 @@
 #include "broker/services/http/http_login.h"
 
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/options/environment.h"
 #include "broker/core/options/listener_rules.h"
 #include "broker/core/options/listener_tls.h"
 #include "broker/core/options/options.h"
@@ -417,6 +418,23 @@ static void respond_refused(struct http_exchange *exchange, bool wants_login, co
                  metadata_cluster_id(exchange->call.admin->api->metadata));
 }
 
+/* A request through a container's published port comes from another address, even if the user is on the
+ * same machine. */
+static void refuse_remote_anonymous(struct http_exchange *exchange)
+{
+    if (environment_is_container())
+        http_problem(
+            &exchange->call, 403, NULL, NULL,
+            "anonymous requests are accepted only from inside the broker's container; to accept them from "
+            "everybody who reaches the port, start the container with the variable "
+            "KAFKA_PENSTOCK_HTTP_ANONYMOUS=true, and publish the port only on 127.0.0.1");
+    else
+        http_problem(&exchange->call, 403, NULL, NULL,
+                     "anonymous requests are accepted only from the broker's own machine%s; set "
+                     "penstock.http.anonymous=true to accept them from any host",
+                     exchange->proxied ? ", and not through a proxy" : "");
+}
+
 static bool admit_anonymous(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;
@@ -426,18 +444,14 @@ static bool admit_anonymous(struct http_exchange *exchange)
         (!may_be_anonymous_here(exchange) && uses_sasl(exchange))) {
         respond_refused(exchange, true, "log in with a user name and password, or a token");
     } else if (!may_be_anonymous_here(exchange)) {
-        http_problem(call, 403, NULL, NULL,
-                     "anonymous requests are accepted only from the broker's own machine%s; set "
-                     "penstock.http.anonymous=true to accept them from any host",
-                     exchange->proxied ? ", and not through a proxy" : "");
+        refuse_remote_anonymous(exchange);
     } else if (!is_known_host(exchange)) {
         LOG_WARN("http.refused",
-                 "peer=%s host=\"%s\" reason=\"unknown host name; if it is this broker's, add it to "
-                 "penstock.http.hosts\"",
-                 exchange->peer, audit_escape(str_of(exchange->host), &host));
+                 "peer=%s host=\"%s\" reason=\"unknown host name; if it is this broker's, add it to %s\"",
+                 exchange->peer, audit_escape(str_of(exchange->host), &host), http_hosts_setting());
         http_problem(call, 421, NULL, NULL,
-                     "this broker is not known as '%.*s'; if that is its name, add it to penstock.http.hosts",
-                     STR_FORMAT(http_host_name(str_of(exchange->host))));
+                     "this broker is not known as '%.*s'; if that is its name, add it to %s",
+                     STR_FORMAT(http_host_name(str_of(exchange->host))), http_hosts_setting());
     } else {
         return true;
     }
