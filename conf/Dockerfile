@@ -2,7 +2,7 @@
 # repository's git URL in place of the dot:
 #
 #     docker build -t penstock -f conf/Dockerfile .
-#     docker build -t penstock:shell --target shell -f conf/Dockerfile .     with a shell and Kafka's tools
+#     docker build -t penstock:shell --target shell -f conf/Dockerfile .     with a shell and the kafka-* commands
 #
 # The images have the same files as those of `make image`. BASE, the Debian or Ubuntu that compiles, also supplies their libraries.
 ARG BASE=debian:13-slim

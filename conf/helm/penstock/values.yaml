@@ -4,7 +4,8 @@
 fullnameOverride: ""
 # Names the objects RELEASE-NAME. Set it in a dependency, so that the names differ from those of your own chart.
 nameOverride: ""
-# With true, the objects are named RELEASE in spite of nameOverride. With false, a dependency's are named RELEASE-penstock, or RELEASE-ALIAS.
+# With true, the objects are named RELEASE even if nameOverride is set. With false, the objects of a dependency are named RELEASE-penstock, or
+# RELEASE-ALIAS if it has an alias. With auto, the chart chooses as the Kubernetes reference describes.
 useReleaseName: auto
 # Labels for all objects and pods.
 commonLabels: {}
@@ -15,15 +16,15 @@ replicas: 3
 controllers: 3
 # The chart prepares Services and settings for this many pods, so that `kubectl scale` works. 0 means `replicas`.
 maxReplicas: 0
-# The default is derived from the namespace and the objects' name. It cannot change after the installation.
+# The cluster's id. The default is derived from the namespace and the objects' name. It cannot change after the installation.
 clusterId: ""
-# With "", the nodes advertise names that end in .svc, which the pods' search path completes.
+# The DNS domain of your Kubernetes cluster. With "", the nodes advertise names that end in .svc, which the pods' search path completes.
 clusterDomain: cluster.local
 
 image:
   # The image. Unless it names a registry, global.imageRegistry comes before it.
   repository: penstock
-  # The default is the chart's appVersion, with -controller for a cluster.
+  # The image's tag. The default is the chart's appVersion, with -controller for a cluster.
   tag: ""
   # Confirms that your own image can run a cluster, although its tag is a plain version or latest.
   hasController: false
@@ -37,7 +38,7 @@ storage:
   enabled: true
   # The size of each pod's volume.
   size: 10Gi
-  # The default is the cluster's default class.
+  # The volumes' storage class. The default is the cluster's default class.
   className: ""
 
 resources:
@@ -46,21 +47,21 @@ resources:
   # The most that a pod may use. Raise it together with the requests.
   limits: {memory: 2Gi}
 
-# TLS, SCRAM and ACLs. With false, any pod can read and write everything. It cannot change after the installation.
+# Turns on TLS, SCRAM and ACLs. With false, any pod can read and write everything. It cannot change after the installation.
 secured: true
 
 tls:
-  # chart: the chart creates a CA. certManager: cert-manager issues the certificate. secret: `secretName` has it.
+  # Where the certificate comes from. With `chart`, the chart creates a CA. With `certManager`, cert-manager issues the certificate. With `secret`, you supply it.
   source: chart
-  # The certificate's lifetime. The default is 730 with the chart's CA, and 90 with cert-manager.
+  # The certificate's lifetime in days. The default is 730 with the chart's CA, and 90 with cert-manager.
   days: 0
   # Further host names for the certificate.
   hosts: []
-  # With certManager, such as {kind: ClusterIssuer, name: company}. The default is a CA for this release alone.
+  # The issuer for the source `certManager`, such as {kind: ClusterIssuer, name: company}. The default is a CA for this release alone.
   issuerRef: {}
-  # With secret: a Secret with tls.crt, tls.key and ca.crt.
+  # For the source `secret`, the name of your Secret with tls.crt, tls.key and ca.crt.
   secretName: ""
-  # With secret: the subject of that certificate, such as CN=kafka,O=Example.
+  # For the source `secret`, the subject of your certificate, such as CN=kafka,O=Example.
   subject: ""
 
 users:
@@ -82,18 +83,18 @@ acls: []
 # Quotas in the format of `penstock apply`.
 quotas: []
 
-# Broker options, such as {log.retention.hours: 24}. They override the chart's, except node.id, process.roles and listeners.
+# Broker options, such as {log.retention.hours: 24}. They override the chart's own options. You cannot set node.id, process.roles or listeners.
 config: {}
 
 # A continuous backup to a bucket.
 backup:
-  # Such as s3://BUCKET/PREFIX. With "", there is no backup.
+  # The place of the backup, such as s3://BUCKET/PREFIX. With "", there is no backup.
   url: ""
   # The store's URL. The default is Amazon's.
   endpoint: ""
   # The bucket's region. The default is us-east-1.
   region: ""
-  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Pods that have a role need none; see serviceAccount.
+  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. You need no Secret if the pods get a role through serviceAccount.
   secretName: ""
 
 restore:
