@@ -1,7 +1,7 @@
 """A Debian 13 host for Docker, systemd, Kubernetes and Prometheus, in namespaces of its own.
 
 The machine gets no engine, bridge, mount or firewall rule, and keeps its kernel settings. The host has no route to any other machine."""
-import fcntl, hashlib, os, shutil, subprocess, sys, tempfile, time
+import fcntl, hashlib, os, shlex, shutil, subprocess, sys, tempfile, time
 from pathlib import Path
 
 from tests import ROOT
@@ -33,13 +33,16 @@ def cached(name, contents, fill):
     return folder
 
 
-def debian_root(name="root", packages=TOOLS):
+def debian_root(name="root", packages=TOOLS, downloads=()):
+    """`downloads` are entries of a Depends field. Their packages stay in apt's cache, so that apt can install them without a network."""
     def install(folder):
+        hook = 'APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get --yes --download-only satisfy ' + shlex.join(downloads)
+        keep = ["--skip=cleanup/apt", "--customize-hook=" + hook] if downloads else []
         # In a mount namespace, an interrupted installation leaves nothing mounted.
-        subprocess.run(["unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=apt", "--dpkgopt=force-unsafe-io",
+        subprocess.run(["unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=apt", "--dpkgopt=force-unsafe-io", *keep,
                         "--include=" + ",".join(packages), RELEASE, folder], check=True)
 
-    return cached(name, [RELEASE, *packages], install)
+    return cached(name, [RELEASE, *packages, *downloads], install)
 
 
 def poll(condition, what, seconds=120):
@@ -154,11 +157,12 @@ class Host:
             self.started.append(subprocess.Popen(self.command(script), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment))
         return self.started[-1]
 
-    def start_docker(self):
-        """Starts Docker, and loads Penstock's images. Without --dns, Docker would give its containers a public name server."""
+    def start_docker(self, images=IMAGES):
+        """Starts Docker, and loads the archive `images`, unless it is None. Without --dns, Docker would give its containers a public name server."""
         self.start("dockerd", "HTTPS_PROXY=http://127.0.0.1:1 dockerd --data-root $PWD/docker --dns 172.17.0.1")
         poll(lambda: self.succeeds("docker version"), "Docker")
-        self.run("docker load --input %s" % IMAGES)
+        if images:
+            self.run("docker load --input %s" % images)
 
     def install_command(self):
         """Copies `penstock` out of the image, for clients outside the containers."""

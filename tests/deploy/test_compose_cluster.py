@@ -3,6 +3,7 @@ import json, re
 
 from tests import ROOT
 from tests.deploy.host import Host, poll
+from tests.deploy.published_ports import request_published_ports
 from tests.harness.manual import read
 from tests.harness.penstock import run
 
@@ -59,6 +60,10 @@ def every_rule_and_panel_evaluates():
     assert results["Up since"] != [[]] and query('ALERTS{alertstate="firing"}') == []
 
 
+def each_node_answers_on_its_published_ports():
+    assert request_published_ports(host) == [9092, 9094, 9096, 9644, 9645, 9646]
+
+
 def the_loss_of_a_node_raises_alerts_and_loses_nothing():
     host.run(COMPOSE + "kill node3")
     wait_for_value('ALERTS{alertname="PenstockDown", instance="127.0.0.1:9646"}', 1)
@@ -72,4 +77,4 @@ with Host() as host:
     host.start_docker()
     host.install_command()
     run(three_nodes_become_healthy, prometheus_scrapes_them_under_another_job_name, each_record_and_partition_counts_once,
-        every_rule_and_panel_evaluates, the_loss_of_a_node_raises_alerts_and_loses_nothing)
+        every_rule_and_panel_evaluates, each_node_answers_on_its_published_ports, the_loss_of_a_node_raises_alerts_and_loses_nothing)

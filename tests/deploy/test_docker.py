@@ -3,6 +3,7 @@ import json
 
 from tests import ROOT
 from tests.deploy.host import Host, manual_block, poll
+from tests.deploy.published_ports import request_published_ports
 from tests.harness.penstock import run
 
 ROUND_TRIP = "echo hello | penstock produce -t trip {0}; penstock consume trip -o beginning -e {0}"
@@ -14,7 +15,7 @@ def inspect(name):
 
 def the_manuals_first_path_works():
     assert host.run(manual_block("containers.md", "compose.yaml up")).endswith("hello\n")
-    host.run("curl -fsS http://localhost:9644/api/v1/topics")
+    assert request_published_ports(host) == [9092, 9644]
     client = "docker run --rm --network compose_default --entrypoint penstock penstock "
     assert host.run(client + "consume greetings -o beginning -e -b penstock:19092") == "hello\n"
 
@@ -29,8 +30,16 @@ def a_killed_broker_comes_back_with_its_records():
 def the_manuals_docker_run_works():
     host.run(manual_block("containers.md", "docker run"))
     poll(lambda: host.succeeds("curl -fs http://localhost:9644/api/v1/topics"), "the broker")
+    assert request_published_ports(host) == [9092, 9644]
     assert host.run(ROUND_TRIP.format("")) == "hello\n"
     host.run("docker stop penstock")
+
+
+def without_the_variable_the_refusal_names_it():
+    host.run("docker run -d --name closed -p 127.0.0.1:9644:9644 penstock")
+    poll(lambda: host.succeeds("curl -fs http://localhost:9644/health/ready"), "the broker")
+    response = json.loads(host.run("curl -sS http://localhost:9644/api/v1/overview; docker stop closed >&2"))
+    assert response["status"] == 403 and "KAFKA_PENSTOCK_HTTP_ANONYMOUS=true" in response["detail"], response
 
 
 def the_volume_of_another_user_is_explained():
@@ -43,6 +52,7 @@ def an_ordinary_user_starts_the_secured_file_next():
     host.run("cp -r conf /tmp; chown -R 1000:1000 /tmp/conf; cd /tmp\n"
              'HOME=/tmp/conf setpriv --reuid 1000 --regid 1000 --groups docker bash -ec "$(cat)"', manual_block("containers.md", "secured.yaml up"))
     folder = "cd /tmp/conf/compose; "
+    assert request_published_ports(host, "-F /tmp/conf/compose/secrets/admin.properties") == [9092]
     assert host.run(folder + ROUND_TRIP.format("-F secrets/admin.properties")) == "hello\n"
     for topic, is_allowed in (("orders", True), ("trip", False)):
         assert host.succeeds(folder + "cd alice; echo one | penstock produce -F alice.properties -t " + topic) == is_allowed, topic
@@ -81,5 +91,5 @@ with Host() as host:
     host.install_command()
     host.run("mkdir -p conf/compose; cp {0}/conf/compose/*.yaml conf/compose; ln -s {0}/conf/packages conf".format(ROOT))
     run(the_manuals_first_path_works, a_killed_broker_comes_back_with_its_records, the_manuals_docker_run_works,
-        the_volume_of_another_user_is_explained, an_ordinary_user_starts_the_secured_file_next,
+        without_the_variable_the_refusal_names_it, the_volume_of_another_user_is_explained, an_ordinary_user_starts_the_secured_file_next,
         the_dockerfile_puts_the_same_broker_on_another_base, a_compose_file_for_kafka_needs_only_another_image)

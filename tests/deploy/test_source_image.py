@@ -36,6 +36,7 @@ def the_manuals_command_builds_from_a_checkout() -> None:
     shipped = settings_of("penstock")
     host.run("docker rmi penstock; cd penstock.git\n" + manual_block("installing.md", "docker build").replace("docker build ", BUILD), seconds=3000)
     assert settings_of("penstock") == shipped
+    host.run(manual_block("installing.md", "docker run"))
     check_broker()
     host.run("docker rm -f kafka")
 

@@ -1,36 +1,17 @@
 """The Debian packages on machines that boot systemd: first a single node, and then the manual's cluster."""
-import re, shlex
+import re
 
-from tests import ROOT
 from tests.deploy.host import PACKAGES, Host, debian_root, manual_block, poll
+from tests.deploy.machine import BootedMachine
 from tests.harness.penstock import run
 
 FILE = "/etc/penstock/penstock.properties"
 INSTALL = "dpkg --install $(ls -t /packages/penstock_*.deb | head -n 1) $(ls -t /packages/penstock-controller_*.deb | head -n 1)"
 
 
-class Machine:
+class Machine(BootedMachine):
     def __init__(self, number):
-        self.number, self.name = number, "kafka-%d" % number
-
-    def inside(self, script):
-        return 'nsenter --all --target "$(pgrep -x -P "$(cat %s.pid)" systemd)" bash -ec %s' % (self.name, shlex.quote(script))
-
-    def run(self, script, stdin=""):
-        return host.run(self.inside(script), stdin)
-
-    def wait_until(self, script):
-        poll(lambda: host.succeeds(self.inside(script)), "%s on %s" % (script, self.name), 900)
-
-    def boot(self):
-        self.process = host.start(self.name, "%s/tests/deploy/machine.sh %d %s %s" % (ROOT, self.number, debian_root(), PACKAGES))
-        self.wait_until("systemctl is-active multi-user.target")
-        host.start(self.name + "-journal", self.inside("journalctl --follow --unit penstock"))
-        return self
-
-    def crash(self):
-        host.run('kill -KILL "$(pgrep -x -P "$(cat %s.pid)" systemd)"' % self.name)
-        self.process.wait()
+        super().__init__(host, number, debian_root(), PACKAGES)
 
     def service(self, name):
         return self.run("systemctl show penstock --value --property " + name).strip()
