@@ -83,6 +83,8 @@ static int report_unknown_command(const char *word)
     guess = cli_guess(word, names, count);
     if (guess != NULL)
         fprintf(stderr, ": did you mean %s?", guess);
+    else if (text_starts_with(word, "--"))
+        fputs(": the command comes first, as in penstock topics list --bootstrap-server HOST:PORT", stderr);
     fputs("\nSee penstock --help.\n", stderr);
     return CLI_USAGE;
 }

@@ -150,7 +150,7 @@ enum pst_status properties_each(struct str text,
         if (c.at == c.end)
             break;
         if (*c.at == '\n' || *c.at == '\r') {
-            c.line += *c.at == '\n';
+            c.line += *c.at == '\n' || c.at + 1 == c.end || c.at[1] != '\n';
             c.at++;
             continue;
         }

@@ -139,3 +139,61 @@ const char *acl_flaw(const struct acl *acl)
         return checked_operations[acl->resource].flaw;
     return acl_naming_flaw(acl);
 }
+
+/* ---- names that are probably not meant ---- */
+
+/* Returns whether `text` begins with one of the spaces and marks that a copy from a web page or a document
+ * brings along. */
+static bool starts_invisible(struct str text)
+{
+    static const char *const ranges[][2] = {{"\u00a0", "\u00a0"}, {"\u00ad", "\u00ad"}, {"\u2000", "\u200f"},
+                                            {"\u2028", "\u202f"}, {"\u205f", "\u2060"}, {"\u3000", "\u3000"},
+                                            {"\ufeff", "\ufeff"}};
+
+    for (size_t i = 0; i < sizeof ranges / sizeof ranges[0]; i++) {
+        size_t length = strlen(ranges[i][0]);
+
+        if (text.length >= length && memcmp(text.at, ranges[i][0], length) >= 0 &&
+            memcmp(text.at, ranges[i][1], length) <= 0)
+            return true;
+    }
+    return false;
+}
+
+/* "$Default" and "HOST$" are usual names, so a variable without braces counts only in capitals. */
+static bool starts_with_variable(struct str text)
+{
+    return str_starts_with(text, "${") || str_starts_with(text, "$(") || str_starts_with(text, "{{") ||
+           (text.length > 2 && text.at[0] == '$' && isupper((unsigned char)text.at[1]) &&
+            isupper((unsigned char)text.at[2]));
+}
+
+const char *acl_name_doubt(struct str name)
+{
+    for (size_t i = 0; i < name.length; i++) {
+        struct str rest = str_of_bytes(name.at + i, name.length - i);
+
+        if (starts_invisible(rest))
+            return "a name has a no-break space or another invisible character, so it differs from the name "
+                   "that you see; type the name again";
+        if (str_starts_with(rest, "\u201c") || str_starts_with(rest, "\u2018"))
+            return "a name has typographic quotes, which count as part of the name; remove them";
+        if (starts_with_variable(rest))
+            return "a name has a variable, which is not replaced; write the variable's value instead";
+    }
+    return NULL;
+}
+
+const char *acl_doubt(const struct acl *acl)
+{
+    const char *doubt = acl_name_doubt(acl->principal);
+
+    return doubt != NULL ? doubt : acl_name_doubt(acl->name);
+}
+
+const char *acl_warning(const struct acl *acl)
+{
+    const char *flaw = acl_flaw(acl);
+
+    return flaw != NULL ? flaw : acl_doubt(acl);
+}

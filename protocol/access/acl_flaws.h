@@ -11,4 +11,13 @@ const char *acl_flaw(const struct acl *acl);
 /* The same, but without a check of the operation. */
 const char *acl_naming_flaw(const struct acl *acl);
 
+/* Returns a static text if the name of a user, a group or another resource has an invisible character, a
+ * typographic quote or a variable that nothing has replaced, or else NULL.  Such a name can be right, so it
+ * only deserves a warning.  Accepts a null string. */
+const char *acl_name_doubt(struct str name);
+/* The same for the principal and the resource of an ACL. */
+const char *acl_doubt(const struct acl *acl);
+/* Returns the flaw of an existing ACL, or else the doubt about it, or NULL. */
+const char *acl_warning(const struct acl *acl);
+
 #endif

@@ -2,6 +2,7 @@
 
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
+#include "common/text/setting_mistakes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -100,6 +101,60 @@ const char *client_setting_locate(const char *file, const char *key, const char 
     return access(room, F_OK) == 0 ? room : value;
 }
 
+/* ---- probable mistakes ---- */
+
+/* Returns NULL for an unknown key, which may be a piece of a password. */
+static const char *name_of_client_key(const char *key)
+{
+    static const char *const registry_keys[] = {"schema.registry.", "basic.auth.", "bearer.auth.", NULL};
+
+    return begins_with_any(key, registry_keys) ? key : config_canonical_key(key);
+}
+
+static bool is_public_setting(const char *name)
+{
+#define OPTION(id, key, type, ...) #type,
+    static const char *const types[] = {
+#include "protocol/settings/options.def"
+    };
+#undef OPTION
+
+    for (enum option_id id = 0; id < OPTION_COUNT; id++)
+        if (strcmp(config_key(id), name) == 0)
+            return strcmp(types[id], "SECRET") != 0;
+    return client_setting_is_path(name) || strcmp(name, "schema.registry.url") == 0;
+}
+
+const char *client_setting_mistake(const char *key, const char *value)
+{
+    const char *name = name_of_client_key(key);
+
+    return name != NULL && is_public_setting(name) ? setting_value_mistake(name, str_of(value)) : NULL;
+}
+
+struct mistake_search {
+    const char *prefix;
+    struct buf *to;
+};
+
+static enum pst_status put_mistake_of_line(void *arg, const char *key, const char *value, unsigned line)
+{
+    const struct mistake_search *search = arg;
+    const char *mistake = client_setting_mistake(key, value);
+
+    if (mistake != NULL)
+        buf_printf(search->to, "%s:%u: %s %s\n", search->prefix, line, key, mistake);
+    return PST_OK;
+}
+
+void client_file_put_mistakes(struct str text, const char *prefix, struct buf *to)
+{
+    if (properties_each(text, put_mistake_of_line, &(struct mistake_search){prefix, to}) == PST_OK)
+        setting_put_repeats(text, name_of_client_key, prefix, to);
+}
+
+/* ---- reading ---- */
+
 struct client_file {
     struct pst_config *config;
     const char *path;
@@ -151,7 +206,7 @@ enum pst_status client_file_read(const char *path, const char *label, struct pst
 {
     struct client_file file = {.config = config, .path = path, .label = label, .messages = messages};
     const char *fault;
-    char *text;
+    char *text, prefix[PATH_MAX];
     enum pst_status status;
     size_t length;
 
@@ -160,6 +215,8 @@ enum pst_status client_file_read(const char *path, const char *label, struct pst
         buf_printf(messages, "error: %s: %s: %s\n", label, path, fault);
         return PST_INVALID;
     }
+    snprintf(prefix, sizeof prefix, "warning: %s: %s", label, path);
+    client_file_put_mistakes(str_of_bytes(text, length), prefix, messages);
     status = properties_each(str_of_bytes(text, length), read_client_line, &file);
     explicit_bzero(text, length);
     free(text);

@@ -8,8 +8,8 @@
 #include <limits.h>
 
 /* Sets the file's settings in `config`, and ignores unknown keys as Java's clients do.  Appends a line
- * "error: LABEL: ..." for each fault, and a warning for an unknown key that is about security.  Fails with
- * PST_INVALID or PST_NOMEM.  Blocks. */
+ * "error: LABEL: ..." for each fault, and a warning for a probable mistake or an unknown key that is about
+ * security.  Fails with PST_INVALID or PST_NOMEM.  Blocks. */
 MUST_CHECK enum pst_status client_file_read(const char *path, const char *label, struct pst_config *config,
                                             struct buf *messages);
 
@@ -22,6 +22,10 @@ const char *client_file_load(const char *path, char **ret, size_t *ret_length);
 bool client_setting_is_harmless(const char *key, const char *value);
 /* Returns true if this unknown key is, or resembles, a setting for TLS or SASL. */
 bool client_setting_is_about_security(const char *key);
+/* Returns a static text as setting_value_mistake does, or NULL.  Secrets and unknown keys have none. */
+const char *client_setting_mistake(const char *key, const char *value);
+/* Appends "PREFIX:LINE: ...\n" for each probable mistake in the text of a file. */
+void client_file_put_mistakes(struct str text, const char *prefix, struct buf *to);
 /* Returns true if the setting's value names a file. */
 bool client_setting_is_path(const char *key);
 /* Returns the value, unless it is the relative path of a store that only the folder of `file` has. */

@@ -85,7 +85,7 @@ void acl_audit_denial(const struct acl_action *action, const struct acl_verdict 
 
 void acl_audit_entry(const struct principal *principal, bool created, const struct acl *acl)
 {
-    const char *flaw = created && acl->permission == ACL_DENY ? acl_flaw(acl) : NULL;
+    const char *flaw = created && acl->permission == ACL_DENY ? acl_warning(acl) : NULL;
     struct audit_text reason;
     struct shown_entry entry;
 

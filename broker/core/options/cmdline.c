@@ -2,8 +2,8 @@
 
 #include "broker/core/options/environment.h"
 #include "broker/core/options/jaas_file.h"
+#include "broker/core/options/options_set.h"
 #include "common/str.h"
-#include "common/text/units.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -56,7 +56,6 @@ static void warn_of_secret(const struct broker_options *options, const char *key
 static bool set_option_pair(struct broker_options *options, const char *pair, struct buf *messages)
 {
     const char *equals = strchr(pair, '=');
-    char number[UNITS_TEXT_BYTES];
     char *key;
     enum pst_status status;
 
@@ -65,9 +64,7 @@ static bool set_option_pair(struct broker_options *options, const char *pair, st
         return false;
     }
     key = str_dup(str_of_bytes(pair, (size_t)(equals - pair)));
-    status = key == NULL ? PST_NOMEM
-                         : options_set(options, key, units_convert_or_keep(key, equals + 1, number), "--set",
-                                       messages);
+    status = key == NULL ? PST_NOMEM : options_set_written(options, key, equals + 1, "--set", messages);
     if (status == PST_OK)
         warn_of_secret(options, key, equals + 1, messages);
     free(key);
@@ -214,8 +211,13 @@ static enum cmdline_action read_arguments(int argc, char **argv, struct broker_o
             action = CMDLINE_VERSION;
         } else if (strcmp(argv[i], "-h") == 0 || strcmp(argv[i], "--help") == 0) {
             action = CMDLINE_HELP;
+        } else if (argument_value(argc, argv, &i, "--override") != NULL) {
+            buf_append_text(messages, "error: --override is a flag of Apache Kafka; use --set KEY=VALUE\n");
+            return CMDLINE_ERROR;
         } else {
-            buf_printf(messages, "error: unknown argument '%s'; see penstockd --help\n", argv[i]);
+            buf_printf(messages, "error: unknown argument '%s'; %s\n", argv[i],
+                       text_ends_with(argv[i], ".properties") ? "name a file with -c FILE"
+                                                              : "see penstockd --help");
             return CMDLINE_ERROR;
         }
     }

@@ -1,9 +1,9 @@
 #include "broker/core/options/environment_internal.h"
 
 #include "broker/core/options/kafka_keys.h"
+#include "broker/core/options/options_set.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
-#include "common/text/units.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -84,11 +84,8 @@ const char *environment_get(const struct environment *environment, const char *n
 
 void environment_set(struct environment *environment, const char *key, const char *value, const char *where)
 {
-    char number[UNITS_TEXT_BYTES];
-
-    value = units_convert_or_keep(key, value, number);
-    environment_note_status(environment,
-                            options_set(environment->options, key, value, where, environment->messages));
+    environment_note_status(
+        environment, options_set_written(environment->options, key, value, where, environment->messages));
 }
 
 void environment_set_default(struct environment *environment, const char *key, const char *value,

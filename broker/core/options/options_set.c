@@ -1,9 +1,12 @@
 /* Sets options by key, from files, the command line and altered configs. */
+#include "broker/core/options/options_set.h"
+
 #include "broker/core/options/config_providers.h"
 #include "broker/core/options/kafka_keys.h"
 #include "broker/core/options/options_internal.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
+#include "common/text/setting_mistakes.h"
 #include "common/text/units.h"
 
 #include <stdio.h>
@@ -354,6 +357,70 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
     return PST_OK;
 }
 
+/* ---- values that a person has written ---- */
+
+static const struct option_row *row_of_any_key(const char *key)
+{
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++)
+        if (strcmp(key, synonyms[i].key) == 0)
+            return options_find(synonyms[i].of);
+    return options_find_base(key);
+}
+
+static void warn_of_mistake(const struct broker_options *options, const struct option_row *row,
+                            const struct option_source *source, struct buf *messages)
+{
+    bool holds_data =
+        str_list_has(STR_LITERAL("log.dirs,metadata.log.dir,penstock.tier.url"), str_of(row->key));
+    const char *mistake = NULL;
+    struct buf text, reason;
+    bool has_reference;
+
+    buf_init(&text, VALUE_BYTES_MAX);
+    buf_init(&reason, VALUE_BYTES_MAX);
+    if (resolve(options, source->text, &text, &has_reference, &reason) == PST_OK)
+        mistake = setting_value_mistake(row->key, buf_view(&text));
+    if (mistake != NULL)
+        buf_printf(
+            messages, "warning: %s: %s %s%s\n", source->where, source->key, mistake,
+            holds_data
+                ? ". If the broker has already run with this value, also move its data to the new place"
+                : "");
+    buf_free(&reason);
+    buf_free(&text);
+}
+
+enum pst_status options_set_written(struct broker_options *options, const char *key, const char *value,
+                                    const char *where, struct buf *messages)
+{
+    const struct option_row *row = row_of_any_key(key);
+    char number[UNITS_TEXT_BYTES];
+    const char *converted = units_convert_setting(key, value, number);
+    enum pst_status status;
+    size_t start;
+
+    if (row != NULL && (row->flags & SECRET) == 0)
+        warn_of_mistake(options, row, &(struct option_source){where, key, str_of(value)}, messages);
+    start = messages->length;
+    status = options_set(options, key, converted != NULL ? converted : value, where, messages);
+    if (status == PST_INVALID && converted == NULL && row != NULL && row->type == OPTION_TYPE_INT) {
+        messages->length = start;
+        buf_printf(messages, "error: %s: %s=%s: %s\n", where, key, value, setting_unit_mistake(key, value));
+    }
+    return status;
+}
+
+/* ---- files ---- */
+
+/* A line that lacks its key may be part of a secret, so only known keys are named. */
+static const char *name_of_known_key(const char *key)
+{
+    return row_of_any_key(key) != NULL || find_verdict(key) != NULL ||
+                   text_starts_with(key, CONFIG_PROVIDERS_KEY)
+               ? key
+               : NULL;
+}
+
 struct options_loader {
     struct broker_options *options;
     const char *path;
@@ -375,12 +442,11 @@ static enum pst_status load_provider_setting(void *arg, const char *key, const c
 static enum pst_status load_entry(void *arg, const char *key, const char *value, unsigned line)
 {
     struct options_loader *loading = arg;
-    char where[512], number[UNITS_TEXT_BYTES];
+    char where[512];
     enum pst_status status;
 
     snprintf(where, sizeof where, "%s:%u", loading->path, line);
-    status = options_set(loading->options, key, units_convert_or_keep(key, value, number), where,
-                         loading->messages);
+    status = options_set_written(loading->options, key, value, where, loading->messages);
     if (status == PST_INVALID) {
         loading->failed = true;
         return PST_OK; /* report the other mistakes too */
@@ -405,6 +471,10 @@ enum pst_status options_load(struct broker_options *options, const char *path, s
         buf_printf(messages, "error: %s: the file is UTF-16; save it as UTF-8\n", path);
         status = PST_INVALID;
     } else {
+        char prefix[512];
+
+        snprintf(prefix, sizeof prefix, "warning: %s", path);
+        setting_put_repeats(str_of_bytes(text, length), name_of_known_key, prefix, messages);
         status = properties_each(str_of_bytes(text, length), load_provider_setting, &loading);
         if (status == PST_OK)
             status = properties_each(str_of_bytes(text, length), load_entry, &loading);

@@ -117,6 +117,9 @@ enum pst_status apply_options_check(const struct broker_options *options, struct
     is_valid = lines.length == 0;
     apply_file_complain(options->apply_file, &lines, messages);
     buf_reset(&lines);
+    apply_items_warn(&file, &lines);
+    append_option_lines("warning: penstock.apply.file", options->apply_file, &lines, messages);
+    buf_reset(&lines);
     if (apply_topic_list_parse(options->create_topics, &list, &lines))
         check_against_options(&list, options, &lines);
     append_option_lines("warning", "penstock.create.topics (KAFKA_CREATE_TOPICS)", &lines, messages);

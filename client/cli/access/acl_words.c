@@ -194,23 +194,20 @@ void acl_args_free(struct acl_args *words)
     *words = (struct acl_args){0};
 }
 
-static const char *acls_find_flaw(const struct pst_acl *acl)
-{
-    return acl_flaw(&(struct acl){(int8_t)acl->resource, (int8_t)acl->pattern, (int8_t)acl->operation,
-                                  (int8_t)acl->permission, str_of(acl->name), str_of(acl->principal),
-                                  str_of(acl->host)});
-}
-
 bool acls_report_flaw(const struct acls *acls, const char *verdict, const struct pst_acl *acl)
 {
-    const char *flaw = acls_find_flaw(acl);
+    const struct acl entry = {(int8_t)acl->resource,   (int8_t)acl->pattern, (int8_t)acl->operation,
+                              (int8_t)acl->permission, str_of(acl->name),    str_of(acl->principal),
+                              str_of(acl->host)};
+    const char *text = acl_warning(&entry);
+    bool has_flaw = acl_flaw(&entry) != NULL;
 
-    if (flaw == NULL)
+    if (text == NULL)
         return false;
-    fprintf(stderr, "penstock %s: %s: ", acls->cli.command, verdict);
+    fprintf(stderr, "penstock %s: %s: ", acls->cli.command, has_flaw ? verdict : "warning");
     acl_args_print(acl, stderr);
-    fprintf(stderr, ": %s\n", flaw);
-    return true;
+    fprintf(stderr, ": %s\n", text);
+    return has_flaw;
 }
 
 /* ---- printing ---- */

@@ -34,7 +34,8 @@ struct acl_args {
 int acl_args_read(const struct acls *acls, bool whole, struct acl_args *ret);
 void acl_args_free(struct acl_args *words);
 
-/* If the ACL has a mistake of acl_flaws.h, prints that after `verdict` and returns true. */
+/* If the ACL has a mistake of acl_flaws.h, prints that after `verdict` and returns true. A doubt about a
+ * name only prints a warning. */
 bool acls_report_flaw(const struct acls *acls, const char *verdict, const struct pst_acl *acl);
 
 /* Prints an ACL as arguments that can be typed again. */

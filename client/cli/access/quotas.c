@@ -4,6 +4,7 @@
 #include "client/cli/core/print.h"
 
 #include "common/str.h"
+#include "protocol/access/acl_flaws.h"
 
 #include <errno.h>
 #include <math.h>
@@ -213,6 +214,14 @@ static bool find_own_quotas(const struct quotas *quotas, struct pst_quota_change
 
 /* ---- verbs ---- */
 
+static void warn_of_quota_name(const struct quotas *quotas, const char *name)
+{
+    const char *doubt = acl_name_doubt(str_of(name));
+
+    if (doubt != NULL)
+        cli_error(&quotas->cli, "warning: %s: %s", name, doubt);
+}
+
 static int alter_quotas(struct quotas *quotas, bool remove)
 {
     size_t count = (size_t)quotas->cli.argc - 1;
@@ -222,6 +231,10 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     struct pst_error error;
     int code = CLI_OK;
 
+    if (!remove) {
+        warn_of_quota_name(quotas, quotas->entity.user);
+        warn_of_quota_name(quotas, quotas->entity.client_id);
+    }
     if (quotas->entity.user == NULL && quotas->entity.client_id == NULL && quotas->entity.ip == NULL)
         code = cli_usage(&quotas->cli, "give -u USER, -c CLIENT or -i ADDRESS");
     else if (quotas->entity.ip != NULL && (quotas->entity.user != NULL || quotas->entity.client_id != NULL))

@@ -8,6 +8,7 @@
 #include "client/cli/core/offline.h"
 #include "client/cli/core/password.h"
 #include "common/auth/scram.h"
+#include "protocol/access/acl_flaws.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -270,6 +271,8 @@ static int add_user(void *arg)
     if (!is_user_name(&users->cli, name) ||
         (users->client_files != NULL && !out_dir_check_name(&users->cli, name)))
         return CLI_USAGE;
+    if (acl_name_doubt(str_of(name)) != NULL)
+        cli_error(&users->cli, "warning: %s: %s", name, acl_name_doubt(str_of(name)));
     if (users->client_files != NULL && (users->data != NULL || users->password_file != NULL))
         return cli_usage(
             &users->cli,

@@ -3,6 +3,7 @@
 #include "client/cli/core/print.h"
 
 #include "common/str.h"
+#include "common/text/setting_mistakes.h"
 #include "protocol/error_codes.h"
 
 #include <stdarg.h>
@@ -124,17 +125,10 @@ const char *cli_setting_value(const struct cli *cli, const char *key, const char
                               char number[UNITS_TEXT_BYTES])
 {
     const char *converted = units_convert_setting(key, value, number);
-    int64_t ms;
 
-    if (converted != NULL)
-        return converted;
-    if (units_of_setting(key) == UNIT_BYTES)
-        cli_error(cli, "%s=%s: expected " UNITS_SIZE_FORMS, key, value);
-    else if (units_parse_duration(str_of(value), &ms))
-        cli_error(cli, "%s=%s: the duration is not a whole number of %s", key, value, strrchr(key, '.') + 1);
-    else
-        cli_error(cli, "%s=%s: expected a number, or " UNITS_DURATION_FORMS, key, value);
-    return NULL;
+    if (converted == NULL)
+        cli_error(cli, "%s=%s: %s", key, value, setting_unit_mistake(key, value));
+    return converted;
 }
 
 bool cli_is_secret_key(const char *key)

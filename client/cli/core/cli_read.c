@@ -1,6 +1,7 @@
 /* Parses a command line into flags, a verb and arguments. */
 #include "client/cli/core/cli.h"
 
+#include "client/cli/core/kafka_advice.h"
 #include "client/cli/core/profile.h"
 #include "client/core/config.h"
 #include "common/str.h"
@@ -207,6 +208,21 @@ static void note_given_flag(struct cli *cli, const struct cli_flag *flag)
     cli->given |= bit;
 }
 
+/* Apache Kafka's tools have flags for what our commands call verbs, and other names for many flags. */
+static int refuse_unknown_flag(const struct flag_parser *parser, struct str name)
+{
+    const struct cli_syntax *syntax = parser->cli->syntax;
+    const char *advice = kafka_advice_find(syntax->command, accepts_common(syntax, 'b'), name);
+
+    if (advice != NULL)
+        return cli_usage(parser->cli, "unknown option '--%.*s'; %s", STR_FORMAT(name), advice);
+    for (const struct cli_verb *verb = syntax->verbs; verb != NULL && verb->name != NULL; verb++)
+        if (str_equal_text(name, verb->name))
+            return cli_usage(parser->cli, "unknown option '--%s'; use penstock %s %s%s%s", verb->name,
+                             syntax->command, verb->name, verb->words[0] == '\0' ? "" : " ", verb->words);
+    return cli_usage(parser->cli, "unknown option '%s'", parser->argv[parser->at]);
+}
+
 /* Parses one flag. `rest` is the remainder of its argument, or NULL or "" if there is none. Sets *ret_used
  * if the flag takes a value. Returns the same codes as take_common. */
 static int read_option(struct flag_parser *parser, char letter, struct str name, const char *rest,
@@ -225,7 +241,7 @@ static int read_option(struct flag_parser *parser, char letter, struct str name,
                          STR_FORMAT(name),
                          str_equal_text(name, "zookeeper") ? "; use --bootstrap-server" : "");
     if (option == NULL || (letter == '\0' && option->value == NULL && rest != NULL))
-        return cli_usage(parser->cli, "unknown option '%s'", parser->argv[parser->at]);
+        return refuse_unknown_flag(parser, name);
     *ret_used = option->value != NULL;
     if (*ret_used && value == NULL && syntax->is_kafka_tool && option->value[0] == '[' &&
         (parser->at + 1 == parser->argc || parser->argv[parser->at + 1][0] == '-'))
@@ -337,6 +353,7 @@ static const char *const synonyms[][2] = {
     {"describe", "list"},    {"grant", "allow"},
     {"revoke", "delete"},    {"test", "check"},
     {"status", "ping"},      {"versions", "api-versions"},
+    {"add", "allow"},
 };
 
 /* Counts the letters that only one of the two words has. A typo causes at most two. */

@@ -7,6 +7,7 @@
 
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
+#include "common/text/setting_mistakes.h"
 #include "protocol/settings/client_file.h"
 
 #include <stdlib.h>
@@ -148,7 +149,7 @@ bool cli_set_pair(struct cli *cli, const char *pair)
 {
     const char *equals = strchr(pair, '=');
     char *key, number[UNITS_TEXT_BYTES];
-    const char *value;
+    const char *value, *mistake;
     struct pst_error error;
     bool set;
 
@@ -162,6 +163,9 @@ bool cli_set_pair(struct cli *cli, const char *pair)
         free(key);
         return value != NULL;
     }
+    mistake = key == NULL ? NULL : client_setting_mistake(key, value);
+    if (mistake != NULL)
+        cli_error(cli, "warning: -X: %s %s", key, mistake);
     set = key != NULL &&
           (cli_registry_set(key, str_of(value)) || pst_config_set(cli->config, key, value, &error) == 0);
     if (!set)
@@ -210,7 +214,11 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
                pst_config_set(cli->config, key, units_convert_or_keep(key, value, number), &error) == 0) {
         loading->failed |= !remember_key(cli, key, loading->path);
     } else if (pst_config_get(cli->config, key) != NULL) {
-        cli_error(cli, "%s:%u: %s", loading->path, line, error.text);
+        if (units_convert_setting(key, value, number) == NULL)
+            cli_error(cli, "%s:%u: %s=%s: %s", loading->path, line, key, value,
+                      setting_unit_mistake(key, value));
+        else
+            cli_error(cli, "%s:%u: %s", loading->path, line, error.text);
         loading->failed = true;
     } else if (!client_setting_is_harmless(key, text)) {
         report_unknown_setting(cli, loading->path, line, key, error.text);
@@ -220,6 +228,18 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
     explicit_bzero(text, strlen(text));
     free(text);
     return PST_OK;
+}
+
+static void warn_of_file_mistakes(const struct cli *cli, const char *path, struct str text)
+{
+    struct buf lines;
+
+    buf_init(&lines, FILE_BYTES_MAX);
+    client_file_put_mistakes(text, path, &lines);
+    for (struct str rest = buf_view(&lines), line; str_next_part(&rest, '\n', &line);)
+        if (line.length > 0)
+            cli_error(cli, "warning: %.*s", STR_FORMAT(line));
+    buf_free(&lines);
 }
 
 bool cli_load_settings(struct cli *cli, const char *path)
@@ -234,6 +254,7 @@ bool cli_load_settings(struct cli *cli, const char *path)
         cli_error(cli, "-F %s: %s", path, fault);
         return false;
     }
+    warn_of_file_mistakes(cli, path, str_of_bytes(text, length));
     status = properties_each(str_of_bytes(text, length), load_client_setting, &loading);
     cli_registry_end_file();
     explicit_bzero(text, length);

@@ -156,6 +156,7 @@ static bool check_declared_items(struct apply_command *command, const struct app
 
     buf_reset(&command->text);
     count = apply_items_check(items, &command->found, &command->target.problem, &command->text);
+    apply_items_warn(items, &command->text);
     print_problem_lines(&command->cli, "warning", &command->text);
     print_problem_lines(&command->cli, subject, &command->target.problem);
     return count == 0;

@@ -12,6 +12,7 @@
 #include "client/cli/records/scanner.h"
 #include "client/cli/records/serializers.h"
 #include "common/buf.h"
+#include "common/json/json_scan.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/scheduled/headers.h"
 
@@ -86,7 +87,7 @@ struct produce {
     struct buf checked;          /* the topics that topic_is_there has seen, separated by commas */
     struct pst_producer *producer;
     struct cli_progress progress;
-    uint64_t input_count; /* lower than `sent` if a record went to several partitions */
+    uint64_t input_count; /* the number that --offsets prints for the latest record */
     uint64_t sent;
     uint64_t sent_bytes;
     uint64_t read_bytes;
@@ -191,7 +192,8 @@ static const struct cli_flag flags[] = {
     {'k', "key", "KEY", CLI_TEXT(struct produce, key), NULL,
      "the key of every record, or with -K of the lines without one"},
     {'K', "key-delimiter", "S", CLI_CALL(take_key_delimiter), NULL,
-     "split each line at S into key and value; S may use the escapes \\t \\n \\r \\0 \\xNN"},
+     "split each line at S into key and value, and skip blank lines unless -k is given; S may use the "
+     "escapes \\t \\n \\r \\0 \\xNN"},
     {'D', "delimiter", "S", CLI_CALL(take_record_delimiter), NULL,
      "records end with S, and nothing else is removed: -D '\\n' keeps a CR"},
     {'f', "format", "FORMAT", CLI_TEXT(struct produce, input_format), NULL,
@@ -280,14 +282,31 @@ static bool send_record(struct produce *produce, const struct pst_record *record
     return true;
 }
 
+/* Returns whether a JSON value fills the first line, and more text follows it. */
+static bool has_json_lines(struct str text)
+{
+    const char *end = text.length == 0 ? NULL : memchr(text.at, '\n', text.length);
+
+    return end != NULL &&
+           !str_is_null(json_checked(json_without_mark(str_of_bytes(text.at, (size_t)(end - text.at))))) &&
+           str_is_null(json_checked(json_without_mark(text)));
+}
+
 /* `from` has the number 0 if the record is a whole file. */
 static bool encode_and_send(struct produce *produce, const struct lines *from, struct pst_record *record)
 {
     const struct buf *problem = &produce->serializers.problem;
+    struct str value = str_of_bytes(record->value, record->value_bytes);
 
     if (serializers_run(&produce->serializers, record, produce->cli.json ? &produce->json : NULL))
         return send_record(produce, record);
-    if (from->number == 0)
+    if (from->number == 0 && serializer_encodes(&produce->serializers.parts[RECORD_VALUE]) &&
+        has_json_lines(value))
+        cli_error(
+            &produce->cli,
+            "%s has several lines of JSON, but a FILE is one record; add -l to send each line as a record",
+            from->name);
+    else if (from->number == 0)
         cli_error(&produce->cli, "%s: %.*s", from->name, STR_FORMAT(buf_view(problem)));
     else
         cli_error(&produce->cli, "%s, line %llu: %.*s", from->name, (unsigned long long)from->number,
@@ -342,8 +361,10 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
         return send_parts(produce, lines, str_of_bytes(line.at, (size_t)(found - line.at)),
                           str_of_bytes(found + delimiter.length,
                                        line.length - (size_t)(found - line.at) - delimiter.length));
-    if (produce->key == NULL && is_blank_line(line)) /* it has neither a key nor a value */
+    if (produce->key == NULL && is_blank_line(line)) { /* it has neither a key nor a value */
+        produce->input_count++; /* scripts match the numbers of --offsets with their lines */
         return true;
+    }
     if (produce->key == NULL && !produce->keyless_reported && !produce->cli.quiet)
         cli_error(&produce->cli, "%s, line %llu: no key delimiter; such lines are sent without a key",
                   lines->name, (unsigned long long)lines->number);

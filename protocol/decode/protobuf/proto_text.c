@@ -11,6 +11,7 @@ struct proto_lexer {
     const char *end;
     struct str token; /* a name, a number, a string or a symbol; empty at the end and after a failure */
     uint32_t line;
+    char line_end;     /* LF or CR */
     unsigned depth;    /* of messages */
     bool is_malformed; /* the builder has failed because of the grammar */
 };
@@ -43,7 +44,7 @@ static const char *skip_proto_comments(struct proto_lexer *lexer, const char *at
             at++;
         if (end - at < 2 || at[0] != '/' || (at[1] != '/' && at[1] != '*'))
             return at;
-        close = at[1] == '/' ? memchr(at, '\n', (size_t)(end - at))
+        close = at[1] == '/' ? memchr(at, lexer->line_end, (size_t)(end - at))
                              : memmem(at + 2, (size_t)(end - at - 2), "*/", 2);
         if (close == NULL && at[1] == '*')
             refuse_proto_token(lexer, "the end of the comment that follows");
@@ -86,7 +87,7 @@ static struct str next_proto_token(struct proto_lexer *lexer)
     const char *first = skip_proto_comments(lexer, taken.at + taken.length), *end = first;
 
     for (const char *at = taken.at; at < first; at++)
-        lexer->line += *at == '\n';
+        lexer->line += *at == lexer->line_end;
     if (first < lexer->end && !lexer->builder->failed)
         end = end_of_proto_token(lexer, first);
     lexer->token = str_of_bytes(first, (size_t)(end - first));
@@ -705,9 +706,22 @@ static void parse_file_statement(struct proto_lexer *lexer, struct proto_node *f
     }
 }
 
+/* For protoc, only LF ends a comment.  A file whose lines all end with CR would then be empty from its first
+ * comment on. */
+static char find_proto_line_end(struct str text)
+{
+    while (text.length > 0 && isspace((unsigned char)text.at[text.length - 1]))
+        text.length--;
+    return text.length > 0 && memchr(text.at, '\n', text.length) == NULL &&
+                   memchr(text.at, '\r', text.length) != NULL
+               ? '\r'
+               : '\n';
+}
+
 void proto_read_text(struct proto_builder *builder, struct str text)
 {
-    struct proto_lexer lexer = {.builder = builder, .end = text.at + text.length, .line = 1};
+    struct proto_lexer lexer = {
+        .builder = builder, .end = text.at + text.length, .line = 1, .line_end = find_proto_line_end(text)};
 
     str_take_prefix(&text, "\xef\xbb\xbf");
     lexer.token = str_of_bytes(text.at, 0);

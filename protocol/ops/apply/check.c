@@ -64,3 +64,20 @@ size_t apply_items_check(const struct apply_items *wanted, const struct apply_it
     hashmap_free(seen);
     return count;
 }
+
+void apply_items_warn(const struct apply_items *items, struct buf *warnings)
+{
+    for (size_t i = 0; i < items->count; i++) {
+        const struct apply_item *item = &items->at[i];
+        const char *doubt = NULL;
+
+        if (item->kind == APPLY_ACL && !item->is_forced && acl_flaw(&item->acl) == NULL)
+            doubt = acl_doubt(&item->acl);
+        else if (item->kind == APPLY_GROUP)
+            doubt = acl_name_doubt(item->topic);
+        for (size_t k = 0; item->kind == APPLY_QUOTA && k < APPLY_ENTITY_PARTS && doubt == NULL; k++)
+            doubt = acl_name_doubt(item->entity[k]);
+        if (doubt != NULL)
+            apply_item_complain(item, str_of(doubt), warnings);
+    }
+}

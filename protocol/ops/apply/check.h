@@ -10,5 +10,7 @@ const char *apply_acl_flaw(const struct apply_item *item);
  * such an ACL already, the line goes to `warnings`.  Returns the number of mistakes. */
 size_t apply_items_check(const struct apply_items *wanted, const struct apply_items *found,
                          struct buf *mistakes, struct buf *warnings);
+/* Appends a line for each item with a name that is valid, but probably not meant. */
+void apply_items_warn(const struct apply_items *items, struct buf *warnings);
 
 #endif

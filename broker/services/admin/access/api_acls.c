@@ -32,8 +32,8 @@ static void put_acl_entry(struct buf *to, const char *name, const struct acl *ac
     json_put_text(to, "name", acl->name);
     json_put_text(to, "pattern", str_of(acl_code_name(ACL_FIELD_PATTERN, acl->pattern)));
     json_put_text(to, "host", acl->host);
-    if (acl_flaw(acl) != NULL)
-        json_put_text(to, "warning", str_of(acl_flaw(acl)));
+    if (acl_warning(acl) != NULL)
+        json_put_text(to, "warning", str_of(acl_warning(acl)));
     json_close(to, '}');
 }
 
