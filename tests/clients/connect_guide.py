@@ -51,9 +51,9 @@ def prints_its_record(suite, client, prepare, greetings="", expected="hello"):
             raise Failure("the program has exited:\n" + tail(output, 20))
         return expected in output.read_text().splitlines()
 
-    suite.run([os.path.join(penstock.BUILD, "penstock"), "topics", "create", "greetings", "-b", address])
+    suite.run([os.path.join(penstock.BUILD, "penstock"), "topics", "create", "hellos", "-b", address])
     if greetings:
-        broker.cli("produce", "-t", "greetings", stdin=greetings)
+        broker.cli("produce", "-t", "hellos", stdin=greetings)
     with output.open("w") as out, subprocess.Popen(prepare(suite, save), cwd=suite.scratch, stdout=out, stderr=out) as program:
         try:
             penstock.wait_for(has_printed, "the record", 300)

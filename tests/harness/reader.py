@@ -45,7 +45,7 @@ certs:*)
     grep -rlZE --include='*.properties' --include='*.conf' ':({ports})\\b' "$HOME" | xargs -0r sed -i -E '{addresses}'
     exit ;;
 *" -r "* | *" -b "* | *" -F "* | *" -P "* | *" -- "* | *schema.registry.url*) ;;
-schemas:* | produce:* | consume:* | *" -s "*) [ -z "$PENSTOCK_BROKER" ] || set -- "$@" -X schema.registry.url={registry} ;;
+schemas:* | produce:* | *" -s "*) [ -z "$PENSTOCK_BROKER" ] || set -- "$@" -X schema.registry.url={registry} ;;
 esac
 exec "$PROGRAMS/penstock" "$@"
 """
@@ -319,7 +319,7 @@ class Visit:
                 yield "%s: no block that runs precedes this output" % block.where
             elif last not in finished or self.blocks[last].language == "c" and not os.path.exists(self.path("example")):
                 continue
-            elif "tested by" in block.notes:
+            elif block.notes.get("tested by", "").startswith("tests/cluster/"):
                 check_output(block.where, self.reader.localize(block.text), self.result(last))
             elif difference := shown_output.difference(block.text.replace("broker.example.com", "localhost"), self.result(last),
                                                        bool(READS_SEVERAL_PARTITIONS.search(self.blocks[last].text))):

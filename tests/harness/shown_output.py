@@ -28,7 +28,7 @@ VARYING_PART = re.compile("|".join("(%s)" % on_the_page for on_the_page, _ in VA
 
 def lines_of(text):
     """Returns the lines that are not empty, with single spaces, because the widths of columns vary."""
-    return [" ".join(line.split()) for line in text.splitlines() if line.strip()]
+    return [" ".join(line.split()) for line in text.replace("\N{BYTE ORDER MARK}", "").splitlines() if line.strip()]
 
 
 def line_pattern(line):

@@ -130,8 +130,8 @@ def all_failures(chosen):
         yield from broken_links(page)
     yield from wrong_limits("broker/core/BUDGETS.md")
     yield from broken_installed_links()
-    if chart.CHART.read_text(encoding="utf-8") != chart.svg():
-        yield "the README's chart is out of date: run python3 -m tests.bench.chart"
+    if chart.CHART.read_text(encoding="utf-8") != chart.svg() or read("README.md") != chart.readme():
+        yield "the README's figures differ from those of the benchmark: run python3 -m tests.bench.chart"
 
 
 chosen, failures = list(filter(is_chosen, pages())), 0
