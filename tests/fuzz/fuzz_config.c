@@ -14,6 +14,7 @@
 #include "common/bug.h"
 #include "common/text/properties.h"
 #include "protocol/error_codes.h"
+#include "protocol/settings/client_file.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>
@@ -159,6 +160,7 @@ static void check_client(struct str text)
     struct pst_error error;
 
     BUG_ON(config == NULL);
+    client_file_put_mistakes(text, "file", &messages);
     BUG_ON(properties_each(text, set_client_key, config) != PST_OK);
     if (config_settle(config, &settled, &error) == PST_ERR_NONE)
         pst_config_free(settled);
