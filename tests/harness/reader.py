@@ -37,15 +37,20 @@ pwd -P >"$RESULTS/directory"
 (unset RESULTS SHLVL PWD OLDPWD; export -p) >"$CONTROL/variables"
 """
 
-# The command guesses the registry's address only if the broker has the usual port.
+# PENSTOCK_BROKER stands for the default address. It would override the current profile, so it is set only if that names no broker.
+# The command guesses the registry's address only if the broker has the usual port, so the wrapper names the registry too.
 PENSTOCK_WRAPPER = """#!/bin/sh
+case "$1 $2" in
+"profiles use" | "profiles list") ;;
+*) grep -qs ^bootstrap.servers "$HOME/.config/penstock/current" || export PENSTOCK_BROKER="${{PENSTOCK_BROKER:-{broker}}}" ;;
+esac
 case "$1: $* " in
 certs:*)
     "$PROGRAMS/penstock" "$@" || exit
     grep -rlZE --include='*.properties' --include='*.conf' ':({ports})\\b' "$HOME" | xargs -0r sed -i -E '{addresses}'
     exit ;;
 *" -r "* | *" -b "* | *" -F "* | *" -P "* | *" -- "* | *schema.registry.url*) ;;
-schemas:* | produce:* | *" -s "*) [ -z "$PENSTOCK_BROKER" ] || set -- "$@" -X schema.registry.url={registry} ;;
+schemas:* | produce:* | *" -s "*) [ "$PENSTOCK_BROKER" != {broker} ] || set -- "$@" -X schema.registry.url={registry} ;;
 esac
 exec "$PROGRAMS/penstock" "$@"
 """
@@ -99,8 +104,7 @@ class Reader:
         inherited = {name: value for name, value in os.environ.items()
                      if not name.startswith(("KAFKA_", "XDG_", "PENSTOCK_", "CCACHE_", "PYTHON")) and "proxy" not in name.lower()}
         self.environment = dict(inherited, HOME=self.home, TMPDIR=os.path.join(self.folder, "tmp"), PROGRAMS=self.programs, CONTROL=self.control,
-                                PATH=self.control + "/bin:" + os.environ["PATH"], PENSTOCK_BROKER=self.localize("127.0.0.1:9092"),
-                                NOTIFY_SOCKET=self.watch_readiness(), **(variables or {}))
+                                PATH=self.control + "/bin:" + os.environ["PATH"], NOTIFY_SOCKET=self.watch_readiness(), **(variables or {}))
 
     def make_folder(self):
         parent = os.path.realpath(TMP)
@@ -157,7 +161,8 @@ class Reader:
         addresses = "".join(rf"/^listeners=/s#://[^,]*:{usual}\b#://127.0.0.1:{free}#g;s#([=,/])[^=,/]*:{usual}\b#\1localhost:{free}#g;"
                             for usual, free in self.ports.items())
         write_executable(os.path.join(self.control, "bin/penstock"),
-                         PENSTOCK_WRAPPER.format(ports="|".join(self.ports), addresses=addresses, registry=self.localize("http://127.0.0.1:9644/registry")))
+                         PENSTOCK_WRAPPER.format(ports="|".join(self.ports), addresses=addresses, broker=self.localize("127.0.0.1:9092"),
+                                                 registry=self.localize("http://127.0.0.1:9644/registry")))
         self.open_to_all(os.path.join(self.control, "bin"))
 
     def watch_readiness(self):
