@@ -273,20 +273,25 @@ static enum pst_status read_for_erasure(const void *bucket, size_t count, erasur
     return store_fail(error, PST_IO, "run the command again", "the packs still have the topic's records");
 }
 
-/* A topic of that name that exists now is left alone. */
+/* A topic of that name that exists now is left alone. The bucket learns of a deletion only with the next
+ * round, so that may be the very topic that the user wants to erase. */
 static bool erase_deleted_topics(const struct bucket_command *command, const char *name,
                                  const struct topic_ids *ids)
 {
     const struct bucket_contents *bucket = &command->bucket;
     char id[UUID_TEXT_LENGTH + 1];
+    char when[ROUND_TIME_BYTES];
     struct store_error error;
+    bool is_name_in_use = false;
     size_t count = 0;
 
     for (size_t i = 0; i < ids->count; i++) {
         const struct bucket_topic *topic = bucket_find_topic(bucket, &ids->at[i]);
 
-        if (topic != NULL && !topic->is_deleted && topic->is_in_metadata)
+        if (topic != NULL && !topic->is_deleted && topic->is_in_metadata) {
+            is_name_in_use = true;
             continue;
+        }
         if (topic != NULL && !topic->is_deleted) {
             cli_error(bucket->cli,
                       "the bucket does not show yet whether %s is deleted; run the command again after the "
@@ -307,6 +312,12 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
                   "the bucket has no deleted topic %s; delete the topic, and wait for the next round", name);
     else
         cli_executes(bucket->cli, command->executes);
+    if (count > 0 && is_name_in_use)
+        cli_error(
+            bucket->cli,
+            "the last round, at %s, has a newer topic %s, whose records stay in the bucket; if you have "
+            "deleted that one too, run the command again after the next round",
+            bucket_round_time(bucket->metadata.time_ms, when), name);
     if (store_has_versions(bucket->store))
         cli_error(bucket->cli,
                   "the store gives its objects versions, so it may still have the records; delete the old "

@@ -190,7 +190,7 @@ def test_an_erased_topic_is_gone_from_every_round():
     assert broker.undelete("people", "--as", "again", "--dry-run", "--at", earlier).partition("people")["endOffset"] == 1
     assert "no deleted topic" in broker.look("erase", "public", "--execute", code=1).errors
     assert len(broker.look("erase", "people").lines) == 2 and is_stored()
-    broker.look("erase", "people", "--execute")
+    assert "has a newer topic people, whose records stay" in broker.look("erase", "people", "--execute").errors
     assert not is_stored() and "erased" in broker.undelete("people", "--as", "again", code=1).errors
     assert broker.look("verify", "--at", before).partition("public")["endOffset"] == 2
     assert broker.look("verify").partition("people")["endOffset"] == 1
