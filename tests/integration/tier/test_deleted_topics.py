@@ -10,7 +10,7 @@ from tests.harness.batches import batch
 from tests.harness.copying import COMPACTED
 from tests.harness.penstock import run, wait_for
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
-from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, flipped
+from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL
 
@@ -190,6 +190,35 @@ def test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure(
     assert not any(b"private" in content for content in broker.bucket_files().values())
 
 
+def test_folders_that_are_removed_during_an_outage_never_reach_the_bucket():
+    """The steps of bucket-backup.md, "While the store is down"."""
+    def is_stored(tag):
+        return any(tag in content for content in broker.bucket_files().values())
+
+    broker = BackedUpBroker("destroyed", [*FREQUENT, "penstock.tier.stop.timeout.ms=0"]).start()
+    for topic in "cards", "cards-eu":
+        create(broker.client(), topic)
+    broker.fill("cards", 1, tag=b"earlier")
+    broker.wait_for_round()
+    take_store_away(broker)
+    broker.fill("cards", 1, tag=b"private")
+    wanted = broker.fill("cards-eu", 1)
+    for topic in "cards", "cards-eu":
+        assert broker.client().delete_topic(topic) == 0
+    wait_for(lambda: len(deleted_folders(broker)) == 2, "the renames")
+    broker.stop()
+    shutil.rmtree(*glob.glob(broker.dir + "/cards-0.*-delete"))
+    broker.start()
+    bring_store_back(broker)
+    broker.undelete("cards-eu")
+    assert broker.values("cards-eu") == wanted
+    broker.wait_for_round()
+    assert is_stored(b"earlier") and not is_stored(b"private")
+    broker.look("erase", "cards", "--execute")
+    broker.stop()
+    assert not is_stored(b"earlier")
+
+
 def test_positions_and_job_states_outlast_compaction_during_an_outage():
     broker = BackedUpBroker("held", [*SELDOM, "log.cleaner.backoff.ms=20", "log.cleaner.min.cleanable.ratio=0.01",
                                      "log.cleaner.dedupe.buffer.size=1048576", "share.coordinator.state.topic.prune.interval.ms=20"]).start()
@@ -245,5 +274,5 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_a_damaged_mark_costs_no_record, test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read,
     test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
     test_the_last_of_several_deleted_topics_comes_back, test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure,
-    test_positions_and_job_states_outlast_compaction_during_an_outage,
+    test_folders_that_are_removed_during_an_outage_never_reach_the_bucket, test_positions_and_job_states_outlast_compaction_during_an_outage,
     test_the_previous_release_goes_on_with_such_a_bucket)
