@@ -10,7 +10,7 @@ AMOUNT = NUMBER + r" ?(?:(?:[kKMGT]i?)?B|bytes?)"
 
 # Each entry has a pattern that finds a varying part on the page, and the pattern for that part in a run (None for the same).
 VARYING = [
-    (r"(?<![\w/])/home/[\w.-]+", r"/\S+?"),  # the reader's home directory
+    (r"(?:(?<![\w/])|(?<=file://))/home/[\w.-]+", r"/\S+?"),  # the reader's home directory
     (r"(?<![0-9a-f])[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", None),  # a UUID
     (r"(?<![\w-])(?=[\w-]*[a-z])(?=[\w-]*[A-Z])(?:[\w-]{22}|(?=[\w-]*\d)[\w-]{20,})(?![\w-])", r"[\w-]+"),  # an id or a token in Base64
     (r"(?<![0-9A-Za-z])(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{8,}\b", r"[0-9a-f]+"),  # an id or a checksum in hexadecimal
