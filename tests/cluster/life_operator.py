@@ -73,7 +73,7 @@ class LifeOperator(Operator):
     def command_of(self, page: str, beginning: str, **names: str) -> str:
         """Returns the manual's command with this installation's names and paths."""
         site = self.site
-        own = {"file:///srv/backup": site.bucket, "/var/lib/penstock": self.daemon.disks[0], "/srv/restored": self.daemon.disks[0],
+        own = {"file://$PWD/backup": site.bucket, "/var/lib/penstock": self.daemon.disks[0], "$PWD/shop-restored": self.daemon.disks[0],
                "/etc/penstock/penstock.properties": self.daemon.file, "/etc/penstock/tls": site.path("tls"), "broker.example.com": "127.0.0.1",
                "kafka-1,kafka-2,kafka-3": site.addresses((1, 2, 3)), **names}
         return re.sub("|".join(map(re.escape, own)), lambda usual: own[usual[0]], in_manual(page, beginning))
@@ -218,14 +218,14 @@ class LifeOperator(Operator):
         self.wait_for_round()
         self.judge.listen()
         names = dict(self.judge.names[partition])
-        self.follow("bucket-backup.md", "penstock topics delete", orders="invoices")
+        self.follow("bucket-backup.md", "penstock topics delete", receipts="invoices")
         # Java's consumer would create the topic at once, but ours has to subscribe again.
         self.apps.stop([app for app in self.apps.services if app.group == "books"])
         self.site.wait(lambda: work() or self.committed().get(partition, 0) > 0, "the applications to go on")
         if self.head():  # the flag names one round, which must follow the deletion
             self.wait_for_round()
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            undelete = pool.submit(self.must, self.command_of("bucket-backup.md", "penstock undelete", orders="invoices") + " --merge" + self.head())
+            undelete = pool.submit(self.must, self.command_of("bucket-backup.md", "penstock undelete", receipts="invoices") + " --merge" + self.head())
             while not undelete.done():
                 work()
         self.judge.note_merge(partition, names)
