@@ -122,13 +122,13 @@ def a_file_of_json_lines_points_to_its_flag():
 
 
 def a_proto_file_may_end_its_lines_with_cr():
-    text = '// A parcel.\nsyntax = "proto3";\nmessage Parcel { // one\n  int32 grams = 1;\n}\n'
+    text = '// An invoice.\nsyntax = "proto3";\nmessage Invoice { // one\n  int32 cents = 1;\n}\n'
     shown = set()
     for number, variant in enumerate((text, text.replace("\n", "\r"), text.replace("\n", "\r") + "\n", text.replace("\n", "\r\n"))):
-        penstock("schemas", "register", "parcel%d" % number, write("parcel.proto", variant), *registry())
-        shown.add(penstock("schemas", "show", "parcel%d" % number, *registry())[0])
-    assert len(shown) == 1 and "grams" in shown.pop(), shown
-    assert "line 3" in penstock("schemas", "register", "parcel", write("parcel.proto", "// a\r\rmassage A {}\r"), *registry(), status=1)[1]
+        penstock("schemas", "register", "invoice%d" % number, write("invoice.proto", variant), *registry())
+        shown.add(penstock("schemas", "show", "invoice%d" % number, *registry())[0])
+    assert len(shown) == 1 and "cents" in shown.pop(), shown
+    assert "line 3" in penstock("schemas", "register", "invoice", write("invoice.proto", "// a\r\rmassage A {}\r"), *registry(), status=1)[1]
 
 
 def names_that_are_probably_not_meant_get_a_warning():
