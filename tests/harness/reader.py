@@ -56,6 +56,12 @@ exec "$PROGRAMS/penstock" "$@"
 """
 
 
+def can_become(user):
+    """A user namespace may have no user but root."""
+    ranges = (map(int, line.split()) for line in Path("/proc/self/uid_map").read_text().splitlines())
+    return os.geteuid() == 0 and any(first <= user < first + count for first, _, count in ranges)
+
+
 def is_open_to_all(folder):
     return all(each.stat().st_mode & 0o001 for each in (Path(folder), *Path(folder).parents))
 
@@ -88,7 +94,7 @@ class Reader:
 
     def __init__(self, tester=None, settings=(), variables=None):
         self.tester = tester
-        self.user = ORDINARY_USER if os.geteuid() == 0 and not tester else None
+        self.user = ORDINARY_USER if can_become(ORDINARY_USER) and not tester else None
         self.folder = self.make_folder()
         self.home, self.control = os.path.join(self.folder, "home"), os.path.join(self.folder, "control")
         self.system = os.path.join(self.control, "system")  # stands for / in the settings of an installed service, which are only checked

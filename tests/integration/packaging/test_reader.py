@@ -3,7 +3,7 @@ import os
 
 from tests.harness import manual
 from tests.harness.penstock import TMP, run
-from tests.harness.reader import Reader
+from tests.harness.reader import ORDINARY_USER, Reader, can_become
 from tests.harness.shown_output import difference
 
 reader = Reader()
@@ -21,7 +21,8 @@ def failure(commands, output=None, text="You need a running broker."):
 
 
 def pages_share_one_ordinary_users_data_and_variables():
-    assert failure('[ "$(id -u)" != 0 ]\npenstock topics create first\nexport COLOUR=red\nls .local/share/penstock/meta.properties') == ""
+    assert failure("id -u", str(ORDINARY_USER if can_become(ORDINARY_USER) else os.geteuid()), text="") == ""
+    assert failure("penstock topics create first\nexport COLOUR=red\nls .local/share/penstock/meta.properties") == ""
     assert failure("penstock topics create first").count("ended with status 1") == 1
     assert failure("echo $COLOUR", "red", text="") == ""
 
