@@ -150,6 +150,14 @@ static int8_t own_source(const struct config_row *row)
     return row->resource == METADATA_RESOURCE_GROUP ? SOURCE_GROUP : SOURCE_CLIENT_METRICS;
 }
 
+/* If a setting has no broker option, Kafka lists its default as a synonym for a group, but not for a topic.
+ */
+static bool lists_own_default(const struct config_row *row)
+{
+    return (row->storage == STORAGE_EXTRA && !row->is_in_kafka) ||
+           (row->resource == METADATA_RESOURCE_GROUP && row->option == NULL);
+}
+
 bool config_entry_of_row(const struct config_sources *sources, const struct config_row *row,
                          struct str stored, config_entry *ret)
 {
@@ -168,7 +176,7 @@ bool config_entry_of_row(const struct config_sources *sources, const struct conf
         ret->config_source = option != NULL ? option_source(sources, option) : SOURCE_DEFAULT;
     if (sources->synonyms && !str_is_null(stored))
         add_synonym(ret, ret->name, ret->value, ret->config_source);
-    if (sources->synonyms && row->storage == STORAGE_EXTRA && !row->is_in_kafka)
+    if (sources->synonyms && lists_own_default(row))
         add_synonym(ret, ret->name, str_of(row->initial), SOURCE_DEFAULT);
     if (sources->synonyms && option != NULL && has_value(sources, option))
         add_option_synonyms(sources, option, ret);
