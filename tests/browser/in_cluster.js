@@ -399,7 +399,8 @@ test('a user with few permissions sees only those, and logs out', () =>
 
 test('a broker that is down shows on the overview, the cluster page and a search', async () => {
   process.kill(Number(process.env.SECOND_BROKER_PID), 'SIGTERM');
-  await waitFor('cluster', ({ brokers, no_leader }) => brokers[1].state === 'fenced' && no_leader === 1);
+  // The earlier tests have created topics with one replica, which the controller may have put on this broker too.
+  await waitFor('cluster', ({ brokers, no_leader }) => brokers[1].state === 'fenced' && brokers[1].leads === 0 && no_leader >= 1);
   await asAdmin('', async (page) => {
     await sees(page.getByRole('listitem'), /Problem/);
     await look(page, 'down-overview');
