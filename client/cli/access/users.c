@@ -1,4 +1,5 @@
 /* penstock users: manages SCRAM credentials. */
+#include "client/cli/access/open_listeners.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/client_files.h"
 #include "client/cli/core/json_line.h"
@@ -291,6 +292,10 @@ static int add_user(void *arg)
     }
     if (done)
         cli_print_done(&users->cli, before != 0 ? "changed" : "created", "user", name);
+    if (done && users->data == NULL) {
+        fflush(stdout);
+        warn_of_open_listeners(&users->cli);
+    }
     return done ? CLI_OK : CLI_FAILED;
 }
 
