@@ -641,6 +641,12 @@ bool http_login_has_session(const struct http_call *call)
     return exchange_to_read(call)->in_session;
 }
 
+bool http_login_is_open_to_all(const struct http_call *call)
+{
+    return exchange_to_read(call)->server->login_rules.allows_anonymous &&
+           OPTION_NOW(call->options, http_anonymous);
+}
+
 bool http_login_takes_passwords(const struct http_call *call)
 {
     return logins_takes_passwords(call->admin->api->logins,

@@ -47,6 +47,8 @@ bool http_login_start_session(struct http_call *call, struct str user, struct st
 bool http_login_end_session(struct http_call *call);
 /* Whether a session cookie has authenticated the request. */
 bool http_login_has_session(const struct http_call *call);
+/* Whether everybody who reaches the port may use the API without credentials. */
+bool http_login_is_open_to_all(const struct http_call *call);
 /* Whether users can start sessions with a password. */
 bool http_login_takes_passwords(const struct http_call *call);
 
