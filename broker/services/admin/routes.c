@@ -49,7 +49,7 @@ static const struct http_route routes[] = {
     {HTTP_GET, "/api/v1/cluster/partitions", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_problem_partitions,
      "find, limit, after", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/topics", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_topics,
-     "find, internal, sort, limit, after", HTTP_NO_RECORDS},
+     "find, internal, fold_queues, sort, limit, after", HTTP_NO_RECORDS},
     {HTTP_POST, "/api/v1/topics", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_topic, "", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/topics/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_topic, "", HTTP_NO_RECORDS},
     {HTTP_DELETE, "/api/v1/topics/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_topic, "",

@@ -163,7 +163,7 @@ def the_overview_reports_health():
     assert directory["topics"] == [{"name": "t", "bytes": found["bytes"]}] and directory["used_bytes"] == found["bytes"]
 
     refused(broker.ask("GET", "/series?names=records,colours"), 400, field="names")
-    names = "lag:a%22,b&names=lag:none&names=records,connections,written_bytes,read_bytes,requests,busy"
+    names = "lag:a%22,b&names=lag:none&names=records,connections,written_bytes,read_bytes,requests,busy,log_bytes"
     assert broker.get("/series") == {"series": {}, "step_s": 10, "from_ms": None}
 
     def commit():
@@ -175,6 +175,7 @@ def the_overview_reports_health():
     series = wait_for(lambda: [one for one in [broker.get("/series?names=" + names + "&minutes=1")]
                                if one["series"]["connections"]], "a step of ten seconds")[0]
     assert series["series"]["connections"] == [1] and series["series"]["records"][0] > 0, series
+    assert series["series"]["log_bytes"][0] > 0, series
     assert series["series"]["written_bytes"][0] > 100 and series["series"]["requests"][0] > 0.1, series
     assert 0 < series["series"]["busy"][0] < 1 and series["series"]["read_bytes"][0] > 1, series
     assert (series["series"]["lag:a\",b"][-1], series["series"]["lag:none"][-1]) == (1, None), series

@@ -8,6 +8,7 @@
 #include "broker/core/request/health.h"
 #include "broker/core/security/authorizer.h"
 #include "broker/core/server/socket_server.h"
+#include "broker/services/admin/access/api_listeners.h"
 #include "broker/services/admin/access/api_session.h"
 #include "broker/services/admin/stats/disks.h"
 #include "broker/services/admin/stats/health_checks.h"
@@ -84,7 +85,7 @@ static const char *finding_link(enum health_check check, bool standalone)
     return standalone ? "#/topics" : "#/cluster";
 }
 
-static void put_health(struct http_call *call)
+static void put_health(struct http_call *call, const struct disk_forecast *forecast)
 {
     struct health_report report = health_checks_run(call->admin->api, call->series);
     bool standalone = metadata_is_standalone(call->admin->api->metadata);
@@ -95,6 +96,8 @@ static void put_health(struct http_call *call)
         if (report.counts[check] == 0)
             continue;
         health_report_describe(&report, check, text);
+        if (check == CHECK_DISK_FILLING && forecast->filler != NULL)
+            snprintf(text + strlen(text), sizeof text - strlen(text), ". %s", forecast->filler->advice);
         put_finding(call, health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
                     finding_link(check, standalone), text);
     }
@@ -149,9 +152,11 @@ static void put_first_steps(struct http_call *call)
 static void put_cluster(struct http_call *call)
 {
     struct disks disks = disks_of(call->admin->api->logs);
+    struct disk_forecast forecast = series_disk_forecast(call->series);
     struct buf *to = &call->response_body;
 
-    put_health(call);
+    put_health(call, &forecast);
+    api_put_listeners(call);
     json_put_number(to, "connections", socket_server_connections(call->admin->network));
     put_rate(call, "written_bytes_per_s", SERIES_WRITTEN_BYTES);
     put_rate(call, "read_bytes_per_s", SERIES_READ_BYTES);
@@ -161,7 +166,10 @@ static void put_cluster(struct http_call *call)
     json_open(to, "disk", '{');
     json_put_number(to, "total_bytes", disks.total_bytes);
     json_put_number(to, "free_bytes", disks.free_bytes);
-    json_put_real(to, "full_in_days", series_full_in_days(call->series));
+    json_put_real(to, "full_in_days", forecast.full_in_days);
+    json_put_real(to, "used_bytes_per_s", forecast.used_bytes_per_s);
+    json_put_real(to, "log_bytes_per_s", forecast.log_bytes_per_s);
+    json_put_text(to, "filled_by", forecast.filler == NULL ? str_null() : str_of(forecast.filler->name));
     json_close(to, '}');
 }
 
@@ -169,7 +177,7 @@ static void put_no_cluster(struct buf *to)
 {
     static const char *const hidden[] = {"connections",   "written_bytes_per_s", "read_bytes_per_s",
                                          "records_per_s", "errors_per_s",        "broker_errors_per_s",
-                                         "disk"};
+                                         "disk",          "listeners",           "http_is_open"};
 
     json_open(to, "health", '[');
     json_close(to, ']');

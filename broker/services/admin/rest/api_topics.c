@@ -161,7 +161,10 @@ struct topic_search {
     struct api_list list;
     enum topic_order order;
     bool with_internal;
+    bool folds_queues; /* only one topic of each queue is listed */
+    const struct metadata_image *image;
     int64_t hidden;
+    int64_t hidden_of_queues;
     bool failed;
 };
 
@@ -212,6 +215,11 @@ static bool consider_topic(void *arg, const struct metadata_topic *topic)
         search->hidden++;
         return true;
     }
+    if (search->folds_queues && !str_is_null(queue_of_topic(search->image, name)) &&
+        str_is_null(queue_listed_by_topic(search->image, name))) {
+        search->hidden_of_queues++;
+        return true;
+    }
     search->failed = !api_list_add(search->call, &search->list,
                                    search->order == BY_RATE ? rank_by_rate(search, topic) : 0, name, topic);
     return !search->failed;
@@ -219,16 +227,17 @@ static bool consider_topic(void *arg, const struct metadata_topic *topic)
 
 void handle_get_topics(struct http_call *call)
 {
-    struct topic_search search = {.call = call, .with_internal = api_flag(call, "internal")};
+    struct topic_search search = {.call = call,
+                                  .with_internal = api_flag(call, "internal"),
+                                  .folds_queues = api_flag(call, "fold_queues")};
     const struct remote_topic *page = NULL;
-    const struct metadata_image *image;
 
     if (!read_order(call, &search.order) || !api_list_begin(call, search.order != BY_NAME, &search.list))
         return;
-    image = api_image(call);
-    if (image == NULL)
+    search.image = api_image(call);
+    if (search.image == NULL)
         return;
-    metadata_topic_each(image, consider_topic, &search);
+    metadata_topic_each(search.image, consider_topic, &search);
     if (!search.failed && (search.order == BY_BYTES || search.order == BY_RECORDS))
         search.failed = !rank_by_size(&search);
     if (!search.failed) {
@@ -241,6 +250,7 @@ void handle_get_topics(struct http_call *call)
     }
     api_list_open(call, &search.list);
     json_put_number(&call->response_body, "hidden_internal", search.hidden);
+    json_put_number(&call->response_body, "hidden_of_queues", search.hidden_of_queues);
     json_open(&call->response_body, "topics", '[');
     for (size_t i = 0; i < search.list.page_count; i++) {
         json_open(&call->response_body, NULL, '{');

@@ -224,7 +224,7 @@ static struct health_scan scan_health(const struct api_env *api, struct series *
     arena_free(scan.problems.arena);
     counts[CHECK_NO_CONTROLLER] = quorum_state_of(api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS;
     counts[CHECK_REQUESTS_FAILING] = are_requests_failing(series);
-    counts[CHECK_DISK_FILLING] = series_full_in_days(series) < 1;
+    counts[CHECK_DISK_FILLING] = series_disk_forecast(series).full_in_days < 1;
     return scan;
 }
 

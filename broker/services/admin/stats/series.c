@@ -8,6 +8,7 @@
 #include "broker/core/server/socket_server.h"
 #include "broker/services/admin/stats/disks.h"
 #include "broker/services/admin/stats/lag_series.h"
+#include "broker/services/admin/stats/topic_facts.h"
 #include "broker/services/http/context.h"
 #include "common/hashmap.h"
 #include "common/meter/histogram.h"
@@ -19,6 +20,7 @@
 #include <stdlib.h>
 
 #define STEPS_FOR_FORECAST 30u
+#define STEPS_A_MINUTE     (60u / SERIES_STEP_S)
 #define DAYS_MAX           1000
 
 static const char *const names[SERIES_COUNT] = {
@@ -34,6 +36,7 @@ static const char *const names[SERIES_COUNT] = {
     [SERIES_BUSY] = "busy",
     [SERIES_CONNECTIONS] = "connections",
     [SERIES_FREE_BYTES] = "free_bytes",
+    [SERIES_LOG_BYTES] = "log_bytes",
 };
 
 /* What the topics have received between two samples. */
@@ -203,6 +206,30 @@ static void sample_errors(struct series *series, double seconds, double values[S
     series->broker_errors = broker_errors;
 }
 
+struct size_sampler {
+    struct partition_table *partition_table;
+    int64_t bytes;
+};
+
+static bool add_sampled_size(void *arg, const struct metadata_topic *topic)
+{
+    struct size_sampler *sampler = arg;
+
+    sampler->bytes += topic_facts(sampler->partition_table, topic).bytes;
+    return true;
+}
+
+/* This function visits every partition, idle or not, so it runs only once a minute. */
+static double sample_log_bytes(const struct api_env *api)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    struct size_sampler sampler = {.partition_table = api->partition_table};
+
+    metadata_topic_each(image, add_sampled_size, &sampler);
+    metadata_release(image);
+    return (double)sampler.bytes;
+}
+
 /* The caller holds the lock. */
 static void push_step(struct series *series, const double values[SERIES_COUNT])
 {
@@ -227,6 +254,8 @@ static void sample_all_series(struct series *series)
     sample_errors(series, seconds, values);
     values[SERIES_FLUSH_P99] = sample_flushes(series);
     values[SERIES_FREE_BYTES] = (double)disks_of(series->admin->api->logs).free_bytes;
+    if (!first && series->steps % STEPS_A_MINUTE == 0) /* only this thread changes `steps` */
+        values[SERIES_LOG_BYTES] = sample_log_bytes(series->admin->api);
     values[SERIES_CONNECTIONS] = socket_server_connections(series->admin->network);
     series->seen_us = now_us;
     if (first)
@@ -352,17 +381,51 @@ int64_t series_started_ms(const struct series *series)
     return series == NULL ? -1 : series->started_ms;
 }
 
-double series_full_in_days(struct series *series)
+/* Compares the first and the last step that have the size of the logs. The caller holds the lock. */
+static struct disk_forecast forecast_disks(const struct series *series)
 {
-    double free_bytes[SERIES_STEPS];
-    int64_t from_ms;
-    unsigned count = series_read(series, SERIES_FREE_BYTES, SERIES_STEPS, free_bytes, &from_ms);
-    double used_a_second;
-    double days;
+    static const struct disk_filler topics = {
+        "topics", "The broker's topics cause most of the growth, so shorten their retention or add space"};
+    static const struct disk_filler others = {"other_files",
+                                              "Most of the growth is not in the broker's topics, so look for "
+                                              "other programs that write to the disk"};
+    const double *free_bytes = series->values[SERIES_FREE_BYTES];
+    const double *log_bytes = series->values[SERIES_LOG_BYTES];
+    struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
+    uint64_t first = series->steps > SERIES_STEPS ? series->steps - SERIES_STEPS : 0;
+    uint64_t last = series->steps - 1;
+    double seconds, days;
 
-    if (count < STEPS_FOR_FORECAST)
-        return NAN;
-    used_a_second = (free_bytes[0] - free_bytes[count - 1]) / ((count - 1) * SERIES_STEP_S);
-    days = free_bytes[count - 1] / used_a_second / 86400;
-    return used_a_second > 0 && days < DAYS_MAX ? days : NAN;
+    if (series->steps < STEPS_FOR_FORECAST)
+        return forecast;
+    while (first < last && isnan(log_bytes[first % SERIES_STEPS]))
+        first++;
+    while (first < last && isnan(log_bytes[last % SERIES_STEPS]))
+        last--;
+    if (first == last)
+        return forecast;
+    seconds = (double)(last - first) * SERIES_STEP_S;
+    forecast.used_bytes_per_s =
+        (free_bytes[first % SERIES_STEPS] - free_bytes[last % SERIES_STEPS]) / seconds;
+    forecast.log_bytes_per_s = (log_bytes[last % SERIES_STEPS] - log_bytes[first % SERIES_STEPS]) / seconds;
+    if (forecast.used_bytes_per_s <= 0)
+        return forecast;
+    days = free_bytes[(series->steps - 1) % SERIES_STEPS] / forecast.used_bytes_per_s / 86400;
+    if (days < DAYS_MAX) {
+        forecast.full_in_days = days;
+        forecast.filler = forecast.log_bytes_per_s * 2 >= forecast.used_bytes_per_s ? &topics : &others;
+    }
+    return forecast;
+}
+
+struct disk_forecast series_disk_forecast(struct series *series)
+{
+    struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
+
+    if (series == NULL)
+        return forecast;
+    pthread_mutex_lock(&series->lock);
+    forecast = forecast_disks(series);
+    pthread_mutex_unlock(&series->lock);
+    return forecast;
 }

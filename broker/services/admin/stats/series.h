@@ -28,6 +28,7 @@ enum series_id {
     SERIES_BUSY, /* the busy share of the event loops' time */
     SERIES_CONNECTIONS,
     SERIES_FREE_BYTES, /* summed over the disks of all log directories */
+    SERIES_LOG_BYTES,  /* the size of all partitions on this broker; only one step a minute has a value */
     SERIES_COUNT,
 };
 
@@ -48,9 +49,20 @@ struct lag_series *series_lags(struct series *series);
 
 /* Returns the time at which the broker started to serve. */
 int64_t series_started_ms(const struct series *series);
-/* Estimates the days until the disks are full at the current rate. Returns NAN if they are not filling or
- * there are too few samples. */
-double series_full_in_days(struct series *series);
+
+/* How the disks of the log directories have filled in the last hour. The figures are NAN while there are too
+ * few samples. */
+struct disk_forecast {
+    double used_bytes_per_s; /* the loss of free space; negative if space was freed */
+    double log_bytes_per_s;  /* the growth of the partitions; likewise */
+    double full_in_days;     /* also NAN if the disks are not filling */
+    /* What has taken most of the space. It is NULL if full_in_days is NAN. */
+    const struct disk_filler {
+        const char *name;   /* for programs */
+        const char *advice; /* a sentence without its full stop */
+    } * filler;
+};
+struct disk_forecast series_disk_forecast(struct series *series);
 
 /* Copies up to `steps` of the latest values, oldest first. Returns their number, and the time of the first
  * in *ret_from_ms. */

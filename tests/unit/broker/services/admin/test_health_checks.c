@@ -86,12 +86,53 @@ static void too_few_samples_give_no_forecast(void **state)
     assert_int_equal(count_filling(STEPS_FOR_FORECAST - 1, BYTES_A_SECOND, 1), 0);
 }
 
+/* Returns the forecast after `samples` samples in which the disk lost `used` bytes a second, and the logs
+ * grew by `logged`. As in a broker, only one step a minute has the size of the logs. */
+static struct disk_forecast forecast_after(unsigned samples, double used, double logged)
+{
+    struct series *series = calloc(1, sizeof *series);
+    struct disk_forecast forecast;
+
+    assert_non_null(series);
+    pthread_mutex_init(&series->lock, NULL);
+    for (unsigned step = 0; step < samples; step++) {
+        double values[SERIES_COUNT] = {0};
+
+        values[SERIES_FREE_BYTES] = 1e10 - used * SERIES_STEP_S * step;
+        values[SERIES_LOG_BYTES] = step % STEPS_A_MINUTE == 0 ? 1e12 + logged * SERIES_STEP_S * step : NAN;
+        push_step(series, values);
+    }
+    forecast = series_disk_forecast(series);
+    pthread_mutex_destroy(&series->lock);
+    free(series);
+    return forecast;
+}
+
+static void the_forecast_says_what_fills_the_disk(void **state)
+{
+    static const unsigned samples[] = {STEPS_FOR_FORECAST, SERIES_STEPS + 3};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
+        struct disk_forecast forecast = forecast_after(samples[i], 1000, 499);
+
+        assert_true(forecast.used_bytes_per_s == 1000 && forecast.log_bytes_per_s == 499);
+        assert_string_equal(forecast.filler->name, "other_files");
+        assert_string_equal(forecast_after(samples[i], 1000, -5000).filler->name, "other_files");
+        assert_string_equal(forecast_after(samples[i], 1000, 500).filler->name, "topics");
+        assert_string_equal(forecast_after(samples[i], 1000, 5000).filler->name, "topics");
+        assert_null(forecast_after(samples[i], -1000, 500).filler);
+    }
+    assert_true(isnan(forecast_after(0, 1000, 0).used_bytes_per_s));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_disk_that_is_full_within_a_day_is_reported),
         cmocka_unit_test(a_disk_that_lasts_longer_is_not_reported),
         cmocka_unit_test(too_few_samples_give_no_forecast),
+        cmocka_unit_test(the_forecast_says_what_fills_the_disk),
     };
 
     return cmocka_run_group_tests(tests, start_test_broker, stop_test_broker);
