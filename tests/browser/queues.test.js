@@ -102,7 +102,7 @@ test('page through dead letters, and redrive or discard chosen ones', async () =
 
 test("a queue's topics and group are marked", () =>
   browser.inPage('topics', async (page) => {
-    await row(page, 'mail.dead queue').waitFor();
+    await row(page, 'mail queue: jobs').waitFor();
     await page.getByRole('link', { name: 'Groups' }).click();
     await page.getByRole('link', { name: 'mail', exact: true }).click();
     await page.getByText('Part of the queue').waitFor();

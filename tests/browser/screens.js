@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const FOLDER = process.env.PENSTOCK_SCREENSHOTS;
-const SIZES = [{ width: 390, height: 844 }, { width: 1366, height: 768 }];
 const HEIGHT_MAX = 1400;
 
 const routes = /const SCREENS = \[(.*?)\n\];/s.exec(readFileSync('broker/services/admin/console/app.js', 'utf8'))[1];
@@ -14,12 +13,12 @@ export const unseen = new Set([...routes.matchAll(/\['(.*?)',/g)].map(([, patter
 /** The pages, dialogs and tables that were wider than the window.  On a phone, the table of records may scroll sideways. */
 export const cutOff = [];
 
-export async function look(page, name) {
+export async function look(page, name, phoneWidth = 390) {
   const path = new URL(page.url()).hash.slice(2).split('?')[0];
   for (const pattern of unseen) if (new RegExp(`^${pattern.replaceAll('*', '[^/]+')}$`).test(path)) unseen.delete(pattern);
   await page.waitForFunction(() => !document.querySelector('.loading'));
   await page.mouse.move(0, 0);
-  for (const size of SIZES) {
+  for (const size of [{ width: phoneWidth, height: 844 }, { width: 1366, height: 768 }]) {
     await page.setViewportSize(size);
     const { height, tooWide } = await page.evaluate(async (selector) => {
       scrollTo(0, 0);

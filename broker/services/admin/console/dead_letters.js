@@ -15,7 +15,7 @@ const STEP_RECORDS = 10_000;
 
 /** @type {(name: string) => {title: string, cell: (row: Api['DeadLetter']) => unknown, [option: string]: unknown}[]} */
 const columns = (name) => [
-  { title: 'Dead letter', cell: (row) => html`<a href=${link(['topics', name, 'records', row.partition, row.offset])}>${row.partition}/${row.offset}</a>` },
+  { title: 'Record', cell: (row) => html`<a href=${link(['topics', name, 'records', row.partition, row.offset])}>${row.partition}/${row.offset}</a>` },
   { title: 'Given up', less: 1, cell: (row) => (row.time_ms == null ? NONE : ago(row.time_ms)) },
   { title: 'Group', notInQueue: true, wide: true, less: 2, cell: (row) => row.share_group },
   { title: 'Original', notInQueue: true, less: 1, cell: (row) => `${row.original_partition}/${row.original_offset}` },

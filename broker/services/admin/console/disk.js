@@ -1,9 +1,9 @@
 // The log directories and the object store.
 import { html } from './preact.js';
-import { usePolled } from './api.js';
+import { useDaemon, usePolled } from './api.js';
 import { Losses } from './losses.js';
 import { Badge, Heading, Loaded, OneBroker, Table, link } from './parts.js';
-import { NONE, bytes, seconds, span } from './text.js';
+import { NONE, byteRate, bytes, roughSpan, seconds, span } from './text.js';
 
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>` },
@@ -22,6 +22,27 @@ const Directory = ({ dir }) => html`<section>
   </dl>
   ${dir.topics.length > 0 && html`<${Table} caption=${`Largest topics in ${dir.path}`} columns=${COLUMNS} rows=${dir.topics} id=${(t) => t.name} />`}
 </section>`;
+
+const CAUSES = {
+  topics: "The broker's topics cause most of the growth. The largest are listed below. Shorten their retention, or add space.",
+  other_files: "Most of the growth is not in the broker's topics. Look for other programs that write to the same disk.",
+};
+
+const growth = (perSecond) => `${perSecond < 0 ? '−' : ''}${byteRate(Math.abs(perSecond))}`;
+
+function Forecast({ disk: { full_in_days: days, filled_by, used_bytes_per_s: used, log_bytes_per_s: logged } }) {
+  if (used == null) return html`<p class="intro">The broker forecasts when the disk will be full after it has run for five minutes.</p>`;
+  return html`<section>
+    <h2>Forecast</h2>
+    <p class=${days != null && days < 1 ? 'note' : 'intro'}>
+      ${days == null ? 'At the rate of the last hour, the disk will not be full for years.' : `At the rate of the last hour, the disk will be full in about ${roughSpan(days * 86400e3)}. ${CAUSES[filled_by]}`}
+    </p>
+    <dl class="facts">
+      <div><dt>Growth of the topics</dt><dd>${growth(logged)}</dd></div>
+      <div><dt>Growth of other files</dt><dd>${growth(used - logged)}</dd></div>
+    </dl>
+  </section>`;
+}
 
 function backupAge(ms) {
   if (ms == null) return 'not known yet';
@@ -42,11 +63,13 @@ const Store = ({ store }) => html`<section>
 
 export function Disk() {
   const polled = usePolled('dirs');
+  const { disk } = useDaemon();
   return html`
     <${Heading}>Disk<//>
     ${polled.data && html`<${Losses} />`}
     <${OneBroker}>These log directories<//>
     <${Loaded} from=${polled}>${({ dirs, store }) => html`
+      ${disk && html`<${Forecast} disk=${disk} />`}
       ${store && html`<${Store} store=${store} />`}
       ${dirs.map((dir) => html`<${Directory} key=${dir.path} dir=${dir} />`)}
     `}<//>

@@ -31,6 +31,6 @@ export function Errors({ values }) {
     <div class="stacked"><${Listing} from=${polled} field="errors" noun="error" caption="Failed requests" columns=${RECENT} id=${(e) => JSON.stringify([e.request, e.error, e.user, e.client_id, e.host])} values=${values}
       empty="This broker has returned no errors since it started." /></div>
     ${totals.length > 0 && !values.find && html`<h2>Totals since the start</h2>
-      <${Table} caption="Totals since the start" columns=${[{ title: 'Error', wide: true, cell: (e) => wrapped(e.error) }, { title: 'Request', cell: (e) => e.request }, COUNT]} rows=${totals} id=${(e) => `${e.request} ${e.error}`} />`}
+      <${Table} caption="Totals since the start" columns=${[{ title: 'Error', wide: true, cell: (e) => wrapped(e.error) }, { title: 'Request', wide: true, cell: (e) => e.request }, COUNT]} rows=${totals} id=${(e) => `${e.request} ${e.error}`} />`}
   `;
 }

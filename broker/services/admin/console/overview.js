@@ -2,7 +2,7 @@
 import { html, useContext, useState } from './preact.js';
 import { Daemon, seesCluster, usePolled } from './api.js';
 import { Badge, Chart, Copy, Heading, Loaded, OneBroker, Tile, link } from './parts.js';
-import { byteRate, bytes, count, percent, plural, rate, roughSpan, seconds, span, zoneName } from './text.js';
+import { byteRate, bytes, count, describeOpenListeners, percent, plural, rate, roughSpan, seconds, span, zoneName } from './text.js';
 
 const WORDS = { ok: 'OK', warn: 'Warning', bad: 'Problem' };
 const WORST = ['bad', 'warn', 'ok'];
@@ -15,6 +15,13 @@ function FirstSteps({ commands }) {
     ${commands.map((command) => html`<div class="command"><pre><code>${command}</code></pre><${Copy} text=${command} /></div>`)}
   </section>`;
 }
+
+function LoginNotice({ now }) {
+  const open = describeOpenListeners(now);
+  return open && html`<li><${Badge} kind=${open.isRemote ? 'warn' : ''}>${open.isRemote ? 'Warning' : 'Note'}<//> <a href="#/security">${open.fact}</a>. ${open.reach}.</li>`;
+}
+
+const forecastHint = ({ full_in_days: days, filled_by }) => days != null && `full in about ${roughSpan(days * 86400e3)}${filled_by === 'other_files' ? ', mostly from other files' : ''}`;
 
 const known = (values) => values?.some((value) => value != null);
 
@@ -50,15 +57,16 @@ export function Overview() {
         ${[...now.health].sort((a, b) => WORST.indexOf(a.level) - WORST.indexOf(b.level)).map(
           ({ level, text, link: to }) => html`<li><${Badge} kind=${level}>${WORDS[level] || level}<//> ${to ? html`<a href=${to}>${text}</a>` : text}</li>`,
         )}
+        <${LoginNotice} now=${now} />
       </ul>
       ${!seesCluster(now) && html`<p class="outcome dim">You see the topics and groups that you have permissions for. Health and traffic need DESCRIBE on the cluster.</p>`}
       ${now.first_steps?.length > 0 && now.can_create_topics !== false && html`<${FirstSteps} commands=${now.first_steps} />`}
       <dl class="numbers">
         ${seesCluster(now) && html`
-          <${Tile} name="Bytes in" hint=${rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
+          <${Tile} name="Bytes in" hint=${now.records_per_s != null && rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
           <${Tile} name="Bytes out">${byteRate(now.read_bytes_per_s)}<//>
           <${Tile} name="Errors" to="#/errors" hint=${now.broker_errors_per_s > 0 && `${rate(now.broker_errors_per_s)} broker errors`}>${rate(now.errors_per_s)}<//>
-          <${Tile} name="Disk free" to="#/disk" hint=${now.disk?.full_in_days != null && `full in about ${roughSpan(now.disk.full_in_days * 86400e3)}`}>${bytes(now.disk?.free_bytes)}<//>`}
+          <${Tile} name="Disk free" to="#/disk" hint=${forecastHint(now.disk ?? {})}>${bytes(now.disk?.free_bytes)}<//>`}
         <${Tile} name="Topics" to="#/topics" hint=${now.offline_partitions > 0 ? `${plural(now.offline_partitions, 'partition')} offline` : plural(now.partitions, 'partition')}>${count(now.topics)}<//>
         <${Tile} name="Groups" to=${link(['groups'], { sort: '-lag' })} hint=${now.groups_behind > 0 && `${now.groups_behind} behind`}>${count(now.groups)}<//>
         ${seesCluster(now) && html`<${Tile} name="Connections" to="#/connections">${count(now.connections)}<//>`}

@@ -42,7 +42,10 @@ export const Tabs = ({ tabs, current }) => html`<nav class="tabs" aria-label="Ta
 export const Badge = ({ kind = '', children }) => html`<span class=${`badge ${kind}`}>${children}</span>`;
 
 /** Marks a topic or a group that belongs to a queue. */
-export const QueueBadge = ({ of: { queue } }) => queue && html` <${Badge}>queue<//>`;
+export function QueueBadge({ of: { queue, name, group } }) {
+  const part = group != null ? 'workers' : name === queue ? 'jobs' : name === `${queue}.dead` ? 'dead letters' : 'delayed jobs';
+  return queue && html` <${Badge}>queue: ${part}<//>`;
+}
 
 export const QueueFact = ({ of: { queue } }) => queue && html`<div><dt>Part of the queue</dt><dd><a href=${link(['queues', queue])}>${queue}</a></dd></div>`;
 
@@ -411,6 +414,7 @@ export function TopicHead({ topic, tab, actions }) {
       <div><dt>Last write</dt><dd>${facts.written_ms == null ? NONE : ago(facts.written_ms)}</dd></div>
     </dl>
     ${isRegistryTopic(useDaemon(), topic) && html`<p class="note"><span>The schema registry keeps all its schemas in this topic. Change them under <a href="#/schemas">Schemas</a>.</span></p>`}
+    ${facts.queue === topic && tab === 'Records' && html`<p class="intro">This topic keeps finished jobs too. The <a href=${link(['queues', topic])}>queue's page</a> shows how many jobs still wait.</p>`}
     ${(facts.delivery || facts.copy) && html`<${Relaying} of=${facts} />`}
     <${Tabs} current=${tab} tabs=${tabs.filter(Boolean)} />
   `;

@@ -55,7 +55,8 @@ function QueueBody({ name, complete, blocked, paused, status, rules, reload }) {
     ${paused && html`<p class="note">This queue is paused. It takes new jobs, but its workers get none.</p>`}
     <dl class="numbers">${FIGURES.map(({ title, hint, of }) => html`<${Tile} name=${title} hint=${hint}>${of(status)}<//>`)}</dl>
     ${complete && Object.values(status).includes(null) && html`<p class="note">A figure is unknown while a broker is starting or down, or if you may not describe all parts of the queue.</p>`}
-    <p class="intro">See also its <a href=${link(['topics', name])}>jobs</a>, <a href=${link(['topics', `${name}.later`, 'waiting'])}>delayed jobs</a> and <a href=${link(['groups', name])}>workers</a>.</p>
+    <p class="intro">See also the queue's <a href=${link(['topics', `${name}.later`, 'waiting'])}>delayed jobs</a>, its <a href=${link(['groups', name])}>workers</a>, and${' '}
+      <a href=${link(['topics', name])}>its topic</a>, which holds ready, running and finished jobs alike.</p>
     <h2>Rules</h2>
     <${Rules} rules=${rules} />
     ${complete && shows_records && mayDead('READ') && html`<h2>Dead letters</h2>

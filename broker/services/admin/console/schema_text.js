@@ -1,5 +1,6 @@
 // The text of a schema, and the difference between two.
 import { html } from './preact.js';
+import { colourLines } from './schema_colours.js';
 import { indentJson, plural } from './text.js';
 
 /** @typedef {{name: string, subject: string, version: number}} Reference */
@@ -59,14 +60,15 @@ function planRemovals(a, b) {
 
 /** A line that only gains a comma has not changed.
  * @param {string[]} before
- * @param {string[]} after */
-function compareLines(before, after) {
+ * @param {string[]} after
+ * @param {unknown[]} coloured the lines of `after`, as they are shown if they have not changed */
+function compareLines(before, after, coloured) {
   const [a, b] = [before, after].map((lines) => lines.map((line) => line.replace(/,$/, '')));
   const removes = planRemovals(a, b);
   const lines = [];
   for (let i = 0, j = 0; i < a.length || j < b.length; ) {
     if (a[i] === b[j]) {
-      lines.push({ Tag: 'span', text: `  ${after[j++]}` });
+      lines.push({ Tag: 'span', text: ['  ', coloured[j++]] });
       i++;
     } else {
       lines.push(removes(i, j) ? { Tag: 'del', text: `- ${before[i++]}` } : { Tag: 'ins', text: `+ ${after[j++]}` });
@@ -76,11 +78,14 @@ function compareLines(before, after) {
 }
 
 /** @param {Schema} schema */
-const linesOf = (schema) => [...referenceLines(schema).map((line) => `reference ${line}`), ...schemaText(schema).split(/\r?\n/)];
+const referencesOf = (schema) => referenceLines(schema).map((line) => `reference ${line}`);
+
+/** @param {Schema} schema */
+const linesOf = (schema) => [...referencesOf(schema), ...schemaText(schema).split(/\r?\n/)];
 
 /** @param {{before: Version, after: Schema}} props */
 export function Difference({ before, after }) {
-  const lines = compareLines(linesOf(before), linesOf(after));
+  const lines = compareLines(linesOf(before), linesOf(after), [...referencesOf(after), ...colourLines(schemaText(after), after.schemaType)]);
   const [added, removed] = ['ins', 'del'].map((tag) => lines.filter(({ Tag }) => Tag === tag).length);
   return html`<div>
     <p class="outcome">Compared with version ${before.version}: ${plural(added, 'line')} added, ${removed} removed</p>

@@ -3,6 +3,7 @@ import { html } from './preact.js';
 import { api, query, registryUrl, useDaemon, usePolled } from './api.js';
 import { Badge, Copy, Empty, Field, Find, Heading, Loaded, Pages, Table, TopicHead, go, link, refine, useDialog } from './parts.js';
 import { DeleteSchema, SetCompatibility } from './schema_changes.js';
+import { colourLines } from './schema_colours.js';
 import { Difference, TYPES, schemaText } from './schema_text.js';
 import { NONE, plural } from './text.js';
 
@@ -83,7 +84,7 @@ function SchemaBody({ schema }) {
   const { references = [] } = schema;
   return html`
     <div class="part"><h2>Schema</h2><${Copy} text=${text} /></div>
-    <pre class="payload" tabindex="0" role="region" aria-label="Schema">${text}</pre>
+    <pre class="payload" tabindex="0" role="region" aria-label="Schema">${colourLines(text, schema.schemaType).map((line, i) => [i > 0 && '\n', line])}</pre>
     ${references.length > 0 && html`<h2>References</h2><dl class="facts">${references.map((to) => html`<${Fact} name=${to.name}><${VersionLink} ...${to} /><//>`)}</dl>`}
   `;
 }

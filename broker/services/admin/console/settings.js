@@ -1,7 +1,7 @@
 // Broker and topic settings: their values and sources, and the dialog that changes one.
 import { html, useState } from './preact.js';
 import { mayCluster, send, useDaemon, usePolled } from './api.js';
-import { Badge, Dialog, Field, Find, Heading, Loaded, OneBroker, Refused, Table, refine, useAction } from './parts.js';
+import { Badge, Dialog, Field, Find, Heading, Loaded, OneBroker, Refused, Table, here, refine, useAction } from './parts.js';
 import { count, meaning, plural } from './text.js';
 
 const shown = (value) => (value === '' || value == null ? html`<${Badge}>empty<//>` : html`<code>${value}</code>`);
@@ -60,18 +60,24 @@ export const SettingValue = ({ of }) => (of.sensitive ? html`<${Badge}>hidden<//
 
 const SOURCES = { default: 'default', broker: 'broker', topic: 'this topic' };
 
-const columns = (changes) => [
+const DEFAULTS_SHOWN = 50;
+
+/** Sorts by name, but puts a topic's own settings before those that it inherits. */
+const inOrder = (a, b) => (b.source === 'topic') - (a.source === 'topic') || (a.name < b.name ? -1 : 1);
+
+const columns = (changes, isExplained) => [
   {
     title: 'Setting',
     wide: true,
-    cell: (s) => (changes && !s.read_only && s.dynamic !== false ? html`<button type="button" class="link" title=${s.text} aria-label=${s.name} onClick=${() => changes(s)}>${dotted(s.name)}</button>` : html`<span title=${s.text}>${dotted(s.name)}</span>`),
+    cell: (s) => [changes && !s.read_only && s.dynamic !== false ? html`<button type="button" class="link" title=${s.text} aria-label=${s.name} onClick=${() => changes(s)}>${dotted(s.name)}</button>` : html`<span title=${s.text}>${dotted(s.name)}</span>`,
+      isExplained && html`<small>${s.text}</small>`],
   },
   { title: 'Value', wide: true, cell: (s) => html`<${SettingValue} of=${s} />` },
   { title: 'Source', less: 2, cell: (s) => (s.source === 'default' ? html`<span class="dim">default</span>` : SOURCES[s.source] || s.source) },
   { title: 'Takes effect', less: 1, cell: (s) => (s.read_only || s.dynamic === false ? html`<span class="dim">after a restart</span>` : 'immediately') },
 ];
 
-export function Settings({ path, values: { find, only }, permitted }) {
+export function Settings({ path, values: { find, only, all }, permitted }) {
   const polled = usePolled(path, false);
   const [changed, setChanged] = useState(null);
   const close = () => setChanged(null);
@@ -82,10 +88,16 @@ export function Settings({ path, values: { find, only }, permitted }) {
     </div>
     <${Loaded} from=${polled}>${({ settings }) => {
       const word = (find ?? '').toLowerCase();
-      const rows = settings.filter((s) => (!only || s.source !== 'default') && (s.name.includes(word) || s.text?.toLowerCase().includes(word)));
+      const rows = settings.filter((s) => (!only || s.source !== 'default') && `${s.name}\n${s.text ?? ''}`.toLowerCase().includes(word)).sort(inOrder);
+      const defaults = rows.filter((s) => s.source === 'default');
+      const isCut = !all && !word && defaults.length > 2 * DEFAULTS_SHOWN; // a topic's list is short enough
+      const section = (title, some) => some.length > 0 && html`<section key=${title} class="settings"><h2>${title}</h2>
+        <${Table} caption=${title} columns=${columns(permitted && setChanged, !!word)} rows=${some} id=${(s) => s.name} /></section>`;
       return html`
-        ${rows.length > 0 && html`<${Table} caption="Settings" columns=${columns(permitted && setChanged)} rows=${rows} id=${(s) => s.name} />`}
-        <div class="pages"><span role="status">${rows.length === settings.length ? plural(rows.length, 'setting') : `${count(rows.length)} of ${plural(settings.length, 'setting')}`}</span></div>
+        ${section('Changed settings', rows.filter((s) => s.source !== 'default'))}
+        ${section('Settings at their defaults', isCut ? defaults.slice(0, DEFAULTS_SHOWN) : defaults)}
+        <div class="pages"><span role="status">${rows.length === settings.length ? plural(rows.length, 'setting') : `${count(rows.length)} of ${plural(settings.length, 'setting')}`}</span>
+          ${isCut && html`<a href=${`#/${here().path}?all=1`}>Show the other ${count(defaults.length - DEFAULTS_SHOWN)}</a>`}</div>
       `;
     }}<//>
     ${changed && html`<${Change} path=${path} setting=${changed} onClose=${close} onDone=${() => {

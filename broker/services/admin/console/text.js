@@ -182,3 +182,25 @@ export const shellWord = (text) => (/^[\w./:=@%+,-]+$/.test(text) ? text : `'${t
 
 // Whether a topic or partition has data in the object store, or on its way there.
 export const usesStore = (log) => log.remote_bytes > 0 || log.backlog_bytes > 0 || log.local_start > log.start;
+
+const namesOf = (listeners) => new Intl.ListFormat('en').format(listeners.map(({ name }) => name));
+
+/** Says in words which listeners ask for no login.  Returns null if every listener asks for a login, or if the user may not see the listeners. */
+export function describeOpenListeners({ listeners, http_is_open, alone, node_id }) {
+  const open = listeners?.filter(({ needs_login }) => !needs_login) ?? [];
+  if (open.length === 0) return null;
+  const remote = open.filter(({ loopback }) => !loopback);
+  const isAll = open.length === listeners?.length;
+  const where = alone ? '' : ` of broker ${node_id}`;
+  const some = open.length === 1 ? `The listener ${namesOf(open)}${where} asks` : `The listeners ${namesOf(open)}${where} ask`;
+  const reach = [
+    remote.length > 0 && `${namesOf(remote)} ${remote.length === 1 ? 'accepts' : 'accept'} connections from other machines`,
+    http_is_open && 'Everybody who reaches the HTTP port gets in without a login, because penstock.http.anonymous is true',
+  ].filter(Boolean);
+  return {
+    isAll,
+    isRemote: reach.length > 0,
+    fact: isAll ? `No listener${where} asks for a login` : `${some} for no login`,
+    reach: reach.join('. ') || `Only programs on the broker's machine can connect${isAll ? '' : ' there'}`,
+  };
+}

@@ -58,14 +58,19 @@ function Create({ onClose }) {
   <//>`;
 }
 
+function hiddenText({ hidden_internal: internal, hidden_of_queues: ofQueues }) {
+  const parts = [internal > 0 && plural(internal, 'internal topic'), ofQueues > 0 && `${plural(ofQueues, 'topic')} of queues`].filter(Boolean);
+  return parts.length > 0 ? `; ${parts.join(' and ')} hidden` : '';
+}
+
 const isNarrowed = ({ find, after }) => find || after;
 
 export function Topics({ values }) {
   const daemon = useDaemon();
   const { can_write, can_create_topics, alone } = daemon;
   const [creates, setCreates] = useState(false);
-  const { find, internal, after, sort = 'name' } = values;
-  const polled = usePolled(`topics${query({ find, internal, after, sort, limit: 100 })}`);
+  const { find, internal, queues, after, sort = 'name' } = values;
+  const polled = usePolled(`topics${query({ find, internal, fold_queues: !queues && !find, after, sort, limit: 100 })}`);
   const to = (changes) => link(['topics'], { ...values, ...changes });
   return html`
     <${Heading} actions=${can_write && can_create_topics && html`<button type="button" class="main" onClick=${() => setCreates(true)}>Create topic</button>`}>Topics<//>
@@ -73,12 +78,13 @@ export function Topics({ values }) {
     <div class="tools">
       <${Find} label="Search topics" value=${find} />
       <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => refine({ internal: e.target.checked })} /> Show internal topics</label>
+      ${!find && (queues || polled.data?.hidden_of_queues > 0) && html`<label class="check"><input type="checkbox" checked=${!!queues} onChange=${(e) => refine({ queues: e.target.checked })} /> Show all topics of queues</label>`}
     </div>
-    <${Loaded} from=${polled}>${({ topics, total, hidden_internal: hidden, next }) =>
+    <${Loaded} from=${polled}>${({ topics, total, next }) =>
       topics.length > 0
         ? html`<${Table} caption="Topics" columns=${columns(daemon, polled.at, topics.some(usesStore))} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
-            <${Pages} what=${`${plural(total, 'topic')}${hidden ? `, ${count(hidden)} internal hidden` : ''}`} next=${next} after=${after} to=${to} />`
-        : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics to show'}${hidden ? `; ${plural(hidden, 'internal topic')} hidden` : ''}.<//>`}<//>
+            <${Pages} what=${`${plural(total, 'topic')}${hiddenText(polled.data)}`} next=${next} after=${after} to=${to} />`
+        : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics to show'}${hiddenText(polled.data)}.<//>`}<//>
     ${creates && html`<${Create} onClose=${() => setCreates(false)} />`}
   `;
 }

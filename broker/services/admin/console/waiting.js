@@ -24,7 +24,7 @@ const columns = (topic, zone, open) => [
   { title: 'Id', wide: true, less: 2, cell: (record) => record.id ?? NONE },
   { title: 'Key', wide: true, less: 1, cell: keyOf },
   { title: 'State', cell: ({ state }) => html`<${Badge} kind=${state === 'cancelled' ? 'warn' : ''}>${state}<//>` },
-  { title: `Due or delivered (${zone})`, less: 2, cell: (record) => timeIn(record.due_ms ?? record.delivered_ms, zone) },
+  { title: `Due or delivered (${zone})`, cell: (record) => timeIn(record.due_ms ?? record.delivered_ms, zone) },
   {
     title: 'Actions',
     buttons: true,
@@ -89,7 +89,7 @@ function WaitingRecords({ topic, search }) {
   /** @param {{records: Scheduled[], next: string | null, incomplete: boolean}} page */
   const show = ({ records, next, incomplete }) => html`
     ${incomplete && html`<p class="note">The newest records and changes are not shown yet. They may be behind an open transaction.</p>`}
-    ${records.length > 0 && html`<${Table} caption="Waiting records" columns=${columns(topic, zone, may('WRITE') && open)} rows=${records} id=${place} />`}
+    ${records.length > 0 && html`<div class="stacked"><${Table} caption="Waiting records" columns=${columns(topic, zone, may('WRITE') && open)} rows=${records} id=${place} /></div>`}
     ${records.length > 0 || next || search.from
       ? html`<${Pages} what=${`${plural(records.length, 'record')} on this page`} next=${next} after=${search.from} to=${to} />`
       : !incomplete && html`<${Empty}>${isLookup ? 'This record is unknown. Retention may have removed it.' : 'No record is waiting.'}<//>`}`;
