@@ -115,6 +115,43 @@ static int report_topic_outcome(const struct topics *topics, const char *done, c
     return CLI_OK;
 }
 
+/* Returns 0 if the broker does not tell. */
+static size_t partition_count_of(const struct topics *topics, const char *name)
+{
+    const struct pst_topics *found;
+    struct pst_error error;
+    size_t count;
+
+    if (pst_describe_topics(topics->cli.client, &name, 1, CLI_TIMEOUT_MS, &found, &error) != 0)
+        return 0;
+    count = found->count == 1 ? found->topics[0].partition_count : 0;
+    pst_result_free(found);
+    return count;
+}
+
+/* The broker refuses more partitions for a filtered topic that has fewer than its source. So the user must
+ * hear of that now, while no application depends on the topic. */
+static void warn_of_small_filtered_topic(const struct topics *topics, const char *name)
+{
+    const char *source = "";
+    size_t own, wanted;
+
+    for (size_t i = 0; i < topics->setting_count; i++) {
+        if (strcmp(topics->settings[i].name, "penstock.copy.of") == 0)
+            source = topics->settings[i].value;
+    }
+    if (source[0] == '\0')
+        return;
+    own = partition_count_of(topics, name);
+    wanted = partition_count_of(topics, source);
+    if (own > 0 && own < wanted)
+        cli_error(&topics->cli,
+                  "warning: %s has fewer partitions than its source %s (%zu instead of %zu), so fewer "
+                  "consumers can share the work, and you cannot add partitions later. If you did not mean "
+                  "that, delete %s and create it again with -p %zu",
+                  name, source, own, wanted, name, wanted);
+}
+
 static int create(void *arg)
 {
     struct topics *topics = arg;
@@ -138,10 +175,13 @@ static int create(void *arg)
         free(wanted);
         return CLI_FAILED;
     }
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         code |= report_topic_outcome(
             topics, topics->validate_only ? "valid" : "created", wanted[i].name, &wanted[i].outcome,
             topics->if_not_exists && wanted[i].outcome.code == KAFKA_TOPIC_ALREADY_EXISTS);
+        if (wanted[i].outcome.code == 0 && !topics->validate_only)
+            warn_of_small_filtered_topic(topics, wanted[i].name);
+    }
     free(wanted);
     return code;
 }

@@ -167,10 +167,25 @@ def flags_of_kafka_name_our_equivalent():
                 assert re.search(r" %s\b" % ours, helps), (flag, advice)
 
 
+def a_filtered_topic_that_can_never_grow_gets_a_warning():
+    def create(*words, status=0):
+        return penstock("topics", "create", "-c", "penstock.copy.of=three", *words, status=status)[1]
+
+    penstock("topics", "create", "three", "-p", "3")
+    said = create("one", "another").splitlines()
+    assert len(said) == 2 and all("has fewer partitions than its source three (1 instead of 3)" in line and "-p 3" in line for line in said), said
+    assert "warning: two has fewer" in create("two", "-p", "2")
+    assert create("equal", "-p", "3") == create("four", "-p", "4") == create("one", "--if-not-exists") == ""
+    assert "warning" not in create("one", status=1)
+    penstock("topics", "delete", "one")
+    assert create("one", "-p", "3") == ""
+
+
 try:
     run(every_path_of_the_broker_is_checked, right_values_get_no_warning, a_start_warns_and_keeps_the_meaning,
         a_key_with_two_values_in_one_file_is_named, the_files_that_certs_writes_get_no_warning, a_clients_settings_are_checked_too,
         a_wrong_unit_names_the_right_ones, blank_lines_with_keys_are_skipped_but_counted, a_file_of_json_lines_points_to_its_flag,
-        a_proto_file_may_end_its_lines_with_cr, names_that_are_probably_not_meant_get_a_warning, flags_of_kafka_name_our_equivalent)
+        a_proto_file_may_end_its_lines_with_cr, names_that_are_probably_not_meant_get_a_warning, flags_of_kafka_name_our_equivalent,
+        a_filtered_topic_that_can_never_grow_gets_a_warning)
 finally:
     broker.kill()
