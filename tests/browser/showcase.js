@@ -1,16 +1,15 @@
 // Fills a broker with the data of a small shop, for the manual's pictures and for the test of every page.
 const CITIES = ['Oslo', 'Lisbon', 'Kyoto', 'Quito', 'Accra'];
-const STATES = ['PAID', 'SHIPPED', 'NEW', 'PAID'];
 const ORDER = {
   type: 'record',
   name: 'Order',
-  fields: [{ name: 'id', type: 'long' }, { name: 'total', type: 'double' }, { name: 'city', type: 'string' }, { name: 'state', type: 'string', default: 'NEW' }],
+  fields: [{ name: 'id', type: 'long' }, { name: 'total', type: 'double' }, { name: 'city', type: 'string' }],
 };
 
 /** Yields the orders of the last `minutes`, as lines for penstock produce -J. */
 function* orders(minutes) {
   for (let id = 1, ts = Date.now() - minutes * 60e3; ts < Date.now(); id++, ts += Math.round(250 + 90 * Math.sin(ts / 400e3) + 40 * Math.sin(ts / 97e3))) {
-    const payload = { id, total: ((id * 7919) % 20000) / 100, city: CITIES[id % CITIES.length], state: STATES[id % STATES.length] };
+    const payload = { id, total: ((id * 7919) % 20000) / 100, city: CITIES[id % CITIES.length] };
     yield `${JSON.stringify({ ts, key: `customer-${id % 977}`, payload })}\n`;
   }
 }
