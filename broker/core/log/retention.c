@@ -145,6 +145,9 @@ static unsigned count_expired(const struct log *log, const struct log_config *co
                               int64_t high_watermark)
 {
     bool by_size = config->delete_expired && !config->cleanup_paused && config->retention_bytes >= 0;
+    /* When all records have been deleted on request, the active segment stays until it rolls, as in Kafka. On
+     * a full disk it would never roll, because no append succeeds. */
+    bool needs_room = log->dir != NULL && log_dir_is_full(log->dir);
     int64_t excess = log->size_bytes - config->retention_bytes;
     unsigned count = 0;
 
@@ -156,7 +159,7 @@ static unsigned count_expired(const struct log *log, const struct log_config *co
 
         goes &=
             !(config->schedules || config->holds_jobs) || end <= log->kept_from || end <= log->start_offset;
-        goes |= !active && end <= log->start_offset;
+        goes |= (!active || needs_room) && end <= log->start_offset;
         if (!goes || (active && size == 0) || end > high_watermark)
             break;
         excess -= size; /* whatever the reason for deleting it */

@@ -208,6 +208,26 @@ def an_abort_waits_for_room_in_the_transaction_index():
         broker.stop()
 
 
+def deleting_all_records_frees_the_active_segment():
+    disk = Disk("one-segment", 8)
+    broker = Broker("one-segment-data")
+    broker.dir = disk.path + "/data"
+    client, sent = broker.start().client(), []
+    assert client.create_topic("t")[0] == client.create_topic("kept")[0] == 0
+    assert client.produce("kept", batch([b"deleted"])) == (0, 0) and client.produce("kept", batch([b"kept"])) == (0, 1)
+    assert produce_until_refused(client, "t", sent)[0] == STORAGE_ERROR
+    disk.fill()
+    broker.wait_for_event(" log.dir.full ")
+    assert client.delete_records("kept", 1) == (0, 1) and client.delete_records("t", -1) == (0, len(sent))
+    produce_when_there_is_room(client, "t", b"again", sent)
+    assert "offline" not in broker.text(), broker.text()[-3000:]
+    broker.kill()
+    broker.start()
+    assert broker.cli("consume", "t", "-o", "beginning", "-e") == "again\n"
+    assert broker.cli("consume", "kept", "-o", "1", "-e") == "kept\n" and not broker.has_logged("log.loss")
+    broker.stop()
+
+
 def a_start_without_room_says_so():
     disk = Disk("no-room", 4)
     disk.fill()
@@ -217,4 +237,4 @@ def a_start_without_room_says_so():
 
 run(status_and_overview_report_a_full_disk, written_batches, mapped_batches, mapped_batches_on_a_device,
     a_store_into_a_shared_block_needs_space, windows_leave_the_room_to_the_records, an_abort_waits_for_room_in_the_transaction_index,
-    a_start_without_room_says_so)
+    deleting_all_records_frees_the_active_segment, a_start_without_room_says_so)
