@@ -27,6 +27,7 @@ struct round_log {
     int64_t copied_from;
     struct log_capture capture;
     struct disk_wait *wait;
+    bool is_short;      /* it is unusable only until it has its lost end back, or a gap (log/lost_end.h) */
     bool names_catalog; /* the new entry has all objects of `catalog` */
 };
 

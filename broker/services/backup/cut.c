@@ -85,11 +85,12 @@ static enum log_plan plan_round_log(const struct backup_round *round, struct rou
 static enum pst_status prepare_round_log(const struct backup_round *round, struct round_log *log)
 {
     struct partition *partition = log->partition;
-    enum pst_status status =
-        partition_is_stalled(partition) ? PST_IO : tier_view_catalog(partition, &log->catalog);
     struct partition_end end;
     struct log_config config;
+    enum pst_status status;
 
+    log->is_short = partition_end_of(partition, &end) && end.is_short;
+    status = partition_is_stalled(partition) ? PST_IO : tier_view_catalog(partition, &log->catalog);
     log->duty = backup_logs_take_duty(round->writer->logs, partition);
     if (status == PST_OK && partition_log_config(partition, &config) &&
         partition_summarize_log(partition, &log->summary) && partition_end_of(partition, &end) &&

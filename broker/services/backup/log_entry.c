@@ -336,7 +336,9 @@ static void enter_round_log(struct backup_round *round, struct round_log *log)
     if (!log->duty.is_responsible || log->partition->deleted)
         return;
     writer->gaps += log->catalog.has_gap;
-    if (log->plan == PLAN_UNUSABLE)
+    /* The repair of a short log reports its own failures, and another round follows it unless the broker
+     * stops. */
+    if (log->plan == PLAN_UNUSABLE && (!log->is_short || round->is_final))
         snprintf(writer->problem, sizeof writer->problem,
                  "a partition's log cannot be read; check the broker's log directories");
     else if (log->catalog.has_gap)
