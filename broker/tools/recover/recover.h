@@ -54,6 +54,7 @@ struct recover {
     bool lacks_metadata; /* no directory has it */
 
     unsigned counts[RECOVER_OUTCOME_COUNT];
+    bool has_gaps; /* that a backup might fill */
     bool has_failed;
     uint64_t read_bytes;
     struct cli_progress progress;

@@ -65,7 +65,7 @@ static void note_first_loss(void *arg, const struct salvage_finding *finding)
 {
     int64_t *offset = arg;
 
-    if (finding->kind == SALVAGE_LOST)
+    if (finding->kind == SALVAGE_LOST || finding->kind == SALVAGE_GAP)
         *offset = min_i64(*offset, finding->gap.first);
 }
 
@@ -178,6 +178,15 @@ static void print_salvage(void *arg, const struct salvage_finding *finding)
                        "%s a wrong index or surplus bytes before offset %lld; all records are there",
                        finding->is_done ? "repaired" : "has", (long long)gap->end);
         break;
+    case SALVAGE_GAP:
+        if (recover->backup_path_count > 0)
+            break;
+        recover->has_gaps = true;
+        recover_report(
+            recover, RECOVER_NOTE, check->name, NULL,
+            "has a gap from offset %lld on, where the broker once went on without its newest records",
+            (long long)gap->first);
+        break;
     case SALVAGE_OUTDATED:
     case SALVAGE_DIVERGED:
         recover_report(
@@ -196,8 +205,7 @@ static void note_salvage(void *arg, const struct salvage_finding *finding)
 {
     struct partition_check *check = arg;
 
-    (void)finding;
-    check->needs_repair = true;
+    check->needs_repair |= finding->kind != SALVAGE_GAP;
 }
 
 /* Recovery is about to cut the log at end_offset. It would not keep the bad bytes, and on a replica nothing

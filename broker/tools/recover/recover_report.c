@@ -123,6 +123,12 @@ void recover_print_remedies(const struct recover *recover)
 
     if (recover->cli.json || recover->cli.quiet || (count == 0 && recover->has_failed))
         return;
+    if (count == 0 && recover->has_gaps) {
+        puts("\nThe files are intact, so you can start the broker.");
+        print_remedy(recover, "If a file backup or a bucket has records from a gap, this brings them back",
+                     " --from BACKUP", false);
+        return;
+    }
     if (count == 0) {
         puts(recover->execute ? "Nothing is left to repair. You can start the broker."
                               : "Nothing needs a repair. You can start the broker.");

@@ -444,7 +444,15 @@ static enum pst_status fill_marked_gap(struct salvaging *run, struct segment *se
     return status;
 }
 
-static enum pst_status fill_marked_gaps(struct salvaging *run, unsigned index)
+/* A backup cannot fill a gap that has been deleted, or that a compaction has passed. */
+static void report_marked_gap(const struct salvaging *run, struct log_gap gap)
+{
+    gap.first = max_i64(gap.first, run->log->start_offset);
+    if (gap.first < gap.end && gap.first >= run->log->cleaned_offset)
+        report_salvage(run, SALVAGE_GAP, gap, false);
+}
+
+static enum pst_status salvage_marked_gaps(struct salvaging *run, unsigned index)
 {
     enum pst_status status = PST_OK;
     struct log_bad_range range;
@@ -454,7 +462,10 @@ static enum pst_status fill_marked_gaps(struct salvaging *run, unsigned index)
         struct segment *segment = run->log->segments[index];
 
         segment_ref(segment);
-        status = fill_marked_gap(run, segment, &range);
+        if (run->backup != NULL)
+            status = fill_marked_gap(run, segment, &range);
+        else
+            report_marked_gap(run, range.gap);
         segment_unref(segment);
     }
     return status;
@@ -539,8 +550,8 @@ enum pst_status log_salvage(struct log *log, const struct salvage *salvage)
     for (unsigned i = log_segment_index(log, log->start_offset);
          status == PST_OK && i < log->segment_count && log->segments[i]->base_offset < end_offset; i++) {
         status = salvage_segment(&run, log->segments[i]);
-        if (status == PST_OK && run.backup != NULL && !log->env.replicated)
-            status = fill_marked_gaps(&run, i);
+        if (status == PST_OK && (run.backup != NULL || !salvage->execute) && !log->env.replicated)
+            status = salvage_marked_gaps(&run, i);
         if (log->segments[i]->sealed)
             segment_close_files(log->segments[i]);
     }

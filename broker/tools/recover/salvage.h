@@ -13,6 +13,8 @@ enum salvage_kind {
     SALVAGE_HARMLESS,  /* their segment has a wrong index or surplus bytes, but all its records */
     SALVAGE_OUTDATED,  /* the backup has them from before a compaction, so deleted keys could return */
     SALVAGE_DIVERGED,  /* the backup has other records at these offsets, and is not used */
+    SALVAGE_GAP, /* a start has skipped these offsets after a lost end; only an examination without a backup
+                    reports that */
 };
 
 struct salvage_finding {

@@ -250,8 +250,10 @@ def a_backup_fills_the_gap_that_a_start_has_left():
         lose(Path(broker.dir, "t-0"))
         assert broker.start().client().produce("t", batch([b"new"])) == (0, 2000000)
         broker.stop()
-        assert "restored offsets 0 to 4 " in recover("--from", backup, broker.dir)
-        assert "Nothing needs a repair" in recover(broker.dir)
+        text = recover(broker.dir)
+        assert "t-0: has a gap from offset 0 on" in text and "Nothing needs a repair" not in text, text
+        assert "restored offsets 0 to 4 " in recover(*remedies(text, backup)[0])
+        assert "t-0: has a gap from offset 5 on" in recover(broker.dir)
         assert read_committed(broker.start().client(), "t") == [b"first", b"second", b"new"] and not broker.has_logged("log.damaged")
         broker.stop()
 

@@ -8,6 +8,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.crc import crc32c
 from tests.harness.groups import GroupClient
+from tests.harness.metrics import scrape
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS, value_at
@@ -252,6 +253,43 @@ def test_the_operator_need_not_wait_for_the_store() -> None:
     broker.kill()
 
 
+def test_the_bucket_fills_a_gap_later() -> None:
+    broker = BackedUpBroker("later", SETTINGS).start()
+    create(broker.client(), "t")
+    values = broker.fill("t", 5)
+    broker.stop()
+    os.truncate(Path(broker.dir, "t-0", "%020d.log" % 0), 0)
+    os.rename(broker.bucket, broker.bucket + ".away")
+    broker.offline("recover", "--accept-loss", broker.dir)
+    assert produce_when_online(broker.start(), "t") == AFTER_GAP
+    broker.kill()
+    os.rename(broker.bucket + ".away", broker.bucket)
+    assert "restored offsets 0 to 4 " in broker.offline("recover", "--from", broker.url, broker.dir).stdout
+    assert read_committed(broker.start().client(), "t") == [*values, b"new"]
+    broker.kill()
+
+
+def test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup() -> None:
+    """Unreadable packs delay the repair until a round has left the log out."""
+    broker = BackedUpBroker("awaiting", [*SETTINGS, "penstock.tier.backup.interval.ms=100"]).start()
+    note = Path(broker.dir, "penstock-bucket")
+    create(broker.client(), "t")
+    broker.fill("t", 5)
+    broker.stop()
+    lose_folder(broker, "t")
+    with contextlib.ExitStack() as damage:
+        for pack in broker.in_bucket("packs/*"):
+            damage.enter_context(changed(pack, lambda data: bytes(len(data))))
+        broker.start()
+        for topic in "first", "second":  # a round reports its problem before the next one begins
+            checked = note.read_bytes()[NOTE_CHECKED]
+            create(broker.client(), topic)
+            wait_for(lambda checked=checked: note.read_bytes()[NOTE_CHECKED] != checked, "a round")
+        assert scrape(broker).get("penstock_backup_age_seconds") != 0
+    assert "log cannot be read" not in broker.text(), broker.text()
+    broker.kill()
+
+
 def test_a_power_loss_needs_no_store() -> None:
     broker = BackedUpBroker("power", [*SETTINGS, "replica.high.watermark.checkpoint.interval.ms=20"])
     broker.settings.append("penstock.tier.backup.interval.ms=100")  # the first round may come before the last record
@@ -275,4 +313,5 @@ def test_a_power_loss_needs_no_store() -> None:
 run(test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
-    test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check)
+    test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check,
+    test_the_bucket_fills_a_gap_later, test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup)
