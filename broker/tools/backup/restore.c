@@ -226,6 +226,12 @@ static void print_steps_after_restore(const struct restore *restore)
         puts("the partitions end at different moments, so transactions may be incomplete; rebuild any state "
              "that "
              "applications derive from them");
+    if (files->downloads_all && !files->founds_cluster) {
+        puts("\nIf you are repairing a data directory that you still have, start no broker on this copy.");
+        cli_printf(stdout, "Run penstock recover --from %s DATA_DIR, which keeps your newer records.\n",
+                   restore->dir.path);
+        fputs("Otherwise:", stdout);
+    }
     printf("\n1. %s\n", files->is_rehearsal
                             ? "The old brokers may keep running, because this one never writes to the bucket."
                             : "Stop the old brokers and all clients.");

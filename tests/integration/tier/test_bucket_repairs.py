@@ -253,7 +253,8 @@ def test_lost_metadata_comes_from_a_download_and_newer_records_stay() -> None:
     for name in "metadata.copy", "penstock-bucket":
         Path(broker.dir, name).unlink()
     assert "penstock restore --download URL BACKUP" in broker.offline("recover", broker.dir, code=1).stdout
-    broker.offline("restore", "--download", "--at", "now", broker.url, broker.dir + ".download")
+    steps = broker.offline("restore", "--download", "--at", "now", broker.url, broker.dir + ".download").stdout
+    assert "start no broker on this copy" in steps and "penstock recover --from %s.download " % broker.dir in steps, steps
     done = broker.offline("recover", "--accept-loss", "--new-metadata", "--from", broker.dir + ".download", broker.dir)
     assert "from its folders" not in done.stdout and b"newer" in broker.start().batches("orders")[-1]
     broker.kill()
