@@ -23,10 +23,15 @@ static bool names_path_or_url(const char *key)
     return false;
 }
 
+/* A number such as "#3" is no comment.  A value of several lines, such as PEM text, may have comments of its
+ * own. */
 static bool has_trailing_comment(struct str value)
 {
+    if (value.length == 0 || memchr(value.at, '\n', value.length) != NULL)
+        return false;
     for (size_t i = 0; i < value.length; i++)
-        if (value.at[i] == '#' && (i == 0 || isblank((unsigned char)value.at[i - 1])))
+        if (value.at[i] == '#' && (i == 0 || isblank((unsigned char)value.at[i - 1])) &&
+            (i + 1 == value.length || !isdigit((unsigned char)value.at[i + 1])))
             return true;
     return false;
 }
@@ -40,6 +45,17 @@ static bool has_shell_variable(struct str path)
     return false;
 }
 
+/* In an HTTP URL, a $ is right in the password and in the query.  Returns the part between them. */
+static struct str without_login_and_query(struct str url)
+{
+    const char *query = memchr(url.at, '?', url.length);
+    const char *end = query != NULL ? query : url.at + url.length;
+    const char *login = memrchr(url.at, '@', (size_t)(end - url.at));
+    const char *start = login != NULL ? login : url.at;
+
+    return str_of_bytes(start, (size_t)(end - start));
+}
+
 static const char *mistake_in_path(struct str path)
 {
     if (!str_take_prefix(&path, "file://"))
@@ -49,6 +65,8 @@ static const char *mistake_in_path(struct str path)
         return "has quotes, which become part of the value; remove them";
     if (str_starts_with(path, "~"))
         return "has a ~, which is not replaced with your home directory; write the full path";
+    if (str_starts_with(path, "http://") || str_starts_with(path, "https://"))
+        path = without_login_and_query(path);
     if (has_shell_variable(path))
         return "has a variable, which is not replaced; write the variable's value instead";
     return NULL;
@@ -127,9 +145,9 @@ static enum pst_status compare_with_earlier(void *arg, const char *key, const ch
     earlier = hashmap_get(search->earlier, str_of(name));
     if (earlier != NULL && !str_equal(value, str_of_bytes(earlier->value, earlier->length)))
         buf_printf(search->to,
-                   "%s:%u: %s is also set in line %u, which therefore has no effect; remove one of the two "
-                   "lines\n",
-                   search->prefix, line, name, earlier->line);
+                   "%s:%u: %s is also set in line %u, which therefore has no effect; remove line %u, unless "
+                   "you want its value\n",
+                   search->prefix, line, name, earlier->line, earlier->line);
     latest = malloc(sizeof *latest + value.length);
     if (latest == NULL)
         return PST_NOMEM;

@@ -160,11 +160,21 @@ static bool starts_invisible(struct str text)
     return false;
 }
 
-/* "$Default" and "HOST$" are usual names, so a variable without braces counts only in capitals. */
-static bool starts_with_variable(struct str text)
+/* Persian and Indic names have joiners between their letters, and Japanese names have a wide space.  `before`
+ * is the byte that precedes `text`. */
+static bool is_part_of_spelling(unsigned char before, struct str text)
+{
+    return (str_take_prefix(&text, "\u200c") || str_take_prefix(&text, "\u200d") ||
+            str_take_prefix(&text, "\u3000")) &&
+           before >= 0x80 && text.length > 0 && (unsigned char)text.at[0] >= 0x80;
+}
+
+/* "$Default", "HOST$" and "MSSQL$MAIN" are usual names, so a variable without braces counts only in capitals,
+ * and only at the start of a word. */
+static bool starts_with_variable(unsigned char before, struct str text)
 {
     return str_starts_with(text, "${") || str_starts_with(text, "$(") || str_starts_with(text, "{{") ||
-           (text.length > 2 && text.at[0] == '$' && isupper((unsigned char)text.at[1]) &&
+           (!isalnum(before) && text.length > 2 && text.at[0] == '$' && isupper((unsigned char)text.at[1]) &&
             isupper((unsigned char)text.at[2]));
 }
 
@@ -172,13 +182,14 @@ const char *acl_name_doubt(struct str name)
 {
     for (size_t i = 0; i < name.length; i++) {
         struct str rest = str_of_bytes(name.at + i, name.length - i);
+        unsigned char before = i == 0 ? 0 : (unsigned char)name.at[i - 1];
 
-        if (starts_invisible(rest))
+        if (starts_invisible(rest) && !is_part_of_spelling(before, rest))
             return "a name has a no-break space or another invisible character, so it differs from the name "
                    "that you see; type the name again";
         if (str_starts_with(rest, "\u201c") || str_starts_with(rest, "\u2018"))
             return "a name has typographic quotes, which count as part of the name; remove them";
-        if (starts_with_variable(rest))
+        if (starts_with_variable(before, rest))
             return "a name has a variable, which is not replaced; write the variable's value instead";
     }
     return NULL;

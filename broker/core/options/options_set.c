@@ -8,6 +8,7 @@
 #include "common/text/properties.h"
 #include "common/text/setting_mistakes.h"
 #include "common/text/units.h"
+#include "protocol/access/acl_flaws.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -372,14 +373,19 @@ static void warn_of_mistake(const struct broker_options *options, const struct o
 {
     bool holds_data =
         str_list_has(STR_LITERAL("log.dirs,metadata.log.dir,penstock.tier.url"), str_of(row->key));
-    const char *mistake = NULL;
+    const char *mistake = NULL, *doubt = NULL;
     struct buf text, reason;
     bool has_reference;
 
     buf_init(&text, VALUE_BYTES_MAX);
     buf_init(&reason, VALUE_BYTES_MAX);
-    if (resolve(options, source->text, &text, &has_reference, &reason) == PST_OK)
+    if (resolve(options, source->text, &text, &has_reference, &reason) == PST_OK) {
         mistake = setting_value_mistake(row->key, buf_view(&text));
+        if (strcmp(row->key, "super.users") == 0)
+            doubt = acl_name_doubt(buf_view(&text));
+    }
+    if (doubt != NULL)
+        buf_printf(messages, "warning: %s: %s: %s\n", source->where, source->key, doubt);
     if (mistake != NULL)
         buf_printf(
             messages, "warning: %s: %s %s%s\n", source->where, source->key, mistake,

@@ -3,6 +3,7 @@ import json
 import os
 import re
 import subprocess
+import urllib.request
 from pathlib import Path
 
 from tests.harness.penstock import BUILD, TMP, Broker, run
@@ -53,6 +54,7 @@ def every_path_of_the_broker_is_checked():
     assert "log.dirs has a ~" in check("log.dirs=/srv/a, ~/b\n")
     assert "penstock.tier.url has a variable" in check("penstock.tier.url=file:///$HOME/backup\n", status=None)
     assert "penstock.tier.url has a ~" in check("penstock.tier.url=file://~/backup\n", status=None)
+    assert "schema.registry.url has a variable" in check("schema.registry.url=https://$HOST/registry?a=b\n", status=None)
     assert "super.users has a # comment" in check("super.users=User:ann # the boss\n")
     assert "warning: --set: log.dirs has a ~" in check("", "--set", "log.dirs=~/data")
     assert "warning: KAFKA_LOG_DIRS: log.dirs has quotes" in check("", "--environment", variables={"KAFKA_LOG_DIRS": '"/srv"'})
@@ -60,6 +62,10 @@ def every_path_of_the_broker_is_checked():
 
 def right_values_get_no_warning():
     assert check("log.dirs=/srv/a~1,/srv/c#,/srv/it's/5$\nssl.key.password='~$HOME # x'\n") == ""
+    assert check("broker.rack=#1\nssl.principal.mapping.rules=RULE:^CN=(.*),OU=Team #1$/$1/\n"
+                 "sasl.oauthbearer.jwks.endpoint.url=https://127.0.0.1:1/keys?$format=json#main\n") == ""
+    write("right.properties", "client.id=worker #3\nschema.registry.url=https://ann:pa$word@127.0.0.1:1\nssl.ca.pem=# Our root\\n-----BEGIN\n")
+    assert penstock("profiles", "save", "right", "-F", "right.properties")[1] == ""
     assert check("log.dirs=${env:PLACE}/data\n", variables={"PLACE": "/srv"}) == ""
     assert check("penstock.apply.file=%s\n" % write("$odd #name.yaml", "topics: []\n")) == ""
 
@@ -73,8 +79,9 @@ def a_start_warns_and_keeps_the_meaning():
 def a_key_with_two_values_in_one_file_is_named():
     for end in "\n", "\r\n", "\r":
         said = check("num.partitions=3\nssl.key.password=hush1\n\nnum.partitions=4\nssl.key.password=hush2\n".replace("\n", end))
-        assert said.splitlines() == ["warning: broker.properties:%d: %s is also set in line %d, which therefore has no effect; remove one of the two lines"
-                                     % repeat for repeat in ((4, "num.partitions", 1), (5, "ssl.key.password", 2))], said
+        assert said.splitlines() == ["warning: broker.properties:%d: %s is also set in line %d, which therefore has no effect; "
+                                     "remove line %d, unless you want its value"
+                                     % repeat for repeat in ((4, "num.partitions", 1, 1), (5, "ssl.key.password", 2, 2))], said
     assert check("num.partitions=3\nnum.partitions = 3 \n") == ""
     assert check("num.partitions=3\n", "-c", write("later.properties", "num.partitions=4\n")) == ""
     assert "also set" not in check("num.partitions=3\n", "--set", "num.partitions=4", "--set", "num.partitions=5")
@@ -139,12 +146,20 @@ def names_that_are_probably_not_meant_get_a_warning():
                                          "quotas": [{"user": name, "producer_byte_rate": 1000}]}, ensure_ascii=False))
         assert check("\n".join([*AUTHORIZER, "penstock.apply.file=access.yaml"])).count(words) == 3, name
         assert penstock("apply", "access.yaml", "--execute")[1].count(words) == 3, name
-        for command in (("acls", "deny", name, "write", "topic", "t"), ("acls", "list", name), ("quotas", "set", "-c", name, "producer_byte_rate=1000")):
+        assert words in check("super.users=User:ann;User:%s\n" % name), name
+        for command in (("acls", "deny", name, "write", "topic", "t"), ("acls", "list", name), ("quotas", "set", "-c", name, "producer_byte_rate=1000"),
+                        ("kafka-acls", "--bootstrap-server", "127.0.0.1:%d" % broker.port, "--add", "--deny-principal", "User:" + name, "--topic", "k")):
             assert words in penstock(*command)[1], command
+        with urllib.request.urlopen("http://127.0.0.1:%d/api/v1/acls" % broker.http_port, timeout=60) as response:
+            listed = [acl for acl in json.load(response)["acls"] if acl["principal"] == "User:" + name]
+        assert len(listed) == 3 and all(words in acl["warning"] for acl in listed), listed
     assert "has a variable" in penstock("users", "add", "${USER}", "--password-file", write("password", "secret"))[1]
     broker.wait_for_event(" acl.flawed ")
-    for name in "HOST$", "j\u00fcrgen", "CN=Ann Lee":
-        assert penstock("acls", "allow", name, "read", "group", "$Default")[1] == ""
+    japanese, persian = "CN=\u5c71\u7530\u3000\u592a\u90ce", "\u0639\u0644\u06cc\u200c\u0631\u0636\u0627"
+    for name in "HOST$", "j\u00fcrgen", "CN=Ann Lee", "MSSQL$SQLEXPRESS", japanese, persian:
+        assert penstock("acls", "allow", name, "read", "group", "$Default")[1] == "", name
+    for name in "\u5c71\u7530\u3000", "j\u00fc\u200crgen", "\u00e9\u00a0\u00e9", "app-$STAGE", "app${STAGE}":
+        assert "warning" in penstock("acls", "allow", name, "read", "group", "g")[1], name
 
 
 def flags_of_kafka_name_our_equivalent():
