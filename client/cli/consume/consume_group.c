@@ -86,9 +86,11 @@ static void start_added_partitions(struct consume *consume, const struct pst_par
                  low < high)
             cli_error(
                 &consume->cli,
-                "%s %d: the group has no offset for this partition, so offsets %lld to %lld are skipped; "
-                "-o beginning reads such partitions from their start",
-                it->topic, it->partition, (long long)low, (long long)high - 1);
+                "%s %d: the group has no offset for this partition, so offsets %lld to %lld are skipped. "
+                "To read them, run: penstock consume %s -p %d -o %lld:%lld. To prevent this, always give -o "
+                "beginning",
+                it->topic, it->partition, (long long)low, (long long)high - 1, it->topic, it->partition,
+                (long long)low, (long long)high);
     }
     pst_result_free(found);
 }

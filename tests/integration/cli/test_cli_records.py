@@ -227,7 +227,9 @@ def a_group_reads_an_added_partition_from_its_start():
         assert process.wait(SECONDS) == 0
     penstock("topics partitions widens 3")
     penstock("produce widens -p 2", b"a\nb\n")
-    penstock("consume -G widens widens -e", says="widens 2: the group has no offset for this partition, so offsets 0 to 1 are skipped")
+    penstock("consume -G widens widens -e", says="widens 2: the group has no offset for this partition, so offsets 0 to 1 are skipped. "
+             "To read them, run: penstock consume widens -p 2 -o 0:2. To prevent this, always give -o beginning")
+    assert penstock("consume widens -p 2 -o 0:2") == b"a\nb\n"
 
 
 def a_time_limit_ends_the_command():
