@@ -86,7 +86,7 @@ function Create({ onDone, onClose }) {
 const columns = (open) => [
   { title: 'Principal', wide: true, cell: (acl) => acl.principal },
   { title: 'Permission', cell: (acl) => html`<${Badge} kind=${acl.permission === 'DENY' ? 'bad' : 'ok'}>${acl.permission.toLowerCase()}<//> ${acl.operation}` },
-  { title: 'Resource', wide: true, cell: (acl) => html`<${Resource} of=${acl} />${acl.warning && html`<br /><b>Matches nothing:</b> ${acl.warning}`}` },
+  { title: 'Resource', wide: true, cell: (acl) => html`<${Resource} of=${acl} />${acl.warning && html`<br /><b>Probably matches nothing:</b> ${acl.warning}`}` },
   { title: 'Client address', cell: (acl) => (acl.host === '*' ? html`<span class="dim less2">any</span>` : `from ${acl.host}`) },
   open && { title: 'Actions', buttons: true, cell: (acl) => html`<button type="button" onClick=${() => open({ acl })}>Delete…</button>` },
 ];
