@@ -2,13 +2,17 @@
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
 
+#include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/files/last_boot.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/files/text_file.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/files/names.h"
 #include "broker/tools/users/offline_credentials.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
 
+#include <dirent.h>
 #include <limits.h>
 #include <string.h>
 
@@ -84,6 +88,32 @@ void offline_find_metadata(const char *log_dirs, char ret[PATH_MAX])
     if (!find_listed_dir(log_dirs, METADATA_DIR_NAME, ret) &&
         !find_listed_dir(log_dirs, META_PROPERTIES_FILE, ret) && !find_listed_dir(log_dirs, NULL, ret))
         ret[0] = '\0';
+}
+
+static bool has_partition_folder(const char *dir)
+{
+    DIR *folder = opendir(dir);
+    const struct dirent *entry;
+    bool found = false;
+    struct str topic;
+    int32_t partition;
+
+    if (folder == NULL)
+        return false;
+    while (!found && (entry = readdir(folder)) != NULL)
+        found = strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
+                log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
+    closedir(folder);
+    return found;
+}
+
+/* A broker writes LAST_BOOT_FILE beside its metadata, and checkpoints into each of log.dirs. If it was killed
+ * before its first checkpoint, only its partitions show that a directory is one of log.dirs. */
+bool offline_has_only_metadata(const char *dir)
+{
+    return text_file_find(dir, METADATA_DIR_NAME) == PST_OK &&
+           text_file_find(dir, LAST_BOOT_FILE) == PST_OK &&
+           text_file_find(dir, CHECKPOINT_RECOVERY_POINT_FILE) == PST_NOT_FOUND && !has_partition_folder(dir);
 }
 
 bool offline_user_alter(const struct cli *cli, const struct offline_user *user)

@@ -77,7 +77,8 @@ struct certs {
     struct buf known_hosts;
     const char *data;            /* --data, or NULL */
     char data_path[PATH_MAX];    /* absolute paths with commas; "" if the run sets no log.dirs */
-    char metadata_dir[PATH_MAX]; /* the one of them that gets the user */
+    char metadata_dir[PATH_MAX]; /* the directory that gets the user */
+    bool is_metadata_separate;   /* metadata_dir is the broker's metadata.log.dir, and not in data_path */
     struct stat data_owner;      /* of --data; all zero without the flag */
     struct broker_file old;      /* the settings from an earlier run */
     bool host_given, port_given;
@@ -163,7 +164,8 @@ static const struct cli_flag flags[] = {
      "create only this client's files; NAME is its user name"},
     {0, "user", "NAME", CLI_CALL(take_user_name), NULL, "require SASL, and create this first user"},
     {'d', "data", "DIR,...", CLI_TEXT(struct certs, data), NULL,
-     "all of the broker's log.dirs, new or existing; the broker must be stopped for --user (default with "
+     "all of the broker's log.dirs, new or existing, and its metadata.log.dir; the broker must be stopped "
+     "for --user (default with "
      "--user: the existing log.dirs, else data, beside the certificates)"},
     {0, "nodes", "HOST,...", CLI_TEXT(struct certs, node_text), NULL,
      "create the files of a cluster on these machines; each is [ID@]HOST[:PORT]"},
@@ -247,6 +249,8 @@ static void write_broker_settings(const struct certs *certs, const char *name, s
     put_store(certs, "truststore", "ca", to);
     if (certs->data_path[0] != '\0')
         client_files_put_property(to, "log.dirs", certs->data_path);
+    if (certs->is_metadata_separate)
+        client_files_put_property(to, "metadata.log.dir", certs->metadata_dir);
     if (certs->user != NULL) {
         write_sasl_settings(certs, to);
         return;
@@ -283,6 +287,8 @@ static void list_changed_keys(const struct certs *certs, struct buf *to)
 
     if (certs->data_path[0] != '\0' && (certs->data != NULL || certs->old.log_dirs[0] == '\0'))
         buf_append_text(to, ",log.dirs");
+    if (certs->is_metadata_separate)
+        buf_append_text(to, ",metadata.log.dir");
     if (certs->user != NULL)
         buf_append_text(to, ",super.users");
     if (adds_sasl)
@@ -525,14 +531,17 @@ static bool adopt_old_settings(struct certs *certs)
     return true;
 }
 
-/* Without --data, the user is created in the existing log.dirs.  Root does not let the owner of the settings
- * choose another user's data. */
+/* Without --data, the user is created in the existing directories.  Root does not let the owner of the
+ * settings choose another user's data. */
 static bool adopt_old_data(struct certs *certs)
 {
     const char *log_dirs = certs->old.log_dirs;
     struct stat owner;
+    bool is_separate =
+        certs->old.metadata_log_dir[0] != '\0' && offline_has_only_metadata(certs->old.metadata_log_dir);
 
-    offline_find_metadata(log_dirs, certs->metadata_dir);
+    offline_find_metadata(is_separate || log_dirs[0] == '\0' ? certs->old.metadata_log_dir : log_dirs,
+                          certs->metadata_dir);
     if (!ownership_find(&certs->cli, certs->metadata_dir, &owner))
         return false;
     if (certs->metadata_dir[0] != '/' ||
@@ -545,7 +554,9 @@ static bool adopt_old_data(struct certs *certs)
     return true;
 }
 
-/* Appends the absolute path of a directory, which may be new, to data_path.  Sets errno on failure. */
+/* Appends the absolute path of a directory, which may be new, to data_path.  A separate metadata directory
+ * goes to metadata_dir instead, because a broker that had it as log.dirs would find no records there.  Sets
+ * errno on failure. */
 static bool append_data_dir(struct certs *certs, const char *dir)
 {
     char resolved[PATH_MAX], current[PATH_MAX] = "";
@@ -555,6 +566,11 @@ static bool append_data_dir(struct certs *certs, const char *dir)
         dir = resolved;
     else if (errno != ENOENT || dir[0] == '\0' || (dir[0] != '/' && getcwd(current, sizeof current) == NULL))
         return false;
+    if (dir == resolved && offline_has_only_metadata(dir)) {
+        memcpy(certs->metadata_dir, resolved, sizeof resolved);
+        certs->is_metadata_separate = true;
+        return true;
+    }
     errno = ENAMETOOLONG;
     return (size_t)snprintf(certs->data_path + used, PATH_MAX - used, "%s%s%s%s", used > 0 ? "," : "",
                             current, current[0] != '\0' ? "/" : "", dir) < PATH_MAX - used;
@@ -562,27 +578,31 @@ static bool append_data_dir(struct certs *certs, const char *dir)
 
 static bool take_data_dirs(struct certs *certs)
 {
+    bool has_dir = false;
+
     for (struct str rest = str_of(certs->data), item; str_next_item(&rest, &item);) {
         char dir[PATH_MAX];
         struct stat owner;
 
         snprintf(dir, sizeof dir, "%.*s", STR_FORMAT(item));
-        if (!ownership_find(&certs->cli, dir, certs->data_path[0] == '\0' ? &certs->data_owner : &owner))
+        if (!ownership_find(&certs->cli, dir, has_dir ? &owner : &certs->data_owner))
             return false;
+        has_dir = true;
         if (!append_data_dir(certs, dir)) {
             cli_error(&certs->cli, "--data %s: %s", dir, strerror(errno));
             return false;
         }
     }
-    if (certs->data_path[0] == '\0')
+    if (!has_dir)
         cli_error(&certs->cli, "--data needs a directory");
-    return certs->data_path[0] != '\0';
+    return has_dir;
 }
 
 /* Sets data_path and metadata_dir. */
 static bool find_data(struct certs *certs)
 {
-    if (certs->data == NULL && certs->user != NULL && certs->old.log_dirs[0] != '\0')
+    if (certs->data == NULL && certs->user != NULL &&
+        (certs->old.log_dirs[0] != '\0' || certs->old.metadata_log_dir[0] != '\0'))
         return adopt_old_data(certs);
     if (certs->data == NULL && certs->user != NULL) {
         out_dir_path(&certs->dir, DATA, "", certs->data_path);
@@ -594,7 +614,8 @@ static bool find_data(struct certs *certs)
     }
     if (certs->data != NULL && !take_data_dirs(certs))
         return false;
-    offline_find_metadata(certs->data_path, certs->metadata_dir);
+    if (!certs->is_metadata_separate)
+        offline_find_metadata(certs->data_path, certs->metadata_dir);
     return true;
 }
 

@@ -27,6 +27,8 @@ static enum pst_status note_broker_setting(void *arg, const char *key, const cha
     file->has_sasl |= strstr(value, "SASL_SSL") != NULL;
     if (strcmp(key, "log.dirs") == 0) {
         snprintf(file->log_dirs, sizeof file->log_dirs, "%s", value);
+    } else if (strcmp(key, "metadata.log.dir") == 0) {
+        snprintf(file->metadata_log_dir, sizeof file->metadata_log_dir, "%s", value);
     } else if (strcmp(key, "listeners") == 0) {
         file->has_custom_listeners |= colon == NULL || colon != address;
         file->has_one_tls_listener = colon != NULL;

@@ -7,11 +7,12 @@
 struct broker_file {
     struct buf text; /* empty if there is no such file */
     bool has_sasl;
-    bool has_custom_listeners; /* several listeners, or one that `penstock certs` would not write */
-    bool has_one_tls_listener; /* the last line of listeners has only one, on any address */
-    char host[256];            /* of the only advertised listener, IPv6 in brackets; "" if unknown */
-    int64_t port;              /* of the same listener; 0 if unknown */
-    char log_dirs[PATH_MAX];   /* "" if not set */
+    bool has_custom_listeners;       /* several listeners, or one that `penstock certs` would not write */
+    bool has_one_tls_listener;       /* the last line of listeners has only one, on any address */
+    char host[256];                  /* of the only advertised listener, IPv6 in brackets; "" if unknown */
+    int64_t port;                    /* of the same listener; 0 if unknown */
+    char log_dirs[PATH_MAX];         /* "" if not set */
+    char metadata_log_dir[PATH_MAX]; /* "" if not set */
 };
 
 /* Reads NAME.properties if it exists.  Returns false after printing an error.  The caller frees ret->text in

@@ -18,6 +18,8 @@ int cli_bucket(int argc, char **argv);
 /* Copies the directory of a comma-separated list that has the metadata. If none has, takes one that a broker
  * has used, which offline_user_alter refuses, or else the first. */
 void offline_find_metadata(const char *log_dirs, char ret[PATH_MAX]);
+/* Returns true if a broker has used the directory as its metadata.log.dir, but never as one of log.dirs. */
+bool offline_has_only_metadata(const char *dir);
 
 struct offline_user {
     const char *data; /* the directory, which may be new */

@@ -2,7 +2,7 @@
 import os, socket, subprocess
 from pathlib import Path
 
-from tests.harness.penstock import BUILD, TMP, run
+from tests.harness.penstock import BUILD, TMP, Broker, run
 
 PROGRAM = os.path.join(BUILD, "penstock")
 TOP = Path(TMP).resolve()
@@ -71,6 +71,27 @@ def all_data_directories_stay_in_the_settings():
     assert "in another directory" in done.stderr and not empty.exists(), done
 
 
+def a_separate_metadata_directory_does_not_become_a_data_directory():
+    """With that directory as its log.dirs, the broker would find no partition, and start each one again."""
+    home = TOP / "metadata"
+    broker = Broker("records", ["metadata.log.dir=%s" % home]).start()
+    broker.stop()
+    records = str(Path(broker.dir).resolve())
+    for name, data, log_dirs in ("both", "%s,%s" % (home, records), records), ("alone", home, None):
+        for user, flags in (name + "1", ["--data", data]), (name + "2", ["--replace"]):
+            certs(TOP / name, "--user", user, *flags)
+            found = settings(TOP / name / "broker.properties")
+            assert (found.get("log.dirs"), found.get("metadata.log.dir")) == (log_dirs, str(home)), found
+            subprocess.run([PROGRAM, "users", "delete", "-q", user, "--data", home], check=True, timeout=60)
+    ordinary = Broker("ordinary").start()
+    subprocess.run([PROGRAM, "produce", "-q", "-t", "kept", "-b", "127.0.0.1:%d" % ordinary.port], input=b"x\n", check=True, timeout=60)
+    ordinary.kill()
+    Path(ordinary.dir, "recovery-point-offset-checkpoint").unlink(missing_ok=True)  # as after a kill before the first checkpoint
+    certs(TOP / "both", "--replace", "--data", ordinary.dir)
+    found = settings(TOP / "both/broker.properties")
+    assert found["log.dirs"] == str(Path(ordinary.dir).resolve()), found
+
+
 def a_client_finds_a_store_beside_its_settings():
     folder, other = TOP / "copied", TOP / "elsewhere"
     certs(folder)
@@ -121,4 +142,5 @@ def the_nodes_of_a_cluster_share_an_id_and_keep_their_files():
 
 
 run(the_nodes_of_a_cluster_share_an_id_and_keep_their_files, files_go_to_the_directory_that_was_opened, replace_keeps_the_settings_that_no_flag_changes,
-    replace_keeps_listeners_that_were_edited, all_data_directories_stay_in_the_settings, a_client_finds_a_store_beside_its_settings)
+    replace_keeps_listeners_that_were_edited, all_data_directories_stay_in_the_settings, a_separate_metadata_directory_does_not_become_a_data_directory,
+    a_client_finds_a_store_beside_its_settings)
