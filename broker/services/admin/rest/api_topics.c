@@ -250,7 +250,8 @@ void handle_get_topics(struct http_call *call)
     }
     api_list_open(call, &search.list);
     json_put_number(&call->response_body, "hidden_internal", search.hidden);
-    json_put_number(&call->response_body, "hidden_of_queues", search.hidden_of_queues);
+    if (search.folds_queues)
+        json_put_number(&call->response_body, "hidden_of_queues", search.hidden_of_queues);
     json_open(&call->response_body, "topics", '[');
     for (size_t i = 0; i < search.list.page_count; i++) {
         json_open(&call->response_body, NULL, '{');
