@@ -207,13 +207,14 @@ static enum pst_status leave_gap(struct log *log)
 {
     struct end_state *end = &log->end;
     int64_t lost_end_offset = end->reached_offset > log->end_offset ? end->reached_offset : -1;
+    bool is_announced = lost_end_offset < 0 && was_end_reported(log); /* by a restore */
     enum pst_status status;
 
     /* A gap of more than 2^31 offsets takes two attempts, and the first one moves the log's end. */
     if (end->next_offset == 0) {
         bool has_no_record = end->has_lost_folder && log->size_bytes == 0;
 
-        if ((lost_end_offset >= 0 || !was_end_reported(log)) &&
+        if (!is_announced &&
             log_dir_note_loss(log->dir, log->path, has_no_record ? LOSS_FOLDER_MISSING : LOSS_END_MISSING,
                               log->end_offset, lost_end_offset, clock_wall_ms(log->env.clock)) == PST_OFFLINE)
             return PST_OFFLINE;
@@ -223,11 +224,15 @@ static enum pst_status leave_gap(struct log *log)
     status = append_gap_marker(log, end->next_offset - 1);
     if (status != PST_OK)
         return status;
-    LOG_ERROR("log.end.missing",
-              "path=%s first_offset=%" PRId64 " end_offset=%" PRId64 " next_offset=%" PRId64
-              " reason=\"the log has lost its newest records\" effect=\"it continues after a gap, which "
-              "consumers skip\" help=\"see the guide recovery.md\"",
-              log->path, end->first_lost_offset, lost_end_offset, end->next_offset);
+    if (is_announced)
+        LOG_INFO("log.end.restored", "path=%s first_offset=%" PRId64 " next_offset=%" PRId64, log->path,
+                 end->first_lost_offset, end->next_offset);
+    else
+        LOG_ERROR("log.end.missing",
+                  "path=%s first_offset=%" PRId64 " end_offset=%" PRId64 " next_offset=%" PRId64
+                  " reason=\"the log has lost its newest records\" effect=\"it continues after a gap, which "
+                  "consumers skip\" help=\"see the guide recovery.md\"",
+                  log->path, end->first_lost_offset, lost_end_offset, end->next_offset);
     end->next_offset = 0;
     end->has_left_gap = true;
     return PST_OK;

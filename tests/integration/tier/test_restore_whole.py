@@ -151,6 +151,7 @@ def test_no_lost_offset_is_given_out_again():
     broker.fill("orders", 1, tag=b"lost")
     assert next_offset_after_restore() == 2000000
     assert "lost" not in broker.cli("cluster", "status"), "the restore has told the operator"
+    assert broker.has_logged("log.end.restored") and not broker.has_logged("log.end.missing")
     found = read_committed(broker.client(), "orders")
     assert found[:3] == [*values, b"new"] and found[-1] == b"new"
     broker.wait_for_round()
