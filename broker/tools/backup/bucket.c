@@ -8,6 +8,8 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
+#include "client/cli/ops/cli_sender.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "protocol/decode/internal_records.h"
 
@@ -29,22 +31,25 @@ static const char usage[] =
     "with -q they print only that.\n"
     "\n"
     "forget gives up the head of a discarded clone or disk, whose objects then expire.  erase destroys the\n"
-    "records of all deleted topics of that name at once, in every round.\n"
+    "records of all deleted topics of that name at once, in every round.  The bucket learns of a deletion\n"
+    "only with the next round, so add --wait if you have just deleted the topic.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock bucket show file:///mnt/backup\n"
                                "  penstock bucket show --rounds --at -2h file:///mnt/backup\n"
                                "  penstock bucket verify -q file:///mnt/backup orders\n"
                                "  penstock bucket forget file:///mnt/backup 5f0c2a9e41d7b863-12 --execute\n"
-                               "  penstock bucket erase file:///mnt/backup orders --execute\n";
+                               "  penstock bucket erase file:///mnt/backup orders --wait --execute\n";
 
 #define FIRST_TOPIC_ARGUMENT 2
+#define ROUND_POLL_US        900000
 
 struct bucket_command {
     struct cli cli;
     struct store_flags flags;
     bool lists_rounds;
     bool executes;
+    bool waits;
     bool lacks_first_backup; /* only verify looks */
     struct bucket_contents bucket;
     struct bucket_histories histories;
@@ -56,6 +61,8 @@ static const struct cli_flag bucket_flags[] = {
      "also list every round that can be restored"},
     {0, "execute", NULL, CLI_SWITCH(struct bucket_command, executes), "forget,erase",
      "make the change, instead of only showing it"},
+    {0, "wait", NULL, CLI_SWITCH(struct bucket_command, waits), "erase",
+     "first wait for the next round, which knows of all deletions so far"},
     STORE_FLAGS(struct bucket_command, flags, "show,verify", "show,verify,erase"),
 };
 
@@ -316,7 +323,7 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
         cli_error(
             bucket->cli,
             "the last round, at %s, has a newer topic %s, whose records stay in the bucket; if you have "
-            "deleted that one too, run the command again after the next round",
+            "deleted that one too, run the command again with --wait",
             bucket_round_time(bucket->metadata.time_ms, when), name);
     if (store_has_versions(bucket->store))
         cli_error(bucket->cli,
@@ -342,6 +349,36 @@ static bool refuse_returned_topics(const struct bucket_contents *bucket)
     return true;
 }
 
+static bool has_head_after(const struct manifest_index *index, int64_t time_ms)
+{
+    for (size_t i = 0; i < index->series_count; i++)
+        if (manifest_series_is_head(&index->series[i]) && index->series[i].last->name.time_ms > time_ms)
+            return true;
+    return false;
+}
+
+/* A round's time is that of its beginning, by its broker's clock. That clock may be ahead of ours, so the
+ * round must also be newer than all that the bucket has now. */
+static bool wait_for_next_round(struct bucket_contents *bucket)
+{
+    struct manifest_index *index = &bucket->index;
+    int64_t after_ms = clock_wall_ms(&real_clock);
+    struct store_error error;
+
+    for (size_t i = 0; i < index->series_count; i++)
+        if (manifest_series_is_head(&index->series[i]))
+            after_ms = max_i64(after_ms, index->series[i].last->name.time_ms);
+    if (!bucket->cli->quiet)
+        cli_error(bucket->cli,
+                  "waiting for the next round, which a running broker makes every ten minutes by default");
+    while (!has_head_after(index, after_ms)) {
+        cli_sender_wait(NULL, ROUND_POLL_US);
+        if (manifest_index_read(index, &error) != PST_OK)
+            return bucket_fail(bucket, &error);
+    }
+    return true;
+}
+
 static int erase_bucket_topic(void *arg)
 {
     struct bucket_command *command = arg;
@@ -350,6 +387,8 @@ static int erase_bucket_topic(void *arg)
     int code = strchr(name, '/') != NULL ? cli_usage(&command->cli, "%s is not a topic's name", name)
                                          : open_bucket_for_change(command);
 
+    if (code == CLI_OK && command->waits && !wait_for_next_round(&command->bucket))
+        code = CLI_FAILED;
     if (code == CLI_OK &&
         !(bucket_find_topic_ids(&command->bucket, name, &ids) && bucket_contents_read(&command->bucket) &&
           refuse_returned_topics(&command->bucket) && erase_deleted_topics(command, name, &ids)))

@@ -8,7 +8,7 @@ from pathlib import Path
 from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch
 from tests.harness.copying import COMPACTED
-from tests.harness.penstock import run, wait_for
+from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
@@ -219,6 +219,31 @@ def test_folders_that_are_removed_during_an_outage_never_reach_the_bucket():
     assert not is_stored(b"earlier")
 
 
+def test_an_erasure_waits_for_the_latest_deletions():
+    broker = BackedUpBroker("awaited", FREQUENT).start()
+    for number in range(3):  # the last round shows the first as deleted and the second as in use, and lacks the third
+        create(broker.client(), "cards")
+        broker.fill("cards", 1, tag=b"private")
+        if number < 2:
+            broker.wait_for_round()
+        if number == 1:
+            take_store_away(broker)
+        assert broker.client().delete_topic("cards") == 0
+    command = [os.path.join(BUILD, "penstock"), "bucket", "erase", broker.url + ".away", "cards", "--wait", "--execute"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as erase:
+        try:
+            assert "waiting for the next round" in erase.stdout.readline()
+            os.symlink(broker.bucket + ".away", broker.bucket)
+            status = erase.wait(120)
+        finally:
+            erase.kill()
+        printed = erase.stdout.read()
+    assert status == 0 and [line.split()[0] for line in printed.splitlines()] == ["erased"] * 3, printed
+    broker.stop()
+    files = broker.bucket_files()
+    assert files and not any(b"private" in content for content in files.values())
+
+
 def test_positions_and_job_states_outlast_compaction_during_an_outage():
     broker = BackedUpBroker("held", [*SELDOM, "log.cleaner.backoff.ms=20", "log.cleaner.min.cleanable.ratio=0.01",
                                      "log.cleaner.dedupe.buffer.size=1048576", "share.coordinator.state.topic.prune.interval.ms=20"]).start()
@@ -275,4 +300,4 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
     test_the_last_of_several_deleted_topics_comes_back, test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure,
     test_folders_that_are_removed_during_an_outage_never_reach_the_bucket, test_positions_and_job_states_outlast_compaction_during_an_outage,
-    test_the_previous_release_goes_on_with_such_a_bucket)
+    test_an_erasure_waits_for_the_latest_deletions, test_the_previous_release_goes_on_with_such_a_bucket)
