@@ -27,8 +27,9 @@ VARYING_PART = re.compile("|".join("(%s)" % on_the_page for on_the_page, _ in VA
 
 
 def lines_of(text):
-    """Returns the lines that are not empty, with single spaces, because the widths of columns vary."""
-    return [" ".join(line.split()) for line in text.replace("\N{BYTE ORDER MARK}", "").splitlines() if line.strip()]
+    """Returns the lines with single spaces, because the widths of columns vary. Leaves out empty lines, and what a command happens to wait for."""
+    lines = (" ".join(line.split()) for line in text.replace("\N{BYTE ORDER MARK}", "").splitlines())
+    return [line for line in lines if line and not line.startswith("waiting: ")]
 
 
 def line_pattern(line):
