@@ -19,6 +19,7 @@ VARYING = [
     (r"\b[12]\d{12}\b", r"\d{13}"),  # a timestamp in milliseconds
     (r"(?<![\w.])(?:%s ?)*%s\b" % (SPAN, SPAN), "(?:%s ?)*%s" % (SPAN, SPAN)),
     (r"(?<![\w.])%s\b" % AMOUNT, AMOUNT),
+    (r"\b\d+(?= files with )", r"\d+"),  # a running broker adds its checkpoint files when their timers expire
     (r"(?<![\w.])%s ?%%" % NUMBER, NUMBER + " ?%"),  # how full a disk is
     (r'(?:(?<=_ms":)|(?<=Ms":)|(?<=seconds":)|(?<=[bB]ytes":)) ?%s' % NUMBER, " ?" + NUMBER),  # a duration or a size in JSON
     (r"(?<=[a-z\d\]]:)\d{4,5}\b|(?<=port[ =])\d+|(?<=pid[ =])\d+|(?<=process )\d+", r"\d+"),
