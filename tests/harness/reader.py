@@ -10,6 +10,7 @@ from tests.harness.penstock import TMP, reserve_port, wait_for, write_executable
 ORDINARY_USER = 65534  # the user and group that most systems call nobody
 DAEMON_LINE = re.compile(r"^((?:\w+=\S* +)*penstockd\b(?:[^\n]|(?<=\\)\n)*?(?<!&)&) *(?:#.*)?$", re.M)
 CHANGES_THE_MACHINE = re.compile(r"(?:^|[;&|(]) *(sudo|docker|podman|systemctl|kubectl|apt|apt-get|dnf|make|conf/deps\.sh)\b", re.M)
+NEEDS_A_READY_BROKER = re.compile(r"\b(curl|penstock doctor)\b")  # The other commands retry while a broker starts.
 READS_SEVERAL_PARTITIONS = re.compile(r"\b(consume|receive|search|records)\b")
 PORTS = [*range(9092, 9100), 9292, 9294, 9392, 9394, 9492, *range(9644, 9650)]
 PORT = re.compile(r"\b(%s)\b" % "|".join(map(str, PORTS)))
@@ -192,8 +193,12 @@ class Reader:
                                     user=self.user, group=self.user, extra_groups=[] if self.user else None, umask=0o022, start_new_session=True)
 
     def follow(self, page, seconds=120):
-        """Runs the blocks of a page, and raises AssertionError if the page breaks a rule. No process of the page survives."""
-        Visit(self, page).run(seconds)
+        """Runs the blocks of a page, and raises AssertionError if the page breaks a rule. No process of the page survives.
+
+        Returns what each block has printed, by the block's text."""
+        visit = Visit(self, page)
+        visit.run(seconds)
+        return {block.text: visit.result(number) for number, block in enumerate(visit.blocks)}
 
 
 class Visit:
@@ -240,6 +245,9 @@ class Visit:
         if block.language == "sh":
             unsafe = CHANGES_THE_MACHINE.search(block.text)
             assert not unsafe, "%s: a block that runs %s needs a `tested by` or `not run` comment" % (block.where, unsafe[1])
+            start = DAEMON_LINE.search(text)
+            hasty = start and NEEDS_A_READY_BROKER.search(text, start.end())
+            assert not hasty, "%s: if the block is pasted, %s runs before the broker listens; give it a block of its own" % (block.where, hasty[1])
             return DAEMON_LINE.sub(r'{ \1 } >>"$RESULTS/brokers" 2>&1\nwait_until_ready $!', text)
         if block.language == "properties":
             settings = shlex.split(self.localize(block, block.notes.get("with", "")))

@@ -42,18 +42,22 @@ def a_page_must_clean_up_and_the_next_page_still_runs():
 def nothing_is_prepared_in_secret():
     assert "cannot write to /srv" in failure("penstock bucket verify file:///srv/backup")
     assert "No broker ran" in failure("curl -sS http://127.0.0.1:9644/health/ready", text="")
+    assert "before the broker listens" in failure("penstockd &\npenstock doctor\nkill $!; wait $!")
 
 
 def an_output_must_be_whole():
     assert "lacks the line 'b'" in failure("echo a; echo b >&2", "a", text="")
     for shown, printed in (("a\nb", "b\na"), ("a ...", "a b"), ("lag 40", "lag 42"), ("retention.ms=1000", "retention.ms=2000"), ("a\na", "a")):
         assert difference(shown, printed), (shown, printed)
+    assert difference("waiting: a\ndone", "waiting: a\nfailed")
     assert difference("a\nb", "b\na", in_any_order=True) is None
 
 
 def what_varies_is_forgiven():
     for shown, printed in (("at 2026-01-02T03:04:05.678Z,  3 KB in 1.5s", "at 2027-11-12T13:14:15Z, 980 B in 1m 2s"),
                            ('{"id":"b-eH7USCT7-bo--5cZu9Gw","time_ms":1798552710234}', '{"id":"-aaaaaaaaaa-5s-aaaaaaa","time_ms":1898552710000}'),
+                           ("waiting: a\ndone", "waiting: b\nwaiting: a\ndone"),
+                           ("6 files with 10 bytes of records", "7 files with 12 bytes of records"),
                            ("/home/ada/backup at 127.0.0.1:9092", "/tmp/x/home/backup at 127.0.0.1:40001")):
         assert difference(shown, printed) is None, (shown, printed)
 
