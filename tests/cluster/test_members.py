@@ -75,12 +75,12 @@ def a_returning_machine_does_not_push_out_its_successor() -> None:
         new.dir, new.log = new.dir + "-new", new.log + "-new"
         has_voter(new.start())
 
-        starts = old.text().count(" controller.started ")
+        starts, registrations = (old.text().count(event) for event in (" controller.started ", " cluster.registered "))
         old.launch()
         eventually(lambda: " controller.replaced " in old.text(), SECONDS)
         new.stop()
         has_voter(new.start())
-        assert old.is_alive() and old.text().count(" controller.started ") == starts and old.text().count(" cluster.registered ") == 1
+        assert old.is_alive() and old.text().count(" controller.started ") == starts and old.text().count(" cluster.registered ") == registrations, old.text()
 
         # After a power cut, the old machine cannot ask a leader, and has to start its controller.
         for node in old, new, one, two:
