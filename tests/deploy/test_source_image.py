@@ -45,7 +45,7 @@ def the_shell_image_builds_from_a_git_url() -> None:
     host.run(BUILD + "-t own --target shell -f conf/Dockerfile " + URL, seconds=3000)
     host.run("docker run -d --name kafka --user 1234 own")
     check_broker()
-    assert "greetings" in host.run("docker exec kafka sh -c 'kafka-topics --bootstrap-server localhost:9092 --list'")
+    assert "arrivals" in host.run("docker exec kafka sh -c 'kafka-topics --bootstrap-server localhost:9092 --list'")
     assert settings_of("own") == settings_of("penstock:shell")
 
 
