@@ -114,6 +114,18 @@ test('create a user, give it access, check that, and delete both', () =>
     assert.equal((await topics()).status, 401);
   }));
 
+test('an ACL whose name has a variable is marked, and the others are not', () =>
+  asUser('root', 'topics', async (page) => {
+    const principal = 'User:${USER}';
+    daemon.command(['acls', 'deny', principal, 'read', 'topic', 'closed']);
+    await page.evaluate(() => (location.hash = '#/security/acls'));
+    await row(page, principal).getByText('Probably matches nothing: a name has a variable').waitFor();
+    assert.equal(await page.getByText('Probably matches nothing').count(), 1);
+    await checkAccessibility(page);
+    await button(row(page, principal), 'Delete…').click();
+    await submit(page, 'Delete');
+  }));
+
 test('the ACLs of a Kafka Streams application', () =>
   asUser('root', 'security/acls', async (page) => {
     const dialog = page.getByRole('dialog');
@@ -156,6 +168,7 @@ test('abort a transaction, and find the client behind an error', () =>
     assert.match(await row(page, 'checkout-1').innerText(), /open.*closed 1 partition/s);
     await checkAccessibility(page);
     await button(page, 'Abort checkout-1').click();
+    await page.getByRole('dialog').getByText('If the producer is still running, stop it first').waitFor();
     await page.getByRole('dialog').getByRole('textbox').fill('checkout-1');
     await submit(page, 'Abort');
     await page.getByText('No transaction that you may see is open').waitFor();

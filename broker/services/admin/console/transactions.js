@@ -40,6 +40,7 @@ export function Transactions({ values }) {
       empty=${polled.data?.complete ? 'No transaction that you may see is open.' : 'The other coordinators have no open transaction that you may see.'} />
     ${chosen && html`<${Confirm} title="Abort transaction" button="Abort" word=${chosen.id} act=${abort} onClose=${dialog.onClose}>
       <p>Consumers with <code>read_committed</code> will skip the records of this transaction, and its offset commits are dropped. Its producer gets an error, as after a timeout.</p>
+      <p>If the producer is still running, stop it first. Otherwise the abort can hit its next transaction instead of this one.</p>
     <//>`}
   `;
 }

@@ -1,5 +1,6 @@
 /* The health checks that depend on a time series. A real series needs five minutes for a forecast, so the
- * test includes the module's source and stores the samples itself. */
+ * test includes the modules' source and stores the samples itself. */
+#include "broker/services/admin/rest/api_overview.c"
 #include "broker/services/admin/stats/series.c"
 
 #include "broker/broker_internal.h"
@@ -86,12 +87,11 @@ static void too_few_samples_give_no_forecast(void **state)
     assert_int_equal(count_filling(STEPS_FOR_FORECAST - 1, BYTES_A_SECOND, 1), 0);
 }
 
-/* Returns the forecast after `samples` samples in which the disk lost `used` bytes a second, and the logs
- * grew by `logged`. As in a broker, only one step a minute has the size of the logs. */
-static struct disk_forecast forecast_after(unsigned samples, double used, double logged)
+/* Returns a series of `samples` samples in which the disk lost `used` bytes a second, and the logs grew by
+ * `logged`. As in a broker, only one step a minute has the size of the logs. */
+static struct series *series_after(unsigned samples, double used, double logged)
 {
     struct series *series = calloc(1, sizeof *series);
-    struct disk_forecast forecast;
 
     assert_non_null(series);
     pthread_mutex_init(&series->lock, NULL);
@@ -102,9 +102,15 @@ static struct disk_forecast forecast_after(unsigned samples, double used, double
         values[SERIES_LOG_BYTES] = step % STEPS_A_MINUTE == 0 ? 1e12 + logged * SERIES_STEP_S * step : NAN;
         push_step(series, values);
     }
-    forecast = series_disk_forecast(series);
-    pthread_mutex_destroy(&series->lock);
-    free(series);
+    return series;
+}
+
+static struct disk_forecast forecast_after(unsigned samples, double used, double logged)
+{
+    struct series *series = series_after(samples, used, logged);
+    struct disk_forecast forecast = series_disk_forecast(series);
+
+    series_free(series);
     return forecast;
 }
 
@@ -126,6 +132,32 @@ static void the_forecast_says_what_fills_the_disk(void **state)
     assert_true(isnan(forecast_after(0, 1000, 0).used_bytes_per_s));
 }
 
+static void assert_overview_says(double logged, const char *text)
+{
+    struct admin admin = {.api = &test_broker->api};
+    struct http_call call = {.admin = &admin,
+                             .series = series_after(STEPS_FOR_FORECAST, BYTES_A_SECOND, logged)};
+    struct disk_forecast forecast = series_disk_forecast(call.series);
+
+    buf_init(&call.response_body, 1 << 16);
+    json_open(&call.response_body, NULL, '{');
+    put_health(&call, &forecast);
+    assert_non_null(memmem(call.response_body.at, call.response_body.length, text, strlen(text)));
+    buf_free(&call.response_body);
+    series_free(call.series);
+}
+
+static void the_overview_names_the_cause_after_the_warning(void **state)
+{
+    (void)state;
+    assert_overview_says(BYTES_A_SECOND,
+                         "within a day at the current rate. The broker's topics cause most of the "
+                         "growth, so shorten their retention or add space\"");
+    assert_overview_says(
+        0, "within a day at the current rate. Most of the growth is not in the broker's topics, "
+           "so look for other programs that write to the disk\"");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -133,6 +165,7 @@ int main(void)
         cmocka_unit_test(a_disk_that_lasts_longer_is_not_reported),
         cmocka_unit_test(too_few_samples_give_no_forecast),
         cmocka_unit_test(the_forecast_says_what_fills_the_disk),
+        cmocka_unit_test(the_overview_names_the_cause_after_the_warning),
     };
 
     return cmocka_run_group_tests(tests, start_test_broker, stop_test_broker);
