@@ -62,6 +62,7 @@ test('overview, errors, cluster, connections, disk and settings', () =>
   asAdmin('', async (page) => {
     await figures(page, /Topics\s*\d+.*Groups\s*5/s);
     await page.locator('canvas').first().waitFor();
+    await page.getByRole('link', { name: 'The listener CONTROLLER of the controllers asks for no login' }).waitFor();
     await look(page, 'overview');
     await open(page, 'Errors');
     await sees(page.getByRole('row'), /TOPIC_AUTHORIZATION_FAILED.*alices-notebook\s*alice/s);

@@ -116,9 +116,13 @@ test('Overview and Security say which listeners ask for no login', () =>
     assert.match(await note.innerText(), /Only programs on the broker's machine can connect\.\s+Every client may read, write and delete everything.*let you in without a login/);
     assert.deepEqual(await findBarriers(page), []);
 
-    const listeners = [{ name: 'APPS', needs_login: true, loopback: false }, { name: 'ADMIN', needs_login: false, loopback: true }, { name: 'OLD', needs_login: false, loopback: false }];
+    const listeners = [{ name: 'APPS', needs_login: true, loopback: false }, { name: 'ADMIN', needs_login: false, loopback: true }, { name: 'OLD', needs_login: false, loopback: false }]
+      .map((listener) => ({ ...listener, own: true }));
     await changeOverview(page, { listeners, has_authorizer: true, user: 'alice', alone: false });
-    assert.match(await note.innerText(), /^The listeners ADMIN and OLD of broker 1 ask for no login\. OLD accepts connections from other machines\.\s+A client without a login has the permissions of the user ANONYMOUS\.\n/);
+    assert.match(await note.innerText(), /^The listeners ADMIN and OLD of broker 1 ask for no login\. Other machines may be able to connect to OLD\.\s+A client without a login has the permissions of the user ANONYMOUS\.\n/);
+    const controllers = { name: 'CONTROLLER', needs_login: false, loopback: false, own: false };
+    await changeOverview(page, { listeners: [...listeners.slice(0, 2), controllers], alone: false });
+    assert.match(await note.innerText(), /^The listeners ADMIN of broker 1 and CONTROLLER of the controllers ask for no login\./);
     await changeOverview(page, { http_is_open: true });
     assert.match(await note.innerText(), /^No listener asks for a login\. Everybody who reaches the HTTP port gets in/);
     await changeOverview(page, { listeners: listeners.slice(0, 1) });
@@ -175,7 +179,9 @@ test('the Disk page shows the forecast and its cause', () =>
   browser.inPage('disk', async (page) => {
     const disk = { total_bytes: 1e11, free_bytes: 4.32e10, full_in_days: 0.5, used_bytes_per_s: 1e6 };
     await changeOverview(page, { disk: { ...disk, full_in_days: null, used_bytes_per_s: null, log_bytes_per_s: null, filled_by: null } });
-    await shows(page, 'after it has run for five minutes');
+    await shows(page, "Five minutes after the broker's start");
+    await changeOverview(page, { disk: { ...disk, free_bytes: 0, full_in_days: null, used_bytes_per_s: 0, log_bytes_per_s: 0, filled_by: null } });
+    await shows(page, 'has lost little or no free space'); // a disk that is already full gets no promise
     await changeOverview(page, { disk: { ...disk, log_bytes_per_s: 9e5, filled_by: 'topics' } });
     await shows(page, "full in about 12 hours. The broker's topics cause most");
     await changeOverview(page, { disk: { ...disk, log_bytes_per_s: 0, filled_by: 'other_files' } });

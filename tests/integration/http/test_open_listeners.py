@@ -28,7 +28,7 @@ def a_new_broker_asks_for_no_login() -> None:
     broker = Broker("new", ["penstock.http.anonymous=true"], http=True).start()
     assert "warning: no listener asks for a login" in add_user(broker, "alice")
     found = overview(broker)
-    assert found["listeners"] == [{"name": "PLAINTEXT", "needs_login": False, "loopback": True}] and found["http_is_open"] is True
+    assert found["listeners"] == [{"name": "PLAINTEXT", "needs_login": False, "loopback": True, "own": True}] and found["http_is_open"] is True
     broker.stop()
 
 

@@ -29,26 +29,52 @@ static bool read_all_listeners(const struct broker_options *options, struct list
     return done;
 }
 
-void api_put_listeners(struct http_call *call)
+static void put_listener(struct buf *to, const char *name, bool needs_login, bool loopback, bool is_own)
 {
-    const struct broker_options *options = call->admin->api->options;
-    struct buf *to = &call->response_body;
+    json_open(to, NULL, '{');
+    json_put_text(to, "name", str_of(name));
+    json_put_bool(to, "needs_login", needs_login);
+    json_put_bool(to, "loopback", loopback);
+    json_put_bool(to, "own", is_own);
+    json_close(to, '}');
+}
+
+/* A broker without a controller knows the protocol of the controllers' listener, but neither the
+ * address that they bind nor their other settings. Only PLAINTEXT proves that the listener asks for no login.
+ */
+static void put_open_listener_of_controllers(const struct broker_options *options, struct buf *to)
+{
+    struct listener_addresses all;
+    const struct listener_address *last;
+
+    if (!options_join_cluster(options) || options_run_controller(options) ||
+        !listeners_with_controllers(options, &all) || all.count == 0)
+        return;
+    last = &all.at[all.count - 1];
+    if (listener_is_for_controllers(options, last->name) && last->protocol == LISTENER_PLAINTEXT)
+        put_listener(to, last->name, false, false, false);
+}
+
+static void put_listeners(const struct broker_options *options, struct buf *to)
+{
     struct listener_addresses all;
 
-    json_put_bool(to, "http_is_open", http_login_is_open_to_all(call));
     if (!read_all_listeners(options, &all)) {
         json_put_null(to, "listeners");
         return;
     }
     json_open(to, "listeners", '[');
     for (const struct listener_address *listener = all.at; listener < all.at + all.count; listener++) {
-        if (listener->name[0] == '\0')
-            continue;
-        json_open(to, NULL, '{');
-        json_put_text(to, "name", str_of(listener->name));
-        json_put_bool(to, "needs_login", !listener_is_anonymous(options, listener));
-        json_put_bool(to, "loopback", listener_host_is_loopback(listener->host));
-        json_close(to, '}');
+        if (listener->name[0] != '\0')
+            put_listener(to, listener->name, !listener_is_anonymous(options, listener),
+                         listener_host_is_loopback(listener->host), true);
     }
+    put_open_listener_of_controllers(options, to);
     json_close(to, ']');
+}
+
+void api_put_listeners(struct http_call *call)
+{
+    json_put_bool(&call->response_body, "http_is_open", http_login_is_open_to_all(call));
+    put_listeners(call->admin->api->options, &call->response_body);
 }

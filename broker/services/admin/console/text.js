@@ -189,18 +189,22 @@ const namesOf = (listeners) => new Intl.ListFormat('en').format(listeners.map(({
 export function describeOpenListeners({ listeners, http_is_open, alone, node_id }) {
   const open = listeners?.filter(({ needs_login }) => !needs_login) ?? [];
   if (open.length === 0) return null;
+  const own = open.filter((listener) => listener.own);
+  const others = open.filter((listener) => !listener.own);
   const remote = open.filter(({ loopback }) => !loopback);
-  const isAll = open.length === listeners?.length;
+  const isAll = open.length === listeners.length;
   const where = alone ? '' : ` of broker ${node_id}`;
-  const some = open.length === 1 ? `The listener ${namesOf(open)}${where} asks` : `The listeners ${namesOf(open)}${where} ask`;
+  const names = [own.length > 0 && `${namesOf(own)}${where}`, others.length > 0 && `${namesOf(others)} of the controllers`].filter(Boolean).join(' and ');
+  const some = open.length === 1 ? `The listener ${names} asks` : `The listeners ${names} ask`;
+  // The broker cannot see a firewall, or on which address a container's port is published.
   const reach = [
-    remote.length > 0 && `${namesOf(remote)} ${remote.length === 1 ? 'accepts' : 'accept'} connections from other machines`,
+    remote.length > 0 && `Other machines may be able to connect to ${namesOf(remote)}`,
     http_is_open && 'Everybody who reaches the HTTP port gets in without a login, because penstock.http.anonymous is true',
   ].filter(Boolean);
   return {
     isAll,
     isRemote: reach.length > 0,
-    fact: isAll ? `No listener${where} asks for a login` : `${some} for no login`,
+    fact: isAll ? `No listener${where}${others.length > 0 ? ' or of the controllers' : ''} asks for a login` : `${some} for no login`,
     reach: reach.join('. ') || `Only programs on the broker's machine can connect${isAll ? '' : ' there'}`,
   };
 }
