@@ -75,6 +75,7 @@ def a_returning_machine_does_not_push_out_its_successor() -> None:
         new.dir, new.log = new.dir + "-new", new.log + "-new"
         has_voter(new.start())
 
+        # The log also has the lines of the earlier case, whose nodes had the same names.
         starts, registrations = (old.text().count(event) for event in (" controller.started ", " cluster.registered "))
         old.launch()
         eventually(lambda: " controller.replaced " in old.text(), SECONDS)
