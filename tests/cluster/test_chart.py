@@ -175,6 +175,9 @@ def the_values_name_a_dependency_unless_it_has_data():
     for flags, (name, _) in (UPGRADE, own), ((), plain):
         guard = parse_objects(render("penstock.secured=false", *flags, chart=PARENT))["ConfigMap", "kafka-penstock-installed-name"]
         assert guard["immutable"] and guard["data"] == {"name": name}, "a move from Helm to Argo CD would rename the volumes"
+    for each in api.objects:
+        del each["metadata"]["annotations"]["meta.helm.sh/release-name"]
+    assert service("", *ONLINE) == own, "kubectl has applied the output of `helm template --dry-run=server`"
     api.objects = [claim(*own), claim(*plain)]
     assert service("", *ONLINE) == own, "the release is installed again"
     api.objects = [claim(*plain)]
@@ -201,6 +204,18 @@ def a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create():
     assert names("StatefulSet") == ["kafka"], "Argo CD may have volumes with this name"
     api.objects = [parse_objects(render("penstock.secured=false", chart=parent))["StatefulSet", "kafka"]]
     assert names("StatefulSet", *ONLINE) == ["kafka"], "Helm takes over from Argo CD"
+    api.objects = []
+    helpers = parent / "templates/_helpers.tpl"
+    helpers.write_text(helpers.read_text().replace(".Values.fullnameOverride", ".Values.image.fullnameOverride"))
+    assert names("StatefulSet", *ONLINE) == ["kafka-penstock"], "the parent's name helper reads values that a dependency cannot see"
+
+
+def two_aliases_get_different_names():
+    parent = parent_of(CHART, Path(TMP, "aliases"))
+    aliases = [{"name": "penstock", "version": "*", "alias": alias} for alias in ("east", "west")]
+    (parent / "Chart.yaml").write_text(json.dumps({"apiVersion": "v2", "name": "app", "version": "1.0.0", "dependencies": aliases}))
+    objects = install(parent, "east.secured=false,west.secured=false")
+    assert {name for kind, name in objects if kind == "StatefulSet"} == {"kafka-east", "kafka-west"}
 
 
 def applications_of_0_5_0_find_a_new_dependency():
@@ -229,4 +244,4 @@ run(the_plain_manifests_are_current, the_chart_names_this_releases_images, own_s
     the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained,
     the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
     an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, applications_of_0_5_0_find_a_new_dependency,
-    a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, the_schema_and_the_broker_know_the_same_fields)
+    a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, two_aliases_get_different_names, the_schema_and_the_broker_know_the_same_fields)

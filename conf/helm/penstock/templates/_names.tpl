@@ -38,7 +38,7 @@
 
 {{- /* By default, the objects have the release's name and the selector `app`. An override gives them Helm's usual name and selector.
 The values decide that, with two exceptions. A release that already has data keeps its name, because the claims have that name and a selector
-cannot change. A new dependency avoids the release's name if the application has that name. */}}
+cannot change. A new dependency avoids the release's name if another chart may have that name. */}}
 {{- define "penstock.chooseNames" }}
 {{- $release := .Release.Name }}
 {{- $chart := include "penstock.name" . }}
@@ -48,7 +48,9 @@ cannot change. A new dependency avoids the release's name if the application has
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
 {{- $notes := .metadata.annotations | default dict }}
 {{- $isOurs := and (hasKey $notes "penstock/fixed-values") (has (get $notes "penstock/chart") (list "" $.Chart.Name)) }}
-{{- if and $isOurs (eq (get $notes "meta.helm.sh/release-name") $release) }}
+{{- /* An object that kubectl or Argo CD has applied lacks Helm's annotation. */}}
+{{- $itsRelease := get $notes "meta.helm.sh/release-name" | default (dig "spec" "selector" "matchLabels" "app.kubernetes.io/instance" "" .) }}
+{{- if and $isOurs (eq $itsRelease $release) }}
 {{- $_ = set $ "Installed" . }}
 {{- end }}
 {{- end }}
@@ -63,7 +65,7 @@ cannot change. A new dependency avoids the release's name if the application has
 {{- if not (contains "/charts/" .Template.BasePath) }}
 {{- $isPlain = true }}
 {{- else if not (include "penstock.hasLeftClaim" (list .Release $usual "app.kubernetes.io/instance")) }}
-{{- $isWanted := and (ne $choice "false") (not (include "penstock.applicationHasReleaseName" .)) }}
+{{- $isWanted := and (ne $choice "false") (not (include "penstock.avoidsReleaseName" .)) }}
 {{- $isPlain = or $isWanted (include "penstock.hasLeftClaim" (list .Release $release "app")) }}
 {{- end }}
 {{- end }}
@@ -92,19 +94,15 @@ further name, because that would replace its certificate during the upgrade. */}
 {{- if and $isOther (not (dig "metadata" "annotations" "penstock/fixed-values" "" $owner)) }}true{{ end }}
 {{- end }}
 
-{{- /* Is empty unless the release's name is taken, or the parent has the name helper of `helm create` and that helper gives this name by default.
-The parent's values are not visible here. Without access to the cluster, the result is empty, because volumes with the release's name may exist. */}}
-{{- define "penstock.applicationHasReleaseName" }}
+{{- /* Is empty unless the release's name is taken, or another chart of the release is likely to take it. A parent from `helm create` takes
+that name if it contains the parent's own, and a dependency with an alias may be one of several. The other charts' objects are not visible here.
+Without access to the cluster, the result is empty, because volumes with the release's name may exist. */}}
+{{- define "penstock.avoidsReleaseName" }}
 {{- $parent := splitList "/" .Template.BasePath | first }}
-{{- if or (not (contains $parent .Release.Name)) (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
+{{- $isContested := or (contains $parent .Release.Name) (ne .Chart.Name "penstock") }}
+{{- if or (not $isContested) (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
 {{- include "penstock.isReleaseNameTaken" . }}
-{{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
-{{- /* An empty definition replaces no template, so it only keeps `include` from failing if the parent lacks the helper. */}}
-{{- $helper := print $parent ".fullname" }}
-{{- $context := dict "Release" .Release "Template" .Template "Chart" (dict "Name" $parent) "Values" (pick .Values "global") }}
-{{- $parentName := tpl (printf "{{ define %q }}{{ end }}{{ include %q . }}" $helper $helper) $context | trim }}
-{{- if or (eq $parentName .Release.Name) (include "penstock.isReleaseNameTaken" .) }}true{{ end }}
-{{- end }}
+{{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end }}
 {{- end }}
 
 {{- /* Takes the release, the name of a StatefulSet, and the label of its selector that has the release's name. Is empty unless
