@@ -28,9 +28,9 @@ class Container(Broker):
     def command(self, port=0):
         return super().command(port) + ["--environment"]
 
-    def get_from_outside(self, path, name="localhost"):
+    def request_from_outside(self, method, path, headers=None):
         connection = http.client.HTTPConnection("127.0.0.1", self.logged_port(" http.listening "), timeout=60)
-        connection.request("GET", path, headers={"Host": name + ":9644", "X-Forwarded-For": "192.0.2.1"})
+        connection.request(method, path, headers={"Host": "localhost:9644", "X-Forwarded-For": "192.0.2.1", **(headers or {})})
         response = connection.getresponse()
         return response.status, response.read().decode(errors="replace")
 
@@ -70,16 +70,19 @@ def the_console_the_queues_and_the_registry_answer():
         if any(port.endswith(":9644") for port in example.ports):
             container = Container(example.variables).start()
             for path in HTTP_PATHS:
-                status, body = container.get_from_outside(path)
+                status, body = container.request_from_outside("GET", path)
                 assert status == 200, (example.where, path, body)
             container.stop()
 
 
 def in_an_image_the_refusals_name_variables():
-    for variables, name, expected, remedy in (({}, "localhost", 403, "KAFKA_PENSTOCK_HTTP_ANONYMOUS=true"),
-                                              ({"KAFKA_PENSTOCK_HTTP_ANONYMOUS": "true"}, "kafka.example.com", 421, "KAFKA_PENSTOCK_HTTP_HOSTS")):
+    anonymous = {"KAFKA_PENSTOCK_HTTP_ANONYMOUS": "true"}
+    for variables, headers, expected, remedy in (
+            ({}, {}, 403, "KAFKA_PENSTOCK_HTTP_ANONYMOUS=true"),
+            (anonymous, {"Host": "kafka.example.com:9644"}, 421, "add it to the variable KAFKA_PENSTOCK_HTTP_HOSTS"),
+            (anonymous, {"Origin": "https://example.com"}, 403, "add that origin to the variable KAFKA_PENSTOCK_HTTP_HOSTS")):
         container = Container(variables).start()
-        status, body = container.get_from_outside("/api/v1/overview", name)
+        status, body = container.request_from_outside("POST", "/api/v1/topics", headers)
         assert status == expected and remedy in body and "penstock.http" not in body, body
         container.stop()
 
