@@ -46,7 +46,9 @@ make_programs() {
 make_archive() {
     install -D -t "$work/$name/bin" "$programs/penstockd" "$programs/penstock"
     install -m 644 -t "$work/$name" LICENSE conf/penstock.properties "$programs/THIRD-PARTY-LICENSES"
+    install -m 644 conf/packages/archive-readme.txt "$work/$name/README"
     conf/man/install_manual.sh "$work/$name/share/doc/penstock"
+    install -m 644 LICENSE "$work/$name/share/doc/penstock"
     install -D -m 644 -t "$work/$name/share/penstock/controller/libs" "$controller"/libs/*.jar
     install -m 644 -t "$work/$name/share/penstock/controller" conf/controller/jars.txt conf/controller/LICENSES
     pack "$name" "$name.tar.gz"
