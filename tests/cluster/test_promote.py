@@ -38,8 +38,8 @@ class Promoted(Cluster):
         for node in self.controllers:
             format_node = node.format
 
-            def format_and_bring(features: list[str], node: nodes.Node = node, format_node: object = format_node) -> None:
-                format_node(features)
+            def format_and_bring(features: list[str], cluster_id: str, node: nodes.Node = node, format_node: object = format_node) -> None:
+                format_node(features, cluster_id=cluster_id)
                 shutil.copy(said["bootstrap"], os.path.join(node.folder, "data"))
 
             node.format = format_and_bring
