@@ -46,6 +46,12 @@ def left_out(reason):
     print("left out: " + reason)
 
 
+def left_to_root(reason):
+    """Reports that a part of a test cannot run because it needs mounts or cgroups. In CI that is a failure only for root."""
+    assert os.environ.get("PENSTOCK_STRICT_SKIPS") != "1" or os.geteuid() != 0, reason
+    print("left out: %s" % reason)
+
+
 def python_with(module):
     """Returns an interpreter that has the module, or None. The python3 on PATH may not see Debian's modules."""
     for python in ("/usr/bin/python3", sys.executable):

@@ -10,7 +10,7 @@ from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
-from tests.harness.penstock import BUILD, TMP, Broker, left_out, run, wait_for
+from tests.harness.penstock import BUILD, TMP, Broker, left_to_root, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.queue_status import await_blocked_queue
 from tests.harness.relaying import HOUR, RelayBroker
@@ -122,7 +122,7 @@ def await_deletion(broker: Broker, topic: str) -> None:
 
 def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
     if why_no_mounts:
-        left_out(why_no_mounts)
+        left_to_root(why_no_mounts)
         return
     ballast = Path(Disk("disk", 32).path, "ballast")
     ballast.write_bytes(bytes(1 << 20))

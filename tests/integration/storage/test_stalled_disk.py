@@ -11,7 +11,7 @@ from tests.harness.client import Closed, produce_request
 from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_namespace
 from tests.harness.mapping import produce_until_mapped
 from tests.harness.metrics import scrape
-from tests.harness.penstock import BUILD, TMP, Broker, left_out, run, wait_for
+from tests.harness.penstock import BUILD, TMP, Broker, left_to_root, run, wait_for
 
 STALL_MS = 1000
 PARTITIONS = 300  # more than a pool can have threads
@@ -187,11 +187,11 @@ def topics_are_deleted_beside_a_hanging_disk():
 
 def a_frozen_file_system():
     if no_mounts:
-        return left_out(no_mounts)
+        return left_to_root(no_mounts)
     try:
         disk = Disk("frozen", 128, "ext4")
     except Unavailable as why:
-        return left_out(why)
+        return left_to_root(why)
 
     @contextlib.contextmanager
     def frozen():
