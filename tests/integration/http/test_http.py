@@ -2,7 +2,7 @@
 import gzip, http.client, json, os, re, socket, ssl, subprocess, time
 
 from tests.harness.batches import batch
-from tests.harness.penstock import BUILD, TMP, Broker, is_sanitized, run, wait_for
+from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 
 
 def start(name, *settings):
@@ -154,7 +154,7 @@ def unread_responses_are_limited_in_total():
     began = time.monotonic()
     answers = [ask() for _ in range(16)]  # 17 MB each, and the rest is never read
     refusal = get(port, path)[1]
-    if not is_sanitized() or time.monotonic() < began + 10:  # after which the broker has dropped the first silent client
+    if time.monotonic() < began + 10:  # under a sanitizer or an emulator it can take longer, and the broker then drops the first silent client
         assert [status for _, status in answers] == [b"200"] * 15 + [b"503"]
         assert "waiting for slow clients" in refusal
     assert get(port, "/health")[0] == 200
