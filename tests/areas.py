@@ -75,7 +75,7 @@ AREAS = {
     "admin": Area("broker/services/admin",
                   """unit/broker/services/admin integration/http/test_api* integration/http/test_*record* integration/http/test_*lag* */test_metrics.py
                   */test_*_health.py */test_http.py */test_http_sessions.py */test_route_* */test_search_fairness.py */test_release_http.py
-                  fuzz/fuzz_record_filter.c"""),
+                  */test_open_listeners.py fuzz/fuzz_record_filter.c"""),
     "apply": Area("broker/services/apply protocol/ops/apply", "*/test_apply* fuzz/fuzz_apply_file.c"),
     "backup": Area("broker/services/backup", BUCKET + "fuzz/fuzz_backup_* fuzz/fuzz_bucket_*"),
     "controller": Area("broker/services/controller conf/controller", "integration/*/test_controller_* fuzz/fuzz_raft_log.c fuzz/fuzz_node_query.c"),
