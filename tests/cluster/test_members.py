@@ -81,7 +81,7 @@ def a_returning_machine_does_not_push_out_its_successor() -> None:
         eventually(lambda: " controller.replaced " in old.text(), SECONDS)
         new.stop()
         has_voter(new.start())
-        assert old.is_alive() and old.text().count(" controller.started ") == starts and old.text().count(" cluster.registered ") == registrations, old.text()
+        assert old.is_alive() and old.text().count(" controller.started ") == starts and old.text().count(" cluster.registered ") == registrations
 
         # After a power cut, the old machine cannot ask a leader, and has to start its controller.
         for node in old, new, one, two:
