@@ -29,6 +29,7 @@ INVALID_REQUEST, CONTROLLER_ID_NOT_REGISTERED = 42, 136
 
 class Controller:
     """One controller of this release, in the role of a nodes.Cluster."""
+    name = ""
 
     def __init__(self, release: str, port: int) -> None:
         self.command, self.port = java_of(release), port
