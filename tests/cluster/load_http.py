@@ -81,7 +81,7 @@ class Load(load_share.Load):
         super().__init__(bed)
         self.workers = [RoamingWorker(self, "http-%d" % number) for number in range(2)]
         self.locked: dict[Place, Attempt] = {}
-        bed.settings += ["penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=PLAINTEXT"]
+        bed.serves_http = True
 
     def set_up(self) -> list[Worker]:
         return [] if self.bed.cluster.apache else super().set_up()

@@ -40,7 +40,7 @@ class Registrar(Worker):
 class Load:
     def __init__(self, bed: Testbed) -> None:
         self.bed = bed
-        bed.settings += ["penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=PLAINTEXT"]
+        bed.serves_http = True
         self.given: dict[int, str] = {}
 
     def set_up(self) -> list[Worker]:

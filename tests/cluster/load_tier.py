@@ -24,8 +24,8 @@ KEPT, TRANSACTED, EXPIRING = "tiered", "tiered-txn", "tiered-expiring"
 PARTITIONS, RETAINED_BYTES = 2, 8000
 SETTINGS = ["remote.log.manager.task.interval.ms=500", "penstock.tier.chunk.bytes=1024", "penstock.tier.cache.bytes=65536",
             "penstock.tier.delete.delay.ms=2000", "penstock.tier.request.timeout.ms=2000",
-            "penstock.tier.backup=true", "penstock.tier.backup.interval.ms=15000", "penstock.tier.stop.timeout.ms=3000",
-            "penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=PLAINTEXT"]
+            "penstock.tier.backup=true", "penstock.tier.backup.interval.ms=15000", "penstock.tier.stop.timeout.ms=3000"]
+        bed.serves_http = True
 TIERED = {"remote.storage.enable": "true", "segment.ms": "1000", "local.retention.bytes": "1000"}
 OUT_OF_RANGE, NOT_AVAILABLE = 1, 78
 

@@ -74,6 +74,7 @@ class Testbed:
         self.links: dict[tuple[int, int], Link] = {}  # by the broker that connects and the one that listens
         self.workers: list = []
         self.settings: list[str] = []  # more for every Penstock broker; set them before build()
+        self.serves_http = False  # likewise
         self.controller_ports = {} if controllers else dict(zip(BROKERS, free_ports(len(BROKERS))))  # of combined nodes
         self.is_combined = not controllers
         self.has_older_release = False
@@ -98,6 +99,9 @@ class Testbed:
             if not apache:
                 daemon.settings += security + self.listeners(daemon, secured)
             daemon.settings += self.settings + (self.combined_settings(secured) if self.is_combined else [])
+            if self.serves_http:
+                # The loads go on calling a broker that is down. If its port were not reserved, they could reach another test's broker there.
+                daemon.settings += ["penstock.http.listener=http://127.0.0.1:%d" % free_ports(1)[0], "penstock.http.auth.listener=PLAINTEXT"]
             self.prepare(daemon)
         self.start(*self.daemons, seconds=600)
         if apache:
