@@ -25,7 +25,6 @@ PARTITIONS, RETAINED_BYTES = 2, 8000
 SETTINGS = ["remote.log.manager.task.interval.ms=500", "penstock.tier.chunk.bytes=1024", "penstock.tier.cache.bytes=65536",
             "penstock.tier.delete.delay.ms=2000", "penstock.tier.request.timeout.ms=2000",
             "penstock.tier.backup=true", "penstock.tier.backup.interval.ms=15000", "penstock.tier.stop.timeout.ms=3000"]
-        bed.serves_http = True
 TIERED = {"remote.storage.enable": "true", "segment.ms": "1000", "local.retention.bytes": "1000"}
 OUT_OF_RANGE, NOT_AVAILABLE = 1, 78
 
@@ -85,6 +84,7 @@ class Load:
     def __init__(self, bed: Testbed) -> None:
         self.bed, self.store = bed, UnreliableStore()
         drop_cloud_variables(os.environ)
+        bed.serves_http = True
         bed.settings += self.store.settings() + SETTINGS
         for controller in bed.cluster.controllers:
             controller.configure(["remote.log.storage.system.enable=true"])
