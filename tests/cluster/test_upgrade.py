@@ -14,7 +14,7 @@ from tests.cluster.history import check_replicas, check_writer
 from tests.cluster.load import Writer
 from tests.cluster.nodes import eventually
 from tests.cluster.routes import Routes
-from tests.harness.penstock import BUILD, run
+from tests.harness.penstock import BUILD, TMP, run
 from tests.harness.releases import OLDER_RELEASE, PREVIOUS_RELEASE, build_commit
 
 RELEASES = (PREVIOUS_RELEASE, OLDER_RELEASE)
@@ -103,7 +103,10 @@ def the_voters_and_the_records_are_the_same() -> None:
 
 
 if len(sys.argv) == 1:
-    sys.exit(any(subprocess.run([sys.executable, __file__, commit]).returncode for commit in (*RELEASES, "c00347fc")))
+    for commit in (*RELEASES, "c00347fc"):
+        os.mkdir(scratch := os.path.join(TMP, commit))
+        subprocess.run([sys.executable, __file__, commit], env=dict(os.environ, PENSTOCK_TMP=scratch), check=True)
+    sys.exit()
 older = os.path.abspath(os.path.join(sys.argv[1] if os.path.isdir(sys.argv[1]) else build_commit(sys.argv[1]), "penstockd"))
 back_and_forth = (the_nodes_go_back_with_the_changes_of_the_new_controllers, a_ready_node_lets_the_next_one_stop) if sys.argv[1] in RELEASES else ()
 cluster = CombinedCluster()
