@@ -40,6 +40,8 @@ class Promoted(Cluster):
 
             def format_and_bring(features: list[str], cluster_id: str, node: nodes.Node = node, format_node: object = format_node) -> None:
                 format_node(features, cluster_id=cluster_id)
+                # As the command's steps say, because Kafka 4.4 would start from this snapshot.
+                os.remove(os.path.join(node.folder, "data/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"))
                 shutil.copy(said["bootstrap"], os.path.join(node.folder, "data"))
 
             node.format = format_and_bring
