@@ -253,6 +253,9 @@ void manifest_index_free(struct manifest_index *index)
 {
     for (size_t i = 0; i < index->series_count; i++)
         manifest_header_free(&index->series[i].header);
+    for (size_t i = 0; i < index->spare_count; i++)
+        manifest_header_free(&index->spares[i].header);
+    free(index->spares);
     free(index->series);
     free(index->manifests);
     *index = (struct manifest_index){.store = index->store, .cluster_id = index->cluster_id};
@@ -342,6 +345,32 @@ static struct manifest_header *known_header_of(const struct manifest_index *know
                : NULL;
 }
 
+static bool take_spare_header(struct manifest_index *known, struct manifest_series *series)
+{
+    for (size_t i = 0; i < known->spare_count; i++) {
+        if (run_id_equal(known->spares[i].base, series->base)) {
+            series->header = known->spares[i].header;
+            known->spares[i] = known->spares[--known->spare_count];
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The series from `first` on were visited before a failure. Without memory, a header is just read again. */
+static void keep_spare_headers(struct manifest_index *index, size_t first, struct manifest_index *known)
+{
+    for (size_t i = first; i < index->series_count; i++) {
+        struct manifest_series *series = &index->series[i];
+
+        if (series->status == PST_OK && !series->is_skipped && known_header_of(known, series->base) == NULL &&
+            ARRAY_RESERVE(known->spares, known->spare_capacity, known->spare_count + 1)) {
+            known->spares[known->spare_count++] = (struct spare_header){series->base, series->header};
+            series->header = (struct manifest_header){0};
+        }
+    }
+}
+
 /* Takes the headers out of `known`, but only if it succeeds. */
 static enum pst_status read_series_headers(struct manifest_index *index, struct manifest_index *known,
                                            struct store_error *error)
@@ -361,7 +390,10 @@ static enum pst_status read_series_headers(struct manifest_index *index, struct 
         series->is_skipped = header == NULL && index->skips_replaced && replacing != NULL &&
                              replacing->base.run == series->base.run;
         if (header == NULL && !series->is_skipped) {
-            status = read_series_header(index, i - 1, error);
+            if (!take_spare_header(known, series))
+                status = read_series_header(index, i - 1, error);
+            if (status != PST_OK)
+                keep_spare_headers(index, i, known);
             header = &series->header;
         }
         if (header != NULL && series->status == PST_OK && !header->is_empty)

@@ -37,6 +37,13 @@ struct manifest_index {
     size_t capacity;
     struct manifest_series *series; /* in the same order */
     size_t series_count;
+    /* A reading that has failed leaves its headers here, so that the next one continues where it stopped. */
+    struct spare_header {
+        struct run_id base;
+        struct manifest_header header;
+    } * spares;
+    size_t spare_count;
+    size_t spare_capacity;
     /* The owner may set this if it needs only the heads and what they keep. A series is then not read if a
      * later one of its run replaces it. */
     bool skips_replaced;

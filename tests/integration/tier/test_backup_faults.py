@@ -1,4 +1,5 @@
 """A backup while the store or the disk fails, and while the broker is killed."""
+import collections
 import itertools
 import random
 import re
@@ -6,7 +7,7 @@ import time
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
-from tests.harness.copying import NEVER_CLEANED, SELDOM, CopyingBroker
+from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.client import Closed
 from tests.harness.penstock import run, wait_for
 from tests.harness.stores import FAULTS, HELD, SILENCE, S3Mock
@@ -142,6 +143,27 @@ def test_a_start_withdraws_the_clean_stop():
     assert not broker.restore().partition("table")["isFinal"]
 
 
+def test_a_failed_reading_of_the_manifests_continues_where_it_stopped():
+    def refuse_each_once(method, key):
+        if method != "GET" or not re.search(r"/manifests/\d+-", key):
+            return None
+        asked[key] += 1
+        return DENIED if asked[key] == 1 else None
+
+    broker, asked = MockedBroker("continued", [WEEK]).start_with_table(NEVER_CLEANED, 1), collections.Counter()
+    for _ in range(6):
+        broker.stop_completely()
+        broker.start().update(1)
+        broker.wait_for_round()
+    broker.stop_completely()
+    broker.store.choose_fault = refuse_each_once
+    broker.start().update(1)
+    broker.wait_for_round()
+    # Each attempt begins with the broker's own last manifest and its base.
+    assert len(asked) >= 7 and sum(count > 4 for count in asked.values()) <= 2, asked
+    broker.kill()
+
+
 def test_unsynced_records_are_not_copied():
     broker = CopyingBroker("unsynced", faults=True).start_with_table(NEVER_CLEANED, 1)
     broker.fail("fdatasync", "table-0", "EIO")
@@ -215,4 +237,5 @@ if __name__ == "__main__":
     run(test_a_kill_at_each_step_leaves_a_whole_copy, test_an_unreliable_store_gets_everything, test_the_age_grows_while_the_store_is_silent,
         test_a_store_that_refuses_deletions_still_gets_copies, test_unsynced_records_are_not_copied,
         test_a_full_disk_does_not_hold_back_the_last_records, test_compaction_during_an_upload_does_not_change_the_copy,
-        test_a_stop_notices_vanished_objects, test_a_start_withdraws_the_clean_stop, test_segments_leave_a_disk_that_has_no_room_for_the_note)
+        test_a_stop_notices_vanished_objects, test_a_start_withdraws_the_clean_stop, test_segments_leave_a_disk_that_has_no_room_for_the_note,
+        test_a_failed_reading_of_the_manifests_continues_where_it_stopped)
