@@ -91,7 +91,9 @@ def the_voters_and_the_records_are_the_same() -> None:
     eventually(lambda: has_whole_quorum(routes, identities), START_SECONDS)
     eventually(lambda: penstock("cluster", "status"), START_SECONDS)
     penstock("partitions", "elect", "--execute")
-    penstock("cluster", "upgrade", "--execute")
+    # The last controller registers its levels some time after its start, and the command raises only what all have registered.
+    eventually(lambda: levels("new_level")["metadata.version"] == NEWEST_LEVELS["metadata.version"], START_SECONDS, "the last controller's levels")
+    print(penstock("cluster", "upgrade", "--execute"))
     eventually(lambda: levels("level") == NEWEST_LEVELS, START_SECONDS, "the raised features")
     wait_for_writes("after the upgrade")
     for writer in writers:
