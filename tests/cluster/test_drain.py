@@ -79,7 +79,7 @@ def a_drained_broker_gets_no_new_partitions() -> None:
     penstock("topics", "create", "later", "-p", "6", "-r", "1")
     eventually(lambda: holders("later") == {1}, SECONDS)
     plan = penstock("partitions", "rebalance")
-    assert "no replica needs to move" in plan and "drain 2 --undo" in plan, plan
+    assert "broker 2 is drained" in plan and len(cordon_settings()) == 2, plan
 
 
 def the_drain_can_be_undone() -> None:
@@ -95,6 +95,13 @@ def a_move_onto_the_drained_broker_ends_the_drain() -> None:
     eventually(lambda: not can_place_two_replicas(), SECONDS)
     penstock("partitions", "move", "later:0", "--to", "2", "--execute")
     assert not cordon_settings()
+
+
+def a_rebalance_fills_the_drained_broker_again() -> None:
+    penstock("cluster", "drain", "2", "--execute")
+    eventually(lambda: not can_place_two_replicas(), SECONDS)
+    assert "broker 2 is drained" in penstock("partitions", "rebalance", "--execute") and not cordon_settings()
+    eventually(lambda: holders("later") == {1, 2}, SECONDS)
 
 
 def drain_restart_and_rebalance_uses_the_broker_again() -> None:
@@ -152,6 +159,6 @@ with Cluster() as cluster:
     cluster.add(1, ["log.retention.hours=2160", "replica.fetch.max.bytes=65536", *AUTHORIZER]).start()
     base_settings = list(cluster.add(2).settings)
     run(a_broker_with_other_settings_gets_nothing, a_default_that_the_broker_has_taken_over_counts, a_drained_broker_gets_no_new_partitions,
-        the_drain_can_be_undone, a_move_onto_the_drained_broker_ends_the_drain, drain_restart_and_rebalance_uses_the_broker_again,
-        a_cancelled_drain_leaves_no_cordon, a_later_broker_with_the_same_id_is_not_cordoned, the_operators_cordon_survives_a_drain_and_a_restart,
-        kafkas_brokers_are_compared_and_cordoned_too)
+        the_drain_can_be_undone, a_move_onto_the_drained_broker_ends_the_drain, a_rebalance_fills_the_drained_broker_again,
+        drain_restart_and_rebalance_uses_the_broker_again, a_cancelled_drain_leaves_no_cordon, a_later_broker_with_the_same_id_is_not_cordoned,
+        the_operators_cordon_survives_a_drain_and_a_restart, kafkas_brokers_are_compared_and_cordoned_too)

@@ -168,6 +168,13 @@ static bool run_placement(struct layout *layout, const struct move_goal *goal)
             goal->rebalances && has_cordoned_replica(layout, &index, &plan, &plan.partitions[i]);
     }
     result = placement_plan(&plan, &failed);
+    if (result == PLACEMENT_TOO_FEW_BROKERS && goal->spare.count > 0) {
+        struct move_goal wider = *goal;
+
+        wider.undrained = goal->spare;
+        wider.spare.count = 0;
+        return run_placement(layout, &wider);
+    }
     if (result == PLACEMENT_NO_MEMORY)
         cli_error(layout->cli, "out of memory");
     if (result == PLACEMENT_TOO_FEW_BROKERS)
@@ -328,7 +335,7 @@ static void note_cordoned_brokers(const struct layout *layout, const struct move
         bool is_wanted =
             goal->exactly.count > 0 ? broker_ids_has(goal->exactly, id) : !is_leaving_broker(goal, id);
 
-        if (is_wanted && stays_cordoned(layout, goal, id))
+        if (is_wanted && stays_cordoned(layout, goal, id) && !broker_ids_has(goal->spare, id))
             cli_error(
                 layout->cli,
                 "note: broker %d has no directory for new replicas; if you have drained or cordoned it, "

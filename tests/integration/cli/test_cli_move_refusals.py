@@ -126,6 +126,28 @@ class EmptiedCluster(Cluster):
         return {"responses": [{"name": "t", "partitions": [{"partitionIndex": 0, **outcome}]}]}
 
 
+class RefilledCluster(EmptiedCluster):
+    """Broker 1 has two partitions, so a rebalance has one to move. Moves complete at once."""
+
+    def __init__(self, *settings: str) -> None:
+        super().__init__(*settings)
+        self.placed = [[1], [1]]
+
+    def respond(self, node_id: int, name: str, request: dict) -> dict:
+        if name == "IncrementalAlterConfigs" and request["resources"][0]["resourceName"] == "1":
+            return {"responses": [{"resourceType": BROKER, "resourceName": "1", "errorCode": 31}]}
+        if name == "AlterPartitionReassignments" and not self.dynamic:
+            moved = request["topics"][0]["partitions"]
+            for one in moved:
+                self.placed[one["partitionIndex"]] = one["replicas"]
+            return {"responses": [{"name": "t", "partitions": [{"partitionIndex": one["partitionIndex"]} for one in moved]}]}
+        response = super().respond(node_id, name, request)
+        if name == "Metadata" and response["topics"]:
+            response["topics"][0]["partitions"] = [
+                {"partitionIndex": i, "leaderId": nodes[0], "replicaNodes": nodes, "isrNodes": nodes} for i, nodes in enumerate(self.placed)]
+        return response
+
+
 class HeldBackCluster(Cluster):
     """The brokers support a higher metadata.version than this node of the cluster does."""
 
@@ -302,6 +324,19 @@ def a_move_that_names_a_drained_broker_ends_the_drain() -> None:
     assert penstock(cluster, "partitions", "move", "t", "--to", "2", "--execute").returncode == 1 and cluster.dynamic
 
 
+def a_plan_that_needs_a_drained_broker_ends_the_drain() -> None:
+    for words in ("partitions", "rebalance"), ("partitions", "replicate", "t", "-r", "2"), ("cluster", "drain", "1"):
+        cluster = RefilledCluster("cordoned.log.dirs", "penstock.drained")
+        plan = penstock(cluster, *words)
+        assert plan.returncode == 0 and "broker 2 is drained" in plan.stderr and cluster.dynamic, plan
+        result = penstock(cluster, *words, "--execute")
+        assert result.returncode == 0 and "broker 2 is drained" in result.stderr and not cluster.dynamic, result
+        assert any(2 in replicas for replicas in cluster.placed), cluster.placed
+        cluster = RefilledCluster("cordoned.log.dirs")  # the operator's own
+        result = penstock(cluster, *words, "--execute")
+        assert "drain 2 --undo" in result.stderr and cluster.dynamic and cluster.placed == [[1], [1]], result
+
+
 def an_upgrade_names_only_a_node_that_is_older_than_the_active_controller() -> None:
     for node, is_named in ("Local controller 3001", False), ("Broker 2", True):
         result = penstock(HeldBackCluster(node), "cluster", "upgrade", "--execute")
@@ -315,5 +350,5 @@ for number, started in enumerate(servers, 1):
 run(a_broker_without_room_receives_nothing, a_throttle_that_cannot_list_the_replicas_moves_nothing, a_broker_that_would_delete_receives_nothing,
     a_difference_that_deletes_nothing_stops_no_move, a_broker_that_would_expose_receives_nothing, settings_that_cannot_be_read,
     every_command_that_moves_replicas_compares, the_status_names_the_broker_that_differs, a_drain_cordons_first_and_moves_what_came_meanwhile,
-    a_user_who_may_not_cordon_can_still_drain, a_move_that_names_a_drained_broker_ends_the_drain,
+    a_user_who_may_not_cordon_can_still_drain, a_move_that_names_a_drained_broker_ends_the_drain, a_plan_that_needs_a_drained_broker_ends_the_drain,
     an_upgrade_names_only_a_node_that_is_older_than_the_active_controller)
