@@ -57,8 +57,10 @@ static void add_fresh_partitions(struct pst_consumer *consumer, const struct par
 
         if (cursor == NULL)
             continue; /* out of memory: the partition stays unread until the next rebalance */
-        cursor->paused = cursor->is_pause_kept =
+        cursor->was_paused =
             partition_list_has(&consumer->paused, fresh->items[i].topic, fresh->items[i].partition);
+        /* An application with a callback may forget its pauses there.  One without cannot pause again. */
+        cursor->paused = cursor->was_paused && consumer->on_rebalance == NULL;
         pthread_mutex_lock(&consumer->lock);
         if (cursors_reserve(consumer, 1))
             cursor_assign(consumer, cursor, PST_OFFSET_STORED);
@@ -326,19 +328,27 @@ static pst_err_t give_up_partitions(struct pst_consumer *consumer, const struct 
     return code;
 }
 
-/* An application that has forgotten its pause at the revocation would otherwise stall without a word. */
-static void report_kept_pauses(struct pst_consumer *consumer, const struct partition_list *fresh)
+/* The application may expect the opposite, and would then stall or get records that it has no room for. */
+static void report_earlier_pauses(struct pst_consumer *consumer, const struct partition_list *fresh)
 {
     pthread_mutex_lock(&consumer->lock);
     for (size_t i = 0; i < fresh->count; i++) {
         const struct cursor *cursor = cursor_find(consumer, fresh->items[i].topic, fresh->items[i].partition);
 
-        if (cursor != NULL && cursor->is_pause_kept)
+        if (cursor == NULL || !cursor->was_paused)
+            continue;
+        if (cursor->paused)
             events_emit(
                 &consumer->client->events, cursor_event(cursor, PST_EVENT_STILL_PAUSED, PST_ERR_NONE, -1, -1),
                 "%s-%d is still paused after a rebalance, and is not read until the application calls "
                 "pst_consumer_resume",
                 cursor->topic->name, cursor->partition);
+        else
+            events_emit(&consumer->client->events,
+                        cursor_event(cursor, PST_EVENT_PAUSE_ENDED, PST_ERR_NONE, -1, -1),
+                        "a rebalance has ended the pause of %s-%d; to keep it, call pst_consumer_pause in "
+                        "the rebalance callback",
+                        cursor->topic->name, cursor->partition);
     }
     pthread_mutex_unlock(&consumer->lock);
 }
@@ -372,7 +382,7 @@ static void apply_assignment_change(struct pst_consumer *consumer, enum membersh
             if (owned->count > 0) /* a member that joins again may first get an empty assignment */
                 partition_list_free(&consumer->paused);
             call_rebalance(consumer, PST_REBALANCE_ASSIGNED, &fresh);
-            report_kept_pauses(consumer, &fresh);
+            report_earlier_pauses(consumer, &fresh);
             consumer->is_rebalancing = false;
         }
     }

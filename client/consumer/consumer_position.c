@@ -290,7 +290,7 @@ static pst_err_t set_paused(struct pst_consumer *consumer, const char *topic, in
         forget_pause(consumer, topic, partition);
     if (code != PST_ERR_NONE)
         return code;
-    cursor->is_pause_kept = false;
+    cursor->was_paused = false;
     if (paused && !cursor->paused)
         consumer->paused_bytes += cursor->queued_bytes;
     else if (!paused && cursor->paused)

@@ -41,7 +41,7 @@ struct cursor {
     enum cursor_state state;
     bool assigned;
     bool paused;
-    bool is_pause_kept;     /* from before a rebalance; the application has not paused or resumed since */
+    bool was_paused;        /* before a rebalance; the application has not paused or resumed since */
     bool throttled;         /* not fetched, because it has prefetched max.partition.fetch.bytes */
     unsigned missing_since; /* the topic's response count when it first lacked the partition, or 0 */
     int64_t target;         /* for CURSOR_RESOLVE: a timestamp, PST_TIME_LATEST or PST_TIME_EARLIEST */

@@ -38,6 +38,8 @@ const char *pst_event_name(enum pst_event_type type)
         return "request";
     case PST_EVENT_STILL_PAUSED:
         return "still-paused";
+    case PST_EVENT_PAUSE_ENDED:
+        return "pause-ended";
     }
     return "unknown";
 }

@@ -59,6 +59,7 @@ enum pst_event_type {
     PST_EVENT_IGNORED_SETTING = 10, /* one of librdkafka's settings has no effect in this library */
     PST_EVENT_REQUEST = 11,         /* a response arrived after duration_ms; only with debug=protocol */
     PST_EVENT_STILL_PAUSED = 12,    /* a warning: a partition has come back from a rebalance paused */
+    PST_EVENT_PAUSE_ENDED = 13,     /* a warning: a rebalance has ended a partition's pause */
 };
 
 /* Only the library allocates this struct, and later releases may append fields. */

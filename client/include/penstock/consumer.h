@@ -87,10 +87,12 @@ PST_PUBLIC pst_err_t pst_consumer_bounds(struct pst_consumer *consumer, const ch
 /* A paused partition is not fetched, and poll returns none of its records.  Paused partitions keep
  * up to half of fetch.max.bytes of prefetched records, and fetch the rest again when they resume.
  *
- * A partition stays paused if a rebalance takes it and gives it back.  Unless the rebalance callback then
- * pauses or resumes it, that causes PST_EVENT_STILL_PAUSED.  While the partition is away, its pause ends if
- * you resume it (which returns PST_ERR_UNKNOWN_PARTITION), call pst_consumer_assignment or unsubscribe, or if
- * the member gets other partitions instead. */
+ * If you have a rebalance callback, a rebalance that takes a partition ends its pause.  If the partition
+ * comes back and the callback neither pauses nor resumes it, that causes PST_EVENT_PAUSE_ENDED.
+ *
+ * Without a callback, the partition comes back paused, which causes PST_EVENT_STILL_PAUSED.  While it is
+ * away, its pause ends if you resume it (which returns PST_ERR_UNKNOWN_PARTITION), call
+ * pst_consumer_assignment or unsubscribe, or if the member gets other partitions instead. */
 PST_PUBLIC pst_err_t pst_consumer_pause(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                         struct pst_error *error);
 PST_PUBLIC pst_err_t pst_consumer_resume(struct pst_consumer *consumer, const char *topic, int32_t partition,

@@ -328,22 +328,57 @@ static enum proxy_verdict break_joins(struct proxy_frame *frame, void *arg)
     return frame->api_key == API_JOIN_GROUP ? PROXY_BREAK : PROXY_PASS;
 }
 
-static void a_pause_outlasts_a_rebalance_until_the_application_resumes(void **state)
+static void join_without_callback(struct run *run)
+{
+    MUST(pst_consumer_subscribe(run->consumer, &run->topic, 1, NULL, NULL, &error));
+}
+
+/* Unlike pst_consumer_assignment, this ends no pause. */
+static size_t count_assigned(struct run *run)
+{
+    const struct pst_consumer_stats *stats;
+    size_t count;
+
+    MUST(pst_consumer_stats(run->consumer, &stats, &error));
+    count = stats->partition_count;
+    pst_result_free(stats);
+    return count;
+}
+
+static void begin_endless_rebalance(struct stage *stage, struct run *run)
+{
+    proxy_set_hook(stage->proxy, break_joins, NULL);
+    join_without_callback(run);
+    WAIT_FOR((poll_nothing(run), count_assigned(run) == 0));
+}
+
+static void a_rebalance_ends_the_pause_of_an_application_with_a_callback(void **state)
 {
     struct run run = begin(state, 3, NULL, NULL);
     struct pst_message messages[3];
-    struct stage *stage = *state;
 
     join(&run);
     take(&run, messages, 0, 0);
     MUST(pst_consumer_pause(run.consumer, run.topic, 0, &error));
     join(&run); /* an eager rebalance */
-    WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_ASSIGNED] == 2));
+    take(&run, messages, 1, 2);
+    WAIT_FOR(stage_events[PST_EVENT_PAUSE_ENDED].count == 1);
+    end(&run);
+}
+
+static void without_a_callback_a_pause_outlasts_a_rebalance(void **state)
+{
+    struct run run = begin(state, 3, NULL, NULL);
+    struct pst_message messages[3];
+    struct stage *stage = *state;
+
+    join_without_callback(&run);
+    take(&run, messages, 0, 0);
+    MUST(pst_consumer_pause(run.consumer, run.topic, 0, &error));
+    join_without_callback(&run); /* an eager rebalance */
+    WAIT_FOR((poll_nothing(&run), stage_events[PST_EVENT_STILL_PAUSED].count == 1));
     assert_true(is_paused(&run));
-    WAIT_FOR(stage_events[PST_EVENT_STILL_PAUSED].count == 1);
-    proxy_set_hook(stage->proxy, break_joins, NULL);
-    join(&run);
-    WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_REVOKED] == 2));
+    begin_endless_rebalance(stage, &run);
     MUST_FAIL(PST_ERR_UNKNOWN_PARTITION, pst_consumer_resume(run.consumer, run.topic, 0, &error));
     proxy_set_hook(stage->proxy, NULL, NULL);
     take(&run, messages, 1, 2);
@@ -357,12 +392,10 @@ static void resuming_the_assignment_during_a_rebalance_ends_the_pause(void **sta
     struct pst_message messages[3];
     struct stage *stage = *state;
 
-    join(&run);
+    join_without_callback(&run);
     take(&run, messages, 0, 0);
     MUST(pst_consumer_pause(run.consumer, run.topic, 0, &error));
-    proxy_set_hook(stage->proxy, break_joins, NULL);
-    join(&run);
-    WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_REVOKED] == 1));
+    begin_endless_rebalance(stage, &run);
     MUST(pst_consumer_assignment(run.consumer, &assignment, &error));
     assert_int_equal(assignment->count, 0); /* the application finds nothing to resume */
     pst_result_free(assignment);
@@ -509,7 +542,8 @@ int main(int argc, char **argv)
         TEST(the_background_never_commits_the_record_in_hand),
         TEST(the_descriptor_asks_for_a_poll_before_the_member_expires),
         TEST(a_commit_after_a_seek_has_the_new_position_or_fails),
-        TEST(a_pause_outlasts_a_rebalance_until_the_application_resumes),
+        TEST(a_rebalance_ends_the_pause_of_an_application_with_a_callback),
+        TEST(without_a_callback_a_pause_outlasts_a_rebalance),
         TEST(resuming_the_assignment_during_a_rebalance_ends_the_pause),
         TEST(a_reset_by_duration_starts_at_the_recent_records),
         TEST(a_missing_permission_is_reported_and_waited_for),
