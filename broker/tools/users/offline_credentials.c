@@ -75,8 +75,8 @@ enum pst_status offline_alter_credentials(const char *dir, int32_t node_id,
     enum pst_status status = log_dir_open(&posix_files, dir, &opened, &text);
 
     if (status == PST_OK && !can_hold_metadata(opened)) {
-        buf_printf(reason, "%s: the metadata is in another directory of log.dirs; specify that directory",
-                   dir);
+        buf_append_text(reason, "the metadata is in another directory of log.dirs, or in metadata.log.dir; "
+                                "specify that directory");
         status = PST_INVALID;
     } else {
         if (status == PST_OK)

@@ -4,6 +4,7 @@
 
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/last_boot.h"
+#include "broker/core/log/files/loss_list.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/manager/log_manager.h"
@@ -107,12 +108,14 @@ static bool has_partition_folder(const char *dir)
     return found;
 }
 
-/* A broker writes LAST_BOOT_FILE beside its metadata, and checkpoints into each of log.dirs. If it was killed
- * before its first checkpoint, only its partitions show that a directory is one of log.dirs. */
+/* A broker writes LAST_BOOT_FILE beside its metadata, and LOSS_LIST_FILE into each of log.dirs. Releases up
+ * to 0.5.0 wrote no such list, so only a checkpoint or a partition shows that they had a directory in
+ * log.dirs. */
 bool offline_has_only_metadata(const char *dir)
 {
     return text_file_find(dir, METADATA_DIR_NAME) == PST_OK &&
            text_file_find(dir, LAST_BOOT_FILE) == PST_OK &&
+           text_file_find(dir, LOSS_LIST_FILE) == PST_NOT_FOUND &&
            text_file_find(dir, CHECKPOINT_RECOVERY_POINT_FILE) == PST_NOT_FOUND && !has_partition_folder(dir);
 }
 

@@ -2,7 +2,7 @@
 import os, socket, subprocess
 from pathlib import Path
 
-from tests.harness.penstock import BUILD, TMP, Broker, run
+from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 
 PROGRAM = os.path.join(BUILD, "penstock")
 TOP = Path(TMP).resolve()
@@ -86,10 +86,15 @@ def a_separate_metadata_directory_does_not_become_a_data_directory():
     ordinary = Broker("ordinary").start()
     subprocess.run([PROGRAM, "produce", "-q", "-t", "kept", "-b", "127.0.0.1:%d" % ordinary.port], input=b"x\n", check=True, timeout=60)
     ordinary.kill()
-    Path(ordinary.dir, "recovery-point-offset-checkpoint").unlink(missing_ok=True)  # as after a kill before the first checkpoint
-    certs(TOP / "both", "--replace", "--data", ordinary.dir)
-    found = settings(TOP / "both/broker.properties")
-    assert found["log.dirs"] == str(Path(ordinary.dir).resolve()), found
+    Path(ordinary.dir, "penstock-losses").unlink(missing_ok=True)  # 0.5.0 did not write this file
+    unused = Broker("unused").start()
+    wait_for(Path(unused.dir, "penstock-losses").exists, "the list of losses")
+    unused.kill()
+    for killed in ordinary, unused:
+        Path(killed.dir, "recovery-point-offset-checkpoint").unlink(missing_ok=True)  # as after a kill before the first checkpoint
+        certs(TOP / "both", "--replace", "--data", killed.dir)
+        found = settings(TOP / "both/broker.properties")
+        assert found["log.dirs"] == str(Path(killed.dir).resolve()), found
 
 
 def a_client_finds_a_store_beside_its_settings():
