@@ -912,6 +912,52 @@ static void an_erasure_deletes_the_packs_of_a_killed_round(void **state)
     close_model();
 }
 
+/* ---- a store that often fails ---- */
+
+static void expect_same_series(const struct manifest_series *found, const struct manifest_series *wanted)
+{
+    assert_true(run_id_equal(found->base, wanted->base));
+    assert_int_equal(found->status, wanted->status);
+    assert_int_equal(found->is_skipped, wanted->is_skipped);
+    assert_int_equal(found->replaced_ms, wanted->replaced_ms);
+    assert_int_equal(found->header.is_empty, wanted->header.is_empty);
+    assert_int_equal(found->header.period_ms, wanted->header.period_ms);
+    assert_int_equal(found->header.ancestors.count, wanted->header.ancestors.count);
+    for (size_t i = 0; i < wanted->header.ancestors.count; i++)
+        assert_true(run_ids_has(&found->header.ancestors, wanted->header.ancestors.at[i]));
+}
+
+/* One request in three fails, so a reading that always began again would never reach the last series. */
+static void a_reading_in_many_attempts_finds_the_same_headers(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    for (int i = 0; i < 40; i++) {
+        world_restart(&original->nodes[0]);
+        append(original);
+        publish(original);
+    }
+    for (int skips = 0; skips < 2; skips++) {
+        struct manifest_index whole = {memory.store, WORLD_CLUSTER, .skips_replaced = skips};
+        struct manifest_index in_parts = whole;
+        unsigned failures = 0;
+
+        assert_int_equal(manifest_index_read(&whole, &model.error), PST_OK);
+        memory.fault_odds = 3;
+        while (manifest_index_read(&in_parts, &model.error) != PST_OK)
+            assert_true(++failures < 1000);
+        memory.fault_odds = 0;
+        assert_true(failures > 5);
+        assert_int_equal(in_parts.spare_count, 0);
+        assert_int_equal(in_parts.series_count, whole.series_count);
+        for (size_t i = 0; i < whole.series_count; i++)
+            expect_same_series(&in_parts.series[i], &whole.series[i]);
+        manifest_index_free(&whole);
+        manifest_index_free(&in_parts);
+    }
+    close_model();
+}
+
 /* ---- a year ---- */
 
 enum { OBJECTS, STORED_BYTES, MEMORY_BYTES, START_REQUESTS, DAILY_REQUESTS, FIGURES };
@@ -1001,6 +1047,7 @@ int main(void)
         cmocka_unit_test(a_clone_that_stops_before_checking_its_first_manifest_still_keeps_the_original),
         cmocka_unit_test(a_new_container_or_pod_on_the_same_disk_is_no_clone),
         cmocka_unit_test(an_erasure_deletes_the_packs_of_a_killed_round),
+        cmocka_unit_test(a_reading_in_many_attempts_finds_the_same_headers),
         cmocka_unit_test_teardown(every_round_of_a_random_history_can_be_restored, name_last_seed),
         cmocka_unit_test(nothing_grows_in_a_year),
     };
