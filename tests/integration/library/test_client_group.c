@@ -4,6 +4,8 @@
 #include "protocol/error_codes.h"
 #include "tests/support/stage.h"
 
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -783,6 +785,44 @@ static enum proxy_verdict break_some(struct proxy_frame *frame, void *arg)
     return is_group && *random >> 61 == 0 ? PROXY_BREAK : PROXY_PASS;
 }
 
+struct closing {
+    struct pst_consumer *consumer;
+    struct pst_error error;
+    pst_err_t code;
+    atomic_bool is_done;
+};
+
+static void *close_consumer(void *arg)
+{
+    struct closing *closing = arg;
+
+    closing->code = pst_consumer_close(closing->consumer, STAGE_WAIT_MS, &closing->error);
+    closing->is_done = true;
+    return NULL;
+}
+
+/* If a member has missed the response to its JoinGroup, its last commit waits for the next rebalance.  That
+ * rebalance ends only when the other members poll, so the member closes in a thread of its own. */
+static void part_while_others_poll(struct test_group *run, struct member *member)
+{
+    struct closing closing = {.consumer = member->consumer};
+    pthread_t thread;
+
+    if (member->client == NULL)
+        return;
+    member->sleeps = true;
+    assert_int_equal(pthread_create(&thread, NULL, close_consumer, &closing), 0);
+    while (!closing.is_done) {
+        poll_all(run);
+        pause_briefly();
+    }
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    /* If broken connections have cost the member its session, its last commit is rightly refused. */
+    if (closing.code != PST_ERR_NONE && closing.code != KAFKA_UNKNOWN_MEMBER_ID)
+        fail_msg("close: %s", closing.error.text);
+    part(member);
+}
+
 /* Members join and leave while records arrive over breaking connections.  Every record is read, and
  * committed offsets never move backwards. */
 static void churn(struct test_group *run)
@@ -808,7 +848,7 @@ static void churn(struct test_group *run)
         if (run->members[place].client == NULL)
             join(run, place, "auto.commit.interval.ms=10");
         else
-            part(&run->members[place]);
+            part_while_others_poll(run, &run->members[place]);
         for (int32_t p = 0; p < PARTITIONS; p++) {
             int64_t offset = committed(run, p);
 
@@ -822,6 +862,8 @@ static void churn(struct test_group *run)
     assert_int_equal(total, PARTITIONS * ROUNDS * EACH);
     if (stage->proxy != NULL)
         proxy_set_hook(stage->proxy, NULL, NULL);
+    for (int i = 0; i < MEMBERS_MAX; i++)
+        part_while_others_poll(run, &run->members[i]);
 }
 
 static void offsets_never_go_back_while_members_come_and_go_over_bad_connections(void **state)
