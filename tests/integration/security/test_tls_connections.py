@@ -1,6 +1,5 @@
 """The daemon's TLS connections: data arrives intact, and misbehaving peers do no harm."""
 import os, resource, select, socket, ssl, struct, subprocess, time
-from concurrent.futures import ThreadPoolExecutor
 
 from tests.harness.batches import batch, parse_batches
 from tests.harness.certificates import make_expired
@@ -106,11 +105,14 @@ def small_batches_are_written_to_the_mapped_tail():
     client = Encrypted()
     assert client.create_topic("busy")[0] == 0
     values = [b"%d " % i * (i % 50) for i in range(5000)]
-    with ThreadPoolExecutor(1) as pool:
-        responses = pool.submit(lambda: [client.read_produce(client.receive()[1]) for _ in values])
-        for i in range(0, len(values), 100):
-            client.send_raw(b"".join(client.frame(0, 3, client.produce_body("busy", batch([v]))) for v in values[i:i + 100]))
-        assert responses.result() == [(0, i) for i in range(len(values))]
+    # Two threads must not share a TLS socket: OpenSSL would now and then tell the reader that an open connection has ended.
+    # So one thread sends the requests in groups, and stays four groups ahead of the responses.
+    responses = []
+    for i in range(0, len(values), 100):
+        client.send_raw(b"".join(client.frame(0, 3, client.produce_body("busy", batch([v]))) for v in values[i:i + 100]))
+        responses += [client.read_produce(client.receive()[1]) for _ in range(len(responses), i - 300)]
+    responses += [client.read_produce(client.receive()[1]) for _ in range(len(responses), len(values))]
+    assert responses == [(0, i) for i in range(len(values))]
     assert broker.client().read_all("busy") == values
 
 
