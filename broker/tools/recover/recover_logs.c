@@ -3,6 +3,7 @@
 #include "broker/tools/recover/recover.h"
 
 #include "broker/core/log/files/listing.h"
+#include "broker/core/log/files/loss_list.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_manifest.h"
@@ -143,6 +144,35 @@ static const char *effect_of_loss(const struct partition_check *check)
     return "";
 }
 
+static bool may_loss_include(const struct loss *loss, const char *partition, int64_t offset)
+{
+    if (loss->cause == LOSS_UNLISTED || loss->cause == LOSS_LIST_DAMAGED)
+        return true;
+    return (loss->cause == LOSS_END_MISSING || loss->cause == LOSS_FOLDER_MISSING) &&
+           strcmp(loss->partition, partition) == 0 && loss->first_offset <= offset &&
+           (loss->end_offset < 0 || offset < loss->end_offset);
+}
+
+/* A gap is much wider than its loss, so most of it remains when all records are back. Only the lists of
+ * losses tell how far the records went. Returns true if memory runs out. */
+static bool is_listed_as_lost(const struct partition_check *check, int64_t offset)
+{
+    const struct recover_dirs *dirs = &check->recover->dirs;
+    struct loss losses[LOSSES_MAX];
+    bool is_listed = false;
+
+    for (unsigned i = 0; i < dirs->count && !is_listed; i++) {
+        struct loss_list *list = loss_list_load(&posix_files, dirs->at[i].path, 0);
+        unsigned count = list == NULL ? 0 : loss_list_copy(list, losses, LOSSES_MAX);
+
+        is_listed = list == NULL;
+        for (unsigned k = 0; k < count; k++)
+            is_listed |= may_loss_include(&losses[k], check->name, offset);
+        loss_list_free(list);
+    }
+    return is_listed;
+}
+
 static void print_salvage(void *arg, const struct salvage_finding *finding)
 {
     struct partition_check *check = arg;
@@ -179,7 +209,7 @@ static void print_salvage(void *arg, const struct salvage_finding *finding)
                        finding->is_done ? "repaired" : "has", (long long)gap->end);
         break;
     case SALVAGE_GAP:
-        if (recover->backup_path_count > 0)
+        if (recover->backup_path_count > 0 || !is_listed_as_lost(check, gap->first))
             break;
         recover->has_gaps = true;
         recover_report(

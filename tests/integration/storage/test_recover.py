@@ -253,9 +253,24 @@ def a_backup_fills_the_gap_that_a_start_has_left():
         text = recover(broker.dir)
         assert "t-0: has a gap from offset 0 on" in text and "Nothing needs a repair" not in text, text
         assert "restored offsets 0 to 4 " in recover(*remedies(text, backup)[0])
-        assert "t-0: has a gap from offset 5 on" in recover(broker.dir)
+        text = recover(broker.dir)
+        assert "has a gap" not in text and "Nothing needs a repair" in text, text
         assert read_committed(broker.start().client(), "t") == [b"first", b"second", b"new"] and not broker.has_logged("log.damaged")
         broker.stop()
+
+
+def a_partly_filled_gap_is_named_until_its_loss_is_dismissed():
+    broker, backup = filled("partly", 3, 5)
+    os.truncate(segment(broker.dir, 0), 0)
+    assert broker.start().client().produce("t", batch([b"new"])) == (0, 2000000)
+    broker.stop()
+    assert "restored offsets 0 to 2 " in recover("--from", backup, broker.dir)
+    assert "t-0: has a gap from offset 3 on" in recover(broker.dir)
+    address = "127.0.0.1:%d" % broker.start().port
+    digest = re.search(r"--dismiss (\w+)`", command("cluster", "status", "-b", address, status=1))[1]
+    broker.cli("cluster", "losses", "--dismiss", digest)
+    broker.stop()
+    assert "has a gap" not in recover(broker.dir)
 
 
 def a_folder_is_restored_after_a_start_without_it():
@@ -442,6 +457,7 @@ def folders_are_set_aside_moved_and_discarded():
 run(the_printed_remedies_lose_only_what_no_copy_has, a_repair_can_be_killed_or_fail_at_any_sync, a_backup_does_not_roll_back_a_compacted_topic,
     a_partial_backup_shows_no_undecided_transaction, the_end_of_a_lost_segment_comes_from_the_backup, a_wrong_backup_is_not_used,
     a_backup_with_another_kind_of_batch_at_an_offset_is_not_used, a_backup_fills_the_gap_that_a_start_has_left,
+    a_partly_filled_gap_is_named_until_its_loss_is_dismissed,
     a_folder_is_restored_after_a_start_without_it,
     small_files_and_metadata_are_repaired, dump_notices_missing_segments, an_empty_disk_waits_for_the_operator,
     a_disk_that_leaves_log_dirs_is_given_up_and_can_return, folders_are_set_aside_moved_and_discarded, a_repair_keeps_the_bytes_that_recovery_cuts,
