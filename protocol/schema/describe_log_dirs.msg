@@ -97,7 +97,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
     }
     # Each broker copies the offsets of the groups that it coordinates.
     MirrorGroupsAgeMs int64 2+ tag 1025 default -1 ignorable # of the last round in which nothing failed
-    MirrorGroupsProblem string 2+ tag 1026 ignorable # why the last round failed; empty: it did not
+    MirrorGroupsProblem string 2+ tag 1026 ignorable # why the last round failed; a first failure only with RefreshesMirror
     MirrorGroupsListed int32 2+ tag 1027 ignorable # how many groups the source shows, with those of other brokers
     MirrorGroupsMayBeHidden bool 2+ tag 1028 ignorable # the source shows no group, and the mirror's user may lack the permission
     MirrorGroups []DescribeLogDirsMirrorGroup 2+ tag 1029 ignorable { # one for each group and copy in which it has offsets at the source

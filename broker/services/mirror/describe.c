@@ -153,7 +153,9 @@ static void describe_whole_mirror(struct mirror_description *description)
         list_attachable_topics(description);
     if (description->request->refreshes_mirror)
         mirror_groups_refresh(mirror->groups);
-    description->has_failed |= !mirror_groups_describe(mirror->groups, description->arena, response);
+    /* A promotion asks for new rounds, and must not rely on the rows of one that has failed. */
+    description->has_failed |= !mirror_groups_describe(mirror->groups, description->request->refreshes_mirror,
+                                                       description->arena, response);
 }
 
 void mirror_describe(struct call *call)

@@ -521,7 +521,14 @@ void mirror_groups_refresh(struct mirror_groups *groups)
     pthread_mutex_unlock(&groups->lock);
 }
 
-bool mirror_groups_describe(struct mirror_groups *groups, struct arena *arena,
+/* One failed round is normal, for example while the topic of the offsets is created or its coordinator loads.
+ * The caller holds the lock. */
+static bool are_rounds_failing(const struct mirror_groups *groups)
+{
+    return groups->failures >= FAILURES_TO_REPORT;
+}
+
+bool mirror_groups_describe(struct mirror_groups *groups, bool wants_any_failure, struct arena *arena,
                             struct describe_log_dirs_response *response)
 {
     const struct groups_report *report = &groups->report;
@@ -531,7 +538,8 @@ bool mirror_groups_describe(struct mirror_groups *groups, struct arena *arena,
     response->mirror_groups_age_ms =
         groups->complete_us < 0 ? -1 : (clock_monotonic_us(&real_clock) - groups->complete_us + 999) / 1000;
     response->mirror_groups_epoch = groups->complete_epoch;
-    response->mirror_groups_problem = str_of(arena_str_dup(arena, str_of(groups->problem)));
+    response->mirror_groups_problem = str_of(
+        arena_str_dup(arena, str_of(wants_any_failure || are_rounds_failing(groups) ? groups->problem : "")));
     response->mirror_groups_listed = report->listed;
     response->mirror_groups_may_be_hidden = report->may_be_hidden;
     fits = response->mirror_groups_problem.at != NULL &&
@@ -550,11 +558,11 @@ bool mirror_groups_describe(struct mirror_groups *groups, struct arena *arena,
 
 bool mirror_groups_problem(struct mirror_groups *groups, char *to, size_t size_bytes)
 {
-    bool is_failing;
+    bool has_problem;
 
     pthread_mutex_lock(&groups->lock);
-    is_failing = groups->failures >= FAILURES_TO_REPORT;
-    snprintf(to, size_bytes, "%s", is_failing ? groups->problem : "");
+    has_problem = are_rounds_failing(groups);
+    snprintf(to, size_bytes, "%s", has_problem ? groups->problem : "");
     pthread_mutex_unlock(&groups->lock);
-    return is_failing;
+    return has_problem;
 }

@@ -20,9 +20,10 @@ void mirror_groups_free(struct mirror_groups *groups);
 
 /* Brings the next round forward. However often it is called, rounds take at most half of the time. */
 void mirror_groups_refresh(struct mirror_groups *groups);
-/* Fills in the fields MirrorGroups*. Returns false if the arena is full. */
-MUST_CHECK bool mirror_groups_describe(struct mirror_groups *groups, struct arena *arena,
-                                       struct describe_log_dirs_response *response);
+/* Fills in the fields MirrorGroups*. The problem is that of mirror_groups_problem, or with wants_any_failure
+ * that of the last round. Returns false if the arena is full. */
+MUST_CHECK bool mirror_groups_describe(struct mirror_groups *groups, bool wants_any_failure,
+                                       struct arena *arena, struct describe_log_dirs_response *response);
 /* Returns true, with the reason, if the last rounds have failed. A single failure is usual in an election. */
 bool mirror_groups_problem(struct mirror_groups *groups, char *to, size_t size_bytes);
 

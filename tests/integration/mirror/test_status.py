@@ -11,6 +11,7 @@ from tests.harness.metrics import scrape
 from tests.harness.mirroring import Target, await_copy, mirror_settings
 from tests.harness.openapi import Description
 from tests.harness.penstock import BUILD, Broker, run, wait_for
+from tests.harness.switching import groups_of, mirror_report
 from tests.harness.teams import SECURITY, TeamBroker, grant
 
 QUICK = ("metadata.max.age.ms=200", "reconnect.backoff.max.ms=100")
@@ -91,6 +92,28 @@ def each_state_reaches_the_operator():
     target.stop()
 
 
+def a_new_cluster_reports_only_lasting_failures_of_the_groups():
+    """The first round of the groups' copy fails, because it has to create the topic of the offsets."""
+    source = Broker("group-source", SMALL).start()
+    source.cli("produce", "-t", "orders", stdin="one\n")
+    assert groups_of(source).commit("billing", {("orders", 0): 1}) == 0
+    target = Target(source, "group-target", SMALL, properties=QUICK).start()
+
+    def has_copied_the_group() -> bool:
+        report = mirror_report(target)
+        assert "does not exist here yet" not in report["mirrorGroupsProblem"]
+        return bool(report["mirrorGroups"])
+    wait_for(has_copied_the_group, "a round with the group", 60)
+    wait_for(lambda: status_lines(target)[0] == 0, "a good status", 60)
+    source.stop()
+
+    def names_the_failure() -> bool:
+        mirror_report(target, refreshesMirror=True)
+        return "the offsets of groups are not copied" in target.mirror("status", status=None).stdout
+    wait_for(names_the_failure, "the second failure", 60)
+    target.stop()
+
+
 def a_compacted_copy_warns_while_the_source_is_away():
     source = Broker("table-source", SMALL).start()
     create(source.client(), "table", {"cleanup.policy": "compact", "delete.retention.ms": "20000"})
@@ -157,4 +180,4 @@ def the_examples_of_the_help_work():
 
 
 run(a_broker_without_a_mirror_says_so, each_state_reaches_the_operator, a_compacted_copy_warns_while_the_source_is_away,
-    missing_acls_and_users_are_named, the_examples_of_the_help_work)
+    a_new_cluster_reports_only_lasting_failures_of_the_groups, missing_acls_and_users_are_named, the_examples_of_the_help_work)
