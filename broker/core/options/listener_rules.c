@@ -3,6 +3,7 @@
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/controller_options.h"
 #include "broker/core/options/listener_options.h"
+#include "protocol/access/listener_login.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -174,9 +175,9 @@ static void warn_of_controllers(const struct broker_options *options,
 
 bool listener_is_anonymous(const struct broker_options *options, const struct listener_address *listener)
 {
-    return listener->protocol == LISTENER_PLAINTEXT ||
-           (listener->protocol == LISTENER_SSL &&
-            strcmp(listener_option(options, listener->name, NULL, "ssl.client.auth"), "required") != 0);
+    return !listener_asks_for_login(
+        str_of(listener_protocol_name(listener->protocol)),
+        str_of(listener_option(options, listener->name, NULL, "ssl.client.auth")));
 }
 
 static bool anonymous_may_do_everything(const struct broker_options *options)

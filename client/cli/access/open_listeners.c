@@ -1,6 +1,7 @@
 #include "client/cli/access/open_listeners.h"
 
 #include "common/buf.h"
+#include "protocol/access/listener_login.h"
 
 #include <string.h>
 #include <strings.h>
@@ -39,7 +40,6 @@ static bool find_named_item(struct str list, struct str name, struct str *ret_va
     return false;
 }
 
-/* This is the rule of the broker's listener_is_anonymous, applied to the settings that it reports. */
 static bool asks_for_login(const struct pst_resource_configs *broker, struct str name)
 {
     char key[LISTENER_KEY_BYTES];
@@ -47,15 +47,11 @@ static bool asks_for_login(const struct pst_resource_configs *broker, struct str
 
     if (!find_named_item(reported_setting(broker, "listener.security.protocol.map"), name, &protocol))
         protocol = name;
-    if (is_same_setting_word(protocol, STR_LITERAL("SASL_PLAINTEXT")) ||
-        is_same_setting_word(protocol, STR_LITERAL("SASL_SSL")))
-        return true;
     snprintf(key, sizeof key, "listener.name.%.*s.ssl.client.auth", STR_FORMAT(name));
     client_auth = reported_setting(broker, key);
     if (str_is_null(client_auth))
         client_auth = reported_setting(broker, "ssl.client.auth");
-    return is_same_setting_word(protocol, STR_LITERAL("SSL")) &&
-           is_same_setting_word(client_auth, STR_LITERAL("required"));
+    return listener_asks_for_login(protocol, client_auth);
 }
 
 /* Returns false if the broker has not reported its listeners. */

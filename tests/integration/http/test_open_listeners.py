@@ -35,7 +35,8 @@ def a_new_broker_asks_for_no_login() -> None:
 def only_the_open_listeners_are_named() -> None:
     tls = os.path.join(TMP, "tls")
     subprocess.run([PROGRAM, "certs", "-q", tls], check=True)
-    protocols = {"OLD": "PLAINTEXT", "APPS": "SASL_PLAINTEXT", "MUTUAL": "SSL", "OPTIONAL": "SSL", "CONTROLLER": "PLAINTEXT"}
+    protocols = {"OLD": "PLAINTEXT", "APPS": "SASL_PLAINTEXT", "MUTUAL": "SSL", "OPTIONAL": "SSL", "BOTH": "SASL_SSL",
+                 "CONTROLLER": "PLAINTEXT"}
     broker = Broker("mixed", [
         "listeners=" + ",".join(name + "://127.0.0.1:0" for name in protocols), "inter.broker.listener.name=OLD", SCRAM,
         "listener.security.protocol.map=" + ",".join("%s:%s" % pair for pair in protocols.items()),
@@ -45,7 +46,8 @@ def only_the_open_listeners_are_named() -> None:
     assert "warning: the listeners OLD, OPTIONAL ask for no login" in add_user(broker, "alice")
     found = overview(broker, "alice:secret")
     # A single node does not open the controller's listener.
-    assert {one["name"]: one["needs_login"] for one in found["listeners"]} == {"OLD": False, "APPS": True, "MUTUAL": True, "OPTIONAL": False}
+    assert {one["name"]: one["needs_login"] for one in found["listeners"]} == {
+        "OLD": False, "APPS": True, "MUTUAL": True, "OPTIONAL": False, "BOTH": True}
     assert found["http_is_open"] is False
     broker.stop()
 
