@@ -105,6 +105,18 @@ def only_the_offsets_that_both_have_are_compared():
     assert [found[key] for key in ("equal", "end_offset", "not_copied")] == [False, 3, 1] and "difference" not in found, found
 
 
+def a_write_to_the_source_after_a_promotion_is_found():
+    for topic, own in ("switched", []), ("switched-and-used", [data(b"own")]):
+        assert planted(topic, [data(b"a")], [data(b"a")]) == "equal"
+        freeze(topic)
+        mark(topic, "promoted")
+        for one in own:
+            wait_for(lambda topic=topic, one=one: target.client().produce(topic, one)[0] == 0, "a writable topic", 60)
+        assert verdict(topic) == "equal"
+        assert source.client().produce(topic, data(b"late"))[0] == 0
+        assert verdict(topic) == ("1: the batches have different records" if own else "incomplete")
+
+
 def a_copy_that_has_deleted_all_records_is_not_equal():
     fill(source, "expired", [data(b"a"), data(b"b")], FOREVER)
     fill(target, "expired", [data(b"a"), data(b"b")], FOREVER)
@@ -213,6 +225,7 @@ def what_was_not_compared_is_no_success():
 
 
 run(the_first_difference_is_named, only_the_offsets_that_both_have_are_compared, a_copy_that_has_deleted_all_records_is_not_equal,
+    a_write_to_the_source_after_a_promotion_is_found,
     an_empty_copy_is_awaited_with_a_progress_bar_and_is_not_equal, compaction_may_remove_only_what_is_replaced,
     the_replacing_record_may_not_be_copied_yet, compaction_may_remove_aborted_records, a_running_mirror_is_equal, what_was_not_compared_is_no_success)
 target.stop()
