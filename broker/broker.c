@@ -347,7 +347,6 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
     broker->services.rows = service_table;
     broker->api.services = &broker->services;
     broker->api.find_row = dispatch_find;
-    queue_remover_init(&broker->queue_remover, &broker->network, &broker->api);
     broker->api.dispatch = dispatch_call;
     replica_manager_init(&broker->replicas, &broker->api);
     status = start_parts(broker, messages);
@@ -464,7 +463,6 @@ static bool begin_broker_stop(struct broker *broker)
 
 static void stop_request_sources(struct broker *broker)
 {
-    queue_remover_stop(&broker->queue_remover);
     unused_settings_stop(&broker->unused_settings);
     user_files_stop(&broker->user_files);
     shares_begin_stop(broker->api.shares);

@@ -15,7 +15,6 @@
 #include "broker/core/server/disk_watch.h"
 #include "broker/core/server/metadata_home.h"
 #include "broker/core/server/power_loss.h"
-#include "broker/core/server/queue_remover.h"
 #include "broker/core/server/replica_manager.h"
 #include "broker/core/server/socket_server.h"
 #include "broker/core/server/stalled_stop.h"
@@ -43,7 +42,6 @@ struct broker {
     struct home_copier home_copier;
     struct defaults_recorder defaults_recorder;
     struct unused_settings unused_settings;
-    struct queue_remover queue_remover;
     struct user_files user_files;
     struct health health;
     struct disk_watch *disk_watch;

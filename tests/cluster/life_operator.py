@@ -244,13 +244,13 @@ class LifeOperator(Operator):
     def tidy_queues(self) -> None:
         """The operator tries general commands on the queues, follows the refusals, and purges a queue of tests. No other job may be lost or repeated."""
         for queue in QUEUES:
-            for line in ("topics delete %s.dead", "topics delete %s.later", "groups reset-offsets %s --all-topics --to-earliest --execute"):
+            for line in ("topics delete %s.dead", "topics delete %s.later", "groups delete %s"):
                 self.type("penstock " + line % queue)
             for line in ("pause %s", "discard %s --all", "resume %s"):
                 self.insist("penstock queues " + line % queue)
         for line in ("create tests", "send tests unwanted", "purge tests"):
             self.insist("penstock queues " + line)
-        self.insist("penstock topics delete tests")
+        self.insist("penstock queues delete tests")
 
     def recover(self) -> None:
         """The node is down. The operator examines its directory, and repairs what the command finds."""

@@ -188,17 +188,11 @@ const char *queue_guard_topic_deletion(const struct metadata_image *image, struc
     return NULL;
 }
 
-const char *queue_guard_record_deletion(const struct metadata_image *image, struct str topic,
-                                        struct arena *arena)
+bool queue_guard_holds_jobs(const struct metadata_image *image, struct str topic)
 {
     enum queue_topic which = find_guarded_part(image, topic);
 
-    if (which != QUEUE_JOBS && which != QUEUE_DELAYED)
-        return NULL;
-    return word_queue_refusal(arena, queue_name_of_topic(topic),
-                              "may still need these records, and deletes finished jobs itself. If the jobs "
-                              "are finished or purged, try again in a few seconds. " DELETES_WAITING_JOBS,
-                              "purge", "");
+    return which == QUEUE_JOBS || which == QUEUE_DELAYED;
 }
 
 const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, struct str group)
@@ -208,8 +202,9 @@ const struct metadata_topic *queue_guard_progress(const struct metadata_image *i
 
 const char *queue_guard_progress_refusal(struct str group, struct arena *arena)
 {
-    return word_queue_refusal(arena, group,
-                              "keeps its progress in this group, and would repeat or skip jobs. `penstock "
-                              "queues delete` removes the whole queue. " DELETES_WAITING_JOBS,
-                              "purge", "");
+    return word_queue_refusal(
+        arena, group,
+        "keeps its progress in this group, and would repeat its finished jobs. `penstock "
+        "queues delete` removes the whole queue. " DELETES_WAITING_JOBS,
+        "purge", "");
 }

@@ -18,11 +18,11 @@ const char *queue_guard_settings(const struct metadata_image *image,
 const char *queue_guard_topic_deletion(const struct metadata_image *image, struct str topic,
                                        struct arena *arena);
 
-/* For a request that deletes records from the first unfinished or undelivered one on. */
-const char *queue_guard_record_deletion(const struct metadata_image *image, struct str topic,
-                                        struct arena *arena);
+/* Returns true if the topic has the due or the delayed jobs of a queue. A user may delete those records, but
+ * the broker warns of it. */
+bool queue_guard_holds_jobs(const struct metadata_image *image, struct str topic);
 
-/* Returns the topic in which the group's progress must be neither deleted nor reset, or NULL. */
+/* Returns the topic in which the group's progress must not be deleted, or NULL. */
 const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, struct str group);
 /* Returns the refusal of such a change. */
 const char *queue_guard_progress_refusal(struct str group, struct arena *arena);

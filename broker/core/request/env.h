@@ -25,8 +25,6 @@ struct producer_ids;
 struct listener_addresses;
 struct logins;
 struct quotas;
-struct queue_removal;
-struct queue_remover;
 struct dir_moves;
 struct peers;
 struct add_partitions_manager;
@@ -75,9 +73,6 @@ struct api_env {
     struct hooks hooks;
     const struct api_row *(*find_row)(int16_t api_key); /* dispatch_find, for the folders before its own */
     void (*dispatch)(struct call *call);                /* dispatch_call, likewise */
-    bool (*remove_queues)(struct queue_remover *remover,
-                          struct queue_removal *removal); /* queue_remover_submit, likewise */
-    struct queue_remover *queue_remover;
 };
 
 #endif

@@ -1,8 +1,6 @@
 """A queue's retention with a power loss, with jobs that are only in the bucket, and on a full disk."""
 import os
 import shutil
-import subprocess
-import time
 from http.client import HTTPException
 from pathlib import Path
 
@@ -10,9 +8,9 @@ from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
-from tests.harness.penstock import BUILD, TMP, Broker, left_to_root, run, wait_for
+from tests.harness.penstock import TMP, Broker, left_to_root, run, wait_for
 from tests.harness.queue_client import create_queue
-from tests.harness.queue_status import await_blocked_queue
+from tests.harness.queue_status import await_blocked_queue, await_counts
 from tests.harness.relaying import HOUR, RelayBroker
 from tests.harness.share_client import SETTINGS
 from tests.harness.stores import SLOW_DOWN, S3Mock
@@ -107,17 +105,8 @@ def a_job_in_the_bucket_waits_for_the_end_of_an_outage() -> None:
     store.stop()
 
 
-def deletes_records(broker: Broker, topic: str) -> bool:
-    return subprocess.run([os.path.join(BUILD, "penstock"), "records", "delete", topic, "-p", "0", "-o", "all", "-b",
-                           "127.0.0.1:%d" % broker.port], capture_output=True, timeout=120).returncode == 0
-
-
-def await_deletion(broker: Broker, topic: str) -> None:
-    def is_deleted() -> bool:
-        time.sleep(0.25)  # it takes two seconds, and each command costs CPU time
-        return deletes_records(broker, topic)
-
-    wait_for(is_deleted, "the jobs of %s to be deleted" % topic, 60)
+def delete_records(broker: Broker, topic: str) -> None:
+    broker.cli("records", "delete", topic, "-p", "0", "-o", "all")
 
 
 def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
@@ -147,9 +136,9 @@ def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
             ballast.unlink()
             broker.start()
             assert not is_full()
-        assert not deletes_records(broker, "mail"), "the jobs are not finished"
+        assert broker.get("/topics/mail")["records_at_most"] > 0, "the jobs are not finished"
         broker.cli("queues", "purge", "mail")
-        await_deletion(broker, "mail")
+        delete_records(broker, "mail")
         wait_for(lambda: worker.try_put({"body": "next"})[1].get("succeeded"), "room", 60)
         assert worker.finish(1) == ["next"]
         client = broker.client()
@@ -158,7 +147,7 @@ def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
     broker.stop()
 
 
-def a_purge_or_a_refused_deletion_does_not_wait_for_the_next_check() -> None:
+def a_purge_or_a_deletion_does_not_wait_for_the_next_check() -> None:
     broker = Broker("early", RARE_CHECKS, http=True).start()
     for name in ("restarted", "purged", "other"):
         worker = create_queue(broker, name, finished_retention_ms=0)
@@ -166,7 +155,8 @@ def a_purge_or_a_refused_deletion_does_not_wait_for_the_next_check() -> None:
     worker.finish(1)
     broker.cli("queues", "purge", "restarted")
     broker.restart()
-    await_deletion(broker, "restarted")
+    delete_records(broker, "restarted")
+    await_counts(broker, "restarted", [0, 0, 0, 0])  # a purged job leaves no dead letter
     broker.cli("queues", "purge", "purged")
     wait_for(lambda: broker.get("/topics/purged")["records_at_most"] == 0, "the purged job to go", 60)
     assert broker.get("/topics/other")["records_at_most"] == 1, "other queues keep their distance of one check"
@@ -174,4 +164,4 @@ def a_purge_or_a_refused_deletion_does_not_wait_for_the_next_check() -> None:
 
 
 run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_job_in_the_bucket_waits_for_the_end_of_an_outage,
-    a_queue_that_has_filled_the_disk_can_free_it_at_once, a_purge_or_a_refused_deletion_does_not_wait_for_the_next_check)
+    a_queue_that_has_filled_the_disk_can_free_it_at_once, a_purge_or_a_deletion_does_not_wait_for_the_next_check)

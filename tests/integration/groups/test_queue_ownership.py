@@ -5,7 +5,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from tests.harness.admin import APPEND, GROUP, TOPIC, alter, create, own_settings, replace
+from tests.harness.admin import APPEND, GROUP, TOPIC, alter, create, replace
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, TMP, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue, tear_off
@@ -54,10 +54,7 @@ def general_commands_name_the_command_to_use() -> None:
     broker.cli("queues", "receive", "mail", "-c", "1")
     wait_for(lambda: broker.get("/groups/mail")["state"] == "Empty", "the worker to leave", 60)
     for line, advice in {"groups delete mail": "purge", "groups delete-offsets mail -t mail": "purge",
-                         "groups reset-offsets mail -t mail --to-earliest --execute": "purge",
-                         "groups reset-offsets mail -t mail --to-latest --execute": "purge",
                          "topics delete mail.dead": "discard", "topics delete mail.later": "purge",
-                         "records delete mail -p 0 -o all": "purge", "records delete mail.later -p 0 -o all": "purge",
                          "configs set -t mail cleanup.policy=compact": "set", "configs set -t mail retention.ms=1000": "purge",
                          "configs set -t mail.dead retention.ms=1": "discard", "configs set -t mail penstock.queue=other": "delete",
                          "configs set -t mail.later penstock.deliver.to=witness": "pause", "configs set -t mail penstock.deliver.to=witness": "send",
@@ -83,12 +80,56 @@ def general_commands_name_the_command_to_use() -> None:
     assert broker.get("/topics/mail.dead")["queue"] == broker.get("/groups/mail")["queue"] == "mail"
 
 
-def deleting_its_topic_removes_the_queue() -> None:
-    for topics in ("gone", "gone.dead gone gone.later"):
-        create_queue(broker, "gone").put({"body": "job"})
-        broker.cli("topics", "delete", *topics.split())
-        assert not broker.get("/topics?find=gone")["topics"] and not broker.get("/groups?find=gone")["groups"]
-        assert own_settings(broker.client(), GROUP, "gone") == {}
+def a_reset_repeats_or_skips_jobs_with_a_warning() -> None:
+    def reset(where: str) -> None:
+        wait_for(lambda: broker.get("/groups/replay")["state"] == "Empty", "the worker to leave", 60)
+        broker.cli("groups", "reset-offsets", "replay", "-t", "replay", where, "--execute")
+
+    broker.cli("queues", "create", "replay")
+    broker.cli("queues", "send", "replay", "done", "waiting")
+    broker.cli("queues", "receive", "replay", "-c", "1")
+    await_keeper()
+    assert " queue.reset " not in broker.text()
+    reset("--to-earliest")
+    broker.wait_for_event(" queue.reset ")
+    await_counts(broker, "replay", [2, 0, 0, 0])
+    assert alter(broker.client(), GROUP, "replay", {"penstock.queue.finished.retention.ms": 0})[0] == 0
+    await_keeper()
+    assert broker.cli("queues", "receive", "replay", "-c", "1") == "done\n", "the job is unfinished again, so it was kept"
+    reset("--to-latest")
+    broker.cli("queues", "send", "replay", "new")
+    assert broker.cli("queues", "receive", "replay", "-c", "1") == "new\n"
+
+
+def its_records_can_be_deleted_with_a_warning() -> None:
+    worker = create_queue(broker, "cut")
+    worker.put({"body": "waiting"}, {"body": "delayed", "delay_ms": 1000 * DAY})
+    await_counts(broker, "cut", [1, 0, 1, 0])
+    for topic in ("cut", "cut.later"):
+        broker.cli("records", "delete", topic, "-p", "0", "-o", "all")
+        broker.wait_for_event(" queue.records_deleted topic=%s " % topic)
+    worker.put({"body": "new"})
+    assert worker.finish(1) == ["new"]
+    await_counts(broker, "cut", [0, 0, 0, 1])  # a dead letter stands for the waiting job
+    broker.cli("queues", "delete", "cut")
+
+
+def deleting_its_topic_spares_the_delayed_jobs_and_the_dead_letters() -> None:
+    worker = create_queue(broker, "gone")
+    worker.put({"body": "dead"})
+    worker.settle("reject", worker.take(1))
+    worker.put({"body": "waiting"}, {"body": "delayed", "delay_ms": 1000 * DAY})
+    await_counts(broker, "gone", [1, 0, 1, 1])
+    broker.cli("topics", "delete", "gone")
+    assert "penstock queues create gone" in status()
+    broker.cli("queues", "create", "gone")
+    await_counts(broker, "gone", [0, 0, 1, 1])
+    for commands in (["gone", "gone.later", "gone.dead"], ["gone.dead gone gone.later"]):
+        broker.cli("queues", "create", "gone")
+        for topics in commands:
+            broker.cli("topics", "delete", *topics.split())
+        assert not broker.get("/topics?find=gone")["topics"]
+        wait_for(lambda: "gone" not in status(), "a status without the queue", 60)
 
 
 def a_new_queue_takes_no_setting_that_an_earlier_release_has_left() -> None:
@@ -252,7 +293,8 @@ def groups_that_have_lost_their_state_go_on_and_say_so() -> None:
 broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
                               "log.retention.check.interval.ms=200"]).start()
 witness: QueueClient = create_queue(broker, "witness", finished_retention_ms=0)
-run(general_commands_name_the_command_to_use, deleting_its_topic_removes_the_queue,
+run(general_commands_name_the_command_to_use, a_reset_repeats_or_skips_jobs_with_a_warning, its_records_can_be_deleted_with_a_warning,
+    deleting_its_topic_spares_the_delayed_jobs_and_the_dead_letters,
     a_new_queue_takes_no_setting_that_an_earlier_release_has_left, retention_passes_no_unfinished_job,
     a_size_limit_and_a_restart_delete_no_waiting_job, finished_jobs_go_sooner_unless_the_queue_is_older, the_status_names_a_queue_that_holds_up_jobs,
     a_crashing_job_has_its_last_attempt_alone, two_attempts_are_enough_for_that_and_one_gets_a_warning,

@@ -40,12 +40,6 @@ def file_with(text: str) -> Path:
     return path
 
 
-def delete_only_the_jobs(name: str) -> None:
-    """The rest of the queue stays, because this user may not delete it."""
-    grant(broker.client(), "bob", "DELETE Topic " + name)
-    broker.command_of("bob", "topics", "delete", name)
-
-
 def a_producer_that_comes_first_loses_no_job() -> None:
     for body in ("before the queue", "after its deletion"):
         broker.cli("produce", "-t", "early", stdin=body)
@@ -79,7 +73,7 @@ def a_queue_that_lacks_a_topic_stays_visible() -> None:
     tear_off(broker, "torn.dead")
     assert in_metrics(broker, "torn")[:4] == [1, 0, 1, None]
     cli("queues create torn")
-    delete_only_the_jobs("torn")
+    cli("topics delete torn")
     assert cli("queues list").count("torn") == 1
     assert [(one["name"], one["complete"]) for one in broker.get("/queues?find=torn")["queues"]] == [("torn", False)]
     cli("queues create torn")
@@ -89,7 +83,7 @@ def a_queue_that_lacks_a_topic_stays_visible() -> None:
 def deleting_topics_by_a_file_spares_queues() -> None:
     cli("queues create spared.whole")
     cli("queues create spared.torn")
-    delete_only_the_jobs("spared.torn")
+    cli("topics delete spared.torn")
     cli("topics create spared.plain")
     grant(broker.client(), "alice", "DELETE Topic spared.whole", "DELETE Topic spared.whole.", "DELETE Topic spared.plain")
     for command in (cli, alice):  # alice cannot see which topics belong to a queue

@@ -337,12 +337,23 @@ def test_a_queue_comes_back_with_its_jobs():
     assert broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
 
 
+def test_a_queue_that_has_lost_only_its_topic_comes_back():
+    broker.cli("queues", "create", "torn")
+    broker.cli("queues", "send", "torn", "ready")
+    broker.cli("queues", "send", "torn", "delayed", "--delay", "1h")
+    delete("torn")
+    broker.undelete("torn")
+    found = json.loads(broker.cli("queues", "describe", "torn", "-J"))
+    assert found["complete"] and broker.cli("queues", "receive", "torn", "-c", "1") == "ready\n", found
+    wait_for(lambda: json.loads(broker.cli("queues", "describe", "torn", "-J"))["status"]["delayed"] == 1, "the delayed job")
+
+
 def test_an_empty_queue_of_that_name_gives_way():
     broker.cli("queues", "create", "post")
     broker.cli("queues", "send", "post", "finished", "--delay", "1ms")
     broker.cli("queues", "receive", "post", "-c", "1")
     broker.cli("queues", "send", "post", "ready")
-    delete("post")
+    broker.cli("queues", "delete", "post")
     broker.cli("queues", "create", "post")
     broker.undelete("post")
     broker.cli("queues", "send", "post", "new", "--delay", "1ms")
@@ -356,6 +367,6 @@ try:
         test_a_new_waiting_topic_delivers_nothing_again, test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
         test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_comes_back_with_its_jobs,
         test_an_empty_queue_of_that_name_gives_way, test_a_gap_in_a_half_filled_topic_is_not_taken_for_records,
-        test_a_refusal_does_not_call_the_topic_closed)
+        test_a_refusal_does_not_call_the_topic_closed, test_a_queue_that_has_lost_only_its_topic_comes_back)
 finally:
     broker.stop()

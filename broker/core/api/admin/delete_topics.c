@@ -10,7 +10,6 @@
 #include "broker/core/request/forward.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
-#include "broker/core/request/queue_removal.h"
 #include "broker/core/request/sliced.h"
 #include "common/repeated.h"
 #include "protocol/api.h"
@@ -78,17 +77,6 @@ static struct metadata_deleted_topic named_topic_at(const struct call *call, uns
         return (struct metadata_deleted_topic){.name = request->topic_names[index]};
     return (struct metadata_deleted_topic){.name = request->topics[index].name,
                                            .id = request->topics[index].topic_id};
-}
-
-/* Returns the name of the queue that has its jobs in this topic, or a null string. */
-static struct str queue_of_deleted(const struct metadata_image *image,
-                                   const struct metadata_deleted_topic *item)
-{
-    const struct metadata_topic *topic = find_deleted(image, item);
-
-    return topic != NULL && topic_is_of_queue(image, metadata_topic_name(topic), QUEUE_JOBS)
-               ? metadata_topic_name(topic)
-               : str_null();
 }
 
 static bool is_deleted_with_its_queue(const struct call *call, const struct metadata_image *image,
@@ -186,7 +174,6 @@ struct topic_deletion {
     struct delete_topics_response response;
     struct forwarding forwarding; /* in a cluster */
     uint32_t forwarded_count;
-    struct queue_removal queues; /* those that have lost the topic of their jobs */
 };
 
 /* From this version on clients know THROTTLING_QUOTA_EXCEEDED. */
@@ -233,38 +220,11 @@ static bool add_deleted(struct call *call, struct sliced *sliced, uint32_t from,
     return true;
 }
 
-/* ---- the rest of a queue goes with the topic of its jobs ---- */
-
-static void respond_after_queue_removal(struct queue_removal *removal)
-{
-    call_respond(removal->call, &CONTAINER_OF(removal, struct topic_deletion, queues)->response);
-}
-
-/* Returns false if the deletion has taken no queue's topic. Otherwise the response follows later. */
-static bool remove_deleted_queues(struct call *call, struct topic_deletion *deletion)
-{
-    const struct delete_topics_response *response = &deletion->response;
-    struct queue_removal *removal = &deletion->queues;
-
-    for (int32_t i = 0; i < response->responses_count; i++) {
-        const struct metadata_deleted_topic item = {.name = response->responses[i].name,
-                                                    .id = response->responses[i].topic_id};
-        struct str queue = queue_of_deleted(deletion->image, &item);
-
-        if (response->responses[i].error_code == KAFKA_NONE && !str_is_null(queue))
-            removal->names[removal->count++] = queue;
-    }
-    removal->call = call;
-    removal->done = respond_after_queue_removal;
-    return removal->count > 0 && call->env->remove_queues(call->env->queue_remover, removal);
-}
-
 static void end_deletion(struct call *call, struct sliced *sliced)
 {
     struct topic_deletion *deletion = CONTAINER_OF(sliced, struct topic_deletion, sliced);
 
-    if (!remove_deleted_queues(call, deletion))
-        call_respond(call, &deletion->response);
+    call_respond(call, &deletion->response);
 }
 
 /* ---- in a cluster: the broker refuses the topics that are needed, and the controller gets the other topics
@@ -280,8 +240,7 @@ bool deletion_names_owned_topic(struct call *call)
     for (unsigned i = 0; i < count_named_topics(call); i++) {
         const struct metadata_deleted_topic item = named_topic_at(call, i);
 
-        if (image == NULL || refusal_of_deletion(call, image, &item) != NULL ||
-            !str_is_null(queue_of_deleted(image, &item)))
+        if (image == NULL || refusal_of_deletion(call, image, &item) != NULL)
             return true;
     }
     return false;
@@ -314,8 +273,7 @@ static void other_deletions_forwarded(struct forwarding *forwarding, enum kafka_
             keep_forwarded_deletion(forwarding->call->arena, &theirs->responses[i],
                                     &response->responses[response->responses_count++]);
     }
-    if (error != KAFKA_NONE || !remove_deleted_queues(forwarding->call, deletion))
-        forward_respond(forwarding, error, response);
+    forward_respond(forwarding, error, response);
 }
 
 /* Returns false if memory runs out. */
@@ -367,9 +325,7 @@ void api_handle_delete_topics(struct call *call)
     deletion->image = call_image(call);
     deletion->topics = arena_array(call->arena, count, sizeof *deletion->topics);
     deletion->response.responses = arena_array(call->arena, count, sizeof *deletion->response.responses);
-    deletion->queues.names = arena_array(call->arena, count, sizeof *deletion->queues.names);
-    if (deletion->image == NULL || deletion->topics == NULL || deletion->queues.names == NULL ||
-        deletion->response.responses == NULL)
+    if (deletion->image == NULL || deletion->topics == NULL || deletion->response.responses == NULL)
         goto fail;
     for (unsigned i = 0; i < count; i++)
         deletion->topics[i] = named_topic_at(call, i);

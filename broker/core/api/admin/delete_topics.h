@@ -5,8 +5,8 @@
 
 #include "broker/core/request/call.h"
 
-/* Returns true for a DeleteTopics request that names the built-in registry's topic or a topic of a queue, or
- * if memory runs out. */
+/* Returns true for a DeleteTopics request that names the built-in registry's topic or a topic that a queue
+ * needs, or if memory runs out. */
 bool deletion_names_owned_topic(struct call *call);
 
 #endif

@@ -10,8 +10,8 @@
 #include "broker/core/metadata/queue_guard.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/lookup.h"
-#include "broker/core/share/queue_keeper.h"
 #include "common/minmax.h"
+#include "common/os/logger.h"
 #include "msg/delete_records.h"
 
 #include <inttypes.h>
@@ -36,22 +36,21 @@ struct record_deletion {
     int64_t deadline_us;
 };
 
-/* Returns false, and words the refusal, if a queue may still need some of the records. */
-static bool spares_jobs(struct call *call, struct partition *partition, int64_t offset,
-                        struct str *ret_refusal)
+/* The queue learns only every few minutes which jobs are finished, so the warning may be needless. */
+static void warn_of_deleted_jobs(struct call *call, struct partition *partition, int64_t old_start,
+                                 int64_t start)
 {
     const struct metadata_image *image;
-    struct log_offsets offsets;
 
-    if (!partition_offsets(partition, &offsets) || (offset == -1 ? offsets.high_watermark : offset) <=
-                                                       max_i64(offsets.start, partition_kept_from(partition)))
-        return true;
+    if (start <= max_i64(old_start, partition_kept_from(partition)))
+        return;
     image = metadata_acquire(call->env->metadata);
-    *ret_refusal = str_of(queue_guard_record_deletion(image, partition_topic(partition), call->arena));
+    if (queue_guard_holds_jobs(image, partition_topic(partition)))
+        LOG_WARN("queue.records_deleted",
+                 "topic=%.*s partition=%d before_offset=%" PRId64
+                 " effect=\"unfinished jobs below this offset never run\"",
+                 STR_FORMAT(partition_topic(partition)), partition->index, start);
     metadata_release(image);
-    if (!str_is_null(*ret_refusal)) /* the jobs may have been finished since the keeper's last rounds */
-        queue_keeper_hurry(call->env->shares, partition);
-    return str_is_null(*ret_refusal);
 }
 
 static bool is_copy_of_source(const struct log_config *config, struct str *ret_refusal)
@@ -69,6 +68,7 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
 {
     bool purges = ((const struct delete_records_request *)call->request)->purges_queue;
     struct partition *partition;
+    struct log_offsets before = {0};
     struct log_config config;
     enum kafka_error error;
 
@@ -78,12 +78,11 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
     if (partition->internal)
         error = KAFKA_INVALID_TOPIC_EXCEPTION;
     else if (partition_status(partition) != PST_OK || partition_is_stalled(partition) ||
-             !partition_log_config(partition, &config))
+             !partition_log_config(partition, &config) || !partition_offsets(partition, &before))
         error = KAFKA_KAFKA_STORAGE_ERROR;
     else if (!partition_is_led(partition))
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    else if (is_copy_of_source(&config, &result->refusal) || (config.compact && !config.delete_expired) ||
-             (!purges && !spares_jobs(call, partition, want->offset, &result->refusal)))
+    else if (is_copy_of_source(&config, &result->refusal) || (config.compact && !config.delete_expired))
         error = KAFKA_POLICY_VIOLATION;
     else
         error = error_of_status(partition_raise_start(partition, purges ? -1 : want->offset, ret_start));
@@ -91,6 +90,8 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
     if (error == KAFKA_NONE) {
         audit_change(call->principal, "records.deleted", "topic=\"%.*s\" partition=%d before_offset=%" PRId64,
                      STR_FORMAT(topic), want->partition_index, *ret_start);
+        if (!purges)
+            warn_of_deleted_jobs(call, partition, before.start, *ret_start);
     }
     partition_unref(partition);
     return error;

@@ -130,18 +130,29 @@ static bool deletes_state(const struct share_change *change)
     return change->kind == SHARE_CHANGE_DELETE_TOPICS || change->kind == SHARE_CHANGE_DELETE_GROUP;
 }
 
-/* A queue's creator may only let the group begin new partitions at their first record. */
-static bool would_damage_queue(const struct shard *shard, const struct share_group *share,
-                               const struct share_change *change)
+static const struct metadata_topic *find_jobs_of_group(const struct shard *shard,
+                                                       const struct share_change *change)
 {
-    const struct metadata_topic *jobs =
-        shard->image == NULL ? NULL : queue_guard_progress(shard->image, change->group_id);
+    return shard->image == NULL ? NULL : queue_guard_progress(shard->image, change->group_id);
+}
 
-    if (jobs == NULL || change->kind == SHARE_CHANGE_INITIALIZE)
+static bool deletes_progress_of_queue(const struct shard *shard, const struct share_change *change)
+{
+    const struct metadata_topic *jobs = find_jobs_of_group(shard, change);
+
+    return jobs != NULL && deletes_state(change) &&
+           (change->kind == SHARE_CHANGE_DELETE_GROUP ||
+            partition_set_find(&change->topics, &jobs->id, 0) != NULL);
+}
+
+/* A queue's creator only lets the group begin new partitions at their first record, which moves nothing. */
+static bool moves_progress_of_queue(const struct shard *shard, const struct share_group *share,
+                                    const struct share_change *change)
+{
+    const struct metadata_topic *jobs = find_jobs_of_group(shard, change);
+
+    if (jobs == NULL || change->kind != SHARE_CHANGE_RESET)
         return false;
-    if (deletes_state(change))
-        return change->kind == SHARE_CHANGE_DELETE_GROUP ||
-               partition_set_find(&change->topics, &jobs->id, 0) != NULL;
     for (uint32_t i = 0; i < change->item_count; i++) {
         const struct share_state_item *item = &change->items[i];
         bool has_state =
@@ -157,15 +168,14 @@ static bool would_damage_queue(const struct shard *shard, const struct share_gro
 static bool starts_new_partitions_of_queue(const struct shard *shard, const struct share_group *share,
                                            const struct share_change *change)
 {
-    const struct metadata_topic *jobs =
-        shard->image == NULL ? NULL : queue_guard_progress(shard->image, change->group_id);
+    const struct metadata_topic *jobs = find_jobs_of_group(shard, change);
 
     if (jobs == NULL || change->kind != SHARE_CHANGE_RESET || change->item_count == 0)
         return false;
     for (uint32_t i = 0; i < change->item_count; i++)
         if (!uuid_equal(&change->items[i].topic_id, &jobs->id))
             return false;
-    return !would_damage_queue(shard, share, change);
+    return !moves_progress_of_queue(shard, share, change);
 }
 
 static enum kafka_error check_share_change(const struct shard *shard, const struct share_group *share,
@@ -176,7 +186,7 @@ static enum kafka_error check_share_change(const struct shard *shard, const stru
     if (share != NULL && change->kind != SHARE_CHANGE_INITIALIZE && share->member_count > 0 &&
         !starts_new_partitions_of_queue(shard, share, change))
         return KAFKA_NON_EMPTY_GROUP;
-    if (would_damage_queue(shard, share, change))
+    if (deletes_progress_of_queue(shard, change))
         return KAFKA_POLICY_VIOLATION;
     if (share != NULL && (change->kind == SHARE_CHANGE_INITIALIZE ? !share_needs_initialization(shard, share)
                                                                   : share->change != NULL))
@@ -240,6 +250,10 @@ static enum kafka_error begin_share_change(struct shard *shard, struct share_cha
         return KAFKA_UNKNOWN_SERVER_ERROR;
     if (change->item_count == 0 && change->kind != SHARE_CHANGE_DELETE_GROUP)
         return KAFKA_NONE;
+    if (moves_progress_of_queue(shard, share, change))
+        LOG_WARN("queue.reset",
+                 "queue=%.*s effect=\"finished jobs may run again, and waiting jobs may be skipped\"",
+                 STR_FORMAT(change->group_id));
     share = share_group_get(shard, change->group_id);
     if (share == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;

@@ -37,10 +37,10 @@ struct share_change {
 };
 
 /* The body of both is the struct share_change, and both end without a response. share_change_begin fails with
- * GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, POLICY_VIOLATION for the progress of a queue (queue_guard.h), or
- * COORDINATOR_LOAD_IN_PROGRESS while another change is under way.
- * share_change_end fails with NOT_COORDINATOR if the shard was reloaded meanwhile, and with the first error
- * of an item if that keeps a group from being deleted. */
+ * GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, POLICY_VIOLATION for deleting the progress of a queue (queue_guard.h),
+ * or COORDINATOR_LOAD_IN_PROGRESS while another change is under way. share_change_end fails with
+ * NOT_COORDINATOR if the shard was reloaded meanwhile, and with the first error of an item if that keeps a
+ * group from being deleted. */
 void share_change_begin(struct shard *shard, struct shard_request *request);
 void share_change_end(struct shard *shard, struct shard_request *request);
 
