@@ -3,6 +3,7 @@
 #include "client/cli/core/lines.h"
 #include "client/cli/core/print.h"
 #include "client/cli/groups.h"
+#include "client/cli/queue_warnings.h"
 #include "common/arena.h"
 #include "common/str.h"
 #include "protocol/error_codes.h"
@@ -327,6 +328,14 @@ static bool inspect_group(struct groups *groups, const char *group, bool must_be
     return usable;
 }
 
+static bool has_row_of_topic(const struct group_rows *rows, const char *topic)
+{
+    for (size_t i = 0; i < rows->count; i++)
+        if (strcmp(rows->rows[i].topic, topic) == 0)
+            return true;
+    return false;
+}
+
 int groups_reset(void *arg)
 {
     struct groups *groups = arg;
@@ -343,6 +352,8 @@ int groups_reset(void *arg)
            (groups->reset_file != NULL ? read_rows(&plan, groups) : choose_rows(&plan, groups, group)) &&
            group_rows_measure(&plan.rows, groups);
     done = done && move_rows(&plan, groups) && (!groups->execute || commit_plan(&plan, groups, group));
+    if (done && groups->is_share && has_row_of_topic(&plan.rows, group))
+        warn_of_queue_reset(&groups->cli, group);
     if (done && groups->on_done != NULL)
         groups->on_done(group, &plan.rows);
     if (done && !groups->cli.quiet)

@@ -4,6 +4,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "client/cli/queue_warnings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -191,6 +192,7 @@ static int delete_records(void *arg)
                         deletion.partition);
         return CLI_FAILED;
     }
+    warn_of_queue_record_deletion(&offsets->cli, deletion.topic);
     if (offsets->cli.json && !offsets->cli.quiet) {
         struct buf *json = json_line_begin();
 

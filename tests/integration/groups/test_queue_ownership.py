@@ -23,6 +23,12 @@ def command(line: str) -> subprocess.CompletedProcess:
                           capture_output=True, text=True, timeout=120)
 
 
+def warning_of(line: str) -> str:
+    done = command(line)
+    assert done.returncode == 0, done
+    return done.stderr
+
+
 def status() -> str:
     return command("cluster status").stdout
 
@@ -83,7 +89,8 @@ def general_commands_name_the_command_to_use() -> None:
 def a_reset_repeats_or_skips_jobs_with_a_warning() -> None:
     def reset(where: str) -> None:
         wait_for(lambda: broker.get("/groups/replay")["state"] == "Empty", "the worker to leave", 60)
-        broker.cli("groups", "reset-offsets", "replay", "-t", "replay", where, "--execute")
+        for flag in "", "--execute":
+            assert "penstock queues purge replay`" in warning_of("groups reset-offsets replay -t replay %s %s" % (where, flag))
 
     broker.cli("queues", "create", "replay")
     broker.cli("queues", "send", "replay", "done", "waiting")
@@ -106,12 +113,19 @@ def its_records_can_be_deleted_with_a_warning() -> None:
     worker.put({"body": "waiting"}, {"body": "delayed", "delay_ms": 1000 * DAY})
     await_counts(broker, "cut", [1, 0, 1, 0])
     for topic in ("cut", "cut.later"):
-        broker.cli("records", "delete", topic, "-p", "0", "-o", "all")
+        assert "penstock queues purge cut`" in warning_of("records delete %s -p 0 -o all" % topic)
         broker.wait_for_event(" queue.records_deleted topic=%s " % topic)
     worker.put({"body": "new"})
     assert worker.finish(1) == ["new"]
     await_counts(broker, "cut", [0, 0, 0, 1])  # a dead letter stands for the waiting job
     broker.cli("queues", "delete", "cut")
+
+
+def other_topics_and_groups_get_no_warning() -> None:
+    create(broker.client(), "ordinary")
+    for line in ("records delete ordinary -p 0 -o all", "records delete witness.dead -p 0 -o all",
+                 "groups reset-offsets ordinary --share -t ordinary --to-earliest", "groups reset-offsets ordinary --share -t witness --to-earliest"):
+        assert warning_of(line) == "", line
 
 
 def deleting_its_topic_spares_the_delayed_jobs_and_the_dead_letters() -> None:
@@ -294,7 +308,7 @@ broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "grou
                               "log.retention.check.interval.ms=200"]).start()
 witness: QueueClient = create_queue(broker, "witness", finished_retention_ms=0)
 run(general_commands_name_the_command_to_use, a_reset_repeats_or_skips_jobs_with_a_warning, its_records_can_be_deleted_with_a_warning,
-    deleting_its_topic_spares_the_delayed_jobs_and_the_dead_letters,
+    other_topics_and_groups_get_no_warning, deleting_its_topic_spares_the_delayed_jobs_and_the_dead_letters,
     a_new_queue_takes_no_setting_that_an_earlier_release_has_left, retention_passes_no_unfinished_job,
     a_size_limit_and_a_restart_delete_no_waiting_job, finished_jobs_go_sooner_unless_the_queue_is_older, the_status_names_a_queue_that_holds_up_jobs,
     a_crashing_job_has_its_last_attempt_alone, two_attempts_are_enough_for_that_and_one_gets_a_warning,

@@ -56,10 +56,8 @@ def through_a_restart_and_a_redrive():
     expect("mail", [2, 2, 1, 3], 6)
     assert broker.ask("POST", "/topics/mail.dead/redrive", {"topic": "mail", "share_group": "mail", "count": 1})[0] == 200
     expect("mail", [3, 2, 1, 2], 6)
-    broker.cli("configs", "set", "-G", "mail", "penstock.queue.state=incomplete")  # a complete queue keeps its unfinished jobs
     for topic, offset in (("mail.dead", 3), ("mail", 7)):
         assert broker.ask("DELETE", "/topics/%s/records" % topic, {"before": {"0": offset}})[0] == 200
-    broker.cli("configs", "set", "-G", "mail", "penstock.queue.state=ready")
     expect("mail", [3, 2, 0, 1], 3)
     grant(broker.client(), "alice", "ALL Topic mail", "ALL Topic mail.", "ALL Group mail")
     assert in_api(broker, "mail", "alice:secret")[:4] == [3, 2, 0, 1]

@@ -1,0 +1,45 @@
+#include "client/cli/queue_warnings.h"
+
+#include "client/cli/cluster/topic_settings.h"
+#include "client/cli/core/print.h"
+#include "protocol/ops/queue/names.h"
+#include "protocol/ops/queue/queue_types.h"
+
+static bool is_part_of_queue(const struct cli *cli, const char *topic, struct str queue)
+{
+    const struct pst_resource resource = {PST_RESOURCE_TOPIC, topic};
+    const struct pst_config_value *mark;
+    const struct pst_configs *configs;
+    bool is_part;
+
+    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_CONNECT_MS, &configs, NULL) != 0)
+        return false;
+    mark = topic_settings_find(configs->resources, QUEUE_TOPIC_SETTING);
+    is_part = mark != NULL && mark->value != NULL && str_equal_text(queue, mark->value);
+    pst_result_free(configs);
+    return is_part;
+}
+
+void warn_of_queue_reset(const struct cli *cli, const char *group)
+{
+    if (is_part_of_queue(cli, group, str_of(group)))
+        cli_error(cli,
+                  "warning: %s is a queue, so a reset skips the jobs before the new offsets, and runs all "
+                  "later ones, even those that are finished or dead; to give up the waiting jobs, use "
+                  "`penstock queues purge %s`",
+                  group, group);
+}
+
+void warn_of_queue_record_deletion(const struct cli *cli, const char *topic)
+{
+    struct str name = str_of(topic), queue = queue_name_of_topic(name);
+    bool is_delayed = queue_topic_is_named(queue, QUEUE_DELAYED, name);
+
+    if (!queue_topic_is_named(queue, QUEUE_DEAD, name) && is_part_of_queue(cli, topic, queue))
+        cli_error(
+            cli,
+            "warning: %.*s is a queue, and any unfinished jobs among the deleted records never run%s; to "
+            "give up jobs, use `penstock queues purge %.*s`",
+            STR_FORMAT(queue), is_delayed ? "" : ", but leave dead letters without bodies",
+            STR_FORMAT(queue));
+}
