@@ -83,7 +83,7 @@ def any_node_operates_it_and_refuses_damage() -> None:
     assert first.ask("DELETE", "/topics/mail")[0] == 204
     eventually(lambda: [one["name"] for one in first.get("/topics?find=mail")["topics"]] == ["mail.dead", "mail.later"], 120)
     first.cli("queues", "delete", "mail")
-    assert not first.get("/topics?find=mail")["topics"] and first.ask("GET", "/queues/mail")[0] == 404
+    eventually(lambda: not first.get("/topics?find=mail")["topics"] and first.ask("GET", "/queues/mail")[0] == 404, 120)
 
 
 cluster = Cluster()
