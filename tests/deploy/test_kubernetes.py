@@ -219,6 +219,7 @@ def the_cluster_manifest_keeps_the_data_of_the_earlier_one_and_grows():
     shell("kubectl -n plain scale statefulset/penstock --replicas=4; kubectl -n plain rollout status statefulset/penstock")
     shell(client("topics create wide -r 4 -b penstock.plain:9092"))
     poll(lambda: host.succeeds(client("cluster status -b penstock.plain:9092")), "a healthy cluster")
+    shell("kubectl delete namespace plain")  # its four pods request all the CPUs of a small machine
 
 
 def no_write_has_waited_long():
