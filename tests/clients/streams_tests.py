@@ -15,6 +15,9 @@ CLASS_SECONDS = 3600
 TOGETHER = 3  # the tests wait for most of their time
 # README.md gives the reasons.
 CANNOT_RUN = {"KafkaStreamsTelemetryIntegrationTest"}
+# JUnit's report of the one case that fails in the same way on Apache Kafka 4.4.0. README.md gives the reason.
+FAILS_ON_KAFKA_TOO = re.compile(r"^Failures \(1\):\n.*:RestoreIntegrationTest:shouldRecycleStateFromStandby\w+\(boolean\):\[1\] useNewProtocol=true\n"
+                                r".*\n.*AssertionError: \nExpected: <3>\n +but: was <2>$", re.M)
 # The cases of this class use both protocols, and have no parameter for that.
 CHANGES_PROTOCOL = "RebalanceProtocolMigrationIntegrationTest"
 # These classes create topics with several replicas. For the others, one node stands in for as many as they ask for.
@@ -41,9 +44,10 @@ def run_class(suite, name, full_name, passed, only_new):
     environment = {"STREAMS_PYTHON": sys.executable, "STREAMS_NODES": "3" if name in NEED_THREE_NODES else "1",
                    "PENSTOCK_BUILD": penstock.BUILD, "PENSTOCK_TMP": str(scratch)}
     code = command([os.path.join(ROOT, "tests/isolated"), *junit], log, CLASS_SECONDS, scratch, environment)
-    counts = {outcome: int(count) for count, outcome in re.findall(r"^\[ *(\d+) tests (\w+) *\]", log.read_text(errors="replace"), re.M)}
+    report = log.read_text(errors="replace")
+    counts = {outcome: int(count) for count, outcome in re.findall(r"^\[ *(\d+) tests (\w+) *\]", report, re.M)}
     passed.append(counts.get("successful", 0))
-    if code != 0 or not counts.get("successful"):
+    if (code != 0 and not FAILS_ON_KAFKA_TOO.search(report)) or not counts.get("successful"):
         for broker_log in scratch.glob("*.log"):
             shutil.copy(broker_log, log.with_suffix("." + broker_log.name))
         raise Failure("JUnit exited with %d and counted %s; see %s" % (code, counts, log))
