@@ -170,6 +170,8 @@ def an_upgrade_from_the_first_chart_keeps_the_data():
         shell("echo kept | " + in_pod(name + "-0", "produce -t orders"))
 
     cluster.add_namespace("old", volumes=2)
+    # The first chart asks for the image of its own release. This case is about the charts, so today's image stands in for that one.
+    shell("ctr -n k8s.io images tag docker.io/library/penstock:latest docker.io/library/penstock:0.4.0")
     old, parent = first_chart(host.work / "old"), parent_of(CHART, host.work / "parent")
     for release, before, after, values, name in (
             ("alone", old, CHART, "replicas=1", "alone"),
