@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create, own_settings
-from tests.harness.batches import batch
+from tests.harness.batches import batch, parse_batches
 from tests.harness.copying import COMPACTED
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
@@ -293,7 +293,8 @@ def test_positions_and_job_states_outlast_compaction_during_an_outage():
     for _ in range(2):  # the cleaner has had its chance with the other logs
         assert all(groups.commit("other", {("witness", 0): offset}) == 0 for offset in range(40))
         assert all(broker.client().produce("witness", batch([bytes(1000)], keys=[b"k"]))[0] == 0 for _ in range(12))
-        wait_for(lambda: len(broker.batches("witness")) < 8, "a compaction")
+        # The test counts records, because the number of emptied batches that stay depends on when the cleaner has run.
+        wait_for(lambda: len(parse_batches(b"".join(broker.batches("witness")))) < 8, "a compaction")
     bring_store_back(broker)
     wait_until_saved(broker)
     broker.undelete("mail")
