@@ -36,9 +36,10 @@ static uint32_t batch_bytes;
 
 #define SECTOR_BYTES 512
 
+/* The log's workers read too, while the test changes this. */
 static struct {
-    ino_t inode;
-    off_t position;
+    _Atomic ino_t inode;
+    _Atomic off_t position;
 } bad_sector;
 
 /* Like the kernel, returns the bytes before the sector, and fails only at the sector. */
@@ -262,8 +263,8 @@ static void a_bad_sector_is_damage(void **state)
     for (off_t within = 0; within <= 1000; within += 1000) { /* the header of a batch, and its records */
         reopen(true);
         assert_int_equal(stat(file_of(6, ".log"), &info), 0);
-        bad_sector.inode = info.st_ino;
         bad_sector.position = batch_bytes + within;
+        bad_sector.inode = info.st_ino;
         expect_hole(9, 12);
         repair_reported(healthy, length);
         expect_hole(0, 0);
