@@ -5,10 +5,11 @@
 #include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/backup/coordinator_state.h"
 #include "broker/tools/backup/legacy_backup.h"
-#include "broker/tools/backup/next_round.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
+#include "client/cli/ops/cli_sender.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "protocol/decode/internal_records.h"
 
@@ -31,25 +32,24 @@ static const char usage[] =
     "\n"
     "forget gives up the head of a discarded clone or disk, whose objects then expire.  erase destroys the\n"
     "records of all deleted topics of that name at once, in every round.  The bucket learns of a deletion\n"
-    "only with the next round, so erase --execute first waits for that, unless the bucket shows that the\n"
-    "brokers have stopped.\n"
+    "only with the next round, so add --wait if you have just deleted the topic.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock bucket show file:///mnt/backup\n"
                                "  penstock bucket show --rounds --at -2h file:///mnt/backup\n"
                                "  penstock bucket verify -q file:///mnt/backup orders\n"
                                "  penstock bucket forget file:///mnt/backup 5f0c2a9e41d7b863-12 --execute\n"
-                               "  penstock bucket erase file:///mnt/backup orders --execute\n";
+                               "  penstock bucket erase file:///mnt/backup orders --wait --execute\n";
 
 #define FIRST_TOPIC_ARGUMENT 2
+#define ROUND_POLL_US        900000
 
 struct bucket_command {
     struct cli cli;
     struct store_flags flags;
     bool lists_rounds;
     bool executes;
-    bool skips_wait;
-    bool is_current;         /* erase has made sure that the bucket knows of all deletions so far */
+    bool waits;
     bool lacks_first_backup; /* only verify looks */
     struct bucket_contents bucket;
     struct bucket_histories histories;
@@ -61,8 +61,8 @@ static const struct cli_flag bucket_flags[] = {
      "also list every round that can be restored"},
     {0, "execute", NULL, CLI_SWITCH(struct bucket_command, executes), "forget,erase",
      "make the change, instead of only showing it"},
-    {0, "no-wait", NULL, CLI_SWITCH(struct bucket_command, skips_wait), "erase",
-     "do not wait for the next round, and miss a topic that was deleted since the last one"},
+    {0, "wait", NULL, CLI_SWITCH(struct bucket_command, waits), "erase",
+     "first wait for the next round, which knows of all deletions so far"},
     STORE_FLAGS(struct bucket_command, flags, "show,verify", "show,verify,erase"),
 };
 
@@ -280,29 +280,16 @@ static enum pst_status read_for_erasure(const void *bucket, size_t count, erasur
     return store_fail(error, PST_IO, "run the command again", "the packs still have the topic's records");
 }
 
-/* Returns false if the topic that stays may be the very one that the user has deleted and wants to erase. */
-static bool report_newer_topic(const struct bucket_command *command, const char *name)
-{
-    bool is_in_doubt = !command->is_current && command->executes && !command->skips_wait;
-    char when[ROUND_TIME_BYTES];
-
-    cli_error(&command->cli,
-              "the last round, at %s, has a newer topic %s, whose records stay in the bucket%s",
-              bucket_round_time(command->bucket.metadata.time_ms, when), name,
-              is_in_doubt ? "; if you have deleted that one too, start the broker and run the command again, "
-                            "and otherwise add --no-wait"
-                          : "");
-    return !is_in_doubt;
-}
-
-/* A topic of that name that exists in the last round is left alone. */
+/* A topic of that name that exists now is left alone. The bucket learns of a deletion only with the next
+ * round, so that may be the very topic that the user wants to erase. */
 static bool erase_deleted_topics(const struct bucket_command *command, const char *name,
                                  const struct topic_ids *ids)
 {
     const struct bucket_contents *bucket = &command->bucket;
     char id[UUID_TEXT_LENGTH + 1];
+    char when[ROUND_TIME_BYTES];
     struct store_error error;
-    bool is_name_in_use = false, is_complete;
+    bool is_name_in_use = false;
     size_t count = 0;
 
     for (size_t i = 0; i < ids->count; i++) {
@@ -328,17 +315,27 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
         count++;
     }
     if (count == 0)
-        cli_error(bucket->cli, "the bucket has no deleted topic %s; delete the topic%s", name,
-                  command->is_current ? " first" : ", and wait for the next round");
+        cli_error(bucket->cli,
+                  "the bucket has no deleted topic %s; delete the topic, and wait for the next round", name);
     else
         cli_executes(bucket->cli, command->executes);
-    is_complete = count > 0 && (!is_name_in_use || report_newer_topic(command, name));
+    if (count > 0 && is_name_in_use)
+        cli_error(
+            bucket->cli,
+            "the last round, at %s, has a newer topic %s, whose records stay in the bucket; if you have "
+            "deleted that one too, run the command again with --wait",
+            bucket_round_time(bucket->metadata.time_ms, when), name);
+    else if (count > 0 && !command->waits)
+        cli_error(bucket->cli,
+                  "warning: the bucket knows only of the deletions up to its last round, at %s; if you have "
+                  "deleted a topic %s since then, run the command again with --wait",
+                  bucket_round_time(bucket->metadata.time_ms, when), name);
     if (store_has_versions(bucket->store))
         cli_error(bucket->cli,
                   "the store gives its objects versions, so it may still have the records; delete the old "
                   "versions below %s/, for example with a lifecycle rule",
                   bucket->cluster_id);
-    return is_complete;
+    return count > 0;
 }
 
 /* An erasure clears the packs of all that was ever erased. */
@@ -357,6 +354,36 @@ static bool refuse_returned_topics(const struct bucket_contents *bucket)
     return true;
 }
 
+static bool has_head_after(const struct manifest_index *index, int64_t time_ms)
+{
+    for (size_t i = 0; i < index->series_count; i++)
+        if (manifest_series_is_head(&index->series[i]) && index->series[i].last->name.time_ms > time_ms)
+            return true;
+    return false;
+}
+
+/* A round's time is that of its beginning, by its broker's clock. That clock may be ahead of ours, so the
+ * round must also be newer than all that the bucket has now. */
+static bool wait_for_next_round(struct bucket_contents *bucket)
+{
+    struct manifest_index *index = &bucket->index;
+    int64_t after_ms = clock_wall_ms(&real_clock);
+    struct store_error error;
+
+    for (size_t i = 0; i < index->series_count; i++)
+        if (manifest_series_is_head(&index->series[i]))
+            after_ms = max_i64(after_ms, index->series[i].last->name.time_ms);
+    if (!bucket->cli->quiet)
+        cli_error(bucket->cli,
+                  "waiting for the next round, which a running broker makes every ten minutes by default");
+    while (!has_head_after(index, after_ms)) {
+        cli_sender_wait(NULL, ROUND_POLL_US);
+        if (manifest_index_read(index, &error) != PST_OK)
+            return bucket_fail(bucket, &error);
+    }
+    return true;
+}
+
 static int erase_bucket_topic(void *arg)
 {
     struct bucket_command *command = arg;
@@ -365,8 +392,7 @@ static int erase_bucket_topic(void *arg)
     int code = strchr(name, '/') != NULL ? cli_usage(&command->cli, "%s is not a topic's name", name)
                                          : open_bucket_for_change(command);
 
-    if (code == CLI_OK && command->executes && !command->skips_wait &&
-        !bucket_await_next_round(&command->bucket, &command->is_current))
+    if (code == CLI_OK && command->waits && !wait_for_next_round(&command->bucket))
         code = CLI_FAILED;
     if (code == CLI_OK &&
         !(bucket_find_topic_ids(&command->bucket, name, &ids) && bucket_contents_read(&command->bucket) &&

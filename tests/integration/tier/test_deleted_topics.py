@@ -181,7 +181,7 @@ def test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure(
     assert broker.client().delete_topic("t") == 0
     wait_for(lambda: not deleted_folders(broker), "the folder goes")
     broker.stop()
-    broker.look("erase", "people", "--no-wait", "--execute")  # no log is left that could show the clean stop
+    broker.look("erase", "people", "--execute")
     shutil.copytree(broker.dir + ".late", broker.dir, dirs_exist_ok=True)
     wait_until_saved(broker.start())
     broker.undelete("t")
@@ -229,7 +229,7 @@ def test_an_erasure_waits_for_the_latest_deletions():
         if number == 1:
             take_store_away(broker)
         assert broker.client().delete_topic("cards") == 0
-    command = [os.path.join(BUILD, "penstock"), "bucket", "erase", broker.url + ".away", "cards", "--execute"]
+    command = [os.path.join(BUILD, "penstock"), "bucket", "erase", broker.url + ".away", "cards", "--wait", "--execute"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as erase:
         try:
             assert "waiting for the next round" in erase.stdout.readline()
@@ -242,35 +242,6 @@ def test_an_erasure_waits_for_the_latest_deletions():
     broker.stop()
     files = broker.bucket_files()
     assert files and not any(b"private" in content for content in files.values())
-
-
-def test_an_erasure_needs_no_running_broker():
-    broker = BackedUpBroker("absent", SELDOM).start()
-    create(broker.client(), "cards")
-    broker.fill("cards", 1, tag=b"private")
-    assert broker.client().delete_topic("cards") == 0
-    create(broker.client(), "cards")
-    broker.fill("cards", 1)
-    broker.stop()
-    errors = broker.look("erase", "cards", "--execute").errors  # a clean stop leaves nothing to wait for
-    assert "waiting" not in errors and "has a newer topic cards" in errors, errors
-    assert not any(b"private" in content for content in broker.bucket_files().values())
-
-
-def test_an_erasure_fails_if_a_silent_broker_may_have_deleted_the_topic():
-    broker = BackedUpBroker("silent", FREQUENT).start()
-    for topic in "cards", "people":
-        create(broker.client(), topic)
-        broker.fill(topic, 1)
-        broker.wait_for_round()
-        assert broker.client().delete_topic(topic) == 0
-    create(broker.client(), "cards")
-    broker.wait_for_round()
-    broker.kill()
-    for path in broker.in_bucket("manifests/*"):  # the broker has been silent for an hour
-        os.utime(path, (os.path.getmtime(path) - 3600,) * 2)
-    assert "start the broker" in broker.look("erase", "cards", "--execute", code=1).errors
-    assert "no broker has made a new round" in broker.look("erase", "people", "--execute").errors
 
 
 def test_positions_and_job_states_outlast_compaction_during_an_outage():
@@ -330,5 +301,4 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
     test_the_last_of_several_deleted_topics_comes_back, test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure,
     test_folders_that_are_removed_during_an_outage_never_reach_the_bucket, test_positions_and_job_states_outlast_compaction_during_an_outage,
-    test_an_erasure_waits_for_the_latest_deletions, test_an_erasure_needs_no_running_broker,
-    test_an_erasure_fails_if_a_silent_broker_may_have_deleted_the_topic, test_the_previous_release_goes_on_with_such_a_bucket)
+    test_an_erasure_waits_for_the_latest_deletions, test_the_previous_release_goes_on_with_such_a_bucket)

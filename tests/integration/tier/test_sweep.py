@@ -49,7 +49,9 @@ def test_an_erasure_warns_of_versions():
         broker = with_deleted_topic(type(store).__name__, store, 604800000)
         for key in segments_in(store):  # the mock's times have whole seconds, and must precede the last round
             store.modified[key] -= 2
-        assert ("old versions" in broker.look("erase", "gone", "--no-wait", "--execute").errors) == isinstance(store, VersionedMock)
+        errors = broker.look("erase", "gone", "--execute").errors
+        assert ("old versions" in errors) == isinstance(store, VersionedMock)
+        assert "run the command again with --wait" in errors, errors
         assert not segments_in(store)
         store.stop()
 

@@ -293,7 +293,7 @@ def test_an_erased_topic_that_returns_is_backed_up():
     other.start().wait_for_round()
     assert other.client().delete_topic("people") == 0
     other.stop()
-    other.look("erase", "people", "--no-wait", "--execute")
+    other.look("erase", "people", "--execute")
     other.lose_disk()
     os.rename(other.dir + ".old", other.dir)
     create(other.start().client(), "brief")
