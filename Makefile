@@ -80,9 +80,9 @@ BROKER_SRC   := $(filter-out broker/main.c broker/tools/%,$(call sources,broker)
 CLIENT_SRC   := $(filter-out client/cli/% client/examples/%,$(call sources,client))
 TOOLS_SRC    := $(call sources,broker/tools)
 CLI_SRC      := $(call sources,client/cli) $(TOOLS_SRC)
-SUPPORT_SRC  := $(wildcard tests/support/*.c)
-# C test programs: the unit tests, and the integration tests that run the library against a daemon.
-UNIT_SRC     := $(call sources,tests/unit tests/integration,test_*)
+SUPPORT_SRC  := $(wildcard tests/harness/c/*.c)
+# C test programs: the unit tests, the simulations, and the integration tests that run the library against a daemon.
+UNIT_SRC     := $(call sources,tests/unit tests/sim tests/integration,test_*)
 FUZZ_SRC     := $(wildcard tests/fuzz/fuzz_*.c)
 # libFuzzer brings its own main(). In every other configuration, the fuzz targets replay the saved corpus.
 FUZZ_MAIN    := $(if $(filter fuzz,$(CONFIG)),,tests/fuzz/replay.c)
@@ -258,11 +258,11 @@ $(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker
 	$(call say,MAN)
 	$(Q)conf/man/make.sh $(NATIVE_PROGRAMS) $(BUILD)/man
 
-# --- tests: every tests/unit/**/test_*.c and tests/integration/**/test_*.c is a separate program ---
+# --- tests: every test_*.c below tests/unit, tests/sim and tests/integration is a separate program ---
 $(BUILD)/tests/integration/library/test_client_mock $(filter $(BUILD)/tests/integration/library/test_mock_%,$(UNIT_BIN)): TEST_LIBS += $(MOCK_LIBS)
 
 # Optimizing a test takes longer than running it, except for the crash simulations.
-UNOPTIMIZED_SRC := $(filter-out tests/unit/sim/test_%,$(UNIT_SRC)) $(if $(FUZZ_MAIN),$(FUZZ_SRC))
+UNOPTIMIZED_SRC := $(filter-out tests/sim/test_%,$(UNIT_SRC)) $(if $(FUZZ_MAIN),$(FUZZ_SRC))
 $(call objects,$(UNOPTIMIZED_SRC)): private ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
 # Each of hundreds of programs would have its own copy of the debug information. CONFIG=debug and the sanitizers keep it.
 ifeq ($(CONFIG),release)
@@ -277,7 +277,7 @@ $(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(TEST_ARCHIVES) $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $(filter %.o,$^) $(TEST_ARCHIVES) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
-$(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/tests/faults/default_ports.o
+$(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/tests/harness/faults/default_ports.o
 $(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -Wl,--wrap=bind
 $(FUZZ_BIN): $(FUZZ_OBJ)
 $(FUZZ_BIN): private ALL_LDFLAGS += $(if $(FUZZ_MAIN),,-fsanitize=fuzzer)
@@ -286,25 +286,26 @@ $(FUZZ_BIN): private ALL_LDFLAGS += $(if $(FUZZ_MAIN),,-fsanitize=fuzzer)
 $(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): private TEST_ARCHIVES := $(BROKER_LIB) $(BASE_LIB)
 
 # Crash simulations run their workers inline, in an order that the seed determines.
-SIM_BIN := $(filter-out $(BUILD)/tests/unit/sim/node/%,$(filter $(BUILD)/tests/unit/sim/%,$(UNIT_BIN)))
-SIM_OBJ := $(call objects,$(wildcard tests/sim/*.c))
+SIM_BIN := $(filter-out $(BUILD)/tests/sim/node/%,$(filter $(BUILD)/tests/sim/%,$(UNIT_BIN)))
+SIM_OBJ := $(call objects,$(filter-out $(UNIT_SRC),$(wildcard tests/sim/*.c)))
 # The model of the bucket needs the real metadata, which another simulation replaces.
 $(SIM_BIN): $(filter-out %/bucket_world.o,$(SIM_OBJ))
-$(BUILD)/tests/unit/sim/test_bucket_model: $(BUILD)/tests/sim/bucket_world.o
+$(BUILD)/tests/sim/test_bucket_model: $(BUILD)/tests/sim/bucket_world.o
 
 # The simulated node replaces the metadata and the peers, and decides when each thread runs.
-NODE_BIN := $(filter $(BUILD)/tests/unit/sim/node/%,$(UNIT_BIN))
-NODE_OBJ := $(call objects,$(wildcard tests/sim/node/*.c))
-NODE_WRAPS = $(shell sed -n 's/^REDIRECTED(\(.*\));/\1/p' tests/sim/node/*.c)
+NODE_BIN := $(filter $(BUILD)/tests/sim/node/%,$(UNIT_BIN))
+NODE_SRC := $(filter-out $(UNIT_SRC),$(wildcard tests/sim/node/*.c))
+NODE_OBJ := $(call objects,$(NODE_SRC))
+NODE_WRAPS = $(shell sed -n 's/^REDIRECTED(\(.*\));/\1/p' $(NODE_SRC))
 $(NODE_BIN): $(NODE_OBJ) $(BUILD)/tests/sim/inline_workers.o
 $(NODE_BIN): private ALL_LDFLAGS += -Wl,--allow-multiple-definition $(NODE_WRAPS:%=-Wl,--wrap=%)
 
 # A daemon with injectable file errors: broker.c is compiled again, with faulty_files and shifted_clock.
-FAULTS_OBJ := $(BUILD)/tests/faults/broker.o $(BUILD)/tests/faults/faulty_files.o $(BUILD)/tests/faults/delays.o \
-              $(BUILD)/tests/faults/shifted_clock.o $(BUILD)/tests/faults/faulty_memory.o
-%/penstockd-faults: private ALL_LDFLAGS += $(shell sed -n 's/^MAY_FAIL.\([a-z_]*\),.*/-Wl,--wrap=\1/p' tests/faults/faulty_memory.c)
+FAULTS_OBJ := $(BUILD)/tests/harness/faults/broker.o $(BUILD)/tests/harness/faults/faulty_files.o $(BUILD)/tests/harness/faults/delays.o \
+              $(BUILD)/tests/harness/faults/shifted_clock.o $(BUILD)/tests/harness/faults/faulty_memory.o
+%/penstockd-faults: private ALL_LDFLAGS += $(shell sed -n 's/^MAY_FAIL.\([a-z_]*\),.*/-Wl,--wrap=\1/p' tests/harness/faults/faulty_memory.c)
 
-$(BUILD)/tests/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
+$(BUILD)/tests/harness/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
 	@mkdir -p $(@D)
 	$(call say,CC)
 	$(Q)$(CC) $(ALL_CFLAGS) -Dposix_files=faulty_files -Dreal_clock=shifted_clock -MMD -MP -c -o $@ $<
@@ -345,7 +346,7 @@ $(error SERVICES=$(SERVICES) is neither yes nor no)
 endif
 
 # Python tests call the object stores through this program.
-$(BUILD)/store-driver: $(call objects,tests/faults/store_driver.c tests/faults/manifest_edits.c) $(BROKER_LIB) $(BASE_LIB)
+$(BUILD)/store-driver: $(call objects,tests/harness/faults/store_driver.c tests/harness/faults/manifest_edits.c) $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(BASE_LIBS)
 
@@ -421,7 +422,7 @@ check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the 
 	$(MAKE) check-threads
 
 # The simulations run their workers inline, so TSan has nothing to find in them.
-THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture|http_server_start' $(filter-out tests/unit/sim/%,$(UNIT_SRC)))
+THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture|http_server_start' $(filter-out tests/sim/%,$(UNIT_SRC)))
 # Scripts whose requests pass between many threads of the daemon.
 THREADED_SCRIPTS := http/test_http_queue http/test_http_queue_access relay/test_scheduled security/test_heavy_requests \
                     tier/test_tiered_logs tier/test_remote_readers tier/test_restore_s3 \
@@ -453,7 +454,7 @@ check-cluster: all examples $(BUILD)/penstockd-faults ## inject faults under loa
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
 
 SCENARIOS ?=
-check-scenarios: all $(CORE)/penstockd $(BUILD)/penstockd-faults $(BUILD)/store-driver $(STATIC) ## run the cluster scenarios tests/cluster/test_*.py, or those named in SCENARIOS
+check-scenarios: all $(CORE)/penstockd $(BUILD)/penstockd-faults $(BUILD)/store-driver $(STATIC) ## run the cluster scenarios tests/cluster/scenarios/test_*.py, or those named in SCENARIOS
 	tests/run --jobs 1 --timeout 1800 --build $(BUILD) --only cluster $(SCENARIOS)
 
 .PHONY: check-deploy

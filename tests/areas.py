@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[1]
-TEST = re.compile(r"tests/((unit|integration)/.*/test_\w+\.(c|py)|fuzz/fuzz_\w+\.c)")
+TEST = re.compile(r"tests/((unit|sim|integration)/(.*/)?test_\w+\.(c|py)|fuzz/fuzz_\w+\.c)")
 
 
 class Area(NamedTuple):
@@ -16,20 +16,20 @@ class Area(NamedTuple):
     tests: str  # patterns of folders or files below tests/, in which * also matches a slash
 
 
-STORAGE = "unit/sim integration/storage fuzz/fuzz_log_recovery.c fuzz/fuzz_small_files.c integration/protocol/test_fetch.py "
-BUCKET = "integration/tier unit/sim/test_bucket_* unit/sim/node/test_backup_* unit/sim/node/test_tier_* "
+STORAGE = "sim integration/storage fuzz/fuzz_log_recovery.c fuzz/fuzz_small_files.c integration/protocol/test_fetch.py "
+BUCKET = "integration/tier sim/test_bucket_* sim/node/test_backup_* sim/node/test_tier_* "
 LOGINS = "*/test_logins.* */test_oauth.* */test_kerberos_* */test_secure_path.py */test_user_files.py */test_client_security.c */test_cli_security.py "
 FIRST_STEPS = "*/test_basics.py */test_cli.py "
 AREAS = {
     "common": Area("common/*.[ch] common/meter common/os common/text",
-                   FIRST_STEPS + """unit/common unit/broker/core/log unit/broker/core/net unit/sim/test_crash_log.c */test_metrics.py
+                   FIRST_STEPS + """unit/common unit/broker/core/log unit/broker/core/net sim/test_crash_log.c */test_metrics.py
                    fuzz/fuzz_regex.c fuzz/fuzz_subnet.c fuzz/fuzz_units.c fuzz/fuzz_config.c"""),
     "codec": Area("common/codec", "fuzz/fuzz_codecs.c */test_record_batch.c */test_strict_codecs.py */test_large_batches.py */test_client_producer.c"),
     "json": Area("common/json", "fuzz/fuzz_json_record.c unit/protocol/decode */test_api.py */test_route_bodies.py */test_cli_output.py"),
     "auth": Area("common/auth common/http protocol/settings",
                  LOGINS + """unit/client/core */test_source_logins.py */test_tls_* */test_http_proxy.py fuzz/fuzz_pkcs12.c fuzz/fuzz_certificates.c
                  fuzz/fuzz_http.c fuzz/fuzz_jwks_*"""),
-    "store": Area("common/store", "integration/tier unit/sim/test_bucket_* fuzz/fuzz_s3_response.c"),
+    "store": Area("common/store", "integration/tier sim/test_bucket_* fuzz/fuzz_s3_response.c"),
     "protocol": Area("protocol/*.[ch] protocol/*.def protocol/schema",
                      """unit/protocol integration/protocol fuzz/fuzz_message.c fuzz/fuzz_record_batch.c fuzz/fuzz_request.c */test_client_fetch.c
                      */test_cli.py */test_derived_topics.py */test_record_search.py */test_replication.c"""),
@@ -41,7 +41,7 @@ AREAS = {
                    */test_schema_examples.py */test_cli_records.py fuzz/fuzz_avro.c fuzz/fuzz_decoder.c fuzz/fuzz_protobuf.c fuzz/fuzz_schema.c"""),
     "net": Area("broker/core/net", "integration/protocol */test_listeners.py */test_data_path.py */test_tls_* */test_stall.py"),
     "request": Area("broker/core/api broker/core/request broker/core/service",
-                    """unit/broker/core/api unit/broker/core/request unit/sim/node integration/protocol */test_permissions.py */test_groups.py
+                    """unit/broker/core/api unit/broker/core/request sim/node integration/protocol */test_permissions.py */test_groups.py
                     */test_transactions.py */test_share_fetch.py */test_extra_configs.py */test_client_admin.c */test_services.py
                     fuzz/fuzz_*request.c fuzz/fuzz_envelope.c fuzz/fuzz_leader_offsets.c"""),
     "produce": Area("broker/core/**/produce.c broker/core/**/produce_*.c",
@@ -50,7 +50,7 @@ AREAS = {
                     */test_oracle.py */test_quotas.py */test_data_path.py"""),
     "log": Area("broker/core/log", STORAGE + "unit/broker/core/log fuzz/fuzz_loss_list.c fuzz/fuzz_key_index.c integration/tier */test_offline.py"),
     "partition": Area("broker/core/partition", STORAGE + "integration/protocol unit/broker/core/api fuzz/fuzz_absences.c fuzz/fuzz_install.c"),
-    "replication": Area("broker/core/replication", "unit/sim unit/broker/core/partition */test_bucket_repairs.py fuzz/fuzz_leader.c"),
+    "replication": Area("broker/core/replication", "sim unit/broker/core/partition */test_bucket_repairs.py fuzz/fuzz_leader.c"),
     "metadata": Area("broker/core/metadata broker/core/peers",
                      """unit/broker/core/metadata unit/broker/core/peers */test_crash_metadata.c */test_metadata_damage.py */test_admin_requests.py
                      */test_new_images.py */test_extra_configs.py */test_links.py */test_settings_room.py */test_topic_settings.py
@@ -60,13 +60,13 @@ AREAS = {
     "options": Area("broker/core/options broker/core/reconfig conf/penstock.properties",
                     """unit/broker/core/options unit/broker/core/reconfig */test_dynamic_options.py */test_kafka_settings.py */test_listeners.py
                     */test_start.py */test_containers.py */test_secrets.py */test_secured_file.py fuzz/fuzz_config.c fuzz/fuzz_environment.c"""),
-    "server": Area("broker/*.[ch] broker/core/server", "integration/daemon integration/storage unit/sim/node */test_connections.py"),
+    "server": Area("broker/*.[ch] broker/core/server", "integration/daemon integration/storage sim/node */test_connections.py"),
     "group": Area("broker/core/group broker/core/coordinator",
                   """unit/broker/core/group unit/broker/core/coordinator integration/groups */test_client_group.c */test_oracle.py
                   */test_shared_tables.py fuzz/fuzz_group_log.c fuzz/fuzz_streams_topology.c"""),
     "txn": Area("broker/core/txn broker/core/coordinator",
-                "unit/broker/core/txn unit/sim/node fuzz/fuzz_txn_log.c */test_*transactions.* */test_txn_power_loss.py */test_responses.py"),
-    "share": Area("broker/core/share", "unit/broker/core/share unit/sim/node fuzz/fuzz_share_* integration/*share* integration/*/test_queue*"),
+                "unit/broker/core/txn sim/node fuzz/fuzz_txn_log.c */test_*transactions.* */test_txn_power_loss.py */test_responses.py"),
+    "share": Area("broker/core/share", "unit/broker/core/share sim/node fuzz/fuzz_share_* integration/*share* integration/*/test_queue*"),
     "acl": Area("broker/core/acl protocol/access protocol/acl.* broker/core/**/authorizer.c broker/core/**/*_access.c",
                 "unit/broker/core/acl unit/broker/core/request */test_authorizer.c */test_*_access.* integration/security"),
     "sasl": Area("broker/core/sasl broker/core/security",
@@ -101,8 +101,8 @@ AREAS = {
     "monitoring": Area("conf/grafana conf/prometheus", "*/test_metrics.py */test_promtool.py"),
     "chart": Area("conf/helm", "*/test_release_chart.py"),
     "manual": Area("README.md */docs", "*/test_docs.py */test_migration_guide.py"),
-    "simulations": Area("tests/sim", "unit/sim"),
-    "faults": Area("tests/faults", "*/test_io_errors.py */test_route_allocations.py */test_upload_faults.py */test_directory_store.py"),
+    "simulations": Area("tests/sim", "sim"),
+    "faults": Area("tests/harness/faults", "*/test_io_errors.py */test_route_allocations.py */test_upload_faults.py */test_directory_store.py"),
     "runner": Area("tests/run tests/*.txt tests/lint", "*/test_selection.py */test_layout_rules.py"),
 }
 
@@ -116,7 +116,7 @@ def files_matching(patterns):
 @functools.cache
 def all_tests():
     """Returns the source files of the tests that need no Java."""
-    return [path for path in files_matching(["tests/unit", "tests/integration", "tests/fuzz/*.c"]) if TEST.fullmatch(path)]
+    return [path for path in files_matching(["tests/unit", "tests/sim", "tests/integration", "tests/fuzz/*.c"]) if TEST.fullmatch(path)]
 
 
 def find_tests(patterns):

@@ -1,8 +1,8 @@
 /* Points where a test can delay a thread, so that a rare race happens every time.
  *
  * The shipped programs never set the hook, and a point costs them one predictable branch. penstockd-faults
- * sets it from $PENSTOCK_DELAYS (tests/faults/delays.c); a unit test sets it to run the other side of a
- * race. No lock is held at a point. */
+ * sets it from $PENSTOCK_DELAYS (tests/harness/faults/delays.c); a unit test sets it to run the other side of
+ * a race. No lock is held at a point. */
 #ifndef PENSTOCK_COMMON_OS_DELAY_POINT_H
 #define PENSTOCK_COMMON_OS_DELAY_POINT_H
 

@@ -3,13 +3,13 @@
 
     tests/bench/two_teams.py [--target-ms MS]
 
-It runs the scenario of tests/cluster/test_two_teams.py, and exits with 1 if a wait exceeds the target. Needs Java and an idle machine."""
+It runs the scenario of tests/cluster/scenarios/test_two_teams.py, and exits with 1 if a wait exceeds the target. Needs Java and an idle machine."""
 import argparse
 import os
 import statistics
 import sys
 
-from tests.cluster.test_two_teams import run_scenario, waits_ms
+from tests.cluster.scenarios.test_two_teams import run_scenario, waits_ms
 
 
 def main() -> int:

@@ -119,7 +119,7 @@ class Faults:
 
     @contextlib.contextmanager
     def delayed(self, delays: str) -> Iterator[None]:
-        """Runs the Penstock brokers with these delay points (tests/faults/delays.c). They are read at the start, so the brokers restart."""
+        """Runs the Penstock brokers with these delay points (tests/harness/faults/delays.c). They are read at the start, so the brokers restart."""
         def restart_with(text: str) -> None:
             for node_id, daemon in self.bed.daemons.items():
                 daemon.environment["PENSTOCK_DELAYS"] = "seed=%d,%s" % (self.random.randrange(1 << 32), text)

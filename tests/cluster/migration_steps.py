@@ -14,7 +14,7 @@ from tests.cluster.nodes import free_ports
 from tests.harness import manual, penstock
 from tests.harness.client import kafka_responds
 
-PAGE, TEST = "broker/docs/migrating.md", "tests/cluster/test_migrating.py"
+PAGE, TEST = "broker/docs/migrating.md", "tests/cluster/scenarios/test_migrating.py"
 PATIENCE_SECONDS = 300
 MIRROR_LIBS = os.path.join(CACHE, "mirror", "libs")
 

@@ -2,7 +2,7 @@
 
 #include "common/crc32c.h"
 #include "protocol/record_batch.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include "client/cli/core/offline.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>

@@ -10,10 +10,10 @@
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/api_stage.h"
-#include "tests/support/fake_node.h"
-#include "tests/support/talk.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/api_stage.h"
+#include "tests/harness/c/fake_node.h"
+#include "tests/harness/c/talk.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/envelope.h"
 

@@ -10,7 +10,7 @@
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/shard_records.h"
-#include "tests/support/stream_threads.h"
+#include "tests/harness/c/stream_threads.h"
 
 #include "msg/share_group_heartbeat.h"
 #include "msg/streams_group_describe.h"

@@ -16,8 +16,8 @@
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/talk.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/talk.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <fcntl.h>

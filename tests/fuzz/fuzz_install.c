@@ -8,8 +8,8 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/talk.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/talk.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/fetch.h"
 #include "msg/incremental_alter_configs.h"

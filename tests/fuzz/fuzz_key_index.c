@@ -7,7 +7,7 @@
 #include "common/bytes.h"
 #include "common/crc32c.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -14,9 +14,9 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/manual_clock.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manual_clock.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/fetch.h"
 

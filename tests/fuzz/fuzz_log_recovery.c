@@ -8,8 +8,8 @@
 #include "broker/core/log/lost_end.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 static void check_round_trip(struct str text, const struct loss *losses, unsigned count)
 {

@@ -11,7 +11,7 @@
 #include "broker/tools/recover/metadata_repair.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "protocol/record_batch_builder.h"
 

@@ -5,7 +5,7 @@
 #include "broker/services/controller/new_quorum.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <sys/stat.h>
 #include <unistd.h>

@@ -9,8 +9,8 @@
 #include "protocol/acl.h"
 #include "protocol/api.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/talk.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/talk.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/alter_client_quotas.h"
 #include "msg/alter_user_scram_credentials.h"

@@ -5,8 +5,8 @@
  * Input: two bytes that seed the partition counts and the members, then the topology in its wire format. */
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/harness/c/topologies.h"
 #include "tests/sim/dice.h"
-#include "tests/support/topologies.h"
 
 #include "msg/create_topics.h"
 #include "msg/streams_group_describe.h"

@@ -4,7 +4,7 @@
 #define PENSTOCK_TESTS_FUZZ_SHARD_RECORDS_H
 
 #include "tests/fuzz/fuzz.h"
-#include "tests/support/group_fixture.h"
+#include "tests/harness/c/group_fixture.h"
 
 /* Loads the records into the shard. Returns false on a corrupt record, which ends the loading of a
  * partition. */

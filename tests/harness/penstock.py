@@ -250,7 +250,7 @@ class Broker:
         with self.send("/health/ready") as response:
             return response.status, response.read().decode()
 
-    # ---- faults: see tests/faults ----
+    # ---- faults: see tests/harness/faults ----
 
     def share_page(self, variable, path):
         self.environment[variable] = path

@@ -113,7 +113,7 @@ class BackedUpBroker(TieredBroker):
         self.start()
 
     def edit_last_round(self, edit: str, topic: str = "") -> None:
-        """The broker must be stopped. tests/faults/manifest_edits.h lists the edits."""
+        """The broker must be stopped. tests/harness/faults/manifest_edits.h lists the edits."""
         topic_id = topic and Path(self.dir, topic + "-0", "partition.metadata").read_text().split()[-1]
         last = self.heads()[-1]
         with Store(self.url) as store:

@@ -149,9 +149,6 @@ FORBIDDEN: list[tuple[tuple[str, ...], tuple[str, ...], str]] = [
 # The folders that are linked into `penstock` but not into `penstockd`.
 OUTSIDE_DAEMON = ("client/", "broker/tools/")
 
-# Folders of tests/unit that test several layers at once.
-UNIT_EXTRAS = {"sim", "sim/node"}
-
 EXAMPLES = ROOT / "client/examples"  # separate programs, which see only the public headers
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 RANK = {folder: rank for rank, folder in enumerate(LAYERS)}
@@ -222,7 +219,7 @@ def check_folders(sources: Sources, unit_tests: Sources) -> Iterator[str]:
         yield f"{folder} is an unknown folder: add it to LAYERS, after the folders that it uses"
     for folder in sorted(LAYERS.keys() - folders):
         yield f"{folder} has no sources: remove it from LAYERS"
-    for folder in sorted({dirname(path).removeprefix("tests/unit/") for path in unit_tests} - LAYERS.keys() - UNIT_EXTRAS):
+    for folder in sorted({dirname(path).removeprefix("tests/unit/") for path in unit_tests} - LAYERS.keys()):
         yield f"tests/unit/{folder} mirrors no source folder"
 
 

@@ -256,14 +256,14 @@ NODE_BUGS = {
     "a repair from the bucket undoes a compaction": Bug(
         "tests/integration/tier/test_bucket_repairs.py", "broker/core/replication/partition_repair.c", "!log_repair_is_same_state(repair)", "false"),
     "a fetch under another leader epoch counts": Bug(
-        "tests/unit/sim/node/test_leader.c", "broker/core/partition/isr.c",
+        "tests/sim/node/test_leader.c", "broker/core/partition/isr.c",
         "if (error != KAFKA_NONE) return error; if (follower == NULL)", "if (follower == NULL)"),
     "an abort never ends for a filtered topic": Bug("tests/integration/relay/test_derived_topics.py", *ENDLESS_ABORT),
     "an abort never ends for a search": Bug("tests/integration/http/test_record_search.py", *ENDLESS_ABORT),
     "a record is delivered before its cancellation is read": Bug(
-        "tests/unit/sim/node/test_scheduling.c", "broker/services/relay/delivery.c", "min_i64(now_ms, delivery->cleared_ms)", "now_ms"),
+        "tests/sim/node/test_scheduling.c", "broker/services/relay/delivery.c", "min_i64(now_ms, delivery->cleared_ms)", "now_ms"),
     "an ordered acquisition does not wait for its write": Bug(
-        "tests/unit/sim/node/test_queue.c", "broker/core/share/share_request.c",
+        "tests/sim/node/test_queue.c", "broker/core/share/share_request.c",
         "must_write || part->share->group->records.is_ordered", "must_write"),
     "a user worker's batch is acknowledged before its sync": Bug(
         "tests/integration/storage/test_produce_syncs.py", "broker/core/api/data/produce.c",
@@ -272,11 +272,11 @@ NODE_BUGS = {
 
 RULE_BUGS = {
     "a new segment's name is not synced": Bug(
-        "tests/unit/sim/test_crash_log.c", "broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
+        "tests/sim/test_crash_log.c", "broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
     "a synced append does not wait for the ISR": Bug(
-        "tests/unit/sim/node/test_leader.c", "broker/core/partition/partition_acks.c", "else if (ack->replicated &&", "else if (false &&"),
+        "tests/sim/node/test_leader.c", "broker/core/partition/partition_acks.c", "else if (ack->replicated &&", "else if (false &&"),
     "a log that has grown past a truncation replaces its backup": Bug(
-        "tests/unit/sim/node/test_tier_deletion.c", "broker/services/backup/log_entry.c", " && epoch_end >= end", ""),
+        "tests/sim/node/test_tier_deletion.c", "broker/services/backup/log_entry.c", " && epoch_end >= end", ""),
     "a send that fails still cancels the delayed job": Bug(
         "tests/integration/http/test_queue_jobs.py", "broker/services/queue/api_send.c",
         "step != SEND_MARKS && sent->record->error", "step == SEND_READY_JOBS && sent->record->error"),
@@ -293,6 +293,6 @@ RULE_BUGS = {
 BUGS = {
     **{"node: " + name: bug for name, bug in NODE_BUGS.items()},
     **{"rule: " + name: bug for name, bug in RULE_BUGS.items()},
-    **{"sim: " + name: Bug("tests/unit/sim/%s.c" % test, *change) for name, (test, *change) in SIMULATION_BUGS.items()},
+    **{"sim: " + name: Bug("tests/sim/%s.c" % test, *change) for name, (test, *change) in SIMULATION_BUGS.items()},
     **{"cluster: " + name: bug for name, bug in CLUSTER_BUGS.items()},
 }

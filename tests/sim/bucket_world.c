@@ -4,7 +4,7 @@
 #include "broker/services/backup/packer.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

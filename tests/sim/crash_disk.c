@@ -2,7 +2,7 @@
 
 #include "common/bug.h"
 #include "common/os/logger.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <dirent.h>
 #include <err.h>

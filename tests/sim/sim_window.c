@@ -1,8 +1,8 @@
 #include "tests/sim/sim_window.h"
 
 #include "broker/core/log/log_internal.h"
+#include "tests/harness/c/manual_clock.h"
 #include "tests/sim/inline_workers.h"
-#include "tests/support/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_TESTS_SIM_SIM_WINDOW_H
 #define PENSTOCK_TESTS_SIM_SIM_WINDOW_H
 
+#include "tests/harness/c/log_fixture.h"
 #include "tests/sim/dice.h"
-#include "tests/support/log_fixture.h"
 
 /* Call this before the log is opened. Consecutive values of `turn` cycle through the three append modes.
  * Segments get `segment_bytes`, or so much more that a window has to be extended. */

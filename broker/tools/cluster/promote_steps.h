@@ -1,5 +1,5 @@
-/* Prints what the operator does after penstock cluster promote.  tests/cluster/test_promote_steps.py follows
- * the printed text. */
+/* Prints what the operator does after penstock cluster promote. tests/cluster/scenarios/test_promote_steps.py
+ * follows the printed text. */
 #ifndef PENSTOCK_BROKER_TOOLS_CLUSTER_PROMOTE_STEPS_H
 #define PENSTOCK_BROKER_TOOLS_CLUSTER_PROMOTE_STEPS_H
 

@@ -1,7 +1,7 @@
 /* Times Penstock's assignor of Streams groups for assign_tasks.py, which describes the input and the output.
  */
 #include "common/bug.h"
-#include "tests/support/topologies.h"
+#include "tests/harness/c/topologies.h"
 
 #include <stdio.h>
 #include <stdlib.h>

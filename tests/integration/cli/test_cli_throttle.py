@@ -1,4 +1,4 @@
-"""What penstock partitions does with a throttle that a killed run has left. tests/cluster/test_moves.py has the real moves."""
+"""What penstock partitions does with a throttle that a killed run has left. tests/cluster/scenarios/test_moves.py has the real moves."""
 import os
 import subprocess
 

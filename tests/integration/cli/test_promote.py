@@ -1,6 +1,6 @@
 """penstock cluster promote: its preconditions, its dry run and its output.
 
-tests/cluster/test_promote.py gives the result to real controllers."""
+tests/cluster/scenarios/test_promote.py gives the result to real controllers."""
 import json
 import os
 import socket

@@ -1,7 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """penstock cluster promote -c and join, up to the start of the cluster: the files, the refusals, and interrupted runs.
 
-A script stands in for Java. tests/cluster/test_promote_steps.py has the real controllers and the remaining steps."""
+A script stands in for Java. tests/cluster/scenarios/test_promote_steps.py has the real controllers and the remaining steps."""
 import contextlib
 import json
 import os

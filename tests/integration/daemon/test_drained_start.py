@@ -1,4 +1,4 @@
-"""A broker that starts with the id of a drained one takes partitions. tests/cluster/test_drain.py has real drains."""
+"""A broker that starts with the id of a drained one takes partitions. tests/cluster/scenarios/test_drain.py has real drains."""
 import os
 import subprocess
 

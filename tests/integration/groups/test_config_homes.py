@@ -1,4 +1,4 @@
-"""Settings are read from where Kafka stores them, and written there. tests/cluster/test_mixed_settings.py has a real Kafka broker."""
+"""Settings are read from where Kafka stores them, and written there. tests/cluster/scenarios/test_mixed_settings.py has a real Kafka broker."""
 import struct
 from pathlib import Path
 

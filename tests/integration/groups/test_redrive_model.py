@@ -1,4 +1,4 @@
 """Compares redrives with their reference model on a few histories."""
-from tests.model.redrives import compare
+from tests.histories.model.redrives import compare
 
 compare()

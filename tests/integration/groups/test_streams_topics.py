@@ -1,6 +1,6 @@
 """The broker creates a streams group's internal topics in the member's name, under the rules of CreateTopics.
 
-tests/cluster/test_streams_api.py runs the check_ functions in a cluster."""
+tests/cluster/scenarios/test_streams_api.py runs the check_ functions in a cluster."""
 import time
 
 from tests.harness.admin import TOPIC, create, own_settings

@@ -1,4 +1,4 @@
 """Compares the routes below /queues with their reference model on a few histories."""
-from tests.model.jobs import compare
+from tests.histories.model.jobs import compare
 
 compare()

@@ -1,7 +1,7 @@
 /* The admin functions of libpenstock against a real broker. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -267,7 +267,7 @@ static void the_cluster_reports_its_brokers_versions_and_directories(void **stat
     bool found = false;
 
     MUST(pst_list_reassignments(client, STAGE_WAIT_MS, &moved, &error));
-    assert_int_equal(moved->count, 0); /* tests/cluster/test_views.py covers a reassignment */
+    assert_int_equal(moved->count, 0); /* tests/cluster/scenarios/test_views.py covers a reassignment */
     pst_result_free(moved);
     MUST(pst_describe_cluster(client, STAGE_WAIT_MS, &cluster, &error));
     assert_int_equal(cluster->broker_count, 1);

@@ -1,5 +1,5 @@
 /* What a callback on the client's background thread may call. */
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #define VALUE_BYTES 20
 

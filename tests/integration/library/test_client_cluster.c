@@ -7,7 +7,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/frame.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <netinet/in.h>
 #include <stdatomic.h>

@@ -2,7 +2,7 @@
  * that drops frames, corrupts them and breaks connections. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <poll.h>
 #include <pthread.h>

@@ -5,8 +5,8 @@
 #include "protocol/api.h"
 #include "protocol/frame.h"
 #include "protocol/message_error.h"
-#include "tests/support/guarded_broker.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/guarded_broker.h"
+#include "tests/harness/c/stage.h"
 
 #include <stdio.h>
 

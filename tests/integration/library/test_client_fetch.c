@@ -1,5 +1,5 @@
 /* How a consumer fetches: sessions, prefetch limits, and the lifetime of records. */
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include "common/bytes.h"
 #include "msg/fetch.h"

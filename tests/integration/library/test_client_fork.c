@@ -1,5 +1,5 @@
 /* libpenstock in a process that was forked after a client was created. */
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <stdio.h>
 #include <stdlib.h>

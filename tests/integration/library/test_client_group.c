@@ -2,7 +2,7 @@
  * broker supports them. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

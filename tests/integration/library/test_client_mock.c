@@ -21,7 +21,7 @@ int main(void)
 
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <librdkafka/rdkafka.h>
 #include <librdkafka/rdkafka_mock.h>

@@ -4,7 +4,7 @@
 #include "common/murmur2.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /* What a consumer commits, and how it reports and survives failures. */
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include "protocol/api.h"
 

@@ -1,9 +1,9 @@
 /* libpenstock against a broker with TLS, SASL and ACLs.  The tests create users, ACLs and quotas through
  * the library itself. */
 #include "protocol/error_codes.h"
-#include "tests/support/certificates.h"
-#include "tests/support/stage.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/certificates.h"
+#include "tests/harness/c/stage.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* The share consumer of libpenstock against a real broker. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * the library has reported.  The rules hold for every interleaving; ThreadSanitizer runs this test too. */
 #include "common/bug.h"
 #include "protocol/api.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <pthread.h>
 #include <stdio.h>

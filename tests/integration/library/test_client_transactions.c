@@ -1,7 +1,7 @@
 /* Transactions of libpenstock against a real broker. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Structs of libpenstock that a program leaves at zero, or starts from their PST_..._INIT. */
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 static int open_stage(void **state)
 {

@@ -2,7 +2,7 @@
 #include "client/consumer/consumer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <pthread.h>
 #include <stdio.h>

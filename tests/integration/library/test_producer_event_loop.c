@@ -1,7 +1,7 @@
 /* A producer that must not block: its descriptor, records that wait for metadata, dead letters, a custom
  * partitioner and purging. */
 #include "protocol/api.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <poll.h>
 #include <pthread.h>

@@ -1,7 +1,7 @@
 /* The producer at its limits, and while a topic, a permission or a login is missing. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <malloc.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #include "msg/produce.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/stage.h"
+#include "tests/harness/c/stage.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -35,7 +35,7 @@ def forbidden_includes_are_reported() -> None:
                                 ("broker", "broker/tools", "the daemon contains"),
                                 ("broker/services/relay", "client/core", "the daemon contains"),
                                 ("client/core", "client/cli", "later layer"),
-                                ("broker", "tests/support", "later layer")]:
+                                ("broker", "tests/harness/c", "later layer")]:
         expect(words, including((folder, used)))
 
 

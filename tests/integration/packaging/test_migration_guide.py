@@ -3,6 +3,6 @@
 import sys
 
 from tests.cluster.migration_steps import untested
-from tests.cluster.test_migrating import PROCEDURES
+from tests.cluster.scenarios.test_migrating import PROCEDURES
 
 sys.exit("\n".join(untested(PROCEDURES)) or None)

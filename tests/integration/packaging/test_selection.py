@@ -8,7 +8,7 @@ from tests import ROOT
 from tests.changed import select_tests
 from tests.harness.penstock import BUILD, TMP, run
 
-CRASH_LOG, FETCH = "tests/unit/sim/test_crash_log.c", "tests/integration/protocol/test_fetch.py"
+CRASH_LOG, FETCH = "tests/sim/test_crash_log.c", "tests/integration/protocol/test_fetch.py"
 MAKEFILE = """$(BUILD)/tests/unit/test_toy: tests/unit/test_toy.c
 \tmkdir -p $(@D) && cp $< $@ && chmod +x $@
 """
@@ -24,7 +24,7 @@ def a_source_file_selects_its_folder_and_its_simulations():
 def shared_code_of_tests_selects_the_tests_that_use_it():
     assert select_tests([FETCH]) == [FETCH] and select_tests(["tests/unit/test_deleted.c"]) == []
     assert FETCH in select_tests(["tests/harness/crc.py"])  # through tests.harness.batches
-    assert "tests/unit/broker/core/log/test_log.c" in select_tests(["tests/support/log_fixture.c"])
+    assert "tests/unit/broker/core/log/test_log.c" in select_tests(["tests/harness/c/log_fixture.c"])
     assert select_tests(["tests/fuzz/corpus/regex/new"]) == ["tests/fuzz/fuzz_regex.c"]
 
 

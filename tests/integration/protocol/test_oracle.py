@@ -1,14 +1,14 @@
-"""Replays random histories, and compares the responses with those that Apache Kafka gave. See tests/oracle."""
+"""Replays random histories, and compares the responses with those that Apache Kafka gave. See tests/histories/kafka."""
 import os
 
 from tests import ROOT
 from tests.harness.penstock import run
 from tests.harness.streams_protocol import task_list
-from tests.oracle.comparison import Case, load, replay
-from tests.oracle.known import KNOWN
-from tests.oracle.running import STEPS
-from tests.oracle.servers import PenstockServer
-from tests.oracle.streams import is_equally_good
+from tests.histories.kafka.comparison import Case, load, replay
+from tests.histories.kafka.known import KNOWN
+from tests.histories.kafka.running import STEPS
+from tests.histories.kafka.servers import PenstockServer
+from tests.histories.kafka.streams import is_equally_good
 
 RECORDED = load(os.path.join(ROOT, "tests/vectors/histories.jsonl.xz"))
 

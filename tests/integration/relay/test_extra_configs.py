@@ -1,4 +1,4 @@
-"""Topic and group settings that Kafka's controllers do not know. tests/cluster/test_relay.py runs the SCENARIOS in a cluster."""
+"""Topic and group settings that Kafka's controllers do not know. tests/cluster/scenarios/test_relay.py runs the SCENARIOS in a cluster."""
 import glob
 import os
 

@@ -1,4 +1,4 @@
-"""What `penstock groups describe --waiting` shows of delay topics. tests/cluster/test_relay.py runs check_figures in a cluster."""
+"""What `penstock groups describe --waiting` shows of delay topics. tests/cluster/scenarios/test_relay.py runs check_figures in a cluster."""
 import json
 import os
 import re

@@ -1,4 +1,4 @@
-"""Compares the broker with the reference model in tests/model on a few histories."""
+"""Compares the broker with the reference model in tests/histories/model on a few histories."""
 import os
 import subprocess
 
@@ -8,4 +8,4 @@ from tests import ROOT
 # The last one has many steps of share groups.
 SEEDS = [2, 5, 7, 10, 36]
 
-subprocess.run([os.path.join(ROOT, "tests/model/run"), "--jobs", "4", "--shrink", "60", "--seed", *map(str, SEEDS)], check=True)
+subprocess.run([os.path.join(ROOT, "tests/histories/model/run"), "--jobs", "4", "--shrink", "60", "--seed", *map(str, SEEDS)], check=True)

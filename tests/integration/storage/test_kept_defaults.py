@@ -1,6 +1,6 @@
 """A retention or cleanup default that goes missing deletes nothing until the operator confirms the built-in one.
 
-tests/cluster/test_kept_defaults_in_cluster.py has the promotion and the move from Apache Kafka's broker."""
+tests/cluster/scenarios/test_kept_defaults_in_cluster.py has the promotion and the move from Apache Kafka's broker."""
 import os
 import signal
 from pathlib import Path

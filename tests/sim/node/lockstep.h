@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_TESTS_SIM_NODE_LOCKSTEP_H
 #define PENSTOCK_TESTS_SIM_NODE_LOCKSTEP_H
 
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <stdbool.h>
 

@@ -14,7 +14,7 @@
 #include "protocol/acl.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

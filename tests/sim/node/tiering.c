@@ -6,9 +6,9 @@
 #include "broker/services/backup/sweep.h"
 #include "broker/services/tier/remote/chunk_cache.h"
 #include "common/store/store_internal.h"
+#include "tests/harness/c/temp_dir.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/lockstep.h"
-#include "tests/support/temp_dir.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>

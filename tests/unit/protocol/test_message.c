@@ -3,8 +3,8 @@
  * trip. */
 #include "protocol/message.h"
 #include "protocol/schemas.h"
-#include "tests/support/lines.h"
-#include "tests/support/message_fill.h"
+#include "tests/harness/c/lines.h"
+#include "tests/harness/c/message_fill.h"
 
 #include "msg/consumer_group_member_metadata_log.h"
 

@@ -1,7 +1,7 @@
 /* Tests batches written by Kafka, and round trips of built batches through every codec. */
 #include "common/crc32c.h"
 #include "protocol/record_batch_builder.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <jansson.h>
 #include <setjmp.h>

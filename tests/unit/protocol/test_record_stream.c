@@ -1,7 +1,7 @@
 /* Tests the stream against the walker in every codec, with pauses, and against the memory budget. */
 #include "protocol/record_batch_builder.h"
 #include "protocol/record_stream.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,7 +4,7 @@
 
 #include "client/assignor/plan.h"
 #include "protocol/message.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

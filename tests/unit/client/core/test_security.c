@@ -2,9 +2,9 @@
 #include "client/include/penstock/penstock.h"
 #include "common/auth/jaas_kerberos.h"
 #include "common/bug.h"
-#include "tests/support/certificates.h"
-#include "tests/support/guarded_broker.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/certificates.h"
+#include "tests/harness/c/guarded_broker.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <openssl/ssl.h>
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* The values of sasl.jaas.config are read as Apache Kafka reads them. */
 #include "common/auth/jaas.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <jansson.h>
 #include <setjmp.h>

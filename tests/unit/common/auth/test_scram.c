@@ -1,6 +1,6 @@
 /* Both sides of SCRAM, compared with exchanges recorded from Apache Kafka's own classes. */
 #include "common/auth/scram.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <jansson.h>
 #include <setjmp.h>

@@ -2,7 +2,7 @@
 #include "common/auth/tls.h"
 
 #include "common/minmax.h"
-#include "tests/support/certificates.h"
+#include "tests/harness/c/certificates.h"
 
 #include <errno.h>
 #include <fcntl.h>

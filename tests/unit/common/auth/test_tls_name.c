@@ -1,6 +1,6 @@
 /* Certificate subjects are formatted as by Java. */
 #include "common/auth/tls_name.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <jansson.h>
 #include <setjmp.h>

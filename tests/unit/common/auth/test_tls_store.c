@@ -2,7 +2,7 @@
 #include "common/auth/tls_store.h"
 
 #include "common/auth/tls_name.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

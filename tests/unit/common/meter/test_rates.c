@@ -1,7 +1,7 @@
 /* Tests rates and token buckets against results recorded from Apache Kafka's classes. */
 #include "common/meter/rate.h"
 #include "common/meter/token_bucket.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -6,7 +6,7 @@
 #include "common/os/assertions.h"
 #include "common/os/completion.h"
 #include "protocol/link/reactor.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <setjmp.h>
 #include <signal.h>

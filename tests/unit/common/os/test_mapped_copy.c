@@ -1,7 +1,7 @@
 #include "common/os/file_ops.h"
 #include "common/os/mapped_copy.h"
 #include "common/os/thread.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <fcntl.h>
 #include <pthread.h>

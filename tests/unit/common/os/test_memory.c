@@ -1,5 +1,5 @@
 #include "common/os/memory.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

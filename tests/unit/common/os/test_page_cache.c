@@ -1,5 +1,5 @@
 #include "common/os/page_cache.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

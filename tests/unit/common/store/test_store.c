@@ -1,7 +1,7 @@
 /* A directory on a failing disk, and those parts of the S3 driver that send nothing. */
 #include "common/os/file_ops.h"
 #include "common/store/s3.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

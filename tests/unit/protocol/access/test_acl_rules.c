@@ -1,6 +1,6 @@
 /* ACL decisions, compared with those of Apache Kafka's StandardAuthorizer and with a linear search. */
 #include "protocol/access/acl_rules.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,8 +3,8 @@
 #include "common/base64.h"
 #include "common/json/emit.h"
 #include "common/json/json_writer.h"
-#include "tests/support/lines.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/lines.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <jansson.h>
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* Compares the parsing, printing, validation and compatibility of schemas with the recorded verdicts of other
  * libraries. An argument names another file of verdicts. */
 #include "protocol/decode/base/schema.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "common/os/clock.h"
 #include "protocol/settings/token_endpoint.h"
 #include "protocol/settings/tokens.h"
-#include "tests/support/certificates.h"
+#include "tests/harness/c/certificates.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>

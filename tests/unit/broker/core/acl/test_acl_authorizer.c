@@ -6,8 +6,8 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <pthread.h>
 #include <setjmp.h>

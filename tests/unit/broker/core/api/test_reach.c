@@ -4,8 +4,8 @@
 #include "broker/core/request/forward.h"
 #include "broker/core/request/handlers.h"
 #include "protocol/error_codes.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/describe_cluster.h"
 #include "msg/describe_topic_partitions.h"

@@ -3,7 +3,7 @@
 #include "broker/core/txn/kind.h"
 #include "broker/core/txn/requests.h"
 #include "protocol/error_codes.h"
-#include "tests/support/group_fixture.h"
+#include "tests/harness/c/group_fixture.h"
 
 #include "msg/describe_transactions.h"
 #include "msg/end_txn.h"

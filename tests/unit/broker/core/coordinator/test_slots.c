@@ -10,7 +10,7 @@
 #include "common/os/delay_point.h"
 #include "common/os/workers.h"
 #include "protocol/error_codes.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include "msg/describe_transactions.h"
 #include "msg/init_producer_id.h"

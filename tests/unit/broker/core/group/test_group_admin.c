@@ -5,7 +5,7 @@
 #include "broker/core/metadata/image/image.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
-#include "tests/support/group_members.h"
+#include "tests/harness/c/group_members.h"
 
 #include "msg/describe_groups.h"
 #include "msg/list_groups.h"

@@ -4,7 +4,7 @@
 #include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/os/delay_point.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

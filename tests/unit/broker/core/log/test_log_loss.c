@@ -1,9 +1,9 @@
 /* Detecting at startup that records disappeared while the broker was down. */
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/manager/log_manager.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/quiet_manager.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/quiet_manager.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

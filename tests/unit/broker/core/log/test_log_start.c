@@ -1,5 +1,5 @@
 /* Offsets and epochs of a log whose oldest records were deleted. */
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

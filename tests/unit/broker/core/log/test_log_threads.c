@@ -1,8 +1,8 @@
 /* Appending, reading, flushing, retaining, compacting and raising the start at the same time. */
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/log_internal.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <limits.h>
 #include <pthread.h>

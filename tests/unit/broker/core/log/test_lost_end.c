@@ -1,8 +1,8 @@
 /* The only copy of a log has lost its end, or has a bad batch in its active segment. */
 #include "broker/core/log/damage.h"
 #include "broker/core/log/lost_end.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

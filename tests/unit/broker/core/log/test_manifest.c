@@ -8,8 +8,8 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/verify.h"
 #include "broker/tools/recover/salvage.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -3,7 +3,7 @@
 #include "broker/core/log/log_internal.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <errno.h>
 #include <glob.h>

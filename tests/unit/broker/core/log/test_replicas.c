@@ -1,9 +1,9 @@
 /* Leader and follower roles, and batches from a leader. */
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/manual_clock.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manual_clock.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -2,7 +2,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "common/os/logger.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

@@ -1,8 +1,8 @@
 /* Indexes, snapshots and checkpoints that are older or newer than their batches. Recovery trusts the
  * batches. */
 #include "broker/core/log/lost_end.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

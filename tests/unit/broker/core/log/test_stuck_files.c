@@ -4,8 +4,8 @@
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/retention.h"
 #include "broker/core/log/truncation.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* Batches that are appended in one call. */
 #include "broker/core/log/log_internal.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <errno.h>
 #include <setjmp.h>

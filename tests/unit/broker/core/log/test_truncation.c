@@ -1,9 +1,9 @@
-/* Truncation during reads, flushes and errors. tests/unit/sim/test_crash_follower.c compares the result
+/* Truncation during reads, flushes and errors. tests/sim/test_crash_follower.c compares the result
  * with fresh logs, also after power losses. */
 #include "broker/core/log/log_internal.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/manual_clock.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manual_clock.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,9 +3,9 @@
 #include "broker/core/log/sizing/window_budget.h"
 #include "broker/core/log/write.h"
 #include "protocol/record_batch.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/manual_clock.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manual_clock.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <limits.h>

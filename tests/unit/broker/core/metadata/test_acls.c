@@ -2,8 +2,8 @@
 #include "broker/core/metadata/acls.h"
 
 #include "protocol/error_codes.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

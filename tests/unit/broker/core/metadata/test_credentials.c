@@ -3,8 +3,8 @@
 #include "broker/tools/users/offline_credentials.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/user_scram_credential_record.h"
 

@@ -1,7 +1,7 @@
 #include "broker/core/log/files/last_boot.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/metadata/incarnation.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,8 +5,8 @@
 #include "common/os/workers.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/controller.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/controller.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/abort_transaction_record.h"
 #include "msg/begin_transaction_record.h"

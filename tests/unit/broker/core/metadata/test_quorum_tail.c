@@ -2,7 +2,7 @@
 
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <jansson.h>
 #include <setjmp.h>

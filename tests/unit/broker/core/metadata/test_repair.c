@@ -7,8 +7,8 @@
 #include "broker/core/metadata/local.h"
 #include "protocol/error_codes.h"
 #include "protocol/health_report.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/access_control_entry_record.h"
 #include "msg/config_record.h"

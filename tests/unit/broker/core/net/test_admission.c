@@ -1,6 +1,6 @@
 /* Connection limits, counted as Kafka counts them. */
 #include "broker/core/net/admission.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <arpa/inet.h>
 #include <setjmp.h>

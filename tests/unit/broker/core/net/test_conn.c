@@ -5,7 +5,7 @@
 #include "common/list.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -4,7 +4,7 @@
 #include "common/bytes.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
-#include "tests/support/certificates.h"
+#include "tests/harness/c/certificates.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

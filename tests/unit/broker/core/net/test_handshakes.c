@@ -4,7 +4,7 @@
 #include "common/buf.h"
 #include "common/list.h"
 #include "common/os/logger.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -6,7 +6,7 @@
 #include "broker/core/partition/partition.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <errno.h>
 #include <glob.h>

@@ -7,9 +7,9 @@
 #include "common/os/delay_point.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manual_clock.h"
 #include "tests/sim/dice.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

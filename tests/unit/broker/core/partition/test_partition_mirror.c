@@ -4,7 +4,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/partition/partition_mirror.h"
 #include "protocol/error_codes.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

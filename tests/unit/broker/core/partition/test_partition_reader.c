@@ -4,8 +4,8 @@
  * acts as another thread. A reader is freed as soon as it is done, so the address sanitizer catches any
  * later use. */
 #include "broker/core/partition/partition_reader.h"
-#include "tests/support/held_workers.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/held_workers.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <poll.h>
 #include <setjmp.h>

@@ -2,9 +2,9 @@
 #include "broker/core/peers/peers_internal.h"
 #include "broker/core/security/certificates.h"
 #include "protocol/api.h"
-#include "tests/support/certificates.h"
-#include "tests/support/guarded_broker.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/certificates.h"
+#include "tests/harness/c/guarded_broker.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/metadata.h"
 

@@ -5,7 +5,7 @@
 #include "msg/describe_cluster.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/fake_node.h"
+#include "tests/harness/c/fake_node.h"
 
 #include <netinet/in.h>
 #include <poll.h>

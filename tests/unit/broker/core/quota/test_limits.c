@@ -1,7 +1,7 @@
 /* Which limit applies to which client: recorded results of Apache Kafka's ClientQuotaManager, and cases
  * that they do not cover. */
 #include "broker/core/quota/limits.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <arpa/inet.h>
 #include <setjmp.h>

@@ -2,7 +2,7 @@
 #include "broker/core/metadata/image/record.h"
 #include "broker/core/quota/buckets.h"
 #include "broker/core/quota/throttle.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include "msg/client_quota_record.h"
 

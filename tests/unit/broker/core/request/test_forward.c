@@ -4,9 +4,9 @@
 #include "common/bug.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/api_stage.h"
-#include "tests/support/fake_node.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/api_stage.h"
+#include "tests/harness/c/fake_node.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/api_versions.h"
 #include "msg/create_acls.h"

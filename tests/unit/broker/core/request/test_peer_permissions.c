@@ -4,7 +4,7 @@
 #include "broker/core/metadata/metadata_internal.h"
 #include "broker/core/request/peer_access.h"
 #include "protocol/api.h"
-#include "tests/support/message_fill.h"
+#include "tests/harness/c/message_fill.h"
 
 #include "msg/alter_replica_log_dirs.h"
 #include "msg/describe_log_dirs.h"

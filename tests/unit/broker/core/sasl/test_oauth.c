@@ -1,7 +1,7 @@
 /* Signed and unsecured bearer tokens are accepted and refused as by Apache Kafka. */
 #include "broker/core/sasl/sasl_oauth.h"
-#include "tests/support/lines.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/lines.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <jansson.h>
 #include <setjmp.h>

@@ -2,9 +2,9 @@
 #include "broker/core/metadata/credentials.h"
 #include "broker/core/sasl/sasl_plain.h"
 #include "broker/core/sasl/sasl_scram.h"
-#include "tests/support/lines.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/lines.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <jansson.h>
 #include <setjmp.h>

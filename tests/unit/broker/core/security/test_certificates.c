@@ -1,11 +1,11 @@
 /* Reloading key stores and trust stores while the daemon runs. */
 #include "broker/core/security/certificates.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include "common/auth/tls.h"
 #include "common/os/logger.h"
-#include "tests/support/certificates.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/certificates.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

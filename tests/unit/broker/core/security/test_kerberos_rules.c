@@ -1,7 +1,7 @@
 /* Mapping Kerberos principals to user names, compared with Apache Kafka's own class. */
 #include "broker/core/security/kerberos_rules.h"
 
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <jansson.h>
 #include <setjmp.h>

@@ -2,7 +2,7 @@
 #include "broker/core/security/principal_rules.h"
 
 #include "broker/core/security/java_case.h"
-#include "tests/support/lines.h"
+#include "tests/harness/c/lines.h"
 
 #include <jansson.h>
 #include <setjmp.h>

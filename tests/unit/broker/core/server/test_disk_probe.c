@@ -1,7 +1,7 @@
 #include "broker/core/server/disk_probe.h"
 
 #include "broker/core/log/files/log_dir.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <semaphore.h>
 #include <setjmp.h>

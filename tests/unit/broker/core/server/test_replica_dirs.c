@@ -4,8 +4,8 @@
 #include "broker/core/request/health.h"
 #include "broker/core/server/replica_dirs.h"
 #include "protocol/error_codes.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/quiet_manager.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/quiet_manager.h"
 
 static const struct metadata_provider *real;
 static unsigned requests;

@@ -6,7 +6,7 @@
 #include "broker/core/txn/marker_router.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

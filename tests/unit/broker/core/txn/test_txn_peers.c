@@ -6,8 +6,8 @@
 #include "broker/core/txn/marker_sender.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/add_partitions_to_txn.h"
 #include "msg/write_txn_markers.h"

@@ -5,7 +5,7 @@
 
 #include "broker/broker_internal.h"
 #include "broker/services/admin/stats/health_checks.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

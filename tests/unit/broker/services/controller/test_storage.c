@@ -2,8 +2,8 @@
 #include "broker/services/controller/format.h"
 #include "broker/services/controller/new_quorum.h"
 #include "broker/services/controller/storage.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

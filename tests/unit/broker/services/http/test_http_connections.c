@@ -1,7 +1,7 @@
 /* The deadlines and memory limits of HTTP connections, with a manual clock. */
 #include "broker/services/http/http_connections.h"
 #include "common/os/clock.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>

@@ -7,7 +7,7 @@
 #define work_account_charge        fake_work_account_charge
 #include "broker/services/lookup/key_indexer.c"
 
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,9 +1,9 @@
 /* The due queue and the offset set agree with plain arrays. */
 #include "broker/services/relay/due_queue.h"
 #include "broker/services/relay/offset_set.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 #include "tests/sim/dice.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,8 +1,8 @@
 /* The waiting records agree with a plain array, although most of them are in files. */
 #include "broker/services/relay/waiting_records.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 #include "tests/sim/dice.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -4,7 +4,7 @@
 #define schema_last_id_check  fake_schema_last_id_check
 #include "broker/services/schemas/schema_store.c"
 
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

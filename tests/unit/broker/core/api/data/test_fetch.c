@@ -4,10 +4,10 @@
 #include "broker/core/options/listeners.h"
 #include "broker/core/partition/partition_table.h"
 #include "protocol/error_codes.h"
-#include "tests/support/api_stage.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/metadata_operations.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/api_stage.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/metadata_operations.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/fetch.h"
 

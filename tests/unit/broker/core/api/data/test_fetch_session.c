@@ -4,7 +4,7 @@
  * b1@0". */
 #include "broker/core/api/data/fetch_session.h"
 #include "protocol/error_codes.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include "msg/fetch.h"
 

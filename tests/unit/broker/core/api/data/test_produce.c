@@ -6,7 +6,7 @@
 #include "broker/core/api/data/produce.c"
 
 #include "common/bytes.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

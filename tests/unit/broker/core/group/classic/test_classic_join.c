@@ -1,6 +1,6 @@
 /* JoinGroup and rebalances in classic groups. */
 #include "protocol/error_codes.h"
-#include "tests/support/group_members.h"
+#include "tests/harness/c/group_members.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

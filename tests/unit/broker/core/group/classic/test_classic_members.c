@@ -3,7 +3,7 @@
 #include "broker/core/group/core/offset_requests.h"
 #include "broker/core/group/group_requests.h"
 #include "protocol/error_codes.h"
-#include "tests/support/group_members.h"
+#include "tests/harness/c/group_members.h"
 
 #include "msg/offset_commit.h"
 

@@ -3,7 +3,7 @@
 #include "broker/core/group/consumer/consumer_protocol.h"
 #include "broker/core/group/group_requests.h"
 #include "protocol/error_codes.h"
-#include "tests/support/group_readers.h"
+#include "tests/harness/c/group_readers.h"
 
 #include "msg/consumer_protocol_assignment.h"
 #include "msg/consumer_protocol_subscription.h"

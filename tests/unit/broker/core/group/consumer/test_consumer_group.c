@@ -2,7 +2,7 @@
 #include "broker/core/group/consumer/consumer.h"
 #include "broker/core/group/core/offset_requests.h"
 #include "protocol/error_codes.h"
-#include "tests/support/group_readers.h"
+#include "tests/harness/c/group_readers.h"
 
 #include "msg/consumer_group_heartbeat.h"
 #include "msg/offset_commit.h"

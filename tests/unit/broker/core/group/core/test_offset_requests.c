@@ -3,8 +3,8 @@
 #include "broker/core/group/core/offset_requests.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
-#include "tests/support/group_fixture.h"
-#include "tests/support/group_readers.h"
+#include "tests/harness/c/group_fixture.h"
+#include "tests/harness/c/group_readers.h"
 
 #include "msg/offset_commit.h"
 #include "msg/offset_commit_log.h"

@@ -4,7 +4,7 @@
 #include "broker/core/metadata/configs/config_check.h"
 #include "broker/core/share/share_config.h"
 #include "protocol/error_codes.h"
-#include "tests/support/group_readers.h"
+#include "tests/harness/c/group_readers.h"
 
 #include "msg/share_group_heartbeat.h"
 

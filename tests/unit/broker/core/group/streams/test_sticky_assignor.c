@@ -1,6 +1,6 @@
 #include "common/minmax.h"
+#include "tests/harness/c/topologies.h"
 #include "tests/sim/dice.h"
-#include "tests/support/topologies.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

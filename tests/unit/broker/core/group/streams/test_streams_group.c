@@ -5,7 +5,7 @@
 #include "broker/core/quota/state_reserve.h"
 #include "common/os/memory_budget.h"
 #include "protocol/access/principal.h"
-#include "tests/support/stream_threads.h"
+#include "tests/harness/c/stream_threads.h"
 
 #include "msg/offset_commit.h"
 #include "msg/streams_group_topology_description_update.h"

@@ -2,7 +2,7 @@
 #include "broker/core/group/group_requests.h"
 #include "broker/core/group/streams/streams_internal.h"
 #include "common/os/memory_budget.h"
-#include "tests/support/stream_threads.h"
+#include "tests/harness/c/stream_threads.h"
 
 #include "msg/join_group.h"
 #include "msg/streams_group_describe.h"

@@ -1,7 +1,7 @@
 /* Static members of streams groups, and what else members tell about themselves: offsets and tags. */
 #include "broker/core/group/streams/streams_internal.h"
 #include "common/os/memory_budget.h"
-#include "tests/support/stream_threads.h"
+#include "tests/harness/c/stream_threads.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "tests/support/topologies.h"
+#include "tests/harness/c/topologies.h"
 
 #include "msg/create_topics.h"
 #include "msg/streams_group_describe.h"
@@ -80,7 +80,7 @@ static const char *repeated(const char *head, const char *format, int count)
     return copy;
 }
 
-/* tests/oracle/StreamsTopologies.java writes the file. STREAMS_TOPOLOGIES may name a longer one. */
+/* tests/histories/kafka/StreamsTopologies.java writes the file. STREAMS_TOPOLOGIES may name a longer one. */
 static void random_topologies_get_the_same_outcome_as_in_kafka(void **state)
 {
     const char *path = getenv("STREAMS_TOPOLOGIES");

@@ -4,13 +4,13 @@
  * for b, and offset 2 is an empty value for c. "[first-last]" precedes a batch's records, with "h" for a
  * delete horizon and "!" for a control batch. */
 #include "broker/core/log/compaction/compaction.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/swap.h"
 #include "protocol/record_batch_builder.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -5,7 +5,7 @@
 #include "broker/core/log/log_tier.h"
 #include "common/minmax.h"
 #include "common/os/memory_budget.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,7 +5,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "common/buf.h"
 #include "common/crc32c.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Leader epochs and where they begin. */
 #include "broker/core/log/files/epoch_cache.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* Creating the directories of many partitions with two syncs. */
 #include "broker/core/log/files/partition_dirs.h"
 #include "broker/core/log/files/partition_metadata.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -2,8 +2,8 @@
 #include "broker/core/log/files/txn_index.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/truncation.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,8 +1,8 @@
 /* What the trash removes, and what it does with a file that cannot be removed. */
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/trash.h"
-#include "tests/support/manual_clock.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/manual_clock.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,14 +1,14 @@
 /* Which logs the cleaner compacts when, and how it handles a log whose compaction fails. */
 #include "broker/core/log/manager/cleaner.h"
-#include "tests/support/manual_clock.h"
+#include "tests/harness/c/manual_clock.h"
 
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "common/minmax.h"
 #include "common/os/memory_budget.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/quiet_manager.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/quiet_manager.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

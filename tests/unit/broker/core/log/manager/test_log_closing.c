@@ -1,8 +1,8 @@
 /* Closing many partitions at once. */
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/manager/log_manager.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,8 +1,8 @@
 /* More partitions than the limit on open files: which files are closed when, and that no data is lost. */
 #include "broker/core/log/files/open_files.h"
 #include "broker/core/log/manager/log_manager.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -2,10 +2,10 @@
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "common/os/workers.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/manual_clock.h"
-#include "tests/support/quiet_manager.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manual_clock.h"
+#include "tests/harness/c/quiet_manager.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <glob.h>
 #include <semaphore.h>

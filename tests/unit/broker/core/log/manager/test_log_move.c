@@ -2,9 +2,9 @@
 #include "broker/core/log/manager/log_move.h"
 
 #include "broker/core/log/manager/log_manager_internal.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/quiet_manager.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/quiet_manager.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -5,7 +5,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/manager/cleaner.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,8 +3,8 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/manager/log_manager.h"
-#include "tests/support/log_fixture.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 #include "broker/core/log/repair/repair.h"
 
 #include "broker/core/log/log_internal.h"
-#include "tests/support/log_fixture.h"
+#include "tests/harness/c/log_fixture.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 #include "broker/core/log/sizing/zero_credit.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <fcntl.h>
 #include <linux/magic.h>

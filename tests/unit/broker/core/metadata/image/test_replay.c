@@ -4,7 +4,7 @@
 #include "broker/core/metadata/image/synced_end.h"
 #include "broker/core/metadata/metadata.h"
 #include "protocol/record_batch_builder.h"
-#include "tests/support/temp_dir.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include "msg/abort_transaction_record.h"
 #include "msg/begin_transaction_record.h"

@@ -1,0 +1,62 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""Three secured nodes show the same status of a queue, and one of them has it in its metrics."""
+from tests.cluster.combined import CombinedCluster
+from tests.cluster.nodes import eventually
+from tests.cluster.scenarios.test_http_workers import SETTINGS
+from tests.cluster.scenarios.test_two_teams import Node
+from tests.harness.penstock import run
+from tests.harness.queue_client import create_queue
+from tests.harness.queue_status import await_counts, figures, in_metrics
+from tests.harness.teams import grant, log_in
+
+COUNTS = [24, 3, 2, 2]
+UNKNOWN = [None] * 4
+
+
+def expect_everywhere() -> None:
+    for node in running:
+        await_counts(node, "mail", COUNTS)
+    eventually(lambda: [found for node in running if (found := in_metrics(node, "mail")[:4]) != UNKNOWN] == [COUNTS])
+
+
+def all_nodes_agree() -> None:
+    queue = create_queue(nodes[1], "mail", partitions=3, replicas=3, lock_ms=600000)
+    create_queue(nodes[1], "single", partitions=3, replicas=1)
+    await_counts(nodes[1], "mail", [0] * 4)
+    queue.put(*({"body": "v", "key": str(key)} for key in range(30)), {"body": "later", "delay_ms": 3600000})
+    await_counts(nodes[1], "mail", [30, 0, 1, 0])
+    jobs = queue.take(7)
+    queue.settle("extend", jobs[:3])
+    queue.settle("release", jobs[3:4], delay_ms=600000)
+    queue.settle("reject", jobs[4:])
+    eventually(lambda: nodes[2].ask("POST", "/queues/mail/redrive", {"count": 1})[1].get("sent") == 1)
+    expect_everywhere()
+
+
+def a_missing_permission_hides_only_its_queue() -> None:
+    def alice_sees_only_mail() -> bool:
+        for node in running:
+            found = [figures(queue)[:4] for queue in node.get("/queues", login="alice:secret")["queues"]]
+            assert found == [COUNTS, UNKNOWN, UNKNOWN], found
+        return True
+
+    assert nodes[1].ask("POST", "/users", {"name": "alice", "password": "secret"})[0] == 201
+    create_queue(nodes[1], "secret", partitions=1)
+    grant(log_in(nodes[1].port, "admin"), "alice", "ALL Topic *", "ALL Group mail", "DESCRIBE_CONFIGS Group *")
+    eventually(alice_sees_only_mail, 60)
+
+
+def new_leaders_need_no_worker_and_a_lost_partition_is_unknown() -> None:
+    running.pop().stop()
+    expect_everywhere()
+    await_counts(nodes[1], "single", UNKNOWN)
+
+
+if __name__ == "__main__":
+    cluster = CombinedCluster()
+    nodes = cluster.brokers = {node_id: Node(cluster, node_id) for node_id in cluster.ports}
+    running = list(nodes.values())
+    for member in running:
+        member.settings += SETTINGS
+    with cluster:
+        run(all_nodes_agree, a_missing_permission_hides_only_its_queue, new_leaders_need_no_worker_and_a_lost_partition_is_unknown)

@@ -1,0 +1,184 @@
+/* A clean shutdown of many partitions, interrupted by a power loss. Records flushed earlier must survive,
+ * and all records must if the clean-shutdown file exists. */
+#include "broker/core/log/files/open_files.h"
+#include "broker/core/log/manager/log_manager.h"
+#include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/quiet_manager.h"
+#include "tests/harness/c/temp_dir.h"
+#include "tests/sim/crash_disk.h"
+#include "tests/sim/inline_workers.h"
+
+#include <fcntl.h>
+#include <ftw.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define CRASHES_DEFAULT 60
+#define PARTITIONS      70 /* enough to be synced together */
+#define FILES_MAX       30
+#define TOPIC           STR_LITERAL("topic")
+
+static const struct uuid topic_id = {{7}};
+
+struct run {
+    struct dice dice;
+    struct log_fixture fixture;
+    const char *image;
+    int64_t end[PARTITIONS];
+    int64_t durable_end[PARTITIONS];
+    unsigned crashes;
+    bool stopped;
+};
+
+static struct log *open_log(const struct log_fixture *fixture, struct log_manager *manager, int32_t partition)
+{
+    struct log_wanted wanted = {.partition = partition};
+
+    log_manager_open(manager, TOPIC, &topic_id, &fixture->config, &wanted, 1);
+    assert_int_equal(wanted.status, PST_OK);
+    return log_manager_find(manager, TOPIC, partition);
+}
+
+static void recover(const struct run *run, enum crash_kind kind)
+{
+    struct log_fixture after = run->fixture;
+    struct log_manager *manager;
+    bool all;
+
+    after.env.files = &unsynced_files;
+    assert_int_equal(workers_new("", 1, &after.workers), PST_OK);
+    after.env.workers = after.env.syncers = after.workers;
+    manager = quiet_manager_new(&after, &run->image, 1, NULL);
+    all = kind == CRASH_KILL || log_manager_was_closed(manager);
+    assert_true(!run->stopped || log_manager_was_closed(manager));
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        after.log = open_log(&after, manager, i);
+        assert_true(log_offsets(after.log).end >= (all ? run->end[i] : run->durable_end[i]));
+        assert_int_equal(log_fixture_read_all(&after), log_offsets(after.log).end);
+    }
+    assert_int_equal(log_manager_close(manager), PST_OK);
+    workers_free(after.workers);
+}
+
+static void crash(struct run *run)
+{
+    enum crash_kind kind = dice_hit(&run->dice, 4) ? CRASH_KILL : CRASH_POWER;
+
+    run->crashes++;
+    crash_disk_image(run->image, kind, &run->dice);
+    recover(run, kind);
+}
+
+static void before_step(void *arg)
+{
+    struct run *run = arg;
+
+    if (dice_hit(&run->dice, 300))
+        crash(run);
+}
+
+static int sync_one(const char *path, const struct stat *info, int type, struct FTW *place)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    (void)info;
+    (void)type;
+    (void)place;
+    assert_true(fd >= 0);
+    assert_int_equal(crash_files.fsync(fd), 0);
+    close(fd);
+    return 0;
+}
+
+static char synced_root[300];
+
+/* Syncs the files first, then the directories. */
+static int sync_everything(int fd)
+{
+    (void)fd;
+    return nftw(synced_root, sync_one, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+static void fill(struct run *run, struct log_manager *manager)
+{
+    struct batch_spec spec = {.count = 1, .timestamp_ms = FIXTURE_NOW_MS, .producer_id = 5};
+
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        struct log *log = open_log(&run->fixture, manager, i);
+        unsigned batches = dice_roll(&run->dice, 6);
+
+        run->fixture.log = log;
+        spec.sequence = 0;
+        for (unsigned k = 0; k < batches; k++, spec.sequence++) {
+            spec.value_bytes = dice_roll(&run->dice, 3000);
+            if (log_append_blocks(log))
+                log_append_prepare(log);
+            log_fixture_append(&run->fixture, &spec);
+            run->end[i] = log_offsets(log).end;
+            if (!dice_hit(&run->dice, 4))
+                continue;
+            assert_int_equal(log_flush(log), PST_OK);
+            run->durable_end[i] = log_offsets(log).end;
+        }
+        run->fixture.log = NULL;
+    }
+}
+
+static unsigned simulate(uint64_t seed, const char *image)
+{
+    struct run *run = calloc(1, sizeof *run);
+    struct log_manager_settings settings;
+    struct log_manager *manager;
+    const char *root;
+    unsigned crashes;
+    char *text;
+
+    assert_non_null(run);
+    run->dice = dice_of(seed);
+    run->image = image;
+    log_fixture_init(&run->fixture);
+    run->fixture.env.files = &crash_files;
+    run->fixture.config.segment_bytes = 5000;
+    root = run->fixture.root;
+    snprintf(synced_root, sizeof synced_root, "%s", root);
+    open_files_set_max(FILES_MAX);
+    crash_disk_begin(root, before_step, run);
+    settings = (struct log_manager_settings){
+        .env = &run->fixture.env, .dirs = &root, .dir_count = 1, .node_id = 1, .sync_all = sync_everything};
+    assert_int_equal(log_manager_new(&settings, &manager, &text), PST_OK);
+    fill(run, manager);
+    assert_int_equal(log_manager_close(manager), PST_OK);
+    run->stopped = true;
+    crash(run);
+    crashes = run->crashes;
+    crash_disk_end();
+    log_fixture_free(&run->fixture);
+    free(run);
+    return crashes;
+}
+
+static void a_stop_that_is_interrupted_loses_nothing(void **state)
+{
+    (void)state;
+    crash_disk_repeat(simulate, CRASHES_DEFAULT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stop_that_is_interrupted_loses_nothing),
+    };
+
+    char *memory = crash_disk_in_memory();
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+
+    temp_dir_remove(memory);
+    return failed;
+}
