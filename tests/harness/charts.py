@@ -4,9 +4,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from tests import ROOT
+from tests.harness.releases import RELEASES
 
 CHART = Path(ROOT, "conf/helm/penstock")
-FIRST_COMMIT = "c1aefc54"
+FIRST_COMMIT = RELEASES["0.4.0"]
 KINDS = {"v1": ["ConfigMap", "PersistentVolumeClaim", "Secret", "Service"], "apps/v1": ["StatefulSet"],
          "networking.k8s.io/v1": ["NetworkPolicy"], "policy/v1": ["PodDisruptionBudget"]}
 

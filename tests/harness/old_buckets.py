@@ -1,8 +1,8 @@
 """Buckets of earlier releases, their data directories, and the code that created them.
 
-`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_buckets NAME...` creates them again, if FOLDER has the programs of c1aefc54, or
-of 21c9f605 for the names that begin with manifests_. Never replace the ones in tests/vectors/buckets, because every later release must
-read them."""
+`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_buckets NAME...` creates them again, if FOLDER has the programs of 0.4.0, of 0.5.0
+for the names that begin with manifests_, or of 0.6.0 for those that begin with format_6_. Never replace the ones in tests/vectors/buckets,
+because every later release must read them."""
 import json
 import os
 import shutil
@@ -28,6 +28,7 @@ VECTORS = os.path.join(ROOT, "tests/vectors/buckets")
 # Nothing may expire, although the files may be years old.
 SETTINGS = ["log.retention.ms=-1", "offsets.retention.minutes=2000000000", "penstock.tier.delete.delay.ms=604800000",
             "super.users=User:ANONYMOUS", AUTHORIZER, "penstock.cluster.id=shop"]
+WITH_QUEUE = "manifests_stopped", "manifests_killed", "format_6_stopped", "format_6_killed"
 State = dict[str, Any]
 
 
@@ -274,13 +275,13 @@ def with_queue(name: str) -> BackedUpBroker:
     return broker
 
 
-def manifests_stopped() -> None:
-    stop_and_pack("manifests_stopped", with_queue("manifests_stopped"))
+def stopped_with_queue(fixture: str) -> None:
+    stop_and_pack(fixture, with_queue(fixture))
 
 
-def manifests_killed() -> None:
+def killed_with_queue(fixture: str) -> None:
     """The broker was restored once, and is killed with an open transaction."""
-    broker = with_queue("manifests_killed")
+    broker = with_queue(fixture)
     broker.stop()
     broker.come_back()
     for topic in "tiered", "orders":
@@ -289,10 +290,12 @@ def manifests_killed() -> None:
     state = state_of(broker)
     broker.wait_for_round()
     broker.kill()
-    pack("manifests_killed", broker, state)
+    pack(fixture, broker, state)
 
 
 if __name__ == "__main__":
-    for maker in stopped, killed, tiered, timelines, strays, undone, rehearsed, clock, grown, cluster, manifests_stopped, manifests_killed:
+    for maker in stopped, killed, tiered, timelines, strays, undone, rehearsed, clock, grown, cluster:
         if maker.__name__ in sys.argv:
             maker()
+    for wanted in set(WITH_QUEUE) & set(sys.argv):
+        (killed_with_queue if wanted.endswith("_killed") else stopped_with_queue)(wanted)

@@ -5,17 +5,26 @@ import subprocess
 
 from tests import ROOT
 
-OLDER_RELEASE, PREVIOUS_RELEASE = "c1aefc54", "21c9f605"
+# No other file names the commit of a release. The releases write formats 1 to 6, in this order. The second one still prints 0.1.0 as its version.
+RELEASES = {"0.1.0": "af1d173", "0.2.0": "6e35cba", "0.3.0": "60a87a8a", "0.4.0": "c1aefc54", "0.5.0": "21c9f605", "0.6.0": "13cff411"}
+# The tests run the programs of these releases. A test that depends on what one release lacks names that version, and not PREVIOUS_RELEASE.
+COMPARED_RELEASES = tuple(RELEASES)[3:]
+PREVIOUS_RELEASE = COMPARED_RELEASES[-1]
 PROGRAMS = ("penstockd", "penstock", "libpenstock.so")
+
+
+def commit_of(name: str) -> str:
+    """All functions of this module take the version of a release in place of a commit."""
+    return RELEASES.get(name, name)
 
 
 def has_commit(commit: str) -> bool:
     """A shallow clone and a source archive lack the earlier commits."""
-    return subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, capture_output=True).returncode == 0
+    return subprocess.run(["git", "cat-file", "-e", commit_of(commit)], cwd=ROOT, capture_output=True).returncode == 0
 
 
 def commit_tree(commit: str) -> str:
-    return os.path.join(ROOT, "build", "commit-" + commit)
+    return os.path.join(ROOT, "build", "commit-" + commit_of(commit))
 
 
 def build_commit(commit: str, programs: tuple[str, ...] = ("penstockd",), optimized: bool = False) -> str:
@@ -28,7 +37,7 @@ def build_commit(commit: str, programs: tuple[str, ...] = ("penstockd",), optimi
     with open(os.path.join(tree, "lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.exists(os.path.join(tree, "unpacked")):
-            archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
+            archive = subprocess.run(["git", "archive", commit_of(commit)], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
             subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
             open(os.path.join(tree, "unpacked"), "w").close()
         # If make runs this test, its variables must not reach the other commit's make.
@@ -39,5 +48,5 @@ def build_commit(commit: str, programs: tuple[str, ...] = ("penstockd",), optimi
 
 
 if __name__ == "__main__":
-    for release in filter(has_commit, (OLDER_RELEASE, PREVIOUS_RELEASE)):
+    for release in filter(has_commit, COMPARED_RELEASES):
         build_commit(release, PROGRAMS)

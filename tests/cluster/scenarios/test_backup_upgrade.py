@@ -73,7 +73,7 @@ def a_broker_without_manifests_is_noticed() -> None:
 if __name__ == "__main__":
     cluster = CombinedCluster(["penstock.tier.url=" + viewer.url, "penstock.tier.backup=true", "penstock.tier.backup.interval.ms=1000",
                                "remote.log.manager.task.interval.ms=200", "log.retention.check.interval.ms=200"])
-    old_program = os.path.join(build_commit("c1aefc54"), "penstockd")
+    old_program = os.path.join(build_commit("0.4.0"), "penstockd")
     for member in cluster.brokers.values():
         member.program = old_program
     with cluster:

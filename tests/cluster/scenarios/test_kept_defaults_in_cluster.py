@@ -12,7 +12,7 @@ from tests.harness.client import Client
 from tests.harness.messages import ask
 from tests.harness.penstock import run
 from tests.harness.permissions import SETTINGS, acl_filter, creation
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+from tests.harness.releases import PROGRAMS, build_commit
 
 DENY = 2
 
@@ -26,9 +26,9 @@ def fill_and_move(port: int, topic: str, source: int, target: Broker, days: int)
     let_retention_run(target, [[target.node_id]])
 
 
-def start_previous_release(node_id: int, *settings: str) -> Broker:
+def start_release_0_5(node_id: int, *settings: str) -> Broker:
     broker = cluster.add(node_id, settings)
-    broker.program = os.path.abspath(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
+    broker.program = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
     return broker.start()
 
 
@@ -55,14 +55,14 @@ def set_denied(broker: Broker, operation: str, is_denied: bool) -> None:
 
 
 def a_broker_that_is_switched_off_holds_nothing_up() -> None:
-    start_previous_release(1).stop()
+    start_release_0_5(1).stop()
     broker = cluster.add(2, [FREQUENT_CHECKS]).start()
     replay_expires(broker)
     broker.stop()
 
 
 def retention_goes_on_without_the_permissions() -> None:
-    old = start_previous_release(1, *SETTINGS)
+    old = start_release_0_5(1, *SETTINGS)
     assert ask(old.client(), "CreateAcls", 3, {"creations": [creation("ALL Cluster", "*")]})["results"][0]["errorCode"] == 0
     for operation in "DESCRIBE_CONFIGS", "ALTER_CONFIGS":
         set_denied(old, operation, True)

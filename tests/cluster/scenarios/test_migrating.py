@@ -199,8 +199,8 @@ def penstock_takes_over_a_directory_and_gives_it_back() -> None:
         follow(go_back, addresses(machine, machine), machine)
         seed.check_and_go_on(commit=False)
 
-        # Release 21c9f605 writes a metadata record on which Kafka's start fails. One start of this build must repair that.
-        earlier = os.path.abspath(os.path.join(build_commit("21c9f605", PROGRAMS), "penstockd"))
+        # Release 0.5.0 writes a metadata record on which Kafka's start fails. One start of this build must repair that.
+        earlier = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
         for command in "%s --set %s --config server.properties" % (shlex.quote(earlier), FREE_HTTP_PORT), START_PENSTOCK, START_KAFKA:
             machine.stop()
             machine.launch(command)

@@ -9,7 +9,7 @@ from tests.harness import penstock
 from tests.harness.admin import create
 from tests.harness.messages import ask
 from tests.harness.mirroring import await_copy, mirror_settings
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+from tests.harness.releases import PROGRAMS, build_commit
 
 PATIENCE = 120
 
@@ -60,7 +60,7 @@ with Cluster() as cluster:
     await_copy(source, first, "orders")
     create(first.client(), "own")
     older = cluster.add(2, [])
-    older.program = os.path.abspath(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
+    older.program = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
     older.start()
     penstock.run(only_ordinary_topics_move_to_it, a_replica_on_it_is_reported, the_copy_can_move_back)
 source.stop()

@@ -8,7 +8,7 @@ from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch
 from tests.harness.messages import ask
 from tests.harness.mirroring import describe, mirror_settings
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+from tests.harness.releases import PROGRAMS, build_commit
 
 POLICY_VIOLATION = 44
 
@@ -23,7 +23,7 @@ def await_copy_of(broker: Broker, topic: str, retention: str, partitions: int) -
 
 def an_older_broker_holds_the_copies_up() -> None:
     second = cluster.add(2, [])
-    program, second.program = second.program, os.path.abspath(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
+    program, second.program = second.program, os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
     second.start()
     for name in ("empty", "live"):
         create(second.client(), name, partitions=[[2]])

@@ -28,7 +28,7 @@ from tests.harness.manual import write
 from tests.harness.node_pem import internal_pem
 from tests.harness.penstock import BUILD, TMP, Broker, run
 from tests.harness.promotion import Machine, free_port_range
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit
 
 SECONDS = 300
 PROGRAM = os.path.join(BUILD, "penstock")
@@ -321,13 +321,13 @@ def keep_only_copied_files(site: Site) -> str:
 
 
 def an_old_cluster_moves_to_the_internal_ca() -> None:
-    if not has_commit(PREVIOUS_RELEASE):
+    if not has_commit("0.5.0"):
         return
     with open(os.path.join(ROOT, "broker/docs/controller.md")) as page:
         changes = re.findall(r"^```text\n(ssl\..*?)^```", page.read(), re.M | re.S)
     assert len(changes) == 3, changes
     with Site("old") as site:
-        subprocess.run([os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstock"), "certs", "-q", site.folder, "--user", "admin",
+        subprocess.run([os.path.join(build_commit("0.5.0", PROGRAMS), "penstock"), "certs", "-q", site.folder, "--user", "admin",
                         "--nodes", site.hosts()], check=True, timeout=SECONDS)
         own = keep_only_copied_files(site)
         site.start({node_id: site.path("node%d.properties" % node_id) for node_id in (1, 2, 3)})

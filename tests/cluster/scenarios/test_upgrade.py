@@ -2,7 +2,7 @@
 """Three combined nodes go from an older build to this one under load, by the procedure of broker/docs/cluster-operations.md.
 
 Each build runs the controller that it bundles. The nodes also go back to an earlier release before the features are raised.
-The argument is the older build's folder or commit. Without one, the test runs for two releases and for an early commit with combined nodes."""
+The argument is the older build's folder or commit. Without one, the test runs for the compared releases and for an early commit with combined nodes."""
 import json
 import os
 import subprocess
@@ -15,9 +15,8 @@ from tests.cluster.load import Writer
 from tests.cluster.nodes import eventually
 from tests.cluster.routes import Routes
 from tests.harness.penstock import BUILD, TMP, run
-from tests.harness.releases import OLDER_RELEASE, PREVIOUS_RELEASE, build_commit
+from tests.harness.releases import COMPARED_RELEASES, PREVIOUS_RELEASE, build_commit
 
-RELEASES = (PREVIOUS_RELEASE, OLDER_RELEASE)
 NEWEST_LEVELS = {"metadata.version": 33, "share.version": 2, "streams.version": 1}
 TOPIC, PARTITIONS = "orders", 3
 
@@ -81,7 +80,8 @@ def the_nodes_go_back_with_the_changes_of_the_new_controllers() -> None:
     penstock("topics", "create", "later", "-r", "3")
     penstock("configs", "set", "-t", "later", "retention.ms=123456789")
     replace_each_node(older)
-    assert not any(map(runs_the_newest_controller, cluster.brokers.values()))
+    if sys.argv[1] != PREVIOUS_RELEASE:  # which bundles the same controller as this build
+        assert not any(map(runs_the_newest_controller, cluster.brokers.values()))
     eventually(lambda: has_whole_quorum(routes, identities), START_SECONDS)
     assert "retention.ms=123456789" in penstock("configs", "describe", "-t", "later")
     wait_for_writes("after going back")
@@ -105,12 +105,13 @@ def the_voters_and_the_records_are_the_same() -> None:
 
 
 if len(sys.argv) == 1:
-    for commit in (*RELEASES, "c00347fc"):
+    for commit in (*COMPARED_RELEASES, "c00347fc"):
         os.mkdir(scratch := os.path.join(TMP, commit))
         subprocess.run([sys.executable, __file__, commit], env=dict(os.environ, PENSTOCK_TMP=scratch), check=True)
     sys.exit()
 older = os.path.abspath(os.path.join(sys.argv[1] if os.path.isdir(sys.argv[1]) else build_commit(sys.argv[1]), "penstockd"))
-back_and_forth = (the_nodes_go_back_with_the_changes_of_the_new_controllers, a_ready_node_lets_the_next_one_stop) if sys.argv[1] in RELEASES else ()
+is_release = sys.argv[1] in COMPARED_RELEASES
+back_and_forth = (the_nodes_go_back_with_the_changes_of_the_new_controllers, a_ready_node_lets_the_next_one_stop) if is_release else ()
 cluster = CombinedCluster()
 # With a longer session, a busy machine does not fence a node that has just become ready.
 settings = ["penstock.http.listener=http://127.0.0.1:0", "min.insync.replicas=2", "broker.session.timeout.ms=9000"]

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""A machine does not take the place of another with its node id. A script is the quorum's leader; tests/cluster/scenarios/test_members.py has a real one."""
+"""A machine does not take the place of another with its node id. A script is the quorum's leader; the scenario test_members.py has a real one."""
 import contextlib
 import os
 import re

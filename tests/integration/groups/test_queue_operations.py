@@ -1,4 +1,4 @@
-"""Purging and pausing a queue, choosing dead letters, and the commands of the previous release."""
+"""Purging and pausing a queue, choosing dead letters, and the commands of release 0.5.0."""
 import json
 import os
 import re
@@ -10,7 +10,7 @@ from tests.harness.penstock import left_out, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.queue_status import await_counts
 from tests.harness.relaying import HOUR
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit
 from tests.harness.share_client import SETTINGS
 from tests.harness.teams import TeamBroker
 
@@ -143,13 +143,13 @@ def workers_and_senders_see_their_queue_but_cannot_empty_it() -> None:
     await_counts(broker, "team", [0, 0, 0, 0])
 
 
-def the_previous_releases_commands_still_work() -> None:
-    if not has_commit(PREVIOUS_RELEASE):
-        left_out("the previous release is not in this clone")
+def the_commands_of_release_0_5_still_work() -> None:
+    if not has_commit("0.5.0"):
+        left_out("release 0.5.0 is not in this clone")
         return
 
     def earlier(line: str, status: int = 0) -> str:
-        done = subprocess.run([os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstock"), "queues", *line.split(), "-b",
+        done = subprocess.run([os.path.join(build_commit("0.5.0", PROGRAMS), "penstock"), "queues", *line.split(), "-b",
                                "127.0.0.1:%d" % broker.port], capture_output=True, text=True, timeout=120)
         assert done.returncode == status, done
         return done.stderr if status else done.stdout
@@ -174,5 +174,5 @@ def the_previous_releases_commands_still_work() -> None:
 broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]).start()
 run(a_purge_spares_only_running_jobs_and_dead_letters, a_purge_reaches_partitions_that_no_worker_has_seen,
     a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen,
-    scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it, the_previous_releases_commands_still_work)
+    scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it, the_commands_of_release_0_5_still_work)
 broker.stop()

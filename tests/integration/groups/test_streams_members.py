@@ -5,7 +5,7 @@ from tests.harness.admin import GROUP, alter, create
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.messages import ask
 from tests.harness.penstock import Broker, run
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit
 from tests.harness.streams_example import SETTINGS, TOPOLOGY
 from tests.harness.streams_protocol import MISSING_CLIENT_TAGS, Member, StreamsClient, settle
 from tests.harness.teams import SECURITY, grant, log_in
@@ -110,7 +110,7 @@ def the_settings_reach_the_members_and_their_offsets_are_described():
     assert (described["taskOffsets"], described["taskEndOffsets"]) == (offsets, offsets[1:])
 
 
-def a_static_member_is_replaced_after_a_kill_and_after_the_previous_release():
+def a_static_member_is_replaced_after_a_kill_and_after_release_0_5():
     def static_member(name, instance):
         return Member(client, "static", name, TOPOLOGY, instanceId=instance, processId=instance)
 
@@ -121,8 +121,8 @@ def a_static_member_is_replaced_after_a_kill_and_after_the_previous_release():
     assert first.stop()["memberEpoch"] == -2
     before = client.streams_describe("static")
     assert [(one["instanceId"], one["memberEpoch"]) for one in before["members"]] == [("one", -2), ("two", other.epoch)]
-    if has_commit(PREVIOUS_RELEASE):
-        restart(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
+    if has_commit("0.5.0"):
+        restart(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
         assert client.streams_describe("static") == before and client.committed("static") == {("words", 0): (1, "")}
     restart()
     successor = static_member("a2", "one")
@@ -137,5 +137,5 @@ create(client, "words", partitions=2)
 create(client, "more")
 run(each_member_is_asked_for_the_description_and_the_latest_is_shown, a_wrong_description_is_refused,
     a_description_is_shown_only_to_those_who_may_see_all_its_topics, the_settings_reach_the_members_and_their_offsets_are_described,
-    a_static_member_is_replaced_after_a_kill_and_after_the_previous_release)
+    a_static_member_is_replaced_after_a_kill_and_after_release_0_5)
 broker.stop()

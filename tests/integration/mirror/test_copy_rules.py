@@ -11,7 +11,7 @@ from tests.harness.client import Client
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.relaying import RelayBroker, read, read_until, values
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit
 from tests.harness.restoring import FREQUENT, BackedUpBroker
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.teams import TeamBroker, grant
@@ -207,11 +207,11 @@ def an_undeleted_copy_is_an_ordinary_topic_without_the_sources_producers():
     broker.stop()
 
 
-def the_previous_release_starts_only_without_copies():
-    if not has_commit(PREVIOUS_RELEASE):
+def release_0_5_starts_only_without_copies():
+    if not has_commit("0.5.0"):
         return
     broker = Broker("older", SMALL).start()
-    newest, older = broker.program, os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd")
+    newest, older = broker.program, os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd")
 
     def assert_older_refuses() -> None:
         broker.program = older
@@ -275,5 +275,5 @@ def the_registry_reads_a_copy_and_refuses_changes():
 run(clients_cannot_change_a_copy, only_a_promotion_opens_a_copy, the_transaction_watch_leaves_a_copy_alone,
     a_lost_end_gets_no_gap_and_consumers_wait_for_it, a_restore_adds_nothing_to_a_copy, a_promoted_log_that_loses_synced_records_forgets_its_producers,
     a_restored_promoted_log_forgets_its_producers, an_undeleted_copy_is_an_ordinary_topic_without_the_sources_producers,
-    the_previous_release_starts_only_without_copies, a_delayed_record_waits_until_its_target_is_promoted,
+    release_0_5_starts_only_without_copies, a_delayed_record_waits_until_its_target_is_promoted,
     the_controllers_of_a_grown_node_get_no_unknown_feature, the_registry_reads_a_copy_and_refuses_changes)

@@ -5,7 +5,7 @@ from tests.harness.admin import GROUP, TOPIC, alter, create
 from tests.harness.batches import Sent
 from tests.harness.penstock import run
 from tests.harness.relaying import RelayBroker, read, read_until, send, values
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit
 from tests.harness.share_client import SETTINGS, Queue, offsets
 
 SHARE, COPY, SOURCE = "penstock.share.filter", "penstock.copy.filter", "penstock.copy.of"
@@ -62,14 +62,14 @@ def a_filtered_topic_waits_at_such_a_record() -> None:
     assert values(read_until(client, "seven", b"last")) == [b"first", b"last"]
 
 
-def the_previous_release_drops_nothing() -> None:
-    if not has_commit(PREVIOUS_RELEASE):
+def release_0_5_drops_nothing() -> None:
+    if not has_commit("0.5.0"):
         return
     condition, newest = ":key = 'user:7'", broker.program
     queue = Queue(broker, "older", {SHARE: condition})
     create(queue.client, "older.copy", {SOURCE: "older", COPY: condition})
     broker.stop()
-    broker.program = os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd")
+    broker.program = os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd")
     broker.start()
     queue.reconnect()
     queue.add_records([(b"user:8", b"other", {}), (b"user:7", b"wanted", {})])
@@ -84,5 +84,5 @@ def the_previous_release_drops_nothing() -> None:
 if __name__ == "__main__":
     broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1"]).start()
     run(both_select_the_same_records, a_bad_or_expensive_condition_is_refused_with_its_remedy, a_group_gets_the_records_that_cannot_be_tested,
-        a_filtered_topic_waits_at_such_a_record, the_previous_release_drops_nothing)
+        a_filtered_topic_waits_at_such_a_record, release_0_5_drops_nothing)
     broker.stop()

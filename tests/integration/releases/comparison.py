@@ -8,11 +8,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.harness.releases import OLDER_RELEASE, PREVIOUS_RELEASE, has_commit
+from tests.harness.releases import COMPARED_RELEASES, has_commit
 
 THIS_BUILD, RIGHT = "this build", "the right result"
-ALL_RELEASES = (OLDER_RELEASE, PREVIOUS_RELEASE, THIS_BUILD)
-LAST_RELEASES = (PREVIOUS_RELEASE, THIS_BUILD)
+OLDER_RELEASE = COMPARED_RELEASES[0]
+ALL_RELEASES = (*COMPARED_RELEASES, THIS_BUILD)
+LAST_RELEASES = ALL_RELEASES[1:]
 LIST = Path(__file__).with_name("differences.toml")
 
 Results = dict[str, dict[str, Any]]  # by the name of the case

@@ -9,8 +9,8 @@ from typing import Any
 from tests.harness.batches import CONTROL, split_batches
 from tests.harness.groups import GroupClient
 from tests.harness.penstock import BUILD, TMP, Broker
-from tests.harness.releases import PROGRAMS, build_commit
-from tests.integration.releases.comparison import OLDER_RELEASE, PREVIOUS_RELEASE, THIS_BUILD, Results
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+from tests.integration.releases.comparison import THIS_BUILD, Results
 
 PATIENCE = 120  # seconds
 TIME = 1700000000000  # of the records that a case prepares
@@ -25,7 +25,7 @@ def programs_of(release: str) -> str:
 
 def home_of(release: str) -> Path:
     """All homes have paths of the same length, so that columns and sizes are equal."""
-    home = Path(TMP, release.replace(" ", "")[:8])
+    home = Path(TMP, release.replace(" ", "-").ljust(len(THIS_BUILD), "-"))
     home.mkdir(exist_ok=True)
     return home
 
@@ -40,9 +40,10 @@ def parse_output(output: bytes) -> Any:
 
 
 def without_later_flags(results: dict[str, Results]) -> dict[str, Results]:
-    """The older release refuses the commands and flags that came after it. Those cases are compared only with the previous release."""
-    return results | {OLDER_RELEASE: {case: result for case, result in results[OLDER_RELEASE].items()
-                                      if result["status"] != USAGE_ERROR or results[PREVIOUS_RELEASE][case]["status"] == USAGE_ERROR}}
+    """A release refuses the commands and flags that came after it. Those cases are compared only with the later releases."""
+    return results | {release: {case: result for case, result in cases.items()
+                                if result["status"] != USAGE_ERROR or results[PREVIOUS_RELEASE][case]["status"] == USAGE_ERROR}
+                      for release, cases in results.items() if release != THIS_BUILD}
 
 
 class Installation(Broker):

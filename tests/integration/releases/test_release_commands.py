@@ -7,8 +7,9 @@ from tests.harness.admin import create
 from tests.harness.batches import Sent, batch_of
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.penstock import wait_for
+from tests.harness.releases import PREVIOUS_RELEASE
 from tests.harness.transactions import Producer
-from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, PREVIOUS_RELEASE, compare, mark_varying, observe
+from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, compare, mark_varying, observe
 from tests.integration.releases.installation import PATIENCE, TIME, USAGE_ERROR, Installation, home_of, without_later_flags
 
 BACKUP = "penstock.tier.backup=true"
@@ -143,7 +144,12 @@ queues list -J  # until="ready":0,"running":0,"delayed":0
 queues describe mail -J
 queues dead-letters mail -J
 queues redrive mail -J
+queues pause mail -J
+queues resume mail -J
+queues discard mail --all -J
+queues purge mail -J
 queues delete mail -J
+mirror status -J
 topics delete orders ledger
 export topics
 nonsense
@@ -203,7 +209,7 @@ def run_cases(release):
     records = [Sent(b"v%d" % number, [("h", b"v")], b"k%d" % number) for number in range(5)]
     assert site.client().produce("orders", batch_of(records, step_ms=1000, timestamp=TIME))[0] == 0
     site.stop()
-    shutil.copytree(bucket, site.home / "bucket")  # c1aefc54's restore takes the bucket from its broker
+    shutil.copytree(bucket, site.home / "bucket")  # 0.4.0's restore takes the bucket from its broker
     results = list(run_lines(site, STOPPED))
     site.settings.remove(BACKUP)  # what the commands say of a running backup depends on its progress
     site.start()

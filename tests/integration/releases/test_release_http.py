@@ -1,6 +1,6 @@
-"""The same HTTP requests with the previous release and this build: the API, queues, the registry and the metrics.
+"""The same HTTP requests with earlier releases and this build: the API, queues, the registry and the metrics.
 
-The requests are those of the previous release's own table, which has one for each of its routes."""
+Each release gets the requests of its own table, which has one for each of its routes. This build gets those of the previous release."""
 import collections
 import json
 import re
@@ -10,8 +10,8 @@ from pathlib import Path
 
 from tests import ROOT
 from tests.harness.penstock import wait_for
-from tests.harness.releases import commit_tree
-from tests.integration.releases.comparison import LAST_RELEASES, PREVIOUS_RELEASE, THIS_BUILD, compare, mark_varying, observe
+from tests.harness.releases import PREVIOUS_RELEASE, commit_tree
+from tests.integration.releases.comparison import LAST_RELEASES, THIS_BUILD, compare, mark_varying, observe
 from tests.integration.releases.installation import PATIENCE, home_of, programs_of
 
 ADMIN, WORKER = "admin:secret", "alice:secret"
@@ -87,8 +87,9 @@ def documented_metrics(tree):
 
 
 def run_cases(release):
-    programs_of(PREVIOUS_RELEASE)
-    table = runpy.run_path(commit_tree(PREVIOUS_RELEASE) + "/tests/harness/http_routes.py")
+    table_release = PREVIOUS_RELEASE if release == THIS_BUILD else release
+    programs_of(table_release)
+    table = runpy.run_path(commit_tree(table_release) + "/tests/harness/http_routes.py")
     broker = table["RouteBroker"](str(home_of(release) / "data"))
     broker.program = programs_of(release) + "/penstockd"
     broker.start().prepare()

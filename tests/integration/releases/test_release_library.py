@@ -1,4 +1,5 @@
-"""C programs that are compiled once, against the previous release, and then run with its libpenstock.so.0 and with this build's."""
+"""C programs that are compiled once, against an earlier release, and then run with its libpenstock.so.0 and with this build's."""
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -6,7 +7,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.penstock import TMP, is_sanitized, wait_for
 from tests.harness.releases import commit_tree, has_commit
-from tests.integration.releases.comparison import LAST_RELEASES, PREVIOUS_RELEASE, compare, observe, skip
+from tests.integration.releases.comparison import LAST_RELEASES, THIS_BUILD, compare, observe, skip
 from tests.integration.releases.installation import PATIENCE, Installation, programs_of
 
 NUMBERS = [b"%02d" % number for number in range(50)]
@@ -15,8 +16,8 @@ RIGHT = {"library_calls": {"status": 0}, "producer": {"status": 0, "stored": [{"
          "exactly_once": {"status": 0, "copied": NUMBERS, "committed": [50]}}
 
 
-def compile_programs():
-    library, client = programs_of(PREVIOUS_RELEASE), Path(commit_tree(PREVIOUS_RELEASE), "client")
+def compile_programs(release):
+    library, client = programs_of(release), Path(commit_tree(release), "client")
     for source in Path(__file__).with_name("library_calls.c"), *client.glob("examples/*.c"):
         subprocess.run(["cc", "-pthread", "-I", client / "include", source, "-L", library, "-lpenstock", "-o", Path(TMP, source.stem)], check=True)
 
@@ -73,11 +74,13 @@ def run_cases(release):
     site = Installation(release)
     results = {case.__name__: case(site) for case in (exported_symbols, library_calls, producer, event_loop, worker_pool, exactly_once)}
     site.stop()
+    shutil.rmtree(site.home)
     return results
 
 
 if is_sanitized():
     skip("plain programs cannot load a library that has a sanitizer")
-if has_commit(PREVIOUS_RELEASE):
-    compile_programs()
-compare("library", observe(run_cases, LAST_RELEASES), RIGHT)
+for earlier in LAST_RELEASES[:-1]:
+    if has_commit(earlier):
+        compile_programs(earlier)
+    compare("library", observe(run_cases, (earlier, THIS_BUILD)), RIGHT)

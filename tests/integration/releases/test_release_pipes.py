@@ -20,7 +20,7 @@ from tests.integration.releases.installation import PATIENCE, Installation
 
 CONSUME = "penstock consume -G $NAME $NAME -o beginning"
 SHORT_INTERVAL = " -X max.poll.interval.ms=20000"  # instead of five minutes
-PAUSE = 35  # seconds; 21c9f605 gives a reader up after 30
+PAUSE = 35  # seconds; 0.5.0 gives a reader up after 30
 JOBS = [b"job-%03d" % number for number in range(200)]
 
 

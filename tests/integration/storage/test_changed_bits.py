@@ -17,7 +17,7 @@ from tests.harness.batches import CONTROL, batch, is_intact, parse_batches, raw_
 from tests.harness.groups import GroupClient, by_partition
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.schemas import Schemas
 from tests.harness.share_client import initialize, topic_id
@@ -432,16 +432,16 @@ def summaries_come_along_in_a_restore_and_a_move():
     node.stop()
 
 
-def the_previous_release_opens_the_directory_and_leaves_no_stale_summary():
-    if not has_commit(PREVIOUS_RELEASE):
-        left_out("going back needs the commit of the previous release")
+def release_0_5_opens_the_directory_and_leaves_no_stale_summary():
+    if not has_commit("0.5.0"):
+        left_out("going back needs the commit of release 0.5.0")
         return
     for ending in "stop", "kill":
         broker.go_back_to(ending)
         healthy = observe(broker.start())
         broker.kill()
         broker.go_back_to(ending)
-        broker.program = os.path.abspath(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
+        broker.program = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
         assert observe(broker.start()) == healthy and not complaints(broker), broker.text(broker.log_offset)
         assert not list(Path(broker.dir).glob("events-0/.summaries*"))
         assert broker.client().delete_records("events", 3) == (0, 3)
@@ -455,4 +455,4 @@ def the_previous_release_opens_the_directory_and_leaves_no_stale_summary():
 broker = Node()
 write_directory(broker)
 run(every_kind_of_file_has_a_case, no_bit_does_harm_after_a_clean_stop, no_bit_does_harm_after_a_kill, no_bit_does_harm_with_two_directories,
-    summaries_come_along_in_a_restore_and_a_move, the_previous_release_opens_the_directory_and_leaves_no_stale_summary)
+    summaries_come_along_in_a_restore_and_a_move, release_0_5_opens_the_directory_and_leaves_no_stale_summary)

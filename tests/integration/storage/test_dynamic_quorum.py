@@ -13,7 +13,7 @@ from tests.harness.penstock import TMP, Broker, run
 from tests.harness.releases import PROGRAMS, build_commit
 
 LEADER_CHANGE = b"\0\0\0\2"
-RELEASE_WITH_VERSION_1 = "21c9f605"
+RELEASE_WITH_VERSION_1 = "0.5.0"
 
 
 def broker_on_kafkas_directory(name: str, faults: bool = False) -> Broker:

@@ -12,7 +12,7 @@ from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.metrics import scrape
 from tests.harness.penstock import TMP, Broker, left_out, run, wait_for
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TieredBroker
 
@@ -180,7 +180,7 @@ def a_restore_brings_the_default_along():
 # ---- data without a record ----
 
 def previous_daemon():
-    return os.path.abspath(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
+    return os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
 
 
 def upgrade(broker, *settings):
@@ -254,8 +254,8 @@ def a_user_who_set_nothing_sees_nothing():
 
 run(a_missing_line_waits_for_the_confirmation, a_written_value_is_obeyed_at_once, a_reload_is_like_a_restart, every_default_that_deletes_is_kept,
     the_record_survives_a_full_disk_and_a_changed_bit, a_restore_brings_the_default_along, deleting_a_dynamic_value_needs_no_confirmation)
-if has_commit(PREVIOUS_RELEASE):
+if has_commit("0.5.0"):
     run(old_records_show_that_the_line_went_missing_in_an_upgrade, old_objects_show_it_too, a_user_who_set_nothing_sees_nothing,
         a_producer_with_an_unset_clock_proves_nothing, a_replay_expires_while_the_store_is_still_checked)
 else:
-    left_out("the upgrade needs the commit of the previous release")
+    left_out("the upgrade needs the commit of release 0.5.0")

@@ -6,7 +6,7 @@ from tests.harness.admin import create
 from tests.harness.batches import raw_batches
 from tests.harness.messages import ask
 from tests.harness.penstock import Broker, left_out, run, wait_for
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit
 from tests.harness.transactions import Producer, fetch, patient, read_committed
 
 STATE, OFFSETS = "__transaction_state", "__consumer_offsets"
@@ -168,11 +168,11 @@ def a_clock_that_is_behind_after_the_power_loss_changes_nothing():
 
 
 def a_change_of_release_after_a_kill_is_no_power_loss():
-    """The machine has lost power long ago, and the previous release has noted the time."""
-    if not has_commit(PREVIOUS_RELEASE):
-        left_out("the upgrade needs the commit of the previous release")
+    """The machine has lost power long ago, and release 0.5.0 has noted the time."""
+    if not has_commit("0.5.0"):
+        left_out("the upgrade needs the commit of release 0.5.0")
         return
-    previous = os.path.abspath(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
+    previous = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
     broker = Broker("releases", ["transaction.state.log.num.partitions=1"])
     broker.program = previous
     create(broker.start().client(), "t")

@@ -8,7 +8,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.penstock import run, wait_for
-from tests.harness.releases import OLDER_RELEASE, build_commit
+from tests.harness.releases import build_commit
 from tests.harness.restoring import flipped
 from tests.harness.stores import KEY_CHECK, S3Mock
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS
@@ -149,7 +149,7 @@ def test_the_files_of_the_bucket_move_with_the_metadata():
 def test_a_downgrade_leaves_one_history():
     broker = CopyingBroker("downgraded", [WEEK]).start_with_table(NEVER_CLEANED, 3)
     broker.stop_completely()
-    broker.program = os.path.join(build_commit(OLDER_RELEASE), "penstockd")
+    broker.program = os.path.join(build_commit("0.4.0"), "penstockd")
     create(broker.start().client(), "later")
     wanted = broker.fill("later", 2)
     broker.stop_completely()

@@ -9,7 +9,7 @@ from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch, parse_batches
 from tests.harness.copying import COMPACTED
 from tests.harness.penstock import BUILD, run, wait_for
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+from tests.harness.releases import PROGRAMS, build_commit
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL
@@ -274,7 +274,7 @@ def test_positions_and_job_states_outlast_compaction_during_an_outage():
     broker.kill()
 
 
-def test_the_previous_release_goes_on_with_such_a_bucket():
+def test_release_0_5_goes_on_with_such_a_bucket():
     broker = BackedUpBroker("back", SELDOM).start()
     for topic in "stays", "goes":
         create(broker.client(), topic)
@@ -282,7 +282,7 @@ def test_the_previous_release_goes_on_with_such_a_bucket():
     assert broker.client().delete_topic("goes") == 0
     wait_until_saved(broker)
     broker.stop()
-    old = build_commit(PREVIOUS_RELEASE, PROGRAMS)
+    old = build_commit("0.5.0", PROGRAMS)
     broker.program = os.path.join(old, "penstockd")
     wanted += broker.start().fill("stays", 1)
     broker.stop()
@@ -301,4 +301,4 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
     test_the_last_of_several_deleted_topics_comes_back, test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure,
     test_folders_that_are_removed_during_an_outage_never_reach_the_bucket, test_positions_and_job_states_outlast_compaction_during_an_outage,
-    test_an_erasure_waits_for_the_latest_deletions, test_the_previous_release_goes_on_with_such_a_bucket)
+    test_an_erasure_waits_for_the_latest_deletions, test_release_0_5_goes_on_with_such_a_bucket)

@@ -1,8 +1,7 @@
-"""Buckets of the first release with manifests still serve, verify and restore, however old they are."""
-from tests.harness.old_buckets import records_of, state_of, unpack
+"""The buckets and data directories of the releases with manifests still serve, verify and restore, however old they are."""
+from tests.harness.old_buckets import WITH_QUEUE, records_of, state_of, unpack
 from tests.harness.penstock import run
 
-FIXTURES = "manifests_stopped", "manifests_killed"
 AGE_DAYS = 1000
 
 
@@ -13,7 +12,7 @@ def check_contents(broker, state):
 
 
 def test_an_upgraded_broker_serves_and_continues_its_bucket():
-    for fixture in FIXTURES:
+    for fixture in WITH_QUEUE:
         broker, state = unpack(fixture, "upgraded-" + fixture, age_days=AGE_DAYS)
         check_contents(broker.start(), state)
         broker.stop()
@@ -25,7 +24,8 @@ def test_an_upgraded_broker_serves_and_continues_its_bucket():
 
 
 def test_a_restore_gives_everything_back():
-    for fixture, flags in zip(FIXTURES, ([], ["--download"])):
+    for fixture in WITH_QUEUE:
+        flags = ["--download"] if fixture.endswith("_killed") else []
         broker, state = unpack(fixture, "restored-" + fixture, age_days=AGE_DAYS)
         broker.look("verify")
         broker.come_back(*flags)
