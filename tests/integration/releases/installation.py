@@ -41,9 +41,12 @@ def parse_output(output: bytes) -> Any:
 
 def without_later_flags(results: dict[str, Results]) -> dict[str, Results]:
     """A release refuses the commands and flags that came after it. Those cases are compared only with the later releases."""
-    return results | {release: {case: result for case, result in cases.items()
-                                if result["status"] != USAGE_ERROR or results[PREVIOUS_RELEASE][case]["status"] == USAGE_ERROR}
-                      for release, cases in results.items() if release != THIS_BUILD}
+    later = {case for case, result in results[PREVIOUS_RELEASE].items() if result["status"] != USAGE_ERROR}
+    compared = {}
+    for release, cases in results.items():  # the oldest comes first
+        later -= {case for case, result in cases.items() if result["status"] != USAGE_ERROR}
+        compared[release] = {case: result for case, result in cases.items() if case not in later}
+    return compared
 
 
 class Installation(Broker):

@@ -9,6 +9,7 @@ from pathlib import Path
 from tests import ROOT
 from tests.clients.install import Skip, conda_programs
 from tests.harness.charts import CHART, parent_of, parse_objects
+from tests.harness.releases import commit_of
 from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, THIS_BUILD, compare, mark_varying, observe, skip
 from tests.integration.releases.installation import home_of
 
@@ -52,7 +53,7 @@ RIGHT = {case: {"status": 0, "objects": {"StatefulSet shop": {}}}
 def chart_of(release):
     if release == THIS_BUILD:
         return CHART
-    archive = subprocess.check_output(["git", "archive", release, "conf/helm", "conf/prometheus"], cwd=ROOT)
+    archive = subprocess.check_output(["git", "archive", commit_of(release), "conf/helm", "conf/prometheus"], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", home_of(release)], input=archive, check=True)
     return home_of(release) / "conf/helm/penstock"
 
