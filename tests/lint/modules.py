@@ -28,6 +28,7 @@ PARTS = {
     "broker/core/request/session.h": "broker/core/request/call.h",
     "broker/core/log/files/active_index.h": "broker/core/log/files/segment.h",
     "broker/core/log/files/listing.h": "broker/core/log/files/segment.h",
+    "broker/core/log/log_state.h": "broker/core/log/log.h",
     "broker/core/metadata/image/image_entries.h": "broker/core/metadata/image/image.h",
     "broker/core/metadata/local.h": "broker/core/metadata/metadata.h",
     "broker/core/metadata/quorum.h": "broker/core/metadata/metadata.h",

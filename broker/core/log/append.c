@@ -121,19 +121,29 @@ enum pst_status log_note_epoch(struct log *log, int32_t epoch, int64_t offset)
     return status;
 }
 
-static void fail_write(struct log *log, struct log_append *append, enum pst_status status)
+enum append_outcome append_fail(struct log *log, enum pst_status status, const char **ret_text)
 {
+    *ret_text = NULL;
+    if (status == PST_AGAIN)
+        return APPEND_MOVING;
+    if (status == PST_NOMEM || status == PST_FULL) /* out of memory, or too many leader epochs */
+        return APPEND_NOMEM;
     if (status == PST_NOSPACE) {
         log_dir_note_no_space(log->dir);
-        append_refuse(append, APPEND_NO_SPACE, "no space left on the device");
-        return;
+        *ret_text = "no space left on the device";
+        return APPEND_NO_SPACE;
     }
-    if (status == PST_NOMEM || status == PST_FULL) { /* out of memory, or too many leader epochs */
-        append_refuse(append, APPEND_NOMEM, NULL);
-        return;
-    }
-    log_fail(log, "append", status);
-    append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
+    if (status != PST_OFFLINE)
+        log_fail(log, "append", status);
+    *ret_text = "the log directory is offline after an I/O error";
+    return APPEND_OFFLINE;
+}
+
+static void fail_write(struct log *log, struct log_append *append, enum pst_status status)
+{
+    enum append_outcome outcome = append_fail(log, status, &append->text);
+
+    append_refuse(append, outcome, append->text);
 }
 
 static void update_producers(struct log *log, struct segment *segment, const struct append_batch *batch)
@@ -293,7 +303,7 @@ enum pst_status append_make_room(struct log *log, const struct record_batch_info
         return status == PST_OK ? PST_AGAIN : status;
     }
     if (append_roll_is_due(log, info, log_active(log)->size_bytes, base_offset, 0))
-        status = log_roll(log);
+        status = log_roll_at(log, log->end_offset);
     if (status == PST_OK)
         status = segment_ready(log_active(log));
     if (status == PST_OK)
@@ -340,16 +350,13 @@ static void postpone_batches(const struct append_batch *batches, unsigned count)
     }
 }
 
-/* Checks the batch against the log's state. Returns false, with the outcome set, if it is not to be
- * appended. */
+/* Checks the batch against the log's role, writer and producers. Returns false, with the outcome set, if it
+ * is not to be appended. */
 static bool check_state(struct log *log, struct append_batch *batch)
 {
     struct log_append *append = batch->append;
 
-    if (log->offline || log->deleted) {
-        append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
-    } else if (log->role == LOG_FOLLOWER ||
-               (log->role == LOG_LEADER && append->leader_epoch != log->leader_epoch)) {
+    if (log->role == LOG_FOLLOWER || (log->role == LOG_LEADER && append->leader_epoch != log->leader_epoch)) {
         append_refuse(append, APPEND_STALE_LEADER, "the partition has another leader or a new leader epoch");
     } else if (append->leader_epoch >= 0 && append->leader_epoch < epoch_cache_latest(log->epochs)) {
         /* Recovery would truncate a batch whose leader epoch falls. */
@@ -408,9 +415,13 @@ static unsigned append_next(struct log *log, struct append_batch *batches, unsig
 {
     struct append_batch *first = &batches[0];
     bool from_client = first->append->origin == APPEND_FROM_CLIENT;
-    enum pst_status status;
+    enum pst_status status = log_permit(log, LOG_APPEND);
 
-    if (log->paused || log->truncating || log->gap_sealing || log->end.is_short) {
+    if (status == PST_OFFLINE) {
+        fail_write(log, first->append, status);
+        return 1;
+    }
+    if (status != PST_OK) {
         postpone_batches(batches, count);
         return count;
     }
@@ -518,7 +529,7 @@ static unsigned append_together(struct log *log, const struct log_config *config
 void log_append(struct log *log, struct log_append *appends, unsigned count)
 {
     int64_t start_offset = log_offsets(log).start;
-    bool paused = atomic_load_explicit(&log->paused, memory_order_relaxed);
+    bool paused = log_is_paused(log);
     unsigned done = 0;
     struct log_config config;
 

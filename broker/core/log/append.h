@@ -41,6 +41,9 @@ void append_refuse_for_memory(struct log_append *append, enum pst_status status)
 /* Records that the batch was not appended. `text` is a static string, or NULL if the outcome says enough. */
 void append_refuse(struct log_append *append, enum append_outcome outcome, const char *text);
 
+/* Returns the outcome and the text for a failed step. An I/O error takes the log offline. */
+enum append_outcome append_fail(struct log *log, enum pst_status status, const char **ret_text);
+
 /* ---- steps shared by append.c and append_replicated.c; the caller holds append_lock ---- */
 
 /* Whether a batch that would be written at `position` needs a new segment. `joined` batches precede it in

@@ -85,21 +85,6 @@ static size_t check_received(struct log_replicated *append, int64_t end_offset, 
     return (size_t)(rest.at - append->bytes);
 }
 
-static void fail_replicated(struct log *log, struct log_replicated *append, enum pst_status status)
-{
-    if (status == PST_NOSPACE) {
-        log_dir_note_no_space(log->dir);
-        refuse_replicated(append, APPEND_NO_SPACE, "no space left on the device");
-    } else if (status == PST_AGAIN) {
-        refuse_replicated(append, APPEND_MOVING, NULL);
-    } else if (status == PST_NOMEM || status == PST_FULL) {
-        refuse_replicated(append, APPEND_NOMEM, NULL);
-    } else {
-        log_fail(log, "append", status);
-        refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
-    }
-}
-
 /* Reserves the producer state for the batch and records its leader epoch. The producer checks refuse
  * nothing, because the leader has run them. The caller holds append_lock. */
 static enum pst_status expect_batch(struct log *log, const uint8_t *bytes, struct append_batch *batch)
@@ -196,14 +181,14 @@ static bool takes_own_batches(const struct log *log, const struct log_replicated
 /* Whether the log's state allows these batches to be appended. The caller holds append_lock. */
 static bool follows_end(struct log *log, struct log_replicated *append, const struct record_batch_info *first)
 {
+    enum pst_status status = log_permit(log, LOG_REPLICATE);
+
     if (!append->is_own)
         log_forget_empty_epochs(log);
     if (append->is_own && !takes_own_batches(log, append)) {
         refuse_replicated(append, APPEND_STALE_LEADER, "the partition is open, or has a new leader epoch");
-    } else if (log->paused || log->truncating) {
-        refuse_replicated(append, APPEND_MOVING, NULL);
-    } else if (log->offline || log->deleted) {
-        refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
+    } else if (status != PST_OK) {
+        append->outcome = append_fail(log, status, &append->text);
     } else if (first->base_offset < log->end_offset) {
         refuse_replicated(append, APPEND_INVALID_RECORD, "the batches do not follow the end of the log");
     } else if (first->leader_epoch >= 0 && first->leader_epoch < epoch_cache_latest(log->epochs)) {
@@ -274,7 +259,7 @@ void log_append_replicated(struct log *log, struct log_replicated *append)
     rest.end = rest.at + check_received(append, log->end_offset, log_latest_epoch(log));
     spare_reserve(log, append, &rest);
     if (next_received(&rest, &first)) {
-        status = log->gap_sealing ? PST_AGAIN : undo_unsealed_gap(log);
+        status = log_is_in(log, LOG_SEALING_GAP) ? PST_AGAIN : undo_unsealed_gap(log);
         if (status == PST_OK && !append->is_own && begins_earlier(log, &first))
             status = log_restart(log, first.base_offset);
         log_append_prepare(log);
@@ -285,10 +270,12 @@ void log_append_replicated(struct log *log, struct log_replicated *append)
             status = append_run(log, &rest, &flush);
         pthread_mutex_unlock(&log->append_lock);
         if (status != PST_OK)
-            fail_replicated(log, append, status);
+            append->outcome = append_fail(log, status, &append->text);
     }
-    if (flush && log_flush(log) != PST_OK)
-        fail_replicated(log, append, PST_OFFLINE);
+    if (flush && log_flush(log) != PST_OK) {
+        log_fail(log, "append", PST_OFFLINE);
+        append->outcome = append_fail(log, PST_OFFLINE, &append->text);
+    }
     append->end_offset = log->end_offset;
 }
 

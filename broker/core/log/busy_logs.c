@@ -45,7 +45,7 @@ static bool has_no_work(const struct log *log)
     return log->window == NULL && log->recent_from == end && log->first_unstable < 0 &&
            (log->high_watermark < 0 || log->high_watermark == end) &&
            (log->unflushed_since_ms == 0 || log_flush_interval_ms(log) == INT64_MAX) &&
-           !log->manifest.is_stale && !log->had_damage && !log->end.is_short;
+           !log->manifest.is_stale && !log->had_damage && !log_is_in(log, LOG_SHORT);
 }
 
 bool log_is_at_rest(struct log *log)

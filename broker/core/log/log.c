@@ -36,7 +36,7 @@ void log_fail(struct log *log, const char *operation, enum pst_status status)
 {
     char text[512];
 
-    if (atomic_exchange(&log->offline, true))
+    if (!log_enter(log, LOG_OFFLINE))
         return;
     snprintf(text, sizeof text, "%s of %s failed: %s", operation, log->path, pst_status_text(status));
     LOG_ERROR("log.offline", "path=%s operation=\"%s\" reason=\"%s\"", log->path, operation,
@@ -449,6 +449,7 @@ bool log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
     char from[DISCARDED_PATH_BYTES];
     char to[DISCARDED_PATH_BYTES];
 
+    ASSERT(log_may_finish(log, LOG_REWRITE));
     format_discarded_path(log, base_offset, suffix, "", from);
     format_discarded_path(log, base_offset, suffix, DELETED_FILE_SUFFIX, to);
     if (strcmp(suffix, ".log") == 0)
@@ -491,9 +492,9 @@ static void discard_segment_files(struct log *log, int64_t base_offset)
 {
     static const char *const suffixes[] = {".index", ".timeindex", ".txnindex", ".snapshot"};
 
-    if (log->offline || !log_discard_file(log, base_offset, ".log"))
+    if (log_is_offline(log) || !log_discard_file(log, base_offset, ".log"))
         return;
-    for (size_t k = 0; k < sizeof suffixes / sizeof suffixes[0] && !log->offline; k++)
+    for (size_t k = 0; k < sizeof suffixes / sizeof suffixes[0] && !log_is_offline(log); k++)
         log_discard_file(log, base_offset, suffixes[k]);
 }
 
@@ -513,7 +514,8 @@ void log_discard_leftovers(struct log *log)
     struct segment_listing listing;
     int64_t first_offset;
 
-    if (!log->has_leftover_segments || log->paused || listing_read(log->path, &listing) != PST_OK)
+    if (!log->has_leftover_segments || !log_may(log, LOG_REWRITE) ||
+        listing_read(log->path, &listing) != PST_OK)
         return;
     first_offset = first_base_offset(log);
     log->has_leftover_segments = false;
@@ -581,12 +583,6 @@ struct log_dir *log_dir_of(const struct log *log)
     return log->dir;
 }
 
-bool log_is_offline(const struct log *log)
-{
-    return atomic_load_explicit(&log->offline, memory_order_relaxed) ||
-           (log->dir != NULL && log_dir_is_offline(log->dir));
-}
-
 bool log_is_closed(const struct log *log)
 {
     return atomic_load(&log->is_closed);
@@ -595,11 +591,6 @@ bool log_is_closed(const struct log *log)
 enum mirror_stage log_mirror_stage(const struct log *log)
 {
     return (enum mirror_stage)atomic_load(&log->mirror);
-}
-
-bool log_is_paused(const struct log *log)
-{
-    return atomic_load(&log->paused);
 }
 
 /* ---- epochs and producers ---- */
@@ -664,7 +655,7 @@ void log_expire_producers(struct log *log)
     int64_t now_ms = clock_wall_ms(log->env.clock);
     bool more = true;
 
-    while (more && !log->stopping) {
+    while (more && log_may(log, LOG_SCAN)) {
         pthread_mutex_lock(&log->append_lock);
         more = producer_state_expire(log->producers, now_ms, EXPIRE_STEP_MAX);
         pthread_mutex_unlock(&log->append_lock);
@@ -718,10 +709,13 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
     if (offset > log_offsets(log).start && offset <= log->end_offset) {
         log_advance_start(log, offset);
         log->closed_end = -1;
-        while (count + 1 < log->segment_count && log->segments[count + 1]->base_offset <= offset)
+        /* A paused log keeps its files, and the move passes the new start on to the copy. */
+        while (log_may(log, LOG_REWRITE) && count + 1 < log->segment_count &&
+               log->segments[count + 1]->base_offset <= offset)
             log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->segments[count++]->size_bytes);
         below = log_take_front(log, count);
-        must_save = (log->config.schedules || log->remote.start >= 0) && below == NULL;
+        must_save = (log->config.schedules || log->remote.start >= 0) && below == NULL &&
+                    log_may_finish(log, LOG_SAVE);
     }
     *ret_start = log_offsets(log).start;
     pthread_mutex_unlock(&log->append_lock);
@@ -748,6 +742,7 @@ enum pst_status log_write_snapshot(struct log *log, int64_t offset)
     enum pst_status status;
     struct buf snapshot;
 
+    ASSERT(log_may_finish(log, LOG_SAVE));
     buf_init(&snapshot, PRODUCER_SNAPSHOT_BYTES_MAX);
     status = producer_snapshot_encode(log->producers, &snapshot);
     if (status == PST_OK)
@@ -783,7 +778,7 @@ enum pst_status log_pause(struct log *log)
     struct window *window;
 
     pthread_mutex_lock(&log->append_lock);
-    atomic_store(&log->paused, true);
+    log_enter(log, LOG_PAUSING);
     window = window_take(log);
     pthread_mutex_unlock(&log->append_lock);
     wait_for_jobs(log);
@@ -795,6 +790,8 @@ enum pst_status log_pause(struct log *log)
         status = PST_OFFLINE;
     else if (log->closed_end != log->end_offset)
         status = settle_files(log);
+    log_enter(log, LOG_PAUSED);
+    log_leave(log, LOG_PAUSING);
     if (status == PST_OK)
         log->closed_end = log->end_offset;
     else
@@ -804,9 +801,9 @@ enum pst_status log_pause(struct log *log)
 
 void log_resume(struct log *log)
 {
+    log_leave(log, LOG_STOPPING);
+    log_leave(log, LOG_PAUSED);
     pthread_mutex_unlock(&log->files_lock);
-    atomic_store(&log->stopping, false);
-    atomic_store(&log->paused, false);
 }
 
 void log_retire(struct log *log)
@@ -820,12 +817,11 @@ enum pst_status log_close(struct log *log)
 
     wait_for_jobs(log);
     window_close(window_take(log));
-    if (!log->paused)
-        log_refresh_manifest(log);
+    log_refresh_manifest(log);
     if (log_is_offline(log))
         status = PST_OFFLINE;
     /* An unchanged log writes nothing: thousands of idle logs may close at once. */
-    else if (!log->paused && log->closed_end != log->end_offset)
+    else if (log_may(log, LOG_SAVE) && log->closed_end != log->end_offset)
         status = settle_files(log);
     log_free(log);
     return status;
@@ -836,7 +832,7 @@ enum pst_status log_delete(struct log *log)
     char *to = log_dir_unique_path(log->path, DELETED_DIR_SUFFIX);
     enum pst_status status = to == NULL ? PST_NOMEM : PST_OK;
 
-    atomic_store(&log->deleted, true);
+    log_enter(log, LOG_DELETED);
     wait_for_jobs(log);
     if (status == PST_OK && set_aside_rename(log->env.files, log->path, to) != 0)
         status = pst_status_of_errno(errno);

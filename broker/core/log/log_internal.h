@@ -10,6 +10,7 @@
 #include "broker/core/log/files/producer_state.h"
 #include "broker/core/log/files/segment.h"
 #include "broker/core/log/log.h"
+#include "broker/core/log/log_state.h"
 #include "broker/core/log/producer_checkpoints.h"
 #include "broker/core/log/sizing/append_rate.h"
 #include "broker/core/log/sizing/zero_credit.h"
@@ -74,7 +75,6 @@ struct remote_part {
 
 /* What is known about offsets beyond the log's end (lost_end.h). The flags without _Atomic are constant. */
 struct end_state {
-    _Atomic bool is_short;
     _Atomic bool awaits_backup;
     bool is_only_copy; /* the log has no other replica */
     bool has_lost_folder;
@@ -143,7 +143,7 @@ struct log {
      * begin there, because that file may end in zeros. Written under state_lock. */
     _Atomic int64_t unsealed_from;
     struct list seals;                /* queued seal jobs, in order; state_lock */
-    _Atomic int64_t unsealed_gap_end; /* where the gap of gap_sealing ends; 0 once the seal has succeeded */
+    _Atomic int64_t unsealed_gap_end; /* where the gap of LOG_SEALING_GAP ends; 0 after a good seal */
     _Atomic int64_t size_bytes;
     _Atomic int64_t ttl_ms;         /* a copy of config.ttl_ms that needs no lock */
     _Atomic int64_t unexpired_from; /* with a TTL: the first record that is young enough; see log_fetch.c */
@@ -154,14 +154,12 @@ struct log {
     _Atomic int64_t cleaned_offset; /* compacted below this offset; -1: never. Written by compaction */
     _Atomic int64_t cleaning_end;   /* the last compaction has used the records below it to remove others */
     _Atomic int64_t unflushed_since_ms; /* 0: nothing unsynced */
+    _Atomic unsigned states;            /* a bit for each enum log_state */
     /* the active segment's file may be closed; written under append_lock */
     _Atomic bool active_closed;
-    _Atomic bool mapped; /* the last batch was copied into the window; written under append_lock */
-    _Atomic bool offline;
+    _Atomic bool mapped;        /* the last batch was copied into the window; written under append_lock */
     _Atomic bool is_closed;     /* as in `config` */
     _Atomic uint8_t mirror;     /* likewise */
-    _Atomic bool paused;        /* a move refuses appends for a few milliseconds; written under append_lock */
-    _Atomic bool truncating;    /* a truncation refuses appends; written under append_lock */
     _Atomic bool holds_history; /* see log_hold_history */
     _Atomic bool all_in_sync;   /* see log_set_all_in_sync */
     _Atomic unsigned
@@ -169,12 +167,7 @@ struct log {
     _Atomic bool had_damage; /* some segment was marked as damaged since the log was opened */
     _Atomic bool has_damage_reports; /* a segment may have a report; written under state_lock */
     _Atomic bool repaired;           /* a repair has completed since log_take_repaired */
-    _Atomic bool deleted;
-    _Atomic bool stopping; /* the log is about to be closed or deleted, so long jobs end early */
-    /* Recovery drops the segments after a gap in the offsets unless the segment before the gap is sealed.  So
-     * after log_roll_at has left a gap, appends are refused until the seal has ended. */
-    _Atomic bool gap_sealing;
-    _Atomic bool trimming; /* set under append_lock and trim_lock */
+    _Atomic bool trimming;           /* set under append_lock and trim_lock */
     _Atomic bool is_busy;
     bool window_closing; /* append_lock; a worker is about to trim the active segment */
     bool epochs_unsaved; /* state_lock; the file lacks epochs that the batches above recovery_point have */
@@ -239,9 +232,11 @@ void log_settle_txns(struct log *log);
 /* Copies the role, the high watermark and the transactions' guards from the paused log that this log
  * replaces. Call it before the log is shared. */
 void log_inherit_role(struct log *log, struct log *before);
-/* Starts a new segment at the end offset and has the old one sealed. The caller holds append_lock. */
+/* Starts a new segment at the end offset and has the old one sealed. Fails like log_permit, or with the
+ * disk's error. The caller holds append_lock. */
 MUST_CHECK enum pst_status log_roll(struct log *log);
-/* Like log_roll, but the new segment starts at `base_offset`, and the log end moves up to it. */
+/* Like log_roll, but the new segment starts at `base_offset`, and the log end moves up to it. It is a step of
+ * an append or a truncation, which has checked the state. */
 MUST_CHECK enum pst_status log_roll_at(struct log *log, int64_t base_offset);
 /* Cancels the queued seals of segments that end above `end`, which a truncation has changed. The caller
  * holds both locks and seal_lock. */

@@ -123,6 +123,7 @@ static enum pst_status try_to_save(struct log *log, const struct segment *replac
     enum pst_status remote_status = log_save_remote_start(log);
     bool is_whole = false;
 
+    ASSERT(log_may_finish(log, LOG_SAVE));
     if (remote_status == PST_IO)
         return PST_IO;
     atomic_store(&log->manifest.is_stale, false);
@@ -195,11 +196,11 @@ void log_refresh_manifest(struct log *log)
 {
     enum pst_status status;
 
-    if (!log->manifest.is_stale || log->deleted || log_is_offline(log))
+    if (!log->manifest.is_stale || !log_may(log, LOG_SAVE))
         return;
     log_flush_sealed(log, sealed_end_offset(log)); /* recovery seals segments without a flush */
     pthread_mutex_lock(&log->files_lock);
-    status = log_is_offline(log) ? PST_OFFLINE : try_to_save(log, NULL, 0, false);
+    status = log_may(log, LOG_SAVE) ? try_to_save(log, NULL, 0, false) : PST_OK;
     pthread_mutex_unlock(&log->files_lock);
     if (status == PST_IO) /* after other errors the old manifest is still true */
         log_fail(log, "saving the manifest", status);
@@ -247,7 +248,7 @@ void log_check_files(struct log *log)
 {
     bool has_more = true;
 
-    for (unsigned i = 0; has_more && !log->stopping && !log_is_offline(log); i++) {
+    for (unsigned i = 0; has_more && log_may(log, LOG_SCAN); i++) {
         struct segment *segment;
 
         pthread_mutex_lock(&log->files_lock); /* keeps the segment in the list */
@@ -385,7 +386,7 @@ void log_note_skipped_start(struct log *log, int64_t offset)
     buf_init(&text, 64);
     buf_printf(&text, "%" PRId64 "\n", offset);
     pthread_mutex_lock(&log->files_lock);
-    if (log->deleted)
+    if (!log_may(log, LOG_SAVE))
         buf_free(&text);
     else if (text_file_save(log->env.files, log->path, SKIPPED_START_FILE, &text) == PST_IO)
         log_fail(log, "saving " SKIPPED_START_FILE, PST_IO);

@@ -50,15 +50,13 @@ bool log_upload_lags(struct log *log, int64_t offset)
 
 enum pst_status log_roll_below(struct log *log, int64_t offset)
 {
-    enum pst_status status = PST_OK;
+    enum pst_status status = log_permit(log, LOG_ROLL);
 
-    if (log_is_offline(log) || log->deleted)
-        return PST_OFFLINE;
+    if (status != PST_OK)
+        return status;
     log_append_prepare(log);
     pthread_mutex_lock(&log->append_lock);
-    if (log->truncating || log->paused)
-        status = PST_AGAIN;
-    else if (log_active(log)->base_offset < offset && log_active(log)->size_bytes > 0)
+    if (log_active(log)->base_offset < offset && log_active(log)->size_bytes > 0)
         status = log_roll(log);
     pthread_mutex_unlock(&log->append_lock);
     if (status == PST_IO)

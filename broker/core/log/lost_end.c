@@ -28,7 +28,7 @@ void log_note_reached(struct log *log, int64_t offset)
     if (!log->end.is_only_copy || offset <= log_reached_offset(log) || offset > REACHED_OFFSET_MAX)
         return;
     atomic_store(&log->end.reached_offset, offset);
-    atomic_store(&log->end.is_short, true);
+    log_enter(log, LOG_SHORT);
 }
 
 enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path, bool is_reported)
@@ -81,7 +81,7 @@ void log_check_end(struct log *log, const struct log_opening *opening, int64_t n
     log_note_reached(log, opening->log_start_checkpoint);
     /* The checkpoints may be gone with the folder, and then only the backup knows of its records. */
     if ((opening->has_lost_folder || end->is_unknown) && end->is_only_copy)
-        atomic_store(&end->is_short, true);
+        log_enter(log, LOG_SHORT);
     if (log_is_short(log) && !end->is_unknown && has_lost_track_of_end(log, opening)) {
         end->is_unknown = true;
         /* If the disk refuses the file, this run still leaves the gap. */
@@ -117,7 +117,7 @@ bool log_lost_last_file(const struct log *log)
 
 bool log_is_short(const struct log *log)
 {
-    return atomic_load_explicit(&log->end.is_short, memory_order_acquire);
+    return log_is_in(log, LOG_SHORT);
 }
 
 int64_t log_reached_offset(const struct log *log)
@@ -271,7 +271,7 @@ enum pst_status log_settle_end(struct log *log)
         status = text_file_remove(log->env.files, log->path, UNKNOWN_END_FILE);
     if (status == PST_OK) {
         atomic_store(&log->end.reached_offset, 0);
-        atomic_store(&log->end.is_short, false);
+        log_leave(log, LOG_SHORT);
     }
     return status;
 }

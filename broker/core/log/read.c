@@ -444,7 +444,7 @@ void log_expire_indexes(struct log *log)
     has_append_lock = pthread_mutex_trylock(&log->append_lock) == 0;
     pthread_mutex_lock(&log->state_lock);
     index_cache_expire(&log->indexes);
-    if (has_append_lock && !log->truncating) /* its share may have shrunk since its last append */
+    if (has_append_lock && log_may(log, LOG_ROLL)) /* its share may have shrunk since its last append */
         active_index_bound(log_active(log));
     pthread_mutex_unlock(&log->state_lock);
     if (has_append_lock)

@@ -44,7 +44,7 @@ static enum pst_status leave_removed_active(struct log *log)
 
     log_append_prepare(log);
     pthread_mutex_lock(&log->append_lock);
-    if (!log->paused && !log->truncating && !log->deleted)
+    if (log_may(log, LOG_ROLL))
         status = log_active(log)->size_bytes > 0 ? log_roll(log) : PST_OK;
     pthread_mutex_unlock(&log->append_lock);
     return status;
@@ -56,7 +56,7 @@ void log_replace_removed_active(struct log *log)
     enum pst_status status = PST_OK;
     bool is_removed;
 
-    if (!log->end.is_only_copy || end_offset == log->end.checked_offset || log_is_offline(log) || log->paused)
+    if (!log->end.is_only_copy || end_offset == log->end.checked_offset || !log_may(log, LOG_ROLL))
         return;
     pthread_mutex_lock(&log->files_lock);
     is_removed = is_active_removed(log);

@@ -212,7 +212,7 @@ int64_t log_expired_bytes(struct log *log, const struct log_config *config)
     int64_t bytes = 0;
     unsigned count;
 
-    if (log_is_offline(log) || log->deleted)
+    if (log_is_offline(log))
         return 0;
     if (config->delete_expired && config->retention_ms >= 0)
         unexpired_from = first_unexpired(log, &search);
@@ -322,7 +322,7 @@ static unsigned apply_total_retention(struct log *log, bool *ret_has_more)
     pthread_mutex_lock(&log->append_lock);
     if (log_has_remote_part(log)) /* its records may have later timestamps */
         unexpired_from = 0;
-    count = count_expired(log, &log->config, unexpired_from, end_offset);
+    count = log_may(log, LOG_REWRITE) ? count_expired(log, &log->config, unexpired_from, end_offset) : 0;
     if (log->config.schedules)
         note_kept_segments(log, count, unexpired_from, high_watermark);
     if (count == log->segment_count && log_roll(log) != PST_OK)
@@ -387,7 +387,7 @@ static unsigned delete_uploaded_segments(struct log *log, int64_t end)
 
     pthread_mutex_lock(&log->append_lock);
     end = min_i64(end, min_i64(log->remote.deletable_end, log_offsets(log).recovery_point));
-    count = log->config.is_tiered && !log->paused ? log_segment_index(log, end) : 0;
+    count = log->config.is_tiered ? log_segment_index(log, end) : 0;
     if (log->segments[count]->base_offset > log->start_offset) {
         atomic_store(&log->start_offset, log->segments[count]->base_offset);
         log_mark_busy(log); /* for the checkpoint */
@@ -409,7 +409,7 @@ static unsigned apply_local_retention(struct log *log)
     if (end >= 0 && log_roll_below(log, end) == PST_OFFLINE)
         return 0;
     pthread_mutex_lock(&log->files_lock);
-    if (log_settle_remote_start(log, log_config_of(log).is_tiered))
+    if (log_may(log, LOG_REWRITE) && log_settle_remote_start(log, log_config_of(log).is_tiered))
         count = delete_uploaded_segments(log, end);
     pthread_mutex_unlock(&log->files_lock);
     return count;
@@ -420,7 +420,7 @@ unsigned log_retain_step(struct log *log, bool *has_more)
     bool has_unread;
     unsigned count;
 
-    if (log_is_offline(log) || log->deleted)
+    if (!log_may(log, LOG_REWRITE))
         return 0;
     count = apply_total_retention(log, &has_unread);
     count += apply_local_retention(log);

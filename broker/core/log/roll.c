@@ -70,7 +70,7 @@ static void end_seal(struct seal_job *seal_job)
     struct log *log = seal_job->log;
 
     if (seal_job->before_gap)
-        atomic_store(&log->gap_sealing, false);
+        log_leave(log, LOG_SEALING_GAP);
     segment_unref(seal_job->segment);
     if (open_files_full())
         log_close_files(log, UINT64_MAX, UINT_MAX);
@@ -114,6 +114,7 @@ static void seal(struct worker_job *job)
         end_seal(seal_job);
         return;
     }
+    ASSERT(log_may_finish(log, LOG_SAVE));
     status = segment_trim(seal_job->segment);
     if (status == PST_OK && log->env.files->fdatasync(seal_job->segment->fd) != 0)
         status = PST_IO;
@@ -127,7 +128,7 @@ static void seal(struct worker_job *job)
     }
     if (status == PST_OK) /* Any earlier, recovery would trust the incomplete indexes of the last shutdown. */
         note_sealed(log, seal_job->snapshot_offset);
-    else if (status != PST_NOMEM && !log->deleted)
+    else if (status != PST_NOMEM && !log_is_in(log, LOG_DELETED))
         log_fail(log, "sealing a segment", status);
     pthread_mutex_unlock(&log->seal_lock);
     if (status == PST_OK) {
@@ -150,7 +151,9 @@ static void close_window_and_seal(struct worker_job *job)
 
 enum pst_status log_roll(struct log *log)
 {
-    return log_roll_at(log, log->end_offset);
+    enum pst_status status = log_permit(log, LOG_ROLL);
+
+    return status == PST_OK ? log_roll_at(log, log->end_offset) : status;
 }
 
 enum pst_status log_roll_at(struct log *log, int64_t base_offset)
@@ -160,6 +163,7 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
     struct segment *segment = NULL;
     enum pst_status status = PST_NOMEM;
 
+    ASSERT(log_may_finish(log, LOG_SAVE));
     if (job == NULL)
         return PST_NOMEM;
     buf_init(&job->snapshot, PRODUCER_SNAPSHOT_BYTES_MAX);
@@ -187,7 +191,7 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
     if (status != PST_OK)
         goto fail;
     if (job->before_gap) {
-        atomic_store(&log->gap_sealing, true);
+        log_enter(log, LOG_SEALING_GAP);
         atomic_store(&log->unsealed_gap_end, base_offset);
     }
     job->job = (struct worker_job){.run = close_window_and_seal,
@@ -230,10 +234,10 @@ void log_roll_overdue(struct log *log)
 {
     enum pst_status status = PST_OK;
 
-    if (log_is_offline(log) || log->deleted)
+    if (!log_may(log, LOG_ROLL))
         return;
     pthread_mutex_lock(&log->append_lock);
-    if (!log->truncating && is_overdue(log))
+    if (is_overdue(log))
         status = log_roll(log);
     pthread_mutex_unlock(&log->append_lock);
     if (status == PST_IO)

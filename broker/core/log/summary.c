@@ -249,7 +249,7 @@ static enum pst_status scan_batches(struct log *log, const struct segment *segme
     segment_reader_init(&reader, (size_t)clamp_i64(scan->twin->size_bytes, 1, SCAN_BUFFER_BYTES));
     segment_reader_start(&reader, segment, 0, scan->twin->size_bytes);
     while ((status = next_scanned_batch(scan, &reader, &batch)) == PST_OK) {
-        if (scan->may_stop && (log->stopping || log->deleted)) {
+        if (scan->may_stop && !log_may(log, LOG_SCAN)) {
             status = PST_AGAIN;
             break;
         }
@@ -469,7 +469,7 @@ static enum pst_status install_if_current(struct log *log, struct segment *segme
     enum pst_status status = PST_AGAIN;
 
     pthread_mutex_lock(&log->files_lock);
-    if (has_finished_seal(log, segment) && !log->paused && !log->deleted)
+    if (has_finished_seal(log, segment) && log_may(log, LOG_REWRITE))
         status = install_scanned(log, segment, scan);
     if (status == PST_OK && !txn_index_is_checked(segment->txns) && !segment->hides_batches)
         status = PST_NOSPACE;

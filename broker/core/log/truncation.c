@@ -180,7 +180,7 @@ static enum pst_status remove_files(const struct truncation_plan *plan, bool res
     }
     log_discard_segments(log, removed->segments, removed->count);
     removed->segments = NULL;
-    if (log->offline)
+    if (log_is_offline(log))
         return PST_IO;
     if (restart && plan->prefix == NULL) {
         /* Recovery ignores a snapshot from before the first segment, so one that stays does no harm. */
@@ -217,7 +217,7 @@ static enum pst_status begin_segment(struct log *log)
     enum pst_status status;
 
     pthread_mutex_lock(&log->append_lock);
-    status = log_roll(log);
+    status = log_roll_at(log, log->end_offset);
     pthread_mutex_unlock(&log->append_lock);
     return status;
 }
@@ -263,18 +263,15 @@ static enum pst_status change_files(struct truncation_plan *plan, bool restart,
 /* Returns PST_EOF if there is nothing to truncate. */
 static enum pst_status begin_truncation(struct log *log, int64_t offset, bool at_any_offset)
 {
-    enum pst_status status = PST_OK;
+    enum pst_status status;
 
     pthread_mutex_lock(&log->append_lock);
-    if (log->paused || log->truncating) {
-        status = PST_AGAIN;
-    } else if (log_is_offline(log) || log->deleted) {
-        status = PST_OFFLINE;
-    } else if (!at_any_offset && offset >= log->end_offset) {
+    status = log_permit(log, LOG_TRUNCATE);
+    if (status == PST_OK && !at_any_offset && offset >= log->end_offset) {
         log_forget_empty_epochs(log);
         status = PST_EOF;
-    } else {
-        atomic_store(&log->truncating, true);
+    } else if (status == PST_OK) {
+        log_enter(log, LOG_TRUNCATING);
     }
     pthread_mutex_unlock(&log->append_lock);
     return status;
@@ -383,6 +380,7 @@ static enum pst_status truncate_locked(struct log *log, const struct truncation_
     struct truncation_plan plan;
     enum pst_status status;
 
+    ASSERT(log_is_in(log, LOG_TRUNCATING) && log_may_finish(log, LOG_REWRITE));
     log_discard_leftovers(log);
     /* If the log began again below a leftover segment, recovery would take that for a part of it. */
     if (log->has_leftover_segments && restart && request->offset < log->start_offset)
@@ -448,7 +446,7 @@ static enum pst_status run_truncation(struct log *log, const struct truncation_r
         pthread_mutex_unlock(&log->files_lock);
         pthread_mutex_unlock(&log->sync_lock);
         pthread_mutex_unlock(&log->seal_lock);
-        atomic_store(&log->truncating, false);
+        log_leave(log, LOG_TRUNCATING);
     }
     log_job_ended(log);
     if (lowered && env.checkpoint != NULL)

@@ -342,7 +342,7 @@ enum pst_status log_scrub_step(struct log *log, struct log_scrub *scrub, int64_t
     struct verifier verifier = {.capacity = SCRUB_BUFFER_BYTES};
     enum pst_status status;
 
-    if (log->stopping || log->deleted || log_is_offline(log))
+    if (!log_may(log, LOG_SCAN))
         return PST_OFFLINE;
     pthread_mutex_lock(&log->files_lock);
     status = begin_scrub_step(log, scrub, &verifier);

@@ -134,6 +134,7 @@ static bool allocate_to(struct window *window, int64_t target, int64_t ahead_byt
 {
     int64_t from = max_i64(window->allocated_to, round_down(window->segment->size_bytes, small_page_bytes()));
 
+    ASSERT(log_may_finish(window->log, LOG_SAVE));
     if (target <= from)
         return true;
     if (window->kind == WINDOW_SMALL_PAGES)
@@ -322,7 +323,7 @@ static void trim_active(struct log *log)
     pthread_mutex_lock(&log->append_lock);
     log->window_closing = false;
     segment = log_active(log);
-    if (log->truncating || log->paused || log->deleted || log_is_offline(log) || segment->fd < 0) {
+    if (!log_may(log, LOG_ROLL) || segment->fd < 0) {
         pthread_mutex_unlock(&log->append_lock);
         return;
     }
@@ -542,7 +543,7 @@ void window_tick(struct log *log)
 {
     int64_t now_us = clock_monotonic_us(log->env.clock);
 
-    if (log->window == NULL || is_busy(log->window) || log->truncating)
+    if (log->window == NULL || is_busy(log->window) || log_is_in(log, LOG_TRUNCATING))
         return;
     append_rate_advance(&log->rate, now_us);
     review_window(log, now_us);

@@ -79,9 +79,11 @@ enum pst_status write_to_active(struct log *log, const struct iovec *parts, unsi
 {
     uint8_t *at = window_address(log, log_active(log)->size_bytes, size_bytes);
     enum write_method method = at != NULL ? WRITE_MMAP : WRITE_PWRITEV;
-    enum pst_status status = at != NULL ? copy_parts(log, at, parts, count, size_bytes)
-                                        : write_parts(log, parts, count, size_bytes);
+    enum pst_status status;
 
+    ASSERT(log_may_finish(log, LOG_REPLICATE));
+    status = at != NULL ? copy_parts(log, at, parts, count, size_bytes)
+                        : write_parts(log, parts, count, size_bytes);
     atomic_store_explicit(&log->mapped, at != NULL, memory_order_relaxed);
     if (status == PST_OK)
         atomic_fetch_add_explicit(&counters[log->ordering_key % COUNTER_COUNT].bytes[method],

@@ -184,12 +184,12 @@ int64_t log_cleaned_offset(const struct log *log)
 
 void log_stop_compaction(struct log *log)
 {
-    atomic_store(&log->stopping, true);
+    log_enter(log, LOG_STOPPING);
 }
 
 bool log_compaction_stopped(const struct log *log)
 {
-    return log->stopping || log->deleted || log_is_offline(log);
+    return !log_may(log, LOG_SCAN);
 }
 
 /* ---- a round ---- */

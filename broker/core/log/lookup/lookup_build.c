@@ -194,7 +194,7 @@ bool log_index_step(struct log *log, struct str fields)
     struct indexed_segment indexed;
     enum pst_status status;
 
-    if (log->stopping || log->paused)
+    if (!log_may(log, LOG_SCAN))
         return false;
     restart_indexing_if_due(log, fields);
     /* a pass has a fixed end, or a busy log would be indexed a few records at a time, without a pause */

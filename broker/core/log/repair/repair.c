@@ -73,7 +73,7 @@ static enum pst_status lock_for_repair(struct log *log)
     log_make_room(log);
     log_job_started(log);
     pthread_mutex_lock(&log->append_lock);
-    status = log_is_offline(log) || log->deleted ? PST_OFFLINE : log->paused ? PST_AGAIN : PST_OK;
+    status = log_permit(log, LOG_REWRITE);
     pthread_mutex_unlock(&log->append_lock);
     if (status == PST_OK)
         pthread_mutex_lock(&log->files_lock);
@@ -287,7 +287,7 @@ enum pst_status log_repair_prepare(struct log *log, struct log_repair *repair)
     }
     log_append_prepare(log);
     pthread_mutex_lock(&log->append_lock);
-    if (log_active(log) == repair->source && !log->paused && !log->truncating && !log->deleted)
+    if (log_active(log) == repair->source && log_may(log, LOG_ROLL))
         status = log_roll(log);
     pthread_mutex_unlock(&log->append_lock);
     return status == PST_OK ? PST_AGAIN : status;

@@ -82,10 +82,10 @@ static void a_batch_that_had_to_wait_can_be_appended_again(void **state)
     fixture.config.log_append_time = true;
     log_fixture_open(&fixture, true, 0);
     append.bytes = batch_make(&spec, &append.size_bytes);
-    fixture.log->truncating = true; /* like a pause that begins after the batch was checked */
+    log_enter(fixture.log, LOG_TRUNCATING); /* like a pause that begins after the batch was checked */
     log_append(fixture.log, &append, 1);
     assert_int_equal(append.outcome, APPEND_MOVING);
-    fixture.log->truncating = false;
+    log_leave(fixture.log, LOG_TRUNCATING);
     log_append(fixture.log, &append, 1);
     assert_int_equal(append.outcome, APPEND_OK);
     free(append.bytes);
