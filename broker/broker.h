@@ -17,7 +17,7 @@ MUST_CHECK enum pst_status broker_start(struct broker_options *options, struct b
                                         struct buf *messages);
 /* Returns the malloc'ed path that applies if log.dirs is empty, or NULL if out of memory. */
 char *broker_default_dir(void);
-/* See core/log/files/settings_files.h. */
+/* See core/metadata/files/settings_files.h. */
 void broker_note_settings_files(const struct broker *broker, const struct buf *paths);
 /* Logs the addresses on which the broker listens. */
 void broker_announce(const struct broker *broker);

@@ -4,6 +4,7 @@
 - A folder includes only its own headers and those of folders above it in LAYERS, and nothing that FORBIDDEN lists.
 - Sibling folders, each taken with its subfolders, do not include each other in a circle.
 - Only the files in LOG_OWNERS take a partition's log.
+- The log's code names no service that uses its mechanisms.
 - Each folder of tests/unit mirrors a source folder.
 - Every path in these lists exists, so that moving a folder cannot turn a rule off.
 """
@@ -139,6 +140,7 @@ FORBIDDEN: list[tuple[tuple[str, ...], tuple[str, ...], str]] = [
     (("broker/core/net/",), (GENERATED, "protocol/"), "net knows frames, not requests"),
     (("broker/core/log/",), (GENERATED, "broker/core/net/", "protocol/api.h", "protocol/message.h", "protocol/frame.h"),
      "a log knows batches, not requests"),
+    (("broker/core/log/",), ("protocol/ops/",), "a log offers mechanisms, and knows no service"),
     (tuple(f"broker/core/{name}/" for name in ("peers", "metadata", "security", "sasl", "acl", "quota", "coordinator", "group", "txn")),
      ("broker/core/net/",), "only the request path knows connections"),
     (("broker/core/txn/",), ("broker/core/group/",), "transactions reach groups through markers"),
@@ -163,6 +165,9 @@ LOG_OWNERS = (
     "broker/tools/",
 )
 TAKES_LOG = re.compile(r"\bstruct log\b|\bpartition_(pin_log|pin_any_log|log)\(")
+
+# The log has work queues and jobs of its own, and recommends Kafka's MirrorMaker for old formats.
+NAMES_SERVICE = re.compile(r"mirror(?!maker)|promot|undelete|schedul|relay|deliver|delay topic|penstock.queue|\ba queue\b|(due|holds).job", re.I)
 
 Sources = dict[str, str]  # the text of each C file, by its path from the root
 
@@ -213,6 +218,12 @@ def check_log_access(sources: Sources) -> Iterator[str]:
             yield f"{path} takes a partition's log: use broker/core/partition/batch_reader.h or partition_log.h"
 
 
+def check_log_words(sources: Sources) -> Iterator[str]:
+    for path, text in sources.items():
+        if path.startswith("broker/core/log/") and (found := NAMES_SERVICE.search(text)):
+            yield f'{path} names a service ("{found[0]}"): use the writer, the floor or the check of struct log_config'
+
+
 def check_folders(sources: Sources, unit_tests: Sources) -> Iterator[str]:
     folders = {dirname(path) for path in sources}
     for folder in sorted(folders - LAYERS.keys()):
@@ -232,7 +243,7 @@ def check_rules(sources: Sources) -> Iterator[str]:
 
 def problems(sources: Sources, unit_tests: Sources) -> list[str]:
     return [*check_includes(sources), *check_circles(sources), *check_log_access(sources), *check_folders(sources, unit_tests),
-            *check_rules(sources)]
+            *check_log_words(sources), *check_rules(sources)]
 
 
 def main() -> int:

@@ -361,12 +361,10 @@ static bool check_state(struct log *log, struct append_batch *batch)
     } else if (append->leader_epoch >= 0 && append->leader_epoch < epoch_cache_latest(log->epochs)) {
         /* Recovery would truncate a batch whose leader epoch falls. */
         append_refuse(append, APPEND_STALE_LEADER, "the log already has a later leader epoch");
-    } else if (mirror_stage_is_copy(log->config.mirror)) {
-        append_refuse(append, APPEND_MIRRORED,
-                      "the topic is a copy of another cluster's topic: write to that cluster, or run "
-                      "penstock mirror promote");
+    } else if (log->config.writer != LOG_WRITER_CLIENTS) {
+        append_refuse(append, APPEND_READ_ONLY, log->config.refusal);
     } else if (log->config.is_closed && !(batch->is_marker && log->first_unstable >= 0)) {
-        append_refuse(append, APPEND_CLOSED, "the topic is closed until penstock undelete has finished");
+        append_refuse(append, APPEND_CLOSED, log->config.refusal);
         if (append->origin == APPEND_FROM_CLIENT && batch->info.producer_id >= 0)
             producer_state_await(log->producers, &batch->info);
     } else {
@@ -478,7 +476,7 @@ enum pst_status log_open_txns(struct log *log, struct log_open_txn **ret, size_t
 
     *ret = NULL;
     *ret_count = 0;
-    if (atomic_load(&log->first_unstable) < 0 || mirror_stage_is_copy(log_mirror_stage(log)))
+    if (atomic_load(&log->first_unstable) < 0 || log_writer(log) != LOG_WRITER_CLIENTS)
         return PST_OK;
     pthread_mutex_lock(&log->append_lock);
     status =
@@ -493,7 +491,7 @@ bool log_doubt_txn(struct log *log, const struct log_open_txn *txn, bool is_in_d
 
     pthread_mutex_lock(&log->append_lock);
     is_open =
-        !mirror_stage_is_copy(log->config.mirror) && producer_state_doubt(log->producers, txn, is_in_doubt);
+        log->config.writer == LOG_WRITER_CLIENTS && producer_state_doubt(log->producers, txn, is_in_doubt);
     pthread_mutex_unlock(&log->append_lock);
     return is_open;
 }

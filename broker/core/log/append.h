@@ -18,7 +18,7 @@ struct append_batch {
     struct record_batch_info info;
     struct txn_marker marker;
     bool is_marker;
-    bool needs_topic_id; /* see protocol/ops/scheduled/check.h */
+    bool needs_rewrite; /* see protocol/record_check.h */
 };
 
 static inline enum compress_codec append_batch_codec(const struct append_batch *batch)
@@ -32,8 +32,8 @@ bool append_check(const struct log *log, const struct log_config *config, struct
                   struct append_batch *batch);
 /* Gives a checked batch the topic's codec. Returns false like append_check. */
 bool append_recompress(const struct log_config *config, struct append_batch *batch);
-/* The same for a batch with needs_topic_id, which also gets those headers. */
-bool append_add_topic_ids(const struct log_config *config, struct append_batch *batch);
+/* The same for a batch with needs_rewrite, whose records also pass through the topic's check. */
+bool append_rewrite(const struct log_config *config, struct append_batch *batch);
 void append_batch_free(struct append_batch *batch);
 
 /* Refuses a well-formed batch whose records the broker could not hold in memory. */

@@ -5,7 +5,6 @@
 #include "common/codec/gzip_block.h"
 #include "common/minmax.h"
 #include "protocol/idempotency_key.h"
-#include "protocol/ops/scheduled/check.h"
 #include "protocol/record_stream.h"
 
 #include <stdlib.h>
@@ -262,16 +261,11 @@ void append_refuse_for_memory(struct log_append *append, enum pst_status status)
         append_refuse(append, APPEND_NOMEM, NULL);
 }
 
-/* Refuses the batch for its first such record. The batch is well-formed. */
-static bool check_scheduled_records(const struct log *log, const struct log_config *config,
-                                    struct append_batch *batch)
+/* Refuses the batch for the first record that fails the topic's check. The batch is well-formed. */
+static bool run_topic_check(const struct log *log, const struct log_config *config,
+                            struct append_batch *batch)
 {
-    struct scheduled_check check = {.topic_id = config->scheduled_topic_id,
-                                    .needs_keys = config->scheduled_keys,
-                                    .bytes_max = config->scheduled_bytes_max,
-                                    .delay_max_ms = config->scheduled_delay_max_ms,
-                                    .now_ms = clock_wall_ms(log->env.clock),
-                                    .is_from_relay = batch->info.producer_id >= PRODUCER_IDS_LASTING};
+    struct record_check check = config->check;
     struct log_append *append = batch->append;
     struct record_stream records;
     enum pst_status status = PST_OK;
@@ -279,13 +273,13 @@ static bool check_scheduled_records(const struct log *log, const struct log_conf
     struct record record;
     int32_t index = -1;
 
+    check.now_ms = clock_wall_ms(log->env.clock);
+    check.is_from_broker = batch->info.producer_id >= PRODUCER_IDS_LASTING;
     record_stream_open_keys(&records, append->bytes, append->size_bytes);
     records.own_claim.granted_bytes = USUAL_APPEND_BYTES;
     for (; fault == NULL && (status = record_stream_next(&records, &record)) == PST_OK; index++)
-        fault = config->schedules
-                    ? scheduled_record_fault(&check, &record, record_stream_content_bytes(&records, &record))
-                    : due_job_fault(&check, &record);
-    batch->needs_topic_id = check.needs_topic_id;
+        fault = check.find_fault(&check, &record, record_stream_content_bytes(&records, &record));
+    batch->needs_rewrite = check.needs_rewrite;
     record_stream_close(&records);
     if (fault == NULL && status != PST_EOF)
         append_refuse_for_memory(append, status);
@@ -328,8 +322,8 @@ static bool check_client_records(const struct log *log, const struct log_config 
     struct check_budget *budget = batch->append->budget;
     bool is_valid = check_batch_records(log, config, batch) && check_decompressed_records(config, batch);
 
-    if (is_valid && (config->schedules || config->refuses_schedules))
-        is_valid = check_scheduled_records(log, config, batch);
+    if (is_valid && config->check.find_fault != NULL)
+        is_valid = run_topic_check(log, config, batch);
     if (budget != NULL && is_valid) {
         size_t bytes = max_size(batch->inflated_bytes, batch->info.size_bytes);
 
@@ -344,10 +338,10 @@ static bool rewrite_checked_batch(const struct log_config *config, struct append
 {
     struct log_append *append = batch->append;
 
-    if (!batch->needs_topic_id)
+    if (!batch->needs_rewrite)
         return !needs_recompression(config, batch) || append_recompress(config, batch);
     if (append->budget == NULL)
-        return append_add_topic_ids(config, batch);
+        return append_rewrite(config, batch);
     if (append->append_time_ms >= 0) /* the checks must pass a second time */
         record_batch_set_max_timestamp(append->bytes, append->size_bytes, append->append_time_ms);
     refuse_for_budget(append);
@@ -361,7 +355,7 @@ bool append_check(const struct log *log, const struct log_config *config, struct
     append->text = NULL;
     append->wait_for_flush = false;
     batch->owned = NULL;
-    batch->needs_topic_id = false;
+    batch->needs_rewrite = false;
     batch->bytes = append->bytes;
     if (!check_header(config, batch) || !check_batch(append, &batch->info))
         return false;

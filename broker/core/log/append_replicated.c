@@ -173,9 +173,8 @@ static bool takes_own_batches(const struct log *log, const struct log_replicated
 {
     if (log->role == LOG_FOLLOWER || (log->role == LOG_LEADER && append->leader_epoch != log->leader_epoch))
         return false;
-    if (mirror_stage_is_copy(log->config.mirror))
-        return append->mirror == log->config.mirror;
-    return log->config.is_closed && append->mirror == MIRROR_STAGE_NONE;
+    return append->writer == log->config.writer &&
+           (append->writer != LOG_WRITER_CLIENTS || log->config.is_closed);
 }
 
 /* Whether the log's state allows these batches to be appended. The caller holds append_lock. */
@@ -225,10 +224,10 @@ static enum pst_status undo_unsealed_gap(struct log *log)
 }
 
 /* Shortens `rest` to the batches that the directory has room for. A leader's own batches come from a client,
- * so none of them may use the reserve. Those of a promotion are markers, and may. */
+ * so none of them may use the reserve. Those of a handover are markers, and may. */
 static void spare_reserve(struct log *log, struct log_replicated *append, struct received_batches *rest)
 {
-    bool is_from_client = append->is_own && append->mirror != MIRROR_STAGE_PROMOTING;
+    bool is_from_client = append->is_own && append->writer != LOG_WRITER_HANDOVER;
     struct received_batches refused = *rest;
     struct record_batch_info info;
 

@@ -122,7 +122,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     log->dir = dir;
     log->config = *config;
     atomic_store(&log->is_closed, config->is_closed);
-    atomic_store(&log->mirror, (uint8_t)config->mirror);
+    atomic_store(&log->writer, (uint8_t)config->writer);
     atomic_init(&log->ttl_ms, config->ttl_ms);
     log->ordering_key = atomic_fetch_add(&ordering_keys, 1) + 1;
     pthread_mutex_init(&log->seal_lock, NULL);
@@ -220,7 +220,7 @@ void log_set_config(struct log *log, const struct log_config *config)
     pthread_mutex_lock(&log->state_lock);
     log->config = *config;
     atomic_store(&log->is_closed, config->is_closed);
-    atomic_store(&log->mirror, (uint8_t)config->mirror);
+    atomic_store(&log->writer, (uint8_t)config->writer);
     pthread_mutex_unlock(&log->state_lock);
     if (atomic_exchange(&log->ttl_ms, config->ttl_ms) != config->ttl_ms)
         atomic_store(&log->unexpired_until_us, 0);
@@ -588,9 +588,9 @@ bool log_is_closed(const struct log *log)
     return atomic_load(&log->is_closed);
 }
 
-enum mirror_stage log_mirror_stage(const struct log *log)
+enum log_writer log_writer(const struct log *log)
 {
-    return (enum mirror_stage)atomic_load(&log->mirror);
+    return (enum log_writer)atomic_load(&log->writer);
 }
 
 /* ---- epochs and producers ---- */
@@ -700,7 +700,7 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
         return PST_OUT_OF_RANGE;
     if (log_is_offline(log))
         return PST_OFFLINE;
-    if (log_config_of(log).schedules) /* later records may be the moved copies of those that go */
+    if (log_config_of(log).floor == LOG_FLOOR_MOVES) /* later records may be copies of those that go */
         status = log_flush(log);
     if (status != PST_OK)
         return status;
@@ -714,13 +714,13 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
                log->segments[count + 1]->base_offset <= offset)
             log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->segments[count++]->size_bytes);
         below = log_take_front(log, count);
-        must_save = (log->config.schedules || log->remote.start >= 0) && below == NULL &&
+        must_save = (log->config.floor == LOG_FLOOR_MOVES || log->remote.start >= 0) && below == NULL &&
                     log_may_finish(log, LOG_SAVE);
     }
     *ret_start = log_offsets(log).start;
     pthread_mutex_unlock(&log->append_lock);
     log_discard_front(log, below, count);
-    if (must_save) /* otherwise a crash before the next checkpoint would deliver the deleted records */
+    if (must_save) /* otherwise a crash before the next checkpoint would bring back the deleted records */
         status = log_save_manifest(log);
     pthread_mutex_unlock(&log->files_lock);
     return status;

@@ -18,7 +18,7 @@
 #include "common/os/workers.h"
 #include "common/status.h"
 #include "common/uuid.h"
-#include "protocol/mirror_setting.h"
+#include "protocol/record_check.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -57,6 +57,22 @@ struct log_env {
 
 #define LOG_COMPRESSION_PRODUCER (-1) /* keep the producer's codec */
 
+/* Who may append to a leader's log. The log checks it under the append lock (invariant 20). */
+enum log_writer {
+    LOG_WRITER_CLIENTS, /* producers and coordinators */
+    LOG_WRITER_SOURCE,  /* the log is a copy: another cluster assigns its offsets and ends its transactions */
+    LOG_WRITER_HANDOVER, /* the copy takes only the markers that end the source's producers */
+};
+
+/* Whether retention stops at the offset of log_keep_from. */
+enum log_floor {
+    LOG_FLOOR_NONE,
+    LOG_FLOOR_WAITS, /* the floor rises when a reader has finished the records */
+    /* The reader also appends old records again to raise the floor. So the log syncs before it deletes, saves
+       a new start at once, and measures log_kept_bytes. */
+    LOG_FLOOR_MOVES,
+};
+
 /* The topic settings that the log applies. Names and units are those of Kafka's topic configs. */
 struct log_config {
     int64_t segment_bytes;
@@ -87,17 +103,12 @@ struct log_config {
     /* Clients can neither read nor write, so that partition_install can fill the log. Markers still
      * arrive while it has an open transaction. */
     bool is_closed;
-    enum mirror_stage mirror; /* a copy takes only the mirror's appends (invariant 20) */
-    /* penstock.deliver.to is set: appends check the headers of protocol/ops/scheduled/headers.h, and
-     * retention stops at the offset of log_keep_from */
-    bool schedules;
-    bool refuses_schedules;         /* the topic has a queue's due jobs, so those headers are a mistake */
-    bool holds_jobs;                /* the same; retention stops at the offset of log_keep_from */
-    bool scheduled_keys;            /* the target needs keys */
-    int64_t scheduled_bytes_max;    /* the largest batch that the target accepts */
-    int64_t scheduled_delay_max_ms; /* penstock.deliver.max.delay.ms; -1: unlimited */
-    struct uuid scheduled_topic_id; /* of the delay topic itself */
-    int64_t ttl_ms;                 /* penstock.ttl.ms; 0 or below: none */
+    bool had_source; /* the log was a copy, so a loss of its end may bring back the source's producers */
+    enum log_writer writer;
+    enum log_floor floor;
+    const char *refusal;       /* static; the text for APPEND_CLOSED and APPEND_READ_ONLY */
+    struct record_check check; /* for the records of clients */
+    int64_t ttl_ms;            /* penstock.ttl.ms; 0 or below: none */
     /* Tiered storage. The first two are false on a broker without a store. */
     bool uploads;                  /* sealed segments go to the store, for tiering or as a backup */
     bool is_tiered;                /* remote.storage.enable: local retention applies to uploaded segments */
@@ -154,7 +165,7 @@ MUST_CHECK enum pst_status log_pause(struct log *log);
  * replaced: it only serves reads until log_close, which does not touch its files. */
 void log_resume(struct log *log);
 void log_retire(struct log *log);
-/* Renames the directory to "topic-N.<32 hex>-delete", schedules its removal after file.delete.delay.ms,
+/* Renames the directory to "topic-N.<32 hex>-delete", has it removed after file.delete.delay.ms,
  * and frees the log. Slices in flight stay readable. Blocks. */
 MUST_CHECK enum pst_status log_delete(struct log *log);
 /* Takes effect with the next append. Any thread. */
@@ -187,8 +198,8 @@ enum append_outcome {
     APPEND_MOVING,       /* the log is being moved, truncated or sealed before a gap, or is short; retry */
     APPEND_BLOCKS,       /* the append must run on a worker: it may block, or exceeds its budget */
     APPEND_NOMEM,
-    APPEND_CLOSED,   /* see log_config.is_closed; retry */
-    APPEND_MIRRORED, /* see log_config.mirror */
+    APPEND_CLOSED,    /* see log_config.is_closed; retry */
+    APPEND_READ_ONLY, /* see log_config.writer */
 };
 
 /* The records that caused a batch to be refused. */
@@ -282,7 +293,7 @@ struct log_replicated {
     /* This broker fills a closed log or a copy as the leader in leader_epoch. Otherwise the outcome is
      * APPEND_STALE_LEADER. */
     bool is_own;
-    enum mirror_stage mirror; /* with is_own: the stage that the copy must be in; none for a closed log */
+    enum log_writer writer; /* with is_own: it must be the log's */
     /* out */
     /* Batches before the first problem stay appended.
      * - APPEND_OK: also if there was nothing to append
@@ -359,8 +370,8 @@ const char *log_path(const struct log *log);
 struct log_dir *log_dir_of(const struct log *log);
 bool log_is_offline(const struct log *log);
 bool log_is_paused(const struct log *log);
-bool log_is_closed(const struct log *log);                 /* log_config.is_closed, without a lock */
-enum mirror_stage log_mirror_stage(const struct log *log); /* log_config.mirror, likewise */
+bool log_is_closed(const struct log *log);         /* log_config.is_closed, without a lock */
+enum log_writer log_writer(const struct log *log); /* log_config.writer, likewise */
 
 /* ---- reading ---- */
 
@@ -427,7 +438,7 @@ unsigned log_last_epochs(struct log *log, struct epoch_entry *ret, unsigned coun
  * an offset above the high watermark. Segments entirely below the new start are unlinked in the
  * background. */
 MUST_CHECK enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start);
-/* With config.schedules or holds_jobs: lets retention delete the segments that end at or below this offset.
+/* With config.floor: lets retention delete the segments that end at or below this offset.
  * It is 0 when the log is opened, so a follower deletes only what its leader has deleted. Any thread. */
 void log_keep_from(struct log *log, int64_t offset);
 int64_t log_kept_from(const struct log *log); /* never blocks */

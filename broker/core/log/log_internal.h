@@ -159,7 +159,7 @@ struct log {
     _Atomic bool active_closed;
     _Atomic bool mapped;        /* the last batch was copied into the window; written under append_lock */
     _Atomic bool is_closed;     /* as in `config` */
-    _Atomic uint8_t mirror;     /* likewise */
+    _Atomic uint8_t writer;     /* likewise */
     _Atomic bool holds_history; /* see log_hold_history */
     _Atomic bool all_in_sync;   /* see log_set_all_in_sync */
     _Atomic unsigned

@@ -183,12 +183,11 @@ bool log_ends_with_gap(const struct log *log)
            log_is_gap_marker(&batch);
 }
 
-/* A promotion syncs its reset record. A log that has lost synced records may have lost that one too, and then
+/* A handover syncs its reset record. A log that has lost synced records may have lost that one too, and then
  * knows the source's producers again. */
-static bool may_lack_reset(const struct log *log)
+static bool may_lack_reset(struct log *log)
 {
-    return log_mirror_stage(log) == MIRROR_STAGE_PROMOTED &&
-           (log->end.is_unknown || !log->end.has_all_synced);
+    return log_config_of(log).had_source && (log->end.is_unknown || !log->end.has_all_synced);
 }
 
 static enum pst_status append_gap_marker(struct log *log, int64_t offset)
@@ -248,7 +247,7 @@ void log_repeat_gap(struct log *log, int64_t next_offset)
 static bool needs_gap(const struct log *log)
 {
     /* The source has the same records at the same offsets. */
-    if (log_mirror_stage(log) == MIRROR_STAGE_COPYING)
+    if (log_writer(log) == LOG_WRITER_SOURCE)
         return false;
     return log->end.reached_offset > log->end_offset || log->end.next_offset > 0 ||
            (log->end.is_unknown && log->end_offset > 0 && !log->end.has_left_gap);

@@ -9,7 +9,7 @@
  * record. Its end is unknown, so it gets a gap whatever the backup adds. Until then,
  * UNKNOWN_END_FILE in its folder keeps it short.
  *
- * A log that has other replicas is never short, because it gets its end from its leader. The mirror's copy
+ * A log that has other replicas is never short, because it gets its end from its leader. A source's copy
  * gets no gap, because it gets its end from the source.
  *
  * Threads: recovery, then the control thread until the broker serves. After that a short log belongs to the

@@ -4,7 +4,7 @@
 
 #include "common/codec/compressor.h"
 #include "common/minmax.h"
-#include "protocol/ops/scheduled/check.h"
+#include "protocol/record_batch_builder.h"
 #include "protocol/record_stream.h"
 
 #include <stdlib.h>
@@ -96,13 +96,12 @@ bool append_recompress(const struct log_config *config, struct append_batch *bat
     return false;
 }
 
-/* ---- adding the topic's id to the changes in a delay topic ---- */
+/* ---- rewriting records for the topic's check ---- */
 
-#define TOPIC_ID_HEADER_BYTES 44
-#define REBUILT_COPIES        3 /* the records, their compressed form, and the result */
+#define REBUILT_COPIES 3 /* the records, their compressed form, and the result */
 
-static enum pst_status build_with_topic_ids(const struct log_config *config, struct append_batch *batch,
-                                            struct record_batch_builder *builder, struct str *ret)
+static enum pst_status build_rewritten(const struct log_config *config, struct append_batch *batch,
+                                       struct record_batch_builder *builder, struct str *ret)
 {
     const struct record_batch_info *info = &batch->info;
     struct record_batch_settings settings = {
@@ -124,7 +123,7 @@ static enum pst_status build_with_topic_ids(const struct log_config *config, str
     record_stream_open(&records, info, batch->bytes);
     records.claim = &batch->claim;
     while (status == PST_OK && (status = record_stream_next(&records, &record)) == PST_OK)
-        status = scheduled_record_keep(builder, &config->scheduled_topic_id, &record);
+        status = config->check.rewrite(&config->check, &record, builder);
     record_stream_close(&records);
     return status == PST_EOF ? record_batch_builder_finish(builder, ret) : status;
 }
@@ -141,9 +140,9 @@ static enum pst_status adopt_rebuilt(struct append_batch *batch, struct str byte
 }
 
 /* The added headers do not count against max.message.bytes, because the producer cannot know of them. */
-bool append_add_topic_ids(const struct log_config *config, struct append_batch *batch)
+bool append_rewrite(const struct log_config *config, struct append_batch *batch)
 {
-    size_t added_bytes = (size_t)batch->info.record_count * TOPIC_ID_HEADER_BYTES;
+    size_t added_bytes = (size_t)batch->info.record_count * RECORD_CHECK_ADDED_BYTES_MAX;
     size_t plain_bytes = max_size(batch->inflated_bytes, batch->info.size_bytes) + added_bytes;
     size_t limit = (size_t)config->max_message_bytes;
     struct record_batch_builder *builder = record_batch_builder_new();
@@ -154,7 +153,7 @@ bool append_add_topic_ids(const struct log_config *config, struct append_batch *
     batch->claim = (struct memory_claim){.granted_bytes = USUAL_APPEND_BYTES};
     status = memory_claim_set(&batch->claim, &claimed_bytes, REBUILT_COPIES * plain_bytes);
     if (status == PST_OK)
-        status = builder == NULL ? PST_NOMEM : build_with_topic_ids(config, batch, builder, &bytes);
+        status = builder == NULL ? PST_NOMEM : build_rewritten(config, batch, builder, &bytes);
     if (status == PST_OK && bytes.length > limit + min_size(added_bytes, 2 * limit))
         append_refuse(batch->append, APPEND_TOO_LARGE,
                       "the recompressed batch is larger than max.message.bytes");

@@ -140,27 +140,42 @@ static int64_t first_unexpired(struct log *log, struct expiry_search *search)
     }
 }
 
-/* Counts the oldest segments that these settings allow to be deleted. The caller holds append_lock. */
-static unsigned count_expired(const struct log *log, const struct log_config *config, int64_t unexpired_from,
-                              int64_t high_watermark)
+/* What one pass may delete. */
+struct retention_limits {
+    int64_t unexpired_from; /* the segments up to here have expired by time */
+    int64_t size_bytes;     /* -1: unlimited */
+    int64_t floor;          /* from here on, only records below the log start may go */
+    int64_t end;            /* from here on, nothing may go */
+};
+
+static struct retention_limits total_limits(const struct log *log, const struct log_config *config,
+                                            int64_t unexpired_from, int64_t end)
 {
-    bool by_size = config->delete_expired && !config->cleanup_paused && config->retention_bytes >= 0;
+    return (struct retention_limits){
+        .unexpired_from = unexpired_from,
+        .size_bytes = config->delete_expired && !config->cleanup_paused ? config->retention_bytes : -1,
+        .floor = config->floor == LOG_FLOOR_NONE ? INT64_MAX : log->kept_from,
+        .end = end};
+}
+
+/* Counts the oldest segments that the limits allow to be deleted. The caller holds append_lock. */
+static unsigned count_expired(const struct log *log, struct retention_limits limits)
+{
     /* When all records have been deleted on request, the active segment stays until it rolls, as in Kafka. On
      * a full disk it would never roll, because no append succeeds. */
     bool needs_room = log->dir != NULL && log_dir_is_full(log->dir);
-    int64_t excess = log->size_bytes - config->retention_bytes;
+    int64_t excess = log->size_bytes - limits.size_bytes;
     unsigned count = 0;
 
     while (count < log->segment_count) {
         int64_t size = log->segments[count]->size_bytes;
         int64_t end = log_end_of_segment(log, count);
         bool active = count + 1 == log->segment_count;
-        bool goes = end <= unexpired_from || (by_size && excess - size >= 0);
+        bool goes = end <= limits.unexpired_from || (limits.size_bytes >= 0 && excess - size >= 0);
 
-        goes &=
-            !(config->schedules || config->holds_jobs) || end <= log->kept_from || end <= log->start_offset;
+        goes &= end <= limits.floor || end <= log->start_offset;
         goes |= (!active || needs_room) && end <= log->start_offset;
-        if (!goes || (active && size == 0) || end > high_watermark)
+        if (!goes || (active && size == 0) || end > limits.end)
             break;
         excess -= size; /* whatever the reason for deleting it */
         count++;
@@ -182,12 +197,12 @@ int64_t log_kept_from(const struct log *log)
 static void note_kept_segments(struct log *log, unsigned count, int64_t unexpired_from,
                                int64_t high_watermark)
 {
-    struct log_config without_limit = log->config;
+    struct retention_limits limits = total_limits(log, &log->config, unexpired_from, high_watermark);
     int64_t bytes = 0;
     unsigned expired;
 
-    without_limit.schedules = false;
-    expired = count_expired(log, &without_limit, unexpired_from, high_watermark);
+    limits.floor = INT64_MAX;
+    expired = count_expired(log, limits);
     /* Moving a record within the active segment would free nothing. */
     if (expired == log->segment_count && count < expired &&
         (log->segments[expired - 1]->size_bytes < KEPT_ROLL_BYTES || log_roll(log) != PST_OK))
@@ -217,7 +232,7 @@ int64_t log_expired_bytes(struct log *log, const struct log_config *config)
     if (config->delete_expired && config->retention_ms >= 0)
         unexpired_from = first_unexpired(log, &search);
     pthread_mutex_lock(&log->append_lock);
-    count = count_expired(log, config, unexpired_from, high_watermark);
+    count = count_expired(log, total_limits(log, config, unexpired_from, high_watermark));
     for (unsigned i = 0; i < count; i++)
         bytes += log->segments[i]->size_bytes;
     pthread_mutex_unlock(&log->append_lock);
@@ -289,7 +304,7 @@ static int64_t sync_moved_records(struct log *log, int64_t unexpired_from, int64
     unsigned count;
 
     pthread_mutex_lock(&log->append_lock);
-    count = count_expired(log, &log->config, unexpired_from, high_watermark);
+    count = count_expired(log, total_limits(log, &log->config, unexpired_from, high_watermark));
     if (count > 0)
         end_offset = log_end_of_segment(log, count - 1);
     pthread_mutex_unlock(&log->append_lock);
@@ -306,24 +321,23 @@ static unsigned apply_total_retention(struct log *log, bool *ret_has_more)
     int64_t end_offset = high_watermark;
     int64_t old_start = log->start_offset;
     struct segment **expired = NULL;
-    struct log_config config;
+    struct log_config config = log_config_of(log);
     unsigned count;
 
-    pthread_mutex_lock(&log->append_lock);
-    config = log->config;
-    pthread_mutex_unlock(&log->append_lock);
     search.retention_ms = config.retention_ms;
     if (config.delete_expired && !config.cleanup_paused && config.retention_ms >= 0)
         unexpired_from = first_unexpired(log, &search);
     *ret_has_more = search.read_bytes >= CHECKED_BYTES_PER_PASS;
-    if (config.schedules)
+    if (config.floor == LOG_FLOOR_MOVES)
         end_offset = sync_moved_records(log, unexpired_from, high_watermark);
     pthread_mutex_lock(&log->files_lock);
     pthread_mutex_lock(&log->append_lock);
     if (log_has_remote_part(log)) /* its records may have later timestamps */
         unexpired_from = 0;
-    count = log_may(log, LOG_REWRITE) ? count_expired(log, &log->config, unexpired_from, end_offset) : 0;
-    if (log->config.schedules)
+    count = log_may(log, LOG_REWRITE)
+                ? count_expired(log, total_limits(log, &log->config, unexpired_from, end_offset))
+                : 0;
+    if (log->config.floor == LOG_FLOOR_MOVES)
         note_kept_segments(log, count, unexpired_from, high_watermark);
     if (count == log->segment_count && log_roll(log) != PST_OK)
         count--;
@@ -348,23 +362,20 @@ static unsigned apply_total_retention(struct log *log, bool *ret_has_more)
 static int64_t locally_expired_end(struct log *log)
 {
     struct log_config config = log_config_of(log);
-    /* The store keeps these records, so a wrong timestamp loses nothing. */
+    /* The store keeps these records, so a wrong timestamp loses nothing, and no pause or floor applies. */
     struct expiry_search search = {
         .retention_ms = config.local_retention_ms, .is_local = true, .is_estimate = true};
-    int64_t unexpired_from = 0;
+    struct retention_limits limits = {.size_bytes = config.local_retention_bytes, .floor = INT64_MAX};
     int64_t end = -1;
     unsigned count;
 
     if (!config.is_tiered)
         return -1;
     if (config.local_retention_ms >= 0)
-        unexpired_from = first_unexpired(log, &search);
-    config.delete_expired = true;
-    config.cleanup_paused = false; /* the store keeps these records, and the disk is not sized for them */
-    config.holds_jobs = false;
-    config.retention_bytes = config.local_retention_bytes;
+        limits.unexpired_from = first_unexpired(log, &search);
     pthread_mutex_lock(&log->append_lock);
-    count = count_expired(log, &config, unexpired_from, log_offsets(log).high_watermark);
+    limits.end = log_offsets(log).high_watermark;
+    count = count_expired(log, limits);
     if (count > 0)
         end = log_end_of_segment(log, count - 1);
     pthread_mutex_unlock(&log->append_lock);

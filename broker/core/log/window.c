@@ -389,11 +389,11 @@ static int64_t allowed_window_bytes(const struct log *log)
     return clamp_i64(window_budget_disk_share(held_bytes, log_dir_room_bytes(log->dir)), 0, memory_bytes);
 }
 
-/* The mirror appends what has accumulated at its source, so mapping would save few system calls. But a first
+/* A copy receives what has accumulated at its source, so mapping would save few system calls. But a first
  * copy writes to all partitions at once, and their windows would use up the whole budget. */
 static bool may_map_appends(const struct log *log)
 {
-    return log->env.map_appends && (log->env.map_always || log->config.mirror != MIRROR_STAGE_COPYING);
+    return log->env.map_appends && (log->env.map_always || log->config.writer != LOG_WRITER_SOURCE);
 }
 
 static struct window_plan plan_window(const struct log *log)

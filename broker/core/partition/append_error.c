@@ -26,7 +26,7 @@ enum kafka_error error_of_append(enum append_outcome outcome)
         return KAFKA_TRANSACTION_COORDINATOR_FENCED;
     case APPEND_INVALID_TXN_STATE:
         return KAFKA_INVALID_TXN_STATE;
-    case APPEND_MIRRORED:
+    case APPEND_READ_ONLY:
         return KAFKA_POLICY_VIOLATION;
     case APPEND_STALE_LEADER:
         return KAFKA_NOT_LEADER_OR_FOLLOWER;

@@ -308,8 +308,7 @@ static enum pst_status read_pinned_log(struct partition *partition, struct log *
     fetch->is_remote = fetch->offset < read->offsets.local_start && fetch->offset >= read->offsets.start;
     /* A consumer may have read further at the source, or here before a power loss. The mirror will bring the
      * same records, so the consumer waits instead of resetting its position. */
-    if (fetch->offset > read->offsets.end && read->view != VIEW_END &&
-        log_mirror_stage(log) == MIRROR_STAGE_COPYING) {
+    if (fetch->offset > read->offsets.end && read->view != VIEW_END && log_writer(log) == LOG_WRITER_SOURCE) {
         empty_fetch(fetch);
         fetch->intact_bytes = fetch->unchecked_bytes = 0;
         return PST_OK;

@@ -67,9 +67,9 @@ static void prepare_installed(struct log_replicated *append, uint8_t *bytes, siz
     append->size_bytes = size_bytes - from;
 }
 
-static bool is_ready_for(const struct log *log, enum mirror_stage stage)
+static bool is_ready_for(const struct log *log, enum log_writer writer)
 {
-    return stage == MIRROR_STAGE_NONE ? log_is_closed(log) : log_mirror_stage(log) == stage;
+    return writer == LOG_WRITER_CLIENTS ? log_is_closed(log) : log_writer(log) == writer;
 }
 
 void partition_install_batches(struct partition *partition, struct log_replicated *append, uint8_t *bytes,
@@ -82,7 +82,7 @@ void partition_install_batches(struct partition *partition, struct log_replicate
     append->end_offset = -1;
     pthread_mutex_lock(&partition->following);
     log = append->is_own ? partition_pin_log(partition, &pin) : partition_pin_any_log(partition, &pin);
-    if (log != NULL && append->is_own && !is_ready_for(log, append->mirror)) {
+    if (log != NULL && append->is_own && !is_ready_for(log, append->writer)) {
         append->outcome = APPEND_STALE_LEADER; /* this broker may not have heard of the setting yet */
     } else if (log != NULL) {
         prepare_installed(append, bytes, size_bytes, log_offsets(log).end);
@@ -176,7 +176,7 @@ void partition_repeat_reset(const struct partition *partition, struct log *log, 
         .bytes = reset, .size_bytes = sizeof reset, .leader_epoch = leader_epoch, .is_internal = true};
     enum pst_status status;
 
-    if (log_mirror_stage(log) != MIRROR_STAGE_PROMOTED)
+    if (!log_config_of(log).had_source)
         return;
     producer_reset_encode(clock_wall_ms(partition->env->clock), reset);
     record_batch_set_offsets(reset, log_offsets(log).end, leader_epoch);

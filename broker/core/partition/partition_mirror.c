@@ -32,24 +32,24 @@ static enum append_outcome outcome_of_status(enum pst_status status)
     }
 }
 
-/* The log checks the epoch and the stage again under its append lock. */
+/* The log checks the epoch and the writer again under its append lock. */
 static enum append_outcome check_copy(struct partition *partition, const struct log *log,
-                                      int32_t leader_epoch, enum mirror_stage stage)
+                                      int32_t leader_epoch, enum log_writer writer)
 {
     if (!partition_is_led(partition) || partition_leader_epoch(partition) != leader_epoch ||
         atomic_load(&partition->deleted))
         return APPEND_STALE_LEADER;
     if (log == NULL)
         return APPEND_OFFLINE;
-    if (log_mirror_stage(log) != stage)
+    if (log_writer(log) != writer)
         return APPEND_STALE_LEADER;
     return partition_is_stalled(partition) ? APPEND_MOVING : APPEND_OK;
 }
 
-static enum append_outcome install_in_stage(struct partition *partition, struct mirrored_batches *batches,
-                                            enum mirror_stage stage)
+static enum append_outcome install_as_writer(struct partition *partition, struct mirrored_batches *batches,
+                                             enum log_writer writer)
 {
-    struct log_replicated append = {.leader_epoch = batches->leader_epoch, .is_own = true, .mirror = stage};
+    struct log_replicated append = {.leader_epoch = batches->leader_epoch, .is_own = true, .writer = writer};
 
     partition_install_batches(partition, &append, batches->bytes, batches->size_bytes);
     batches->text = append.text;
@@ -63,7 +63,7 @@ static enum append_outcome check_copying(struct partition *partition, int32_t le
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
-    enum append_outcome outcome = check_copy(partition, log, leader_epoch, MIRROR_STAGE_COPYING);
+    enum append_outcome outcome = check_copy(partition, log, leader_epoch, LOG_WRITER_SOURCE);
 
     if (log != NULL)
         partition_unpin_log(partition, pin);
@@ -76,7 +76,7 @@ enum append_outcome partition_append_mirrored(struct partition *partition, struc
 
     batches->text = NULL;
     batches->end_offset = -1;
-    return outcome == APPEND_OK ? install_in_stage(partition, batches, MIRROR_STAGE_COPYING) : outcome;
+    return outcome == APPEND_OK ? install_as_writer(partition, batches, LOG_WRITER_SOURCE) : outcome;
 }
 
 enum append_outcome partition_begin_mirrored(struct partition *partition, int32_t leader_epoch,
@@ -102,7 +102,7 @@ static enum append_outcome append_at_end(const struct promotion *promotion, uint
     int64_t offset = log_offsets(promotion->log).end;
 
     record_batch_set_offsets(batch, offset, promotion->leader_epoch);
-    return install_in_stage(promotion->partition, &batches, MIRROR_STAGE_PROMOTING);
+    return install_as_writer(promotion->partition, &batches, LOG_WRITER_HANDOVER);
 }
 
 /* No coordinator here knows these producers, and one with the same id must not be fenced. */
@@ -193,7 +193,7 @@ enum append_outcome partition_promote(struct partition *partition, int32_t leade
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
     const struct promotion promotion = {partition, log, leader_epoch, clock_wall_ms(&real_clock)};
-    enum append_outcome outcome = check_copy(partition, log, leader_epoch, MIRROR_STAGE_PROMOTING);
+    enum append_outcome outcome = check_copy(partition, log, leader_epoch, LOG_WRITER_HANDOVER);
 
     *ret = (struct partition_promotion){.copied_end_offset = -1};
     if (outcome == APPEND_OK) {

@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "common/text/properties.h"
+#include "protocol/ops/scheduled/check.h"
 
 #define SCRATCH_BYTES_MAX           65536
 #define LZ4_LEVEL_FAST              9
@@ -110,4 +111,19 @@ void topic_config_resolve(const struct metadata_configs *own, const struct broke
     resolve_tiering(own, options, ret);
     *ret_min_in_sync = (int32_t)config_number(TOPIC_MIN_INSYNC_REPLICAS, own, options);
     buf_free(&scratch);
+}
+
+void topic_config_hold_jobs(struct log_config *config)
+{
+    config->compact = false;
+    config->floor = LOG_FLOOR_WAITS;
+    config->check.find_fault = due_job_fault;
+}
+
+void topic_config_hold_scheduled(struct log_config *config)
+{
+    config->compact = false;
+    config->floor = LOG_FLOOR_MOVES;
+    config->check.find_fault = scheduled_record_fault;
+    config->check.rewrite = scheduled_record_keep;
 }

@@ -11,4 +11,9 @@
 void topic_config_resolve(const struct metadata_configs *own, const struct broker_options *options,
                           struct log_config *ret, int32_t *ret_min_in_sync);
 
+/* These give the log the floor and the check of a queue's due jobs, or of a delay topic. They turn compaction
+ * off even if it is the broker's default, because it would remove waiting records. */
+void topic_config_hold_jobs(struct log_config *config);
+void topic_config_hold_scheduled(struct log_config *config);
+
 #endif

@@ -67,7 +67,7 @@ static bool has_built_in_retention(const struct api_env *api, struct partition *
     if (is_written)
         return false;
     return partition_is_stalled(partition) || !partition_log_config(partition, &config) ||
-           (config.delete_expired && !config.schedules &&
+           (config.delete_expired && config.floor != LOG_FLOOR_MOVES &&
             config.retention_ms == options_find(KEPT_RETENTION_KEY)->initial);
 }
 

@@ -10,6 +10,7 @@
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/topic_links.h"
+#include "broker/core/metadata/configs/topic_writer.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/dir_moves.h"
 #include "broker/core/partition/leader_eligibility.h"
@@ -43,17 +44,15 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
     const struct metadata_topic *own = metadata_topic_find(image, topic);
 
     if (own != NULL)
-        config->scheduled_topic_id = own->id;
-    config->scheduled_delay_max_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_MAX_DELAY_MS, topic);
-    config->scheduled_bytes_max = INT32_MAX;
-    config->holds_jobs = config->refuses_schedules = topic_is_of_queue(image, topic, QUEUE_JOBS);
-    if (config->holds_jobs || topic_is_of_queue(image, topic, QUEUE_DEAD))
+        config->check.topic_id = own->id;
+    config->check.delay_max_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_MAX_DELAY_MS, topic);
+    config->check.bytes_max = INT32_MAX;
+    if (topic_is_of_queue(image, topic, QUEUE_JOBS))
+        topic_config_hold_jobs(config);
+    if (topic_is_of_queue(image, topic, QUEUE_DEAD))
         config->compact = false; /* even if that is the broker's default */
-    if (extra_config_is_unusable(image, EXTRA_TOPIC_DELIVER_TO,
-                                 topic)) { /* the records wait for a valid one */
-        config->schedules = true;
-        config->compact = false;
-    }
+    if (extra_config_is_unusable(image, EXTRA_TOPIC_DELIVER_TO, topic))
+        topic_config_hold_scheduled(config); /* the records wait for a valid one */
     for (int64_t hop = 0; hop < DELIVERY_HOPS_MAX; hop++) {
         struct log_config target;
         int32_t min_in_sync;
@@ -71,18 +70,18 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
         if (target.max_decompressed_bytes < bytes) /* the relay may compress what it delivers */
             bytes = target.max_decompressed_bytes;
         bytes -= hop * SCHEDULE_OVERHEAD_BYTES;
-        if (bytes < config->scheduled_bytes_max)
-            config->scheduled_bytes_max = bytes;
-        config->scheduled_keys = target.compact; /* only the last topic is ever compacted */
-        config->schedules = true;
-        config->compact = false; /* even if that is the broker's default: it would remove waiting records */
+        if (bytes < config->check.bytes_max)
+            config->check.bytes_max = bytes;
+        config->check.needs_keys = target.compact; /* only the last topic is ever compacted */
+        topic_config_hold_scheduled(config);
     }
 }
 
 /* The broker itself reads these topics, and must not depend on the store for that. */
 static bool must_stay_local(struct str topic, const struct log_config *config)
 {
-    return metadata_name_is_internal(topic) || str_equal_text(topic, SCHEMAS_TOPIC) || config->schedules;
+    return metadata_name_is_internal(topic) || str_equal_text(topic, SCHEMAS_TOPIC) ||
+           config->floor == LOG_FLOOR_MOVES;
 }
 
 static bool is_restored_broker(const struct api_env *env)
@@ -95,7 +94,6 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
 {
     topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic), replicas->env->options,
                          ret, ret_min_in_sync);
-    ret->mirror = topic_mirror_setting(image, topic).stage;
     if (is_owned_schemas_topic(image, replicas->env->options, topic)) {
         /* whatever a default, an earlier release or a request straight to a controller has set */
         ret->compact = true;
@@ -106,6 +104,7 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
         ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
         resolve_delivery(replicas, image, topic, ret);
     }
+    topic_writer_resolve(topic_mirror_setting(image, topic).stage, ret);
     ret->may_be_restored = is_restored_broker(replicas->env) && !ret->compact && !must_stay_local(topic, ret);
     if (ret->uploads &&
         (must_stay_local(topic, ret) || kafka_remote_logs_are_used(replicas->env, image, topic))) {

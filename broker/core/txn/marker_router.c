@@ -100,7 +100,7 @@ static void on_remote_marker_done(struct remote_marker *remote, enum kafka_error
     struct pending_marker *pending = CONTAINER_OF(remote, struct pending_marker, remote);
 
     /* A copy has refused the producer's batches too, so it has no transaction to end. */
-    if (error == error_of_append(APPEND_MIRRORED))
+    if (error == error_of_append(APPEND_READ_ONLY))
         error = KAFKA_NONE;
     /* Network errors were already logged once for the whole request. */
     if (error != KAFKA_NONE && error != KAFKA_NETWORK_EXCEPTION && remote->marker.sync != MARKER_SYNC_ONLY)
@@ -137,7 +137,7 @@ static enum txn_marking marking_of(enum append_outcome outcome)
     switch (outcome) {
     case APPEND_OK:
     case APPEND_INVALID_PRODUCER_EPOCH: /* see is_settled */
-    case APPEND_MIRRORED:               /* see on_remote_marker_done */
+    case APPEND_READ_ONLY:              /* see on_remote_marker_done */
         return TXN_MARKED;
     case APPEND_COORDINATOR_FENCED:
         return TXN_MARK_FENCED;
@@ -171,7 +171,7 @@ static enum txn_marking mark_here(struct marker_router *router, const struct sha
     enum append_outcome outcome = marker_write(partition, marker, router->clock, &ack);
     struct pending_marker *pending;
 
-    if (outcome != APPEND_OK && outcome != APPEND_TXN_IN_DOUBT && outcome != APPEND_MIRRORED)
+    if (outcome != APPEND_OK && outcome != APPEND_TXN_IN_DOUBT && outcome != APPEND_READ_ONLY)
         LOG_WARN("txn.marker", "id=%.*s topic=%s partition=%d reason=\"%s\"", STR_FORMAT(txn_id),
                  partition->topic, partition->index, why_not_written(marking_of(outcome)));
     if (outcome != APPEND_OK || !pending_ack_must_wait(&ack))

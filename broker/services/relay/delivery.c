@@ -299,7 +299,7 @@ static enum pst_status choose_due_records(struct delivery *delivery, int64_t unt
 
     if (!partition_log_config(delivery->task.own.partition, &config))
         return PST_OFFLINE;
-    limit = config.scheduled_bytes_max - RECORD_BATCH_HEADER_BYTES;
+    limit = config.check.bytes_max - RECORD_BATCH_HEADER_BYTES;
     for (unsigned postponed = 0; table->last.count < PROGRESS_OFFSETS_MAX && postponed < POSTPONED_MAX &&
                                  delivery->spread.held_count < SPREAD_HELD_MAX;) {
         enum pst_status status = waiting_records_first(&table->records, 0, &first);
@@ -318,7 +318,7 @@ static enum pst_status choose_due_records(struct delivery *delivery, int64_t unt
         if (table->last.count == delivery->room && !resize_delivery_batch(delivery, 2 * delivery->room))
             return PST_NOMEM;
         status = due_queue_pop(table->records.queue);
-        if (status == PST_OK && (bytes > limit || (config.scheduled_keys && !entry.has_key))) {
+        if (status == PST_OK && (bytes > limit || (config.check.needs_keys && !entry.has_key))) {
             status = postpone_record(delivery, &entry,
                                      bytes > limit ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_INVALID_RECORD);
             postponed++;

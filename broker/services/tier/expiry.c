@@ -19,7 +19,7 @@ static bool still_leads_round(const struct tier_round *round)
 
 static bool retention_applies(const struct log_config *config)
 {
-    return config->delete_expired && !config->cleanup_paused && !config->schedules;
+    return config->delete_expired && !config->cleanup_paused && config->floor != LOG_FLOOR_MOVES;
 }
 
 static bool is_past_retention(const struct tier_round *round, const struct tier_object *object)
@@ -76,7 +76,8 @@ static int64_t first_retained_offset(struct tier_round *round)
 {
     int64_t excess_bytes = bytes_over_retention(round);
     int64_t start = round->offsets.start;
-    int64_t kept_from = round->config.holds_jobs ? partition_kept_from(round->partition) : INT64_MAX;
+    int64_t kept_from =
+        round->config.floor != LOG_FLOOR_NONE ? partition_kept_from(round->partition) : INT64_MAX;
     struct remote_walk walk = {.offset = start};
     const struct tier_object *object;
 

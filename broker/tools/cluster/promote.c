@@ -10,8 +10,8 @@
 
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/log_dir.h"
-#include "broker/core/log/files/settings_files.h"
 #include "broker/core/metadata/export.h"
+#include "broker/core/metadata/files/settings_files.h"
 #include "broker/core/metadata/incarnation.h"
 #include "broker/core/metadata/metadata.h"
 #include "protocol/health_report.h"

@@ -5,6 +5,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
+#include "broker/core/metadata/configs/topic_writer.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/offline_log.h"
 
@@ -316,6 +317,7 @@ struct log_config recover_config_of(const struct recover *recover, const char *n
                                      STR_LITERAL("cleanup.policy"));
     config.compact = str_list_has(policy, STR_LITERAL("compact"));
     if (topic != NULL)
-        config.mirror = topic_mirror_setting(recover->metadata.image, metadata_topic_name(topic)).stage;
+        topic_writer_resolve(topic_mirror_setting(recover->metadata.image, metadata_topic_name(topic)).stage,
+                             &config);
     return config;
 }

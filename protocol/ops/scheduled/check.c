@@ -11,7 +11,7 @@
 #define YEAR_10000_MS INT64_C(253402300800000)
 #define YEAR_MS       (365 * INT64_C(86400000))
 
-static const char *due_time_fault(const struct scheduled_check *check, const struct record_schedule *schedule,
+static const char *due_time_fault(const struct record_check *check, const struct record_schedule *schedule,
                                   int64_t timestamp_ms)
 {
     int64_t due_ms = schedule_due_ms(schedule, timestamp_ms, 0);
@@ -33,7 +33,7 @@ static const char *due_time_fault(const struct scheduled_check *check, const str
 
 /* Nobody can correct a record that the broker delivers or writes as a dead letter. The broker's headers end a
  * dead letter, so one with a later header comes from a producer that schedules a retry. */
-static bool is_passed_on_by_broker(const struct scheduled_check *check, const struct record *record)
+static bool is_passed_on_by_broker(const struct record_check *check, const struct record *record)
 {
     struct str headers = record->raw_headers;
     struct record_header header;
@@ -41,11 +41,11 @@ static bool is_passed_on_by_broker(const struct scheduled_check *check, const st
 
     while (record_header_next(&headers, &header))
         is_dead_letter = str_starts_with(header.key, "__dlq.");
-    return is_dead_letter || check->is_from_relay;
+    return is_dead_letter || check->is_from_broker;
 }
 
 /* Finds what could be delivered, but is hardly what the producer wants. */
-static const char *find_likely_mistake(const struct scheduled_check *check, const struct record *record,
+static const char *find_likely_mistake(const struct record_check *check, const struct record *record,
                                        const struct record_schedule *schedule)
 {
     const char *fault = NULL;
@@ -59,8 +59,7 @@ static const char *find_likely_mistake(const struct scheduled_check *check, cons
     return fault;
 }
 
-static const char *find_target_refusal(struct scheduled_check *check, const struct record *record,
-                                       size_t bytes)
+static const char *find_target_refusal(struct record_check *check, const struct record *record, size_t bytes)
 {
     if (check->needs_keys && str_is_null(record->key))
         return "the topic of penstock.deliver.to is compacted and does not accept records without a key";
@@ -78,13 +77,13 @@ static bool names_bare_offset(const struct record_schedule *schedule)
     return schedule->action != SCHEDULE_DELIVER && schedule->offset >= 0 && str_is_null(schedule->topic_id);
 }
 
-const char *scheduled_record_fault(struct scheduled_check *check, const struct record *record, size_t bytes)
+const char *scheduled_record_fault(struct record_check *check, const struct record *record, size_t bytes)
 {
     struct record_schedule schedule;
     const char *fault = schedule_read(record->raw_headers, &schedule);
 
     check->is_too_large = false;
-    check->needs_topic_id |= names_bare_offset(&schedule);
+    check->needs_rewrite |= names_bare_offset(&schedule);
     if (fault == NULL)
         fault = find_likely_mistake(check, record, &schedule);
     if (fault != NULL && is_passed_on_by_broker(check, record))
@@ -98,11 +97,12 @@ const char *scheduled_record_fault(struct scheduled_check *check, const struct r
     return schedule.action == SCHEDULE_DELIVER ? find_target_refusal(check, record, bytes) : NULL;
 }
 
-const char *due_job_fault(const struct scheduled_check *check, const struct record *record)
+const char *due_job_fault(struct record_check *check, const struct record *record, size_t bytes)
 {
     struct str headers = record->raw_headers;
     bool has_instruction = false;
 
+    (void)bytes;
     for (struct record_header header; !has_instruction && record_header_next(&headers, &header);)
         has_instruction = schedule_header_is_instruction(header.key);
     if (!has_instruction || is_passed_on_by_broker(check, record))
@@ -111,8 +111,8 @@ const char *due_job_fault(const struct scheduled_check *check, const struct reco
            "that ends in .later";
 }
 
-enum pst_status scheduled_record_keep(struct record_batch_builder *builder, const struct uuid *topic_id,
-                                      const struct record *record)
+enum pst_status scheduled_record_keep(const struct record_check *check, const struct record *record,
+                                      struct record_batch_builder *builder)
 {
     char id[UUID_TEXT_LENGTH + 1] = "";
     const struct record_header header = {STR_LITERAL(HEADER_TOPIC_ID), str_of_bytes(id, UUID_TEXT_LENGTH)};
@@ -121,6 +121,6 @@ enum pst_status scheduled_record_keep(struct record_batch_builder *builder, cons
     schedule_read(record->raw_headers, &schedule);
     if (!names_bare_offset(&schedule))
         return record_batch_builder_keep(builder, record);
-    uuid_format(topic_id, id);
+    uuid_format(&check->topic_id, id);
     return record_batch_builder_copy(builder, record, &(struct header_changes){NULL, &header, 1});
 }

@@ -126,11 +126,12 @@ static bool apply_node_topic(void *arg, const struct metadata_topic *topic)
     const struct metadata_topic *before = metadata_topic_find_by_id(cluster.change.base, &topic->id);
 
     (void)arg;
-    config.schedules = target.length > 0;
-    config.scheduled_keys = of_target.compact;
-    config.scheduled_topic_id = topic->id;
-    config.scheduled_delay_max_ms = -1;
-    config.scheduled_bytes_max = of_target.max_message_bytes;
+    if (target.length > 0)
+        topic_config_hold_scheduled(&config);
+    config.check.needs_keys = of_target.compact;
+    config.check.topic_id = topic->id;
+    config.check.delay_max_ms = -1;
+    config.check.bytes_max = of_target.max_message_bytes;
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct metadata_partition *assigned = topic->partitions[i];
         struct partition *partition;

@@ -170,6 +170,32 @@ static void fill_dir_state(struct log_dir *dir, struct describe_log_dirs_respons
     result->set_aside_bytes = disk.set_aside_bytes;
 }
 
+/* Returns a clause for the operator. */
+static const char *loss_cause_text(enum loss_cause cause)
+{
+    switch (cause) {
+    case LOSS_END_MISSING:
+        return "the log had lost its end, as after a power cut";
+    case LOSS_FOLDER_MISSING:
+        return "no log directory had the partition's folder";
+    case LOSS_START_MISSING:
+        return "another program removed the oldest segments";
+    case LOSS_SHARE_STATE:
+        return "a queue or a share group had lost its progress and began again, so it may repeat finished "
+               "records";
+    case LOSS_TRUNCATED:
+        return "the replica gave up committed records that its leader lacks";
+    case LOSS_UNLISTED:
+        return "there were more losses than the list holds";
+    case LOSS_LIST_DAMAGED:
+        return "the list of losses was damaged, so earlier losses are unknown";
+    case LOSS_OTHER:
+    case LOSS_CAUSE_COUNT:
+        break;
+    }
+    return "a later release has found this loss";
+}
+
 /* Returns false if out of memory. */
 static bool fill_dir_losses(struct arena *arena, const struct log_dir *dir,
                             struct describe_log_dirs_response_result *result)

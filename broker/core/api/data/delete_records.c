@@ -55,7 +55,7 @@ static void warn_of_deleted_jobs(struct call *call, struct partition *partition,
 
 static bool is_copy_of_source(const struct log_config *config, struct str *ret_refusal)
 {
-    if (!mirror_stage_is_copy(config->mirror))
+    if (config->writer == LOG_WRITER_CLIENTS)
         return false;
     *ret_refusal = STR_LITERAL("The topic is a copy of another cluster's topic. Delete the records there.");
     return true;

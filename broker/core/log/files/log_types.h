@@ -9,7 +9,7 @@
  * few hundred times the default max.message.bytes, on a batch of equal records. */
 #define BATCH_INFLATED_BYTES_MAX (256u << 20)
 
-/* The ids of the broker's own producers (broker/services/relay), which controllers never reach. Their state
+/* The ids of the broker's own producers, which controllers never reach. Their state
  * is kept for at least PRODUCER_LASTING_MS, or for ever, whatever producer.id.expiration.ms says. */
 #define PRODUCER_ID_OWN_MASK     (((int64_t)1 << 61) - 1) /* the bits that tell them apart */
 #define PRODUCER_IDS_LASTING     ((int64_t)2 << 61)

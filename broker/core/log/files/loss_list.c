@@ -35,30 +35,20 @@ struct loss_list {
     struct loss losses[LOSSES_MAX];
 };
 
-static const struct {
-    const char *name;
-    const char *text;
-} loss_causes[LOSS_CAUSE_COUNT] = {
-    [LOSS_END_MISSING] = {"end_missing", "the log had lost its end, as after a power cut"},
-    [LOSS_FOLDER_MISSING] = {"folder_missing", "no log directory had the partition's folder"},
-    [LOSS_START_MISSING] = {"start_missing", "another program removed the oldest segments"},
-    [LOSS_SHARE_STATE] =
-        {"share_state_missing",
-         "a queue or a share group had lost its progress and began again, so it may repeat finished records"},
-    [LOSS_OTHER] = {"other", "a later release has found this loss"},
-    [LOSS_TRUNCATED] = {"truncated", "the replica gave up committed records that its leader lacks"},
-    [LOSS_UNLISTED] = {"unlisted", "there were more losses than the list holds"},
-    [LOSS_LIST_DAMAGED] = {"list_damaged", "the list of losses was damaged, so earlier losses are unknown"},
+static const char *const loss_cause_names[LOSS_CAUSE_COUNT] = {
+    [LOSS_END_MISSING] = "end_missing",
+    [LOSS_FOLDER_MISSING] = "folder_missing",
+    [LOSS_START_MISSING] = "start_missing",
+    [LOSS_SHARE_STATE] = "share_state_missing",
+    [LOSS_OTHER] = "other",
+    [LOSS_TRUNCATED] = "truncated",
+    [LOSS_UNLISTED] = "unlisted",
+    [LOSS_LIST_DAMAGED] = "list_damaged",
 };
 
 const char *loss_cause_name(enum loss_cause cause)
 {
-    return loss_causes[cause].name;
-}
-
-const char *loss_cause_text(enum loss_cause cause)
-{
-    return loss_causes[cause].text;
+    return loss_cause_names[cause];
 }
 
 /* ---- the text of a copy ---- */
@@ -67,7 +57,7 @@ const char *loss_cause_text(enum loss_cause cause)
 static enum loss_cause loss_cause_named(struct str name)
 {
     for (enum loss_cause cause = 0; cause < LOSS_CAUSE_COUNT; cause++)
-        if (str_equal_text(name, loss_causes[cause].name))
+        if (str_equal_text(name, loss_cause_names[cause]))
             return cause;
     return LOSS_OTHER;
 }

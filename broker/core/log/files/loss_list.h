@@ -52,7 +52,6 @@ struct loss {
 struct loss_list;
 
 const char *loss_cause_name(enum loss_cause cause); /* "end_missing", for programs */
-const char *loss_cause_text(enum loss_cause cause); /* a clause for the operator */
 
 /* Reads the list of a directory, and writes nothing. Without a file the list is empty. now_ms becomes the
  * time of a LOSS_LIST_DAMAGED. Returns NULL if out of memory. */

@@ -1,5 +1,5 @@
 /* The record after which a log's earlier producers are forgotten. Two clusters give out the same producer
- * ids, so it separates the batches that a mirror has copied from those of this cluster's clients.
+ * ids, so it separates the batches of another cluster from those of this cluster's clients.
  *
  * It is the control record that KIP-1279 proposes for this purpose: type 7, in a batch without a producer.
  * Consumers step over it, and compaction keeps it. Thread: any. */
@@ -17,7 +17,7 @@ void producer_reset_encode(int64_t now_ms, uint8_t to[PRODUCER_RESET_BYTES]);
 /* Turns a transaction's marker into such a record of the same size. The caller updates the CRC. */
 void producer_reset_from_marker(uint8_t *marker);
 
-/* The ids of outboxes, idempotency keys and the relay are random or hashed, so they mean the same sender in
+/* The ids of outboxes, idempotency keys and the broker are random or hashed, so they mean the same sender in
  * every cluster, and its retry must stay a duplicate. `coordinator_epoch` is -1 unless the producer has had a
  * marker, which may have aborted the batch. */
 static inline bool producer_outlasts_reset(int64_t producer_id, int32_t coordinator_epoch)

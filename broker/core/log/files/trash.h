@@ -30,7 +30,7 @@ struct trash *trash_new(const struct clock *clock, const struct file_ops *files)
 /* Pending files stay on disk for the next start to remove. */
 void trash_free(struct trash *trash);
 
-/* Schedules the file or directory at `path`, which is copied, for removal in delay_ms, or as soon as `dir` is
+/* Lists the file or directory at `path`, which is copied, for removal in delay_ms, or as soon as `dir` is
  * full. If `dir` is NULL, the removal is tried only once. After PST_NOMEM the path stays until the next
  * start. */
 MUST_CHECK enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *path,
@@ -51,7 +51,7 @@ void trash_ignore_unsaved(struct trash *trash);
 /* Removes at most unlink_max files that are due, and returns their number. Runs on a worker; blocks. */
 unsigned trash_step(struct trash *trash, unsigned unlink_max);
 
-/* Removes what is scheduled inside this folder without its delay, and returns the number of files. Blocks. */
+/* Removes what is listed inside this folder without its delay, and returns the number of files. Blocks. */
 unsigned trash_empty_folder(struct trash *trash, const char *folder_path);
 
 struct trash_failures {

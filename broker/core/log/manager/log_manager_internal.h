@@ -243,7 +243,7 @@ void log_manager_release(struct log_manager *manager, struct manager_log *entry)
 void log_manager_close_logs(struct log_manager *manager);
 /* Measures and expires the folders of set_aside.h: in all directories, or in those known to have some. */
 void log_manager_sweep_set_aside(struct log_manager *manager, bool all);
-/* Schedules the first run of each kind of periodic work. */
+/* Plans the first run of each kind of periodic work. */
 void log_manager_plan_work(struct log_manager *manager);
 
 /* ---- log_checkpoints.c ---- */

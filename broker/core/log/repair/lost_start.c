@@ -12,8 +12,8 @@ static bool may_lose_start(struct log *log)
 {
     struct log_config config = log_config_of(log);
 
-    return config.delete_expired && !config.compact && !config.cleanup_paused && !config.schedules &&
-           !config.holds_jobs && !config.uploads && log->remote.start < 0;
+    return config.delete_expired && !config.compact && !config.cleanup_paused &&
+           config.floor == LOG_FLOOR_NONE && !config.uploads && log->remote.start < 0;
 }
 
 int64_t log_lost_start_end(struct log *log)

@@ -1,4 +1,4 @@
-/* The setting that makes a topic a copy of another cluster's topic (log_config.mirror). Thread: any. */
+/* The setting that makes a topic a copy of another cluster's topic (topic_writer.h). Thread: any. */
 #ifndef PENSTOCK_BROKER_CORE_METADATA_CONFIGS_MIRRORED_TOPICS_H
 #define PENSTOCK_BROKER_CORE_METADATA_CONFIGS_MIRRORED_TOPICS_H
 

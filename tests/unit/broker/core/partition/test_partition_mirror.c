@@ -2,6 +2,7 @@
 #include "broker/core/coordinator/marker.h"
 #include "broker/core/log/files/producer_reset.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/metadata/configs/topic_writer.h"
 #include "broker/core/partition/partition_mirror.h"
 #include "protocol/error_codes.h"
 #include "tests/harness/c/log_fixture.h"
@@ -41,7 +42,7 @@ static void ignore_proposal(void *arg, struct partition *partition)
 static void set_stage(enum mirror_stage stage)
 {
     for (int i = 0; i < REPLICAS; i++) {
-        logs[i].config.mirror = stage;
+        topic_writer_resolve(stage, &logs[i].config);
         log_set_config(logs[i].log, &logs[i].config);
     }
 }
@@ -263,8 +264,8 @@ static void each_writer_has_its_own_stage_and_epoch(void **state)
     assert_int_equal(partition_promote(leader(), assigned.leader_epoch, &promotion), APPEND_STALE_LEADER);
     for (int stage = MIRROR_STAGE_COPYING; stage <= MIRROR_STAGE_PROMOTING; stage++) {
         set_stage((enum mirror_stage)stage);
-        assert_int_equal(produce(0, 0), APPEND_MIRRORED);
-        assert_int_equal(marker_write(leader(), &marker, envs[0].clock, &ack), APPEND_MIRRORED);
+        assert_int_equal(produce(0, 0), APPEND_READ_ONLY);
+        assert_int_equal(marker_write(leader(), &marker, envs[0].clock, &ack), APPEND_READ_ONLY);
         assert_int_equal(log_open_txns(logs[0].log, &open, &count), PST_OK);
         assert_int_equal(count, 0);
     }

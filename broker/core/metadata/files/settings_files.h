@@ -1,8 +1,8 @@
 /* A single node with TLS notes the files of its -c arguments beside its metadata.  penstock cluster promote
  * runs after the node has stopped, and could not otherwise know from which settings the cluster's files must
  * be made. */
-#ifndef PENSTOCK_BROKER_CORE_LOG_FILES_SETTINGS_FILES_H
-#define PENSTOCK_BROKER_CORE_LOG_FILES_SETTINGS_FILES_H
+#ifndef PENSTOCK_BROKER_CORE_METADATA_FILES_SETTINGS_FILES_H
+#define PENSTOCK_BROKER_CORE_METADATA_FILES_SETTINGS_FILES_H
 
 #include "common/buf.h"
 

@@ -1,4 +1,4 @@
-#include "broker/core/log/files/settings_files.h"
+#include "broker/core/metadata/files/settings_files.h"
 
 #include "broker/core/log/files/text_file.h"
 
