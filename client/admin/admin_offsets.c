@@ -1,5 +1,7 @@
 /* Requests that go to partition leaders (ListOffsets, DeleteRecords, DescribeProducers), and
  * DescribeLogDirs. */
+#include "client/admin/admin_offsets.h"
+
 #include "client/core/leaders.h"
 #include "client/core/result.h"
 #include "msg/delete_records.h"
@@ -20,6 +22,7 @@ static bool name_is_valid(const char *topic, int32_t partition)
 struct offsets_arg {
     struct pst_client *client;
     struct pst_offset_query *queries;
+    struct offset_gaps *gaps; /* one for each query, or NULL */
 };
 
 /* Clears the fields that the negotiated version lacks.  The version is unknown when the request is built. */
@@ -47,6 +50,7 @@ static void *build_offsets(struct arena *arena, const struct leader_item *items,
         return NULL;
     message_init(&list_offsets_request_schema, request);
     request->replica_id = -1;
+    request->wants_gaps = offsets->gaps != NULL;
     request->isolation_level = (int8_t)client_option(offsets->client, OPTION_ISOLATION);
     request->timeout_ms = (int32_t)client_option(offsets->client, OPTION_REQUEST_TIMEOUT);
     request->topics = topics;
@@ -82,16 +86,18 @@ static void take_listed_offsets(const void *message, int16_t version, struct lea
             offsets->queries[at].offset = from->offset;
             offsets->queries[at].record_timestamp_ms = from->timestamp;
             offsets->queries[at].leader_epoch = from->leader_epoch;
+            if (offsets->gaps != NULL)
+                offsets->gaps[at] = offset_gaps_listed(from);
         }
     }
 }
 
 /* A round has at most one query per partition, because a response does not repeat the requested timestamp. */
 static pst_err_t list_round(struct pst_client *client, struct pst_offset_query *queries, size_t count,
-                            int64_t timeout_ms, struct pst_error *error)
+                            int64_t timeout_ms, struct offset_gaps *ret_gaps, struct pst_error *error)
 {
     struct leader_item *items = calloc(count + 1, sizeof *items);
-    struct offsets_arg arg = {client, queries};
+    struct offsets_arg arg = {client, queries, ret_gaps};
     struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
                                         .version_min = 1,
                                         .version_max = 10,
@@ -131,6 +137,12 @@ static bool repeats(const struct pst_offset_query *queries, size_t from, size_t 
 pst_err_t pst_list_offsets(struct pst_client *client, struct pst_offset_query *queries, size_t count,
                            int64_t timeout_ms, struct pst_error *error)
 {
+    return admin_list_offsets(client, queries, count, timeout_ms, NULL, error);
+}
+
+pst_err_t admin_list_offsets(struct pst_client *client, struct pst_offset_query *queries, size_t count,
+                             int64_t timeout_ms, struct offset_gaps *ret_gaps, struct pst_error *error)
+{
     int64_t deadline_us;
     size_t from = 0;
 
@@ -149,7 +161,8 @@ pst_err_t pst_list_offsets(struct pst_client *client, struct pst_offset_query *q
 
         while (to < count && !repeats(queries, from, to))
             to++;
-        code = list_round(client, queries + from, to - from, left_ms < 0 ? 0 : left_ms, error);
+        code = list_round(client, queries + from, to - from, left_ms < 0 ? 0 : left_ms,
+                          ret_gaps == NULL ? NULL : ret_gaps + from, error);
         if (code != PST_ERR_NONE)
             return code;
         from = to;

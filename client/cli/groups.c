@@ -1,9 +1,11 @@
 /* penstock groups: list, describe, members, reset-offsets, delete-offsets, delete. */
 #include "client/cli/groups.h"
+#include "client/admin/admin_offsets.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
 #include "common/array.h"
+#include "protocol/access/topic_name.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -222,11 +224,15 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
 bool group_rows_measure(struct group_rows *rows, const struct groups *groups)
 {
     struct pst_offset_query *queries = calloc(rows->count * 2 + 1, sizeof *queries);
+    struct offset_gaps *gaps = calloc(rows->count * 2 + 1, sizeof *gaps);
     struct pst_error error;
     bool fetched;
 
-    if (queries == NULL)
+    if (queries == NULL || gaps == NULL) {
+        free(queries);
+        free(gaps);
         return report_out_of_memory(groups);
+    }
     for (size_t i = 0; i < rows->count; i++) {
         queries[i] = (struct pst_offset_query){.topic = rows->rows[i].topic,
                                                .partition = rows->rows[i].partition,
@@ -234,7 +240,8 @@ bool group_rows_measure(struct group_rows *rows, const struct groups *groups)
         queries[rows->count + i] = queries[i];
         queries[rows->count + i].timestamp_ms = PST_TIME_LATEST;
     }
-    fetched = pst_list_offsets(groups->cli.client, queries, rows->count * 2, CLI_TIMEOUT_MS, &error) == 0;
+    fetched =
+        admin_list_offsets(groups->cli.client, queries, rows->count * 2, CLI_TIMEOUT_MS, gaps, &error) == 0;
     if (!fetched)
         cli_report_error(&groups->cli, "offsets", &error);
     for (size_t i = 0; fetched && i < rows->count; i++) {
@@ -244,7 +251,9 @@ bool group_rows_measure(struct group_rows *rows, const struct groups *groups)
         row->offsets.start = start->outcome.code == 0 ? start->offset : -1;
         row->offsets.end = end->outcome.code == 0 ? end->offset : -1;
         row->range_error = start->outcome.code != 0 ? start->outcome.code : end->outcome.code;
+        consumer_count_gaps(&row->offsets, &gaps[rows->count + i]);
     }
+    free(gaps);
     free(queries);
     return fetched;
 }
@@ -328,6 +337,7 @@ static void print_group_row_json(const struct groups *groups, const struct pst_g
     json_put_known(json, "committed", row->offsets.committed);
     json_put_known(json, "end", row->offsets.end);
     json_put_known(json, "lag", consumer_lag(row->offsets));
+    json_put_number(json, "missed", consumer_missed(row->offsets));
     json_put_text(json, "member", str_of(row->member == NULL ? NULL : row->member->member_id));
     if (row->member != NULL) {
         json_put_text(json, "client", str_of(row->member->client_id));
@@ -352,6 +362,23 @@ static void print_total_lag(struct lag_total total)
     if (total.unknown > 0)
         printf("; partitions that cannot be read: %" PRId32, total.unknown);
     printf("\n");
+}
+
+void group_rows_print_missed(const struct group_rows *rows, const char *group)
+{
+    int64_t missed = 0;
+
+    for (size_t i = 0; i < rows->count; i++)
+        missed += consumer_missed(rows->rows[i].offsets);
+    if (missed == 0)
+        return;
+    /* A client chooses the group's name, so a name that a shell would interpret stays out of the command. */
+    if (!topic_name_is_valid(str_of(group)) || group[0] == '-')
+        group = "GROUP";
+    printf("missed: up to %" PRId64 " records were deleted before the group read them\n"
+           "  To continue at the oldest records that are left, stop the members and run:\n"
+           "  penstock groups reset-offsets %s --all-topics --shift-by 0 --execute\n",
+           missed, group);
 }
 
 static bool add_members(struct group_rows *rows, const struct pst_group_info *group)
@@ -407,6 +434,7 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
     }
     if (known && !groups->cli.json && rows.count > 0) {
         waiting_topics_print(groups, &rows);
+        group_rows_print_missed(&rows, group->group_id);
         print_total_lag(total);
     }
     free(rows.rows);

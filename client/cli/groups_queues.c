@@ -1,4 +1,5 @@
 /* What `penstock groups describe` shows of dead letters and delay topics. */
+#include "client/admin/admin_offsets.h"
 #include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/print.h"
 #include "client/cli/groups.h"
@@ -21,24 +22,30 @@ static pst_err_t sum_dead_letters(struct pst_client *client, const struct pst_to
 {
     size_t count = topic->partition_count;
     struct pst_offset_query *queries = calloc(2 * count + 1, sizeof *queries);
+    struct offset_gaps *gaps = calloc(2 * count + 1, sizeof *gaps);
     int64_t sum = 0;
     pst_err_t code;
 
-    if (queries == NULL)
+    if (queries == NULL || gaps == NULL) {
+        free(queries);
+        free(gaps);
         return PST_ERR_NO_MEMORY;
+    }
     for (size_t i = 0; i < 2 * count; i++)
         queries[i] =
             (struct pst_offset_query){.topic = topic->name,
                                       .partition = topic->partitions[i % count].partition,
                                       .timestamp_ms = i < count ? PST_TIME_EARLIEST : PST_TIME_LATEST};
-    code = pst_list_offsets(client, queries, 2 * count, CLI_TIMEOUT_MS, NULL);
+    code = admin_list_offsets(client, queries, 2 * count, CLI_TIMEOUT_MS, gaps, NULL);
     for (size_t i = 0; code == 0 && i < count; i++) {
         const struct pst_offset_query *start = &queries[i], *end = &queries[count + i];
 
         code = start->outcome.code != 0 ? start->outcome.code : end->outcome.code;
         if (code == 0 && start->offset >= 0 && end->offset > start->offset)
-            sum += end->offset - start->offset;
+            sum += end->offset - start->offset -
+                   offset_gaps_within(&gaps[count + i], start->offset, end->offset);
     }
+    free(gaps);
     free(queries);
     *ret = code == 0 ? sum : -1;
     return code;

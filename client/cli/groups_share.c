@@ -58,29 +58,39 @@ struct share_totals {
     struct group_letters letters;
 };
 
-static void sum_share_lag(const struct pst_share_offsets *found, struct share_totals *totals)
+/* The row exists, so this allocates nothing. */
+static struct consumer_offsets range_of_share(struct group_rows *rows, const struct pst_share_offset *offset)
+{
+    return group_rows_get(rows, offset->topic, offset->partition)->offsets;
+}
+
+static void sum_share_lag(const struct pst_share_offsets *found, struct group_rows *rows,
+                          struct share_totals *totals)
 {
     totals->lag = -1;
     totals->is_exact = true;
     for (size_t i = 0; i < found->count; i++) {
-        if (found->offsets[i].lag >= 0)
-            totals->lag = (totals->lag < 0 ? 0 : totals->lag) + found->offsets[i].lag;
+        int64_t lag = consumer_share_lag(range_of_share(rows, &found->offsets[i]), found->offsets[i].lag);
+
+        if (lag >= 0)
+            totals->lag = (totals->lag < 0 ? 0 : totals->lag) + lag;
         else
             totals->is_exact = false;
     }
 }
 
 static void print_share_row(const struct groups *groups, const struct pst_group_info *group,
-                            const struct pst_share_offset *offset, int64_t end,
+                            const struct pst_share_offset *offset, struct consumer_offsets range,
                             const struct share_totals *totals)
 {
+    int64_t lag = consumer_share_lag(range, offset->lag);
     struct buf *json;
 
     if (!groups->cli.json) {
         cli_printf(stdout, "%-32s %9d", offset->topic, offset->partition);
         groups_print_number(offset->start_offset);
-        groups_print_number(end);
-        groups_print_number(offset->lag);
+        groups_print_number(range.end);
+        groups_print_number(lag);
         printf(" %8" PRId64 "\n", count_sharing_members(group, offset));
         return;
     }
@@ -91,8 +101,9 @@ static void print_share_row(const struct groups *groups, const struct pst_group_
     json_put_text(json, "topic", str_of(offset->topic));
     json_put_number(json, "partition", offset->partition);
     json_put_known(json, "start", offset->start_offset);
-    json_put_known(json, "end", end);
-    json_put_known(json, "lag", offset->lag);
+    json_put_known(json, "end", range.end);
+    json_put_known(json, "lag", lag);
+    json_put_number(json, "missed", consumer_missed(range));
     json_put_number(json, "members", count_sharing_members(group, offset));
     json_put_known(json, "total_lag", totals->lag);
     json_put_bool(json, "total_lag_exact", totals->is_exact);
@@ -112,7 +123,7 @@ bool groups_print_share(const struct groups *groups, const struct pst_group_info
     struct share_totals totals = {0};
 
     if (known) {
-        sum_share_lag(found, &totals);
+        sum_share_lag(found, &rows, &totals);
         group_letters_read(groups, group->group_id, &totals.letters);
     }
     if (known && !groups->cli.json) {
@@ -126,13 +137,12 @@ bool groups_print_share(const struct groups *groups, const struct pst_group_info
     for (size_t i = 0; known && i < found->count; i++) {
         const struct pst_share_offset *offset = &found->offsets[i];
 
-        /* the row exists, so this allocates nothing */
-        print_share_row(groups, group, offset,
-                        group_rows_get(&rows, offset->topic, offset->partition)->offsets.end, &totals);
+        print_share_row(groups, group, offset, range_of_share(&rows, offset), &totals);
     }
     if (known && !groups->cli.json) {
         waiting_topics_print(groups, &rows);
         group_letters_print(&totals.letters);
+        group_rows_print_missed(&rows, group->group_id);
         if (totals.lag >= 0)
             printf("total lag %s%" PRId64 "\n", totals.is_exact ? "" : "at least ", totals.lag);
         else if (found->count > 0)

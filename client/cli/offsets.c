@@ -1,5 +1,6 @@
 /* penstock offsets shows the start and end offsets of partitions, or finds offsets by time. penstock
  * records deletes the oldest records. */
+#include "client/admin/admin_offsets.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -45,7 +46,7 @@ static const struct cli_flag records_flags[] = {
 };
 
 static void print_bounds(const struct offsets *offsets, const struct pst_offset_query *low,
-                         const struct pst_offset_query *high)
+                         const struct pst_offset_query *high, const struct offset_gaps *gaps)
 {
     if (offsets->cli.json) {
         struct buf *json = json_line_begin();
@@ -57,7 +58,8 @@ static void print_bounds(const struct offsets *offsets, const struct pst_offset_
         json_line_end(stdout);
     } else {
         cli_printf(stdout, "%s %d  start %" PRId64 "  end %" PRId64 "  records %" PRId64 "\n", low->topic,
-                   low->partition, low->offset, high->offset, high->offset - low->offset);
+                   low->partition, low->offset, high->offset,
+                   high->offset - low->offset - offset_gaps_within(gaps, low->offset, high->offset));
     }
 }
 
@@ -94,12 +96,13 @@ static bool read_time(const struct offsets *offsets, int64_t *ret)
 }
 
 /* Runs all queries in one call, and prints an error for each that fails. */
-static bool query_offsets(struct offsets *offsets, struct pst_offset_query *queries, size_t count)
+static bool query_offsets(struct offsets *offsets, struct pst_offset_query *queries, size_t count,
+                          struct offset_gaps *ret_gaps)
 {
     struct pst_error error;
     bool found = true;
 
-    if (pst_list_offsets(offsets->cli.client, queries, count, CLI_TIMEOUT_MS, &error) != 0) {
+    if (admin_list_offsets(offsets->cli.client, queries, count, CLI_TIMEOUT_MS, ret_gaps, &error) != 0) {
         cli_report_error(&offsets->cli, offsets->cli.argv[0], &error);
         return false;
     }
@@ -118,6 +121,7 @@ static int show_topic(struct offsets *offsets, const char *topic, int64_t timest
     int32_t count;
     int32_t first = offsets->partition < 0 ? 0 : (int32_t)offsets->partition;
     struct pst_offset_query *queries;
+    struct offset_gaps *gaps;
     bool found;
 
     if (!cli_partition_count(&offsets->cli, topic, &count))
@@ -129,7 +133,10 @@ static int show_topic(struct offsets *offsets, const char *topic, int64_t timest
     if (offsets->partition >= 0)
         count = 1;
     queries = calloc((size_t)count * 2, sizeof *queries);
-    if (queries == NULL) {
+    gaps = calloc((size_t)count, sizeof *gaps);
+    if (queries == NULL || gaps == NULL) {
+        free(queries);
+        free(gaps);
         cli_error(&offsets->cli, "out of memory");
         return CLI_FAILED;
     }
@@ -141,13 +148,15 @@ static int show_topic(struct offsets *offsets, const char *topic, int64_t timest
         queries[count + i] = (struct pst_offset_query){
             .topic = topic, .partition = first + i, .timestamp_ms = PST_TIME_LATEST};
     }
-    found = query_offsets(offsets, queries, (size_t)count * (offsets->time != NULL ? 1 : 2));
+    found = query_offsets(offsets, queries, (size_t)count, NULL) &&
+            (offsets->time != NULL || query_offsets(offsets, queries + count, (size_t)count, gaps));
     for (int32_t i = 0; found && i < count; i++) {
         if (offsets->time != NULL)
             print_time(offsets, &queries[i]);
         else
-            print_bounds(offsets, &queries[i], &queries[count + i]);
+            print_bounds(offsets, &queries[i], &queries[count + i], &gaps[i]);
     }
+    free(gaps);
     free(queries);
     return found ? CLI_OK : CLI_FAILED;
 }

@@ -475,6 +475,13 @@ groups:
         annotations:
           summary: "The queue {{ $labels.queue }} has a backlog, and a job that is over an hour old"
           action: Check that its workers run, and add more if they cannot keep up.
+      - alert: PenstockGroupMissedRecords
+        expr: penstock_group_missed_records{group!~"penstock-redrive:.*"} > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Up to {{ $value }} records of {{ $labels.topic }} were deleted before {{ $labels.group }} read them"
+          action: Raise the topic's retention. Stop the group's members, and run penstock groups reset-offsets GROUP --all-topics --shift-by 0 --execute.
       - alert: PenstockShareGroupOvertaken
         expr: penstock_share_removed_offsets > 0
         for: 5m

@@ -292,6 +292,10 @@ tests:
         values: 7x10
       - series: 'penstock_share_records_total{outcome="accepted"}'
         values: 0+9x10
+      - series: 'penstock_group_missed_records{group="g",topic="t"}'
+        values: 990x10
+      - series: 'penstock_group_missed_records{group="penstock-redrive:mail.dead:mail",topic="mail.dead"}'
+        values: 5x10
       - series: 'penstock_share_removed_offsets{group="g"}'
         values: 5x10
       - series: 'penstock_share_removed_offsets{group="brief"}'
@@ -332,6 +336,13 @@ tests:
             exp_annotations:
               summary: A share group has lost unfinished records (removed)
               action: The broker's log (coordinator.share.lost) names the group. Add workers, or raise the retention or the TTL.
+      - alertname: PenstockGroupMissedRecords
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, topic: t}
+            exp_annotations:
+              summary: Up to 990 records of t were deleted before g read them
+              action: Raise the topic's retention. Stop the group's members, and run penstock groups reset-offsets GROUP --all-topics --shift-by 0 --execute.
       - alertname: PenstockShareGroupOvertaken
         eval_time: 10m
         exp_alerts:

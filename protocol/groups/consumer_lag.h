@@ -3,6 +3,8 @@
 #ifndef PENSTOCK_PROTOCOL_GROUPS_CONSUMER_LAG_H
 #define PENSTOCK_PROTOCOL_GROUPS_CONSUMER_LAG_H
 
+#include "protocol/groups/offset_gaps.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -14,18 +16,28 @@ struct consumer_offsets {
     int64_t committed;
     int64_t start; /* log start offset */
     int64_t end;   /* high watermark */
+    /* How many offsets from the commit on lie in gaps, below the start and above it; 0 when not known. */
+    int64_t deleted_in_gaps;
+    int64_t unread_in_gaps;
 };
 
+/* Sets the last two fields from the first three. */
+void consumer_count_gaps(struct consumer_offsets *offsets, const struct offset_gaps *gaps);
 /* Returns the offset at which the group resumes, skipping deleted records. */
 int64_t consumer_first_unread(struct consumer_offsets offsets);
-/* Returns the distance from the first unread offset to the end, or -1 if nothing is committed or the range
- * is unknown. */
+/* Returns the distance from the first unread offset to the end without the gaps, or -1 if nothing is
+ * committed or the range is unknown. */
 int64_t consumer_lag(struct consumer_offsets offsets);
+/* Takes the gaps out of a share group's lag from DescribeShareGroupOffsets, where -1 means unknown. */
+int64_t consumer_share_lag(struct consumer_offsets offsets, int64_t reported_lag);
+/* Returns at most how many records were deleted before the group had read them. */
+int64_t consumer_missed(struct consumer_offsets offsets);
 
 /* The sum over several partitions.  Start with LAG_TOTAL_INIT. */
 struct lag_total {
     int64_t records;     /* lag of the partitions with a commit; -1: none of them is known */
     int64_t uncommitted; /* records in assigned partitions without a commit; the group may have read them */
+    int64_t missed;      /* see consumer_missed */
     int32_t known;       /* partitions whose range is known */
     int32_t unknown;     /* the other partitions */
 };
@@ -41,8 +53,8 @@ struct lag_evidence {
     bool lacks_topics; /* a streams group whose members get no tasks, because its topics are not ready */
 };
 
-/* Returns a static string: "keeping up", "behind", "stalled", "stopped", "no commits", "empty" or
- * "unknown". */
+/* Returns a static string: "keeping up", "behind", "stalled", "stopped", "missed records", "no commits",
+ * "empty" or "unknown". */
 const char *lag_verdict(const struct lag_evidence *evidence);
 
 #endif

@@ -23,6 +23,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
     ScheduledCursor []int64 6+ tag 1006 ignorable
     WantsLastWrite bool 6+ tag 1007 ignorable # for timestamp -3, a tiered log reports only the time of its last segment
     WantsBacklog bool 6+ tag 1008 ignorable # asks for the unfinished records of the share group that has the topic's name
+    WantsGaps bool 6+ tag 1009 ignorable # asks for the gaps from FindFrom on (protocol/groups/offset_gaps.h)
 }
 
 message ListOffsetsResponse response 2 0-11 flexible 6+ {
@@ -64,6 +65,10 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
             GivenUp int64 6+ tag 1016 default -1 ignorable # their dead letters are not written yet
             OldestAgeMs int64 6+ tag 1017 default -1 ignorable
             IsPaused bool 6+ tag 1018 ignorable
+            Gaps []ListOffsetsGap 6+ tag 1019 ignorable { # the newest comes first
+                FirstOffset int64 6+
+                EndOffset int64 6+
+            }
         }
     }
 }

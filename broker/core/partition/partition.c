@@ -55,6 +55,7 @@ void partition_unref(struct partition *partition)
     if (partition->remote != NULL)
         partition->remote_source->release(partition->remote);
     isr_free(&partition->replication);
+    free(partition->gap_search);
     pthread_mutex_destroy(&partition->lock);
     pthread_mutex_destroy(&partition->following);
     pthread_mutex_destroy(&partition->waiters_lock);

@@ -100,6 +100,7 @@ struct partition {
     _Atomic unsigned waiter_count; /* lets an append skip the lock if there is no waiter */
     bool dismissed;                /* guarded by waiters_lock */
     int64_t notified_start;        /* the log start offset at the last tick; guarded by `lock` */
+    struct gap_search *gap_search; /* of partition_gaps.c, or NULL; guarded by `lock` */
 };
 
 /* Takes ownership of `log`. If `log` is NULL, every access to the records fails with a storage error. A

@@ -6,6 +6,7 @@
 #define PENSTOCK_BROKER_CORE_REQUEST_LEADER_OFFSETS_H
 
 #include "broker/core/request/leaders.h"
+#include "protocol/groups/consumer_lag.h"
 #include "protocol/offset_times.h"
 
 #define LEADER_OFFSETS_VERSION 7 /* of ListOffsets */
@@ -31,6 +32,9 @@ void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *
  * then. Returns false if no other broker leads the partition. */
 bool leader_offsets_want(struct leader_offsets *offsets, struct str topic, int32_t partition, int64_t time_ms,
                          int64_t *ret);
+/* Likewise queues the lookups for all fields of *range except `committed`, which the caller has set. */
+bool leader_offsets_want_range(struct leader_offsets *offsets, struct str topic, int32_t partition,
+                               struct consumer_offsets *range);
 /* Sends the requests, frees the lookups after the last response, and calls `done`. It runs on the peers
  * thread or before this function returns, must not block, and may free *offsets. */
 void leader_offsets_send(struct leader_offsets *offsets, void (*done)(void *arg), void *arg);

@@ -1,6 +1,7 @@
 #include "broker/core/share/backlog.h"
 
 #include "broker/core/partition/batch_reader.h"
+#include "broker/core/partition/partition_gaps.h"
 #include "broker/core/share/persister.h"
 #include "broker/core/share/share_turn.h"
 #include "common/minmax.h"
@@ -174,7 +175,8 @@ static struct header_scan scan_backlog(struct partition *source, int64_t from, i
         from = reader.batch.last_offset + 1;
     }
     batch_reader_free(&reader);
-    scan.records += max_i64(end - from, 0);
+    if (from < end)
+        scan.records += end - from - partition_gap_offsets(source, from, end);
     return scan;
 }
 

@@ -1,5 +1,6 @@
 #include "broker/core/share/share_stats.h"
 
+#include "broker/core/partition/partition_gaps.h"
 #include "broker/core/share/share_partition.h"
 #include "common/os/completion.h"
 
@@ -22,8 +23,11 @@ static int64_t lag_of_share(const struct share_partition *share)
     int64_t lag = -1;
 
     if (source != NULL && partition_offsets(source, &offsets)) {
+        const struct offset_gaps gaps = partition_known_gaps(source);
+
         lag = offsets.high_watermark - flight->start - flight->by_state[RECORD_ACKNOWLEDGED] -
-              flight->by_state[RECORD_ARCHIVED];
+              flight->by_state[RECORD_ARCHIVED] -
+              offset_gaps_within(&gaps, flight->end, offsets.high_watermark);
         lag = lag < 0 ? 0 : lag;
     }
     partition_unref(source);

@@ -1,6 +1,8 @@
 /* penstock consume: chooses the start and stop offsets of a consumer without a group. */
+#include "client/admin/admin_offsets.h"
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/when.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/str.h"
 
@@ -106,7 +108,7 @@ int consume_read_start(struct consume *consume)
  * Returns NULL after printing an error. */
 static struct pst_offset_query *find_consume_offsets(const struct consume *consume,
                                                      const struct pst_assignment *partitions, size_t count,
-                                                     int64_t timestamp_ms)
+                                                     int64_t timestamp_ms, struct offset_gaps *ret_gaps)
 {
     struct pst_offset_query *queries = calloc(count, sizeof *queries);
     struct pst_error error = {PST_ERR_NO_MEMORY, "out of memory"};
@@ -115,7 +117,8 @@ static struct pst_offset_query *find_consume_offsets(const struct consume *consu
     for (size_t i = 0; found && i < count; i++)
         queries[i] = (struct pst_offset_query){
             .topic = partitions[i].topic, .partition = partitions[i].partition, .timestamp_ms = timestamp_ms};
-    found = found && pst_list_offsets(consume->cli.client, queries, count, CLI_TIMEOUT_MS, &error) == 0;
+    found = found &&
+            admin_list_offsets(consume->cli.client, queries, count, CLI_TIMEOUT_MS, ret_gaps, &error) == 0;
     for (size_t i = 0; found && i < count; i++) {
         found = queries[i].outcome.code == 0;
         if (!found)
@@ -130,7 +133,8 @@ static struct pst_offset_query *find_consume_offsets(const struct consume *consu
 
 static bool start_at_time(const struct consume *consume, struct pst_assignment *partitions, size_t count)
 {
-    struct pst_offset_query *found = find_consume_offsets(consume, partitions, count, consume->from_value);
+    struct pst_offset_query *found =
+        find_consume_offsets(consume, partitions, count, consume->from_value, NULL);
 
     for (size_t i = 0; found != NULL && i < count; i++)
         partitions[i].offset = found[i].offset >= 0 ? found[i].offset : PST_OFFSET_END;
@@ -142,9 +146,10 @@ static bool start_at_time(const struct consume *consume, struct pst_assignment *
  */
 static bool start_at_offset(const struct consume *consume, struct pst_assignment *partitions, size_t count)
 {
-    struct pst_offset_query *low = find_consume_offsets(consume, partitions, count, PST_TIME_EARLIEST);
+    struct offset_gaps *gaps = consume->from == FROM_OFFSET ? NULL : calloc(count, sizeof *gaps);
+    struct pst_offset_query *low = find_consume_offsets(consume, partitions, count, PST_TIME_EARLIEST, NULL);
     struct pst_offset_query *high =
-        low == NULL ? NULL : find_consume_offsets(consume, partitions, count, PST_TIME_LATEST);
+        low == NULL ? NULL : find_consume_offsets(consume, partitions, count, PST_TIME_LATEST, gaps);
     int64_t offset = consume->from_value;
 
     for (size_t i = 0; high != NULL && i < count; i++) {
@@ -153,8 +158,10 @@ static bool start_at_offset(const struct consume *consume, struct pst_assignment
         if (consume->from == FROM_OFFSET)
             partitions[i].offset = offset < end ? offset : end;
         else
-            partitions[i].offset = end - offset > low[i].offset ? end - offset : low[i].offset;
+            partitions[i].offset = max_i64(
+                gaps == NULL ? end - offset : offset_gaps_step_back(&gaps[i], end, offset), low[i].offset);
     }
+    free(gaps);
     free(low);
     free(high);
     return high != NULL;
@@ -175,8 +182,9 @@ static bool resolve_start(const struct consume *consume, struct pst_assignment *
 static bool resolve_stop(struct consume *consume, const struct pst_assignment *partitions, size_t count)
 {
     struct pst_offset_query *found =
-        consume->until == UNTIL_TIME ? find_consume_offsets(consume, partitions, count, consume->until_value)
-                                     : NULL;
+        consume->until == UNTIL_TIME
+            ? find_consume_offsets(consume, partitions, count, consume->until_value, NULL)
+            : NULL;
     bool ok = found != NULL || consume->until != UNTIL_TIME;
 
     for (size_t i = 0; ok && i < count; i++) {

@@ -3,6 +3,7 @@
 #include "common/json/json_writer.h"
 #include "common/minmax.h"
 #include "protocol/api.h"
+#include "protocol/groups/offset_gaps.h"
 #include "protocol/offset_times.h"
 #include "protocol/ops/queue/names.h"
 #include "protocol/ops/redrive/dead_letter.h"
@@ -163,6 +164,7 @@ static void survey_leader(struct status_survey *survey, enum status_question que
     request.topics = wanted;
     request.wants_backlog = question == ASK_BACKLOG;
     request.wants_delivery = question == ASK_DELAYED;
+    request.wants_gaps = question == ASK_DEAD_END;
     for (size_t i = 0; i < survey->count; i++) {
         if (take_partitions_of_leader(survey->arena, &survey->topics[question][i], leader, timestamp,
                                       &wanted[request.topics_count]))
@@ -251,7 +253,8 @@ static int64_t count_unsent_in_partition(const struct status_survey *survey, siz
     const struct surveyed_topic *ends = &survey->topics[ASK_DEAD_END][queue];
     int32_t index = stored->partition_index;
     struct redrive_progress progress;
-    int64_t first;
+    struct offset_gaps gaps;
+    int64_t first, end;
 
     if (stored->error_code != KAFKA_NONE || index < 0 || index >= ends->count ||
         !progress_parse(stored->committed_offset, stored->metadata, &progress) ||
@@ -259,7 +262,10 @@ static int64_t count_unsent_in_partition(const struct status_survey *survey, siz
         return QUEUE_UNKNOWN;
     first = max_i64(progress_position(&progress, progress_key_of(survey->topics[ASK_BACKLOG][queue].name)),
                     starts->partitions[index].listed->offset);
-    return max_i64(ends->partitions[index].listed->offset - first - progress_count_runs(&progress, first), 0);
+    end = ends->partitions[index].listed->offset;
+    gaps = offset_gaps_listed(ends->partitions[index].listed);
+    return max_i64(
+        end - first - offset_gaps_within(&gaps, first, end) - progress_count_runs(&progress, first), 0);
 }
 
 static int64_t count_unsent_dead_letters(struct status_survey *survey, size_t queue)

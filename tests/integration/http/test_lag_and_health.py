@@ -109,6 +109,29 @@ def deleted_records_are_no_lag():
     assert broker.get("/groups/late")["lag_records"] == metric("group_lag_records", group="late", topic="trimmed") == 10
 
 
+def a_group_whose_unread_records_are_gone_is_not_keeping_up():
+    fill("expired", 1000, 10)
+    for name in "overtaken", "$(overtaken)":
+        assert coordinator(name).commit(name, {("expired", 0): 10, ("expired", 1): 10}) == 0
+    assert client.delete_records("expired", 1000)[0] == 0
+    group = broker.get("/groups/overtaken")
+    assert (group["word"], group["lag_records"], group["missed_records"]) == ("missed records", 0, 990), group
+    assert metric("group_missed_records", group="overtaken", topic="expired") == 990
+    assert [json.loads(line)["missed"] for line in cli("groups", "describe", "overtaken", "-J").stdout.splitlines()] == [990, 0]
+    assert "reset-offsets GROUP " in cli("groups", "describe", "$(overtaken)").stdout
+    described = cli("groups", "describe", "overtaken").stdout
+    assert "up to 990 records" in described, described
+    (advice,) = (line.split() for line in described.splitlines() if "reset-offsets" in line)
+    assert cli(*advice[1:]).returncode == 0
+    assert [row["committed"] for row in broker.get("/groups/overtaken/offsets")["partitions"]] == [1000, 10]
+    assert (broker.get("/groups/overtaken")["word"], metric("group_missed_records", group="overtaken", topic="expired")) == ("keeping up", 0)
+
+
+def a_deleted_marker_is_no_missed_record():
+    assert client.delete_records("txn", 4)[0] == 0
+    assert broker.get("/groups/marked")["missed_records"] == 0
+
+
 def resets_follow_one_rule():
     fill("read", 100)
     fill("unread", 100)
@@ -229,7 +252,7 @@ SETTINGS = ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=
 broker = Broker("lag", SETTINGS, http=True).start()
 client = broker.client()
 run(a_group_without_commits_is_not_keeping_up, a_transaction_marker_is_no_lag, lag_in_seconds_is_the_oldest_of_all_partitions,
-    a_partial_lag_is_marked_as_a_lower_bound,
+    a_partial_lag_is_marked_as_a_lower_bound, a_group_whose_unread_records_are_gone_is_not_keeping_up, a_deleted_marker_is_no_missed_record,
     deleted_records_are_no_lag, resets_follow_one_rule, offset_files_of_kafka_and_of_spreadsheets_are_read,
     names_cannot_control_the_terminal, partitions_report_their_leader, damage_is_a_problem_until_it_is_deleted,
     records_that_were_set_aside_are_a_warning_until_they_are_removed, paused_cleanup_is_a_warning_and_holds_the_ttl,

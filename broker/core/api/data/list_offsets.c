@@ -2,6 +2,7 @@
  * a user worker. */
 #include "broker/core/options/options.h"
 #include "broker/core/partition/chunk_wait.h"
+#include "broker/core/partition/partition_gaps.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/handlers.h"
@@ -110,6 +111,22 @@ static enum kafka_error list_old_style(struct call *call, struct partition *part
     return KAFKA_NONE;
 }
 
+static enum kafka_error list_gaps(struct call *call, struct partition *partition, int64_t from,
+                                  struct list_offsets_response_partition_response *ret)
+{
+    const struct offset_gaps gaps = partition_find_gaps(partition, from);
+
+    if (gaps.count == 0)
+        return KAFKA_NONE;
+    ret->gaps = arena_array(call->arena, (size_t)gaps.count, sizeof *ret->gaps);
+    if (ret->gaps == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    ret->gaps_count = gaps.count;
+    for (int32_t i = 0; i < gaps.count; i++)
+        ret->gaps[i] = (struct list_offsets_response_gap){gaps.at[i].first, gaps.at[i].end};
+    return KAFKA_NONE;
+}
+
 static void fill_partition_offset(struct call *call, const struct list_offsets_request *request,
                                   const struct list_offsets_request_topic *topic, int32_t index,
                                   bool repeated, struct list_offsets_response_partition_response *ret)
@@ -141,6 +158,8 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
     if (ret->error_code == KAFKA_NONE && request->wants_delivery &&
         call->env->hooks.describe_delivery != NULL)
         call->env->hooks.describe_delivery(call, partition, ret);
+    if (ret->error_code == KAFKA_NONE && request->wants_gaps)
+        ret->error_code = list_gaps(call, partition, want->find_from, ret);
     if (ret->error_code == KAFKA_NONE && call->version == 0)
         ret->error_code = list_old_style(call, partition, want, ret);
     if (ret->error_code == KAFKA_OFFSET_NOT_AVAILABLE && call->version < 5) /* older clients do not know it */
@@ -319,7 +338,7 @@ void api_handle_list_offsets(struct call *call)
         call_on_user_worker(call, api_handle_list_backlogs);
     else if (!begin_offset_listing(call))
         call_fail(call, "out of memory");
-    else if (needs_disk(request) || request->wants_delivery)
+    else if (needs_disk(request) || request->wants_delivery || request->wants_gaps)
         call_on_user_worker(call, respond_offsets_in_steps);
     else
         respond_offsets(call);

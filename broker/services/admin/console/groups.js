@@ -4,7 +4,7 @@ import { query, usePolled } from './api.js';
 import { Badge, Empty, Find, Heading, Loaded, Pages, QueueBadge, Table, link, refine } from './parts.js';
 import { count, plural, span } from './text.js';
 
-const KINDS = { stalled: 'bad', 'no commits': 'warn', behind: 'warn', 'keeping up': 'ok' };
+const KINDS = { stalled: 'bad', 'missed records': 'bad', 'no commits': 'warn', behind: 'warn', 'keeping up': 'ok' };
 const TRENDS = { '-1': '↓ catching up', 0: '', 1: '↑ falling behind' };
 
 export const GroupState = ({ word }) => html`<${Badge} kind=${KINDS[word]}>${word}<//>`;
@@ -20,7 +20,7 @@ export const GROUP_COLUMNS = [
   { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a><${QueueBadge} of=${g} />${!g.queue && ['share', 'streams'].includes(g.protocol) && html` <${Badge}>${g.protocol}<//>`}` },
   { title: 'State', cell: (g) => html`<${GroupState} word=${g.word} />` },
   { title: 'Members', number: true, less: 2, cell: (g) => count(g.members) },
-  { title: 'Lag', name: '-lag', number: true, cell: (g) => html`${totalLag(g)}${g.uncommitted_records > 0 && html` <span class="dim">(${count(g.uncommitted_records)} without a commit)</span>`}` },
+  { title: 'Lag', name: '-lag', number: true, cell: (g) => html`${totalLag(g)}${g.uncommitted_records > 0 && html` <span class="dim">(${count(g.uncommitted_records)} without a commit)</span>`}${g.missed_records > 0 && html` <span class="dim">(${count(g.missed_records)} missed)</span>`}` },
   { title: 'Time lag', number: true, less: 2, cell: totalLate },
   { title: 'Trend', less: 1, cell: (g) => TRENDS[g.trend] },
 ];

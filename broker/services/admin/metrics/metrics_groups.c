@@ -100,6 +100,14 @@ static void write_uncommitted(const struct seen_group *group, const struct seen_
     metric_value(to, topic->lags.total.uncommitted);
 }
 
+static void write_missed(const struct seen_group *group, const struct seen_group_topic *topic, struct buf *to)
+{
+    if (group->is_share || topic->lags.total.records < 0)
+        return;
+    begin_group_topic(to, "penstock_group_missed_records", group, topic);
+    metric_value(to, topic->lags.total.missed);
+}
+
 /* The leader counts such a loss only when a member fetches, so this is what shows it for a stopped group. */
 static void write_share_removed(const struct seen_group *group, const struct seen_group_topic *topic,
                                 struct buf *to)
@@ -112,7 +120,8 @@ static void write_share_removed(const struct seen_group *group, const struct see
         const struct partition_lag *entry = &topic->lags.at[i];
 
         if (!entry->is_left && entry->offsets.committed >= 0)
-            removed += consumer_first_unread(entry->offsets) - entry->offsets.committed;
+            removed += consumer_first_unread(entry->offsets) - entry->offsets.committed -
+                       entry->offsets.deleted_in_gaps;
     }
     begin_group_topic(to, "penstock_share_removed_offsets", group, topic);
     metric_value(to, removed);
@@ -178,6 +187,9 @@ void metrics_write_groups(const struct lag_snapshot *snapshot, struct buf *to)
     metric_family(to, "penstock_group_uncommitted_records", "gauge",
                   "Records in assigned partitions for which the group has committed no offset.");
     write_group_topics(snapshot, to, write_uncommitted);
+    metric_family(to, "penstock_group_missed_records", "gauge",
+                  "Records that were deleted before the consumer group had read them.");
+    write_group_topics(snapshot, to, write_missed);
     metric_family(to, "penstock_group_committed_records_total", "counter",
                   "Number of offsets by which the group's commits have advanced.");
     write_group_topics(snapshot, to, write_committed);

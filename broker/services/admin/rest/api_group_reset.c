@@ -282,8 +282,8 @@ static void put_plan(struct http_call *call, const struct reset *reset)
         const struct partition_lag *entry = &reset->lags[i];
         int64_t from = consumer_first_unread(entry->offsets);
 
-        again += reset->targets[i] < from ? from - reset->targets[i] : 0;
-        skipped += reset->targets[i] > from ? reset->targets[i] - from : 0;
+        again += partition_lag_between(call->admin->api, entry, reset->targets[i], from);
+        skipped += partition_lag_between(call->admin->api, entry, from, reset->targets[i]);
         json_open(to, NULL, '{');
         json_put_text(to, "topic", entry->topic);
         json_put_number(to, "partition", entry->partition);

@@ -49,6 +49,7 @@ static void put_lag(struct http_call *call, const struct group_view *view, const
     json_put_text(to, "word", str_of(lag_verdict(&evidence)));
     json_put_known(to, "lag_records", lags->total.records);
     json_put_number(to, "uncommitted_records", lags->total.uncommitted);
+    json_put_number(to, "missed_records", lags->total.missed);
     json_put_bool(to, "lag_complete", lags->total.unknown == 0);
     put_age(to, age.oldest_ms);
     json_put_bool(to, "lag_s_complete", lags->total.unknown == 0 && age.is_complete);

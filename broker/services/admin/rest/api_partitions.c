@@ -73,12 +73,13 @@ static void put_log(struct buf *to, struct partition *partition, const struct lo
 /* For a partition whose log could not be opened or is on other brokers. `remote` may be NULL. */
 static void put_no_log(struct buf *to, const struct reported_log *remote, bool online)
 {
-    static const struct reported_log unknown = {.bytes = -1, .start = -1, .end = -1, .newest_ms = -1};
+    static const struct reported_log unknown = {
+        .bytes = -1, .range = {.start = -1, .end = -1}, .newest_ms = -1};
     const struct reported_log *log = remote != NULL && remote->is_remote ? remote : &unknown;
 
-    json_put_known(to, "start", log->start);
+    json_put_known(to, "start", log->range.start);
     json_put_null(to, "local_start");
-    json_put_known(to, "end", log->end);
+    json_put_known(to, "end", log->range.end);
     json_put_known(to, "bytes", log->bytes);
     json_put_null(to, "dir");
     json_put_bool(to, "online", online);

@@ -70,7 +70,7 @@ static void look_up_rate_offsets(const struct http_call *call, struct rate_grid 
 }
 
 /* Returns NAN if a partition has not answered, or if retention may have deleted records of this step. */
-static double rate_of_step(const struct rate_grid *grid, int step)
+static double rate_of_step(const struct api_env *env, const struct rate_grid *grid, int step)
 {
     int64_t records = 0;
 
@@ -82,7 +82,7 @@ static double rate_of_step(const struct rate_grid *grid, int step)
 
         if (first < 0 || next < 0 || (range->start > 0 && range->start < range->end && first <= range->start))
             return NAN;
-        records += next > first ? next - first : 0;
+        records += partition_lag_between(env, &grid->ranges.at[i], first, next);
     }
     return (double)records * 1000 / (double)grid->step_ms;
 }
@@ -116,7 +116,7 @@ void handle_get_topic_rates(struct http_call *call)
     json_put_number(to, "step_s", grid.step_ms / 1000);
     json_open(to, "records_per_s", '[');
     for (int k = 0; k < grid.steps; k++)
-        json_put_real(to, NULL, rate_of_step(&grid, k));
+        json_put_real(to, NULL, rate_of_step(call->admin->api, &grid, k));
     json_close(to, ']');
     json_close(to, '}');
     api_respond(call);

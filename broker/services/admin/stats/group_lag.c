@@ -1,6 +1,7 @@
 #include "broker/services/admin/stats/group_lag.h"
 
 #include "broker/core/metadata/image/image.h"
+#include "broker/core/partition/partition_gaps.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
@@ -72,17 +73,17 @@ static void measure_partition_range(struct partition_lag *entry, struct leader_o
     bool is_remote;
     struct log_summary log;
 
-    entry->offsets.start = -1;
-    entry->offsets.end = -1;
-    is_remote =
-        leader_offsets_want(offsets, entry->topic, entry->partition, TIME_EARLIEST, &entry->offsets.start) &&
-        leader_offsets_want(offsets, entry->topic, entry->partition, TIME_LATEST, &entry->offsets.end);
+    entry->offsets = (struct consumer_offsets){.committed = entry->offsets.committed, .start = -1, .end = -1};
+    is_remote = leader_offsets_want_range(offsets, entry->topic, entry->partition, &entry->offsets);
     if (is_remote || partition_table_find(offsets->api->partition_table, entry->topic, entry->partition,
                                           &partition) != PST_OK)
         return;
     if (partition_summarize_log(partition, &log)) {
+        const struct offset_gaps gaps = partition_find_gaps(partition, entry->offsets.committed);
+
         entry->offsets.start = log.offsets.start;
         entry->offsets.end = log.offsets.high_watermark;
+        consumer_count_gaps(&entry->offsets, &gaps);
     }
     partition_unref(partition);
 }
@@ -110,22 +111,38 @@ static bool has_only_markers(const struct api_env *api, const struct partition_l
     return next.offset == entry->offsets.end;
 }
 
+/* Where offsets after the commit are finished too, this lowers the end, so that only the lag remains. */
 static struct consumer_offsets offsets_for_lag(const struct partition_lag *entry)
 {
     struct consumer_offsets offsets = entry->offsets;
+    int64_t lag = entry->has_share_lag ? consumer_share_lag(offsets, entry->share_lag) : 0;
 
-    if (entry->has_only_markers)
-        offsets.committed = offsets.end;
-    else if (entry->has_share_lag && entry->share_lag < 0)
+    if (lag < 0)
         offsets.end = -1;
-    else if (entry->has_share_lag)
-        offsets.committed = offsets.end > entry->share_lag ? offsets.end - entry->share_lag : 0;
+    else if ((entry->has_only_markers || entry->has_share_lag) && consumer_lag(offsets) > lag)
+        offsets.end -= consumer_lag(offsets) - lag;
     return offsets;
 }
 
 int64_t partition_lag_records(const struct partition_lag *entry)
 {
     return consumer_lag(offsets_for_lag(entry));
+}
+
+int64_t partition_lag_between(const struct api_env *api, const struct partition_lag *entry, int64_t first,
+                              int64_t end)
+{
+    bool is_all_unread = first == consumer_first_unread(entry->offsets) && end == entry->offsets.end;
+    int64_t in_gaps = is_all_unread ? entry->offsets.unread_in_gaps : 0;
+    struct partition *partition;
+
+    if (end <= first)
+        return 0;
+    if (partition_table_find(api->partition_table, entry->topic, entry->partition, &partition) == PST_OK) {
+        in_gaps = partition_gap_offsets(partition, first, end);
+        partition_unref(partition);
+    }
+    return end - first - in_gaps;
 }
 
 void group_lag_sum(const struct api_env *api, struct group_lag *lags, int64_t deadline_us)

@@ -47,6 +47,10 @@ void group_lag_measure(struct group_lag *lags, struct leader_offsets *offsets);
 void group_lag_sum(const struct api_env *api, struct group_lag *lags, int64_t deadline_us);
 /* Returns the lag in records, or -1 if it is unknown. */
 int64_t partition_lag_records(const struct partition_lag *entry);
+/* Returns how many offsets of [first, end) lie outside gaps. Without a local replica, the gaps are known only
+ * for the range of all unread records. May read from disk. */
+int64_t partition_lag_between(const struct api_env *api, const struct partition_lag *entry, int64_t first,
+                              int64_t end);
 /* Returns the age of the first record that the group has not read, or 0 if it has read all. Returns -1 if
  * the age is unknown, for example without a local replica or after deadline_us (monotonic). May read from
  * disk. */

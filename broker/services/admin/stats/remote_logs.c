@@ -7,6 +7,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include "broker/core/partition/partition_gaps.h"
 #include "broker/core/peers/in_cluster.h"
 #include "msg/describe_log_dirs.h"
 
@@ -118,10 +119,8 @@ static void want_remote_logs(const struct remote_topic *remote, unsigned details
 
         if (!log->is_remote)
             continue;
-        if ((details & REMOTE_OFFSETS) != 0) {
-            leader_offsets_want(offsets, name, i, TIME_EARLIEST, &log->start);
-            leader_offsets_want(offsets, name, i, TIME_LATEST, &log->end);
-        }
+        if ((details & REMOTE_OFFSETS) != 0)
+            leader_offsets_want_range(offsets, name, i, &log->range);
         if ((details & REMOTE_TIMES) != 0)
             leader_offsets_want(offsets, name, i, TIME_MAX_TIMESTAMP, &log->newest_ms);
     }
@@ -177,8 +176,8 @@ static bool mark_remote_logs(const struct api_env *api, struct arena *arena, str
             remote->logs = arena_array(arena, (size_t)topic->partition_count, sizeof *remote->logs);
         if (remote->logs == NULL)
             return false;
-        remote->logs[i] =
-            (struct reported_log){.is_remote = true, .bytes = -1, .start = -1, .end = -1, .newest_ms = -1};
+        remote->logs[i] = (struct reported_log){
+            .is_remote = true, .bytes = -1, .range = {.start = -1, .end = -1}, .newest_ms = -1};
     }
     return true;
 }
@@ -208,21 +207,29 @@ bool remote_logs_read(const struct api_env *api, const struct principal *user, s
     return leaders_run(&sizes);
 }
 
+static void subtract_gaps(void *arg, struct partition *partition, const struct log_summary *log)
+{
+    int64_t *records = arg;
+
+    *records -= partition_gap_offsets(partition, log->offsets.start, log->offsets.end);
+}
+
 struct topic_facts remote_topic_facts(const struct api_env *api, const struct remote_topic *remote)
 {
     struct topic_facts facts = topic_facts(api->partition_table, remote->topic);
 
+    topic_each_log(api->partition_table, remote->topic, subtract_gaps, &facts.records_at_most);
     for (int32_t i = 0; remote->logs != NULL && i < remote->topic->partition_count; i++) {
         const struct reported_log *log = &remote->logs[i];
 
         if (!log->is_remote)
             continue;
         facts.bytes = facts.bytes < 0 || log->bytes < 0 ? -1 : facts.bytes + log->bytes;
-        facts.end_total += log->end;
-        if (facts.records_at_most < 0 || log->start < 0 || log->end < 0)
+        facts.end_total += log->range.end;
+        if (facts.records_at_most < 0 || consumer_lag(log->range) < 0)
             facts.records_at_most = -1;
-        else if (log->end > log->start)
-            facts.records_at_most += log->end - log->start;
+        else
+            facts.records_at_most += consumer_lag(log->range);
     }
     return facts;
 }

@@ -10,6 +10,7 @@
 #include "broker/core/service/store_health.h"
 #include "broker/services/admin/stats/topic_facts.h"
 #include "common/arena.h"
+#include "protocol/groups/consumer_lag.h"
 
 struct api_env;
 struct principal;
@@ -18,8 +19,7 @@ struct principal;
 struct reported_log {
     bool is_remote; /* another broker leads the partition, and this broker has no replica */
     int64_t bytes;
-    int64_t start;
-    int64_t end; /* the high watermark */
+    struct consumer_offsets range; /* for a reader at offset 0 */
     int64_t newest_ms;
 };
 
@@ -40,8 +40,9 @@ enum remote_details {
 /* `details` is a set of enum remote_details. Returns false if out of memory. */
 bool remote_logs_read(const struct api_env *api, const struct principal *user, struct arena *arena,
                       struct remote_topic *topics, size_t count, unsigned details);
-/* Like topic_facts, with one replica of each remote partition. `bytes` and `records_at_most` are -1 if a
- * leader has not reported its part; `end_total` is valid only with `records_at_most`. */
+/* Like topic_facts, with one replica of each remote partition, and without the gaps after lost records.
+ * `bytes` and `records_at_most` are -1 if a leader has not reported its part; `end_total` is valid only with
+ * `records_at_most`. */
 struct topic_facts remote_topic_facts(const struct api_env *api, const struct remote_topic *remote);
 /* Like topic_written_ms, with the remote partitions. */
 int64_t remote_topic_written_ms(const struct api_env *api, const struct remote_topic *remote);
