@@ -26,7 +26,7 @@ from tests.bench.method import APPEND_WRITE, Failed, Series, add_arguments
 from tests.bench.tables import number, record, spread, table
 from tests.clients import install
 from tests.cluster import nodes
-from tests.cluster.migration_steps import MIRROR_LIBS, install_mirror_maker
+from tests.cluster.scenarios.migration_steps import MIRROR_LIBS, install_mirror_maker
 from tests.cluster.routes import Routes
 from tests.harness import penstock
 from tests.harness.batches import RawBatch, raw_batches

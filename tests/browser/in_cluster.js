@@ -1,4 +1,4 @@
-// Drives every screen on the secured cluster of tests/cluster/scenarios/test_console_pages.py, which has the data of tests/cluster/web_shop.py.
+// Drives every screen on the secured cluster of tests/cluster/scenarios/test_console_pages.py, which has the data of tests/cluster/scenarios/web_shop.py.
 import { strict as assert } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';

@@ -6,11 +6,12 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from tests.cluster import disks
-from tests.cluster.accident_load import Record
 from tests.harness.batches import RawBatch, decode_records, is_intact, raw_batches
 
 TRANSACTIONAL, CONTROL = 0x10, 0x20
 COMMIT_KEY = struct.pack(">hh", 0, 1)
+OFFSETS = "__consumer_offsets"
+Record = tuple[bytes, bytes | None]  # key and value; no two records of a partition are equal
 
 
 class Batch(NamedTuple):

@@ -192,7 +192,7 @@ class Testbed:
         self.wait(advanced, "progress " + when)
 
     def verdict(self, check: Callable[[], list[str]]) -> list[str]:
-        """Runs a check of history.py until it can tell."""
+        """Runs a check of readback.py until it can tell."""
         def attempt() -> tuple[list[str]]:
             self.routes.forget()
             return (check(),)
@@ -305,6 +305,10 @@ class Testbed:
             eventually(lambda: accepts_connections(self.cluster.ports[index]), 600, "controller %d" % (index + 1))
         except AssertionError as error:
             raise Failure(str(error)) from None
+
+
+def say(text: str) -> None:
+    print("%s   %s" % (time.strftime("%H:%M:%S", time.gmtime()), text), flush=True)
 
 
 def sanitizer_reports(logs: Iterable[str]) -> list[str]:

@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 from tests.cluster.nodes import HERE, Broker, Cluster
-from tests.cluster.web_shop import PROGRAM, Shop
+from tests.cluster.scenarios.web_shop import PROGRAM, Shop
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.mock_registry import MockRegistry
 from tests.harness.penstock import BUILD, TMP

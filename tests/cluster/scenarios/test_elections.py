@@ -10,7 +10,7 @@ import subprocess
 from types import SimpleNamespace
 
 from tests.cluster import disks
-from tests.cluster.accident_judge import check_surviving_transactions, fetch_log
+from tests.cluster.accidents.readback import check_surviving_transactions, fetch_log
 from tests.cluster.nodes import Cluster, eventually
 from tests.cluster.routes import Producer, Routes
 from tests.cluster.survey import Survey, outcomes, read_log

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.clients.install import INSTALL
-from tests.cluster import migration_steps
-from tests.cluster.migration_steps import PATIENCE_SECONDS, Machine, Step
 from tests.cluster.nodes import CLUSTER_ID, TOPICS, eventually
+from tests.cluster.scenarios import migration_steps
+from tests.cluster.scenarios.migration_steps import PATIENCE_SECONDS, Machine, Step
 from tests.harness import seeding
 from tests.harness.ageing import NINETY_DAYS
 from tests.harness.batches import batch

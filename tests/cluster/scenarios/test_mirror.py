@@ -12,13 +12,13 @@ import subprocess
 import time
 from collections.abc import Callable, Iterable
 
-from tests.cluster import history
-from tests.cluster.cluster_faults import others, say
+from tests.cluster import readback
+from tests.cluster.chaos.faults import others
 from tests.cluster.drives import FolderDrive
-from tests.cluster.load import Transactions, Worker, Writer
 from tests.cluster.nodes import Cluster
 from tests.cluster.routes import RETRIABLE, Producer, RoamingRoutes
-from tests.cluster.testbed import BROKERS, Daemon, Testbed, sanitizer_reports
+from tests.cluster.testbed import BROKERS, Daemon, Testbed, sanitizer_reports, say
+from tests.cluster.workers import Transactions, Worker, Writer
 from tests.harness import mirroring
 from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import CONTROL, RawBatch, batch, raw_batches
@@ -156,7 +156,7 @@ class Round:
         finish(source, source.workers)
         for topic in self.topics:
             assert all(produce(source, topic, only_batch_of(producer, b"old %d" % producer))[0] == 0 for producer in OLD_PRODUCERS)
-        assert source.verdict(lambda: history.check_transactions(source.routes, self.transactions)) == []
+        assert source.verdict(lambda: readback.check_transactions(source.routes, self.transactions)) == []
         self.await_copy_of(self.ends(source))
 
     # ---- the promotion ----
@@ -235,7 +235,7 @@ class Round:
             for topic in self.topics:
                 target.make_leader(node_id, topic)
                 target.retry(lambda topic=topic: self.compare_leader(topic), "%s at broker %d" % (topic, node_id))
-        assert target.verdict(lambda: history.check_replicas(target.routes, self.ledger, 2, list(BROKERS))) == []
+        assert target.verdict(lambda: readback.check_replicas(target.routes, self.ledger, 2, list(BROKERS))) == []
 
     def compare_leader(self, topic: str) -> None:
         source.routes.forget()
@@ -262,7 +262,7 @@ class Round:
             time.sleep(0.3)
             produce(target, self.table, batch([b"later"], keys=[b"filler"]))
             for node_id in BROKERS:
-                kept = list(raw_batches(history.read_replica(target.routes, node_id, self.table, 0, first)))
+                kept = list(raw_batches(readback.read_replica(target.routes, node_id, self.table, 0, first)))
                 assert kept and kept[0].base > first, "broker %d has not compacted offset %d" % (node_id, first)
         target.retry(is_gone, "a compaction")
 
@@ -277,7 +277,7 @@ class Round:
         self.demand_replicas(2)
         self.cuts = self.cuts or self.ends(source)
         if not self.is_forced:
-            assert target.verdict(lambda: history.check_transactions(target.routes, self.transactions)) == []
+            assert target.verdict(lambda: readback.check_transactions(target.routes, self.transactions)) == []
         self.write_as_namesake("at once")
         self.compare_replicas()
         self.write_as_namesake("after a leader change")
@@ -292,7 +292,7 @@ class Round:
         for _ in range(2):
             target.wait_for_progress(workers, "of new transactions")
         finish(target, workers)
-        assert target.verdict(lambda: history.check_transactions(target.routes, workers)) == []
+        assert target.verdict(lambda: readback.check_transactions(target.routes, workers)) == []
         self.compare_replicas()
 
     def restart_leader(self) -> None:

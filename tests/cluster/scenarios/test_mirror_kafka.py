@@ -16,17 +16,16 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.clients.install import KAFKA_VERSION
-from tests.cluster.kafka_source import PASSWORD, UNCLEAN, KRaftSource, Source, TieredSource, ZooKeeperSource, await_in_sync, elect
 from tests.cluster.nodes import Cluster, eventually
 from tests.cluster.routes import GROUP, Producer
+from tests.cluster.scenarios.kafka_source import PASSWORD, UNCLEAN, KRaftSource, Source, TieredSource, ZooKeeperSource, await_in_sync, elect
 from tests.harness import admin, ageing, seeding
 from tests.harness.batches import CONTROL, GZIP, Sent, batch, batch_of
 from tests.harness.client import Client
 from tests.harness.decompression import CODECS
 from tests.harness.groups import commit_request
 from tests.harness.messages import ask
-from tests.harness.mirroring import (EARLIEST, Target, assert_exact, await_copy, committed_records, end_offsets, mirror_settings,
-                                     read_log, records_of)
+from tests.harness.mirroring import EARLIEST, Target, assert_exact, await_copy, committed_records, end_offsets, mirror_settings, read_log, records_of
 from tests.harness.penstock import TMP, Broker, reserve_port, run
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.scram_client import scram

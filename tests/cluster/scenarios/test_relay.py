@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 
-from tests.cluster.load_relay import DERIVED, EXPIRING, NAMED, TARGET, WAITING, Load, alter_topic, first_offset, records_of
+from tests.cluster.loads.relay import DERIVED, EXPIRING, NAMED, TARGET, WAITING, Load, alter_topic, first_offset, records_of
 from tests.cluster.nodes import CLUSTER_ID, free_ports
 from tests.cluster.testbed import BROKERS, SETTINGS as BROKER_SETTINGS, Testbed, sanitizer_reports
 from tests.harness.admin import BROKER, GROUP, TOPIC, alter, own_settings

@@ -6,9 +6,9 @@ import signal
 import sys
 from collections.abc import Callable
 
-from tests.cluster.load import Writer
-from tests.cluster.load_share import Load, ask_share_coordinator
+from tests.cluster.loads.share import Load, ask_share_coordinator
 from tests.cluster.testbed import SETTINGS, Testbed, sanitizer_reports
+from tests.cluster.workers import Writer
 from tests.harness import penstock
 from tests.harness.batches import batch
 from tests.harness.client import Client

@@ -5,14 +5,26 @@ import itertools
 import time
 from collections.abc import Iterator
 
-from tests.cluster.load_share import ask_share_coordinator, configure, start_group
+from tests.cluster.loads.share import ask_share_coordinator, configure, start_group
 from tests.cluster.nodes import eventually
 from tests.cluster.testbed import BROKERS, Testbed, sanitizer_reports
 from tests.harness.admin import GROUP, TOPIC
 from tests.harness.client import Client
 from tests.harness.penstock import run
-from tests.harness.share_client import (ACCEPT, INVALID_RECORD_STATE, REJECT, RELEASE, Headers, Member, Partition, acks_of, find_share_coordinator,
-                                        offsets, read_records, records_batch)
+from tests.harness.share_client import (
+    ACCEPT,
+    INVALID_RECORD_STATE,
+    REJECT,
+    RELEASE,
+    Headers,
+    Member,
+    Partition,
+    acks_of,
+    find_share_coordinator,
+    offsets,
+    read_records,
+    records_batch,
+)
 
 STATE_TOPIC = "__share_group_state"
 brokers, names = itertools.cycle(BROKERS), itertools.count()

@@ -10,10 +10,10 @@ import sys
 
 from tests.clients.install import KAFKA_VERSION
 from tests.cluster.combined import START_SECONDS, CombinedCluster, CombinedNode, controller_pid, directory_id, has_whole_quorum
-from tests.cluster.history import check_replicas, check_writer
-from tests.cluster.load import Writer
 from tests.cluster.nodes import eventually
+from tests.cluster.readback import check_replicas, check_writer
 from tests.cluster.routes import Routes
+from tests.cluster.workers import Writer
 from tests.harness.penstock import BUILD, TMP, run
 from tests.harness.releases import COMPARED_RELEASES, PREVIOUS_RELEASE, build_commit
 
