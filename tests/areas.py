@@ -59,7 +59,8 @@ AREAS = {
                      fuzz/fuzz_metadata_log.c fuzz/fuzz_quorum_tail.c"""),
     "options": Area("broker/core/options broker/core/reconfig conf/penstock.properties",
                     """unit/broker/core/options unit/broker/core/reconfig */test_dynamic_options.py */test_kafka_settings.py */test_listeners.py
-                    */test_start.py */test_containers.py */test_secrets.py */test_secured_file.py fuzz/fuzz_config.c fuzz/fuzz_environment.c"""),
+                    */test_start.py */test_containers.py */test_secrets.py */test_secured_file.py */test_kept_*
+                    fuzz/fuzz_config.c fuzz/fuzz_environment.c"""),
     "server": Area("broker/*.[ch] broker/core/server", "integration/daemon integration/storage sim/node */test_connections.py"),
     "group": Area("broker/core/group broker/core/coordinator",
                   """unit/broker/core/group unit/broker/core/coordinator integration/groups */test_client_group.c */test_oracle.py

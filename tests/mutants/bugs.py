@@ -188,18 +188,18 @@ SIMULATION_BUGS = {
 HAS_FOLLOWERS = "atomic_load(&partition->has_followers)"
 FIND_LOSS = "log_manager_loss(replicas->env->logs, topic, partition->index);"
 NOTES, FILTER = "broker/core/share/record_notes.c", "bool passes ="
-LOSS = r"error 45|were acknowledged|was acknowledged|are lost|was committed|log differs"
+LOSS = r"error 45|were acknowledged|was committed|doubled: |reordered: |invented: "
 CLUSTER_BUGS = {
     "Produce reads the role after the append": of_fault(
         "move_leaders_delayed", "broker/core/api/data/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
         "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % HAS_FOLLOWERS, LOSS),
     "a coordinator reads the role after the append": of_fault(
         "move_leaders_delayed", "broker/core/coordinator/slot_log.c", "ack = pending_ack_of(append);",
-        "ack = pending_ack_of(append); ack.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|was torn|transaction is open"),
+        "ack = pending_ack_of(append); ack.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|torn: |transaction is open"),
     "a marker reads the role after the append": of_fault(
         "move_leaders_in_markers", "broker/core/coordinator/marker.c", "*ret_ack = pending_ack_of(&append);",
         "*ret_ack = pending_ack_of(&append); ret_ack->replicated &= %s;" % HAS_FOLLOWERS,
-        LOSS + "|was aborted|transaction is open|read_committed returns"),
+        LOSS + "|aborted: |transaction is open|read_committed returns"),
     "coordinators get a new image late": of_fault(
         "new_topics", "broker/startup.c", "_early(broker->api.metadata, coordinator_image_coming",
         "(broker->api.metadata, coordinator_image_coming", "read_committed returns"),
@@ -222,12 +222,12 @@ CLUSTER_BUGS = {
     "a damaged batch is not repaired": of_fault(
         "damaged_batch", "broker/core/partition/partition_verify.c", "log_verify_slice(log, fetch);", "PST_OK;", "the repair of"),
     "accidents: any replica leads": of_accident(
-        "stale_replica", ELIGIBILITY, "best->broker_id == broker_id", "broker_id == 3", "lost: "),
+        "stale_replica", ELIGIBILITY, "best->broker_id == broker_id", "broker_id == 3", "missing: "),
     "accidents: an election does not wait for an absent replica": of_accident(
-        "power=123 late=3", ELIGIBILITY, "!is_forced && replica_awaited(partition, reports) != NULL", "false", "lost: "),
+        "power=123 late=3", ELIGIBILITY, "!is_forced && replica_awaited(partition, reports) != NULL", "false", "missing: "),
     "accidents: a forced election destroys records": of_accident(
         "forced_stale_replica", "broker/core/log/truncation.c", "status = truncation_save_write(ret);",
-        "ret->kind = SET_ASIDE_NOTHING; status = truncation_save_write(ret);", "lost: "),
+        "ret->kind = SET_ASIDE_NOTHING; status = truncation_save_write(ret);", "missing: "),
     "accidents: nothing is scrubbed": of_accident(
         "damaged_batch", "broker/core/log/manager/scrub.c", "return min_i64(interval_ms, SCRUB_START_MS);", "return 3600000;",
         "is damaged|not repaired"),
@@ -280,6 +280,16 @@ RULE_BUGS = {
     "a send that fails still cancels the delayed job": Bug(
         "tests/integration/http/test_queue_jobs.py", "broker/services/queue/api_send.c",
         "step != SEND_MARKS && sent->record->error", "step == SEND_READY_JOBS && sent->record->error"),
+    "paused cleanup deletes by size": Bug(
+        "tests/unit/broker/core/log/test_retention.c", "broker/core/log/retention.c",
+        "config->delete_expired && !config->cleanup_paused", "config->delete_expired"),
+    "a broker without a retention takes the shortest of the others": Bug(
+        "tests/sim/node/test_kept_limits.c", "broker/core/reconfig/kept_defaults.c", "!is_first && limit <=", "!is_first && limit >="),
+    "jobs are forwarded with acks=1": Bug(
+        "tests/sim/node/test_queue_forwarding.c", "broker/services/queue/produce_attempt.c", ".acks = -1", ".acks = 1"),
+    "a transaction commits although a worker fails during the wait": Bug(
+        "tests/integration/library/test_exactly_once.c", "client/consumer/consumer_transaction.c",
+        "if (code == PST_ERR_NONE) code = check_pending(producer, consumer, error);", ""),
     "the ACL cache ignores the host": Bug(
         "tests/unit/broker/core/acl/test_acl_authorizer.c", "broker/core/acl/acl_cache.c", "key->principal->host", "key->principal->name"),
     "a produce response is matched without its topic id": Bug(

@@ -339,6 +339,20 @@ static void produce_then_mark(const struct pst_delivery *delivery, void *arg)
         pst_consumer_mark(job->member->consumer, job->message, NULL);
 }
 
+/* Returns the new producer's client, which the caller frees. */
+static struct pst_client *replace_producer(struct late_job *job, const char *setting,
+                                           pst_delivery_fn on_delivery)
+{
+    struct pst_client *client;
+    char id[96];
+
+    pst_producer_free(job->member->producer);
+    snprintf(id, sizeof id, "transactional.id=%s", topic_name());
+    client = client_open(stage, id, setting, NULL);
+    MUST(pst_producer_new(client, on_delivery, job, &job->member->producer, &error));
+    return client;
+}
+
 static void a_commit_gets_the_delivery_reports_that_mark_records(void **state)
 {
     (void)state;
@@ -346,15 +360,11 @@ static void a_commit_gets_the_delivery_reports_that_mark_records(void **state)
         struct member member;
         struct late_job job = {.member = &member};
         struct pst_client *client;
-        char id[96];
         int fd;
 
         make_topics();
         join(&member, EAGER, MARKS, NULL);
-        pst_producer_free(member.producer);
-        snprintf(id, sizeof id, "transactional.id=%s", topic_name());
-        client = client_open(stage, id, has_fd ? "linger.ms=5" : "linger.ms=80000", NULL);
-        MUST(pst_producer_new(client, produce_then_mark, &job, &member.producer, &error));
+        client = replace_producer(&job, has_fd ? "linger.ms=5" : "linger.ms=80000", produce_then_mark);
         if (has_fd)
             MUST(pst_producer_fd(member.producer, &fd, &error));
         MUST(pst_transactions_init(member.producer, STAGE_WAIT_MS, &error));
@@ -407,6 +417,36 @@ static void a_failed_record_fails_its_transaction_and_comes_again(void **state)
     MUST_FAIL(KAFKA_TRANSACTION_ABORTABLE, commit(&member, STAGE_WAIT_MS));
     MUST(rewind_member(&member, STAGE_WAIT_MS));
     finish(&member);
+}
+
+static void fail_on_delivery(const struct pst_delivery *delivery, void *arg)
+{
+    const struct late_job *job = arg;
+
+    (void)delivery;
+    pst_consumer_mark_failed(job->member->consumer, job->message, NULL);
+}
+
+/* The output lingers until the commit flushes it, so its report comes while the commit waits. */
+static void a_record_that_fails_during_the_commit_fails_the_transaction(void **state)
+{
+    struct member member;
+    struct late_job job = {.member = &member};
+    struct pst_client *client;
+
+    (void)state;
+    make_topics();
+    join(&member, EAGER, MARKS, NULL);
+    client = replace_producer(&job, "linger.ms=80000", fail_on_delivery);
+    MUST(pst_transactions_init(member.producer, STAGE_WAIT_MS, &error));
+    MUST(pst_transaction_begin(member.producer, &error));
+    job.message = hold_next(&member);
+    MUST(pst_produce(member.producer, &(struct pst_record){.topic = output}, NULL, &error));
+    MUST_FAIL(KAFKA_TRANSACTION_ABORTABLE, commit(&member, STAGE_WAIT_MS));
+    assert_non_null(strstr(error.text, "marked as failed"));
+    pst_message_release(job.message);
+    leave(&member);
+    pst_client_free(client);
 }
 
 static void no_other_commit_passes_a_failed_record(void **state)
@@ -647,6 +687,7 @@ int main(int argc, char **argv)
         TEST(a_commit_gets_the_delivery_reports_that_mark_records),
         TEST(a_rewind_waits_for_the_workers_of_revoked_partitions),
         TEST(a_failed_record_fails_its_transaction_and_comes_again),
+        TEST(a_record_that_fails_during_the_commit_fails_the_transaction),
         TEST(no_other_commit_passes_a_failed_record),
         TEST(a_rewind_returns_to_the_first_record_of_a_new_group),
         TEST(a_commit_without_a_response_is_repeated),

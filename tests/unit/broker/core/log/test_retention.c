@@ -92,6 +92,22 @@ static void an_excess_smaller_than_a_segment_deletes_nothing(void **state)
     log_fixture_free(&fixture);
 }
 
+static void paused_cleanup_deletes_neither_by_time_nor_by_size(void **state)
+{
+    static const int64_t ages_ms[] = {3 * HOUR_MS, 0, 0};
+    struct log_fixture fixture;
+    int64_t size = fill(&fixture, ages_ms, 3);
+
+    (void)state;
+    for (int is_paused = 1; is_paused >= 0; is_paused--) {
+        fixture.config.cleanup_paused = is_paused;
+        set_limits(&fixture, HOUR_MS, size);
+        log_retain(fixture.log);
+        assert_int_equal(log_offsets(fixture.log).start, is_paused ? 0 : 2);
+    }
+    log_fixture_free(&fixture);
+}
+
 /* Captures the log output of one retention pass over a segment that was written age_ms ago. */
 static void retain_and_listen(struct log_fixture *fixture, int64_t age_ms, char *to, size_t size)
 {
@@ -133,6 +149,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(segments_expired_by_time_count_toward_the_size),
         cmocka_unit_test(future_timestamps_delay_retention_and_are_logged),
+        cmocka_unit_test(paused_cleanup_deletes_neither_by_time_nor_by_size),
         cmocka_unit_test(an_excess_smaller_than_a_segment_deletes_nothing),
     };
 
