@@ -5,7 +5,6 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/tools/file_tree.h"
-#include "common/minmax.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -119,13 +118,13 @@ static int64_t checkpointed_offset(const struct data_dir *dir, enum data_checkpo
 
 struct log_opening data_dir_opening(const struct data_dir *dir, const char *name)
 {
-    return (struct log_opening){
-        .clean = dir->clean,
-        .has_all_writes = dir->has_all_writes,
-        .recovery_point = max_i64(checkpointed_offset(dir, DATA_RECOVERY_POINT, name), 0),
-        .log_start_checkpoint = checkpointed_offset(dir, DATA_LOG_START, name),
-        .cleaner_checkpoint = checkpointed_offset(dir, DATA_CLEANED, name),
-        .high_watermark_checkpoint = checkpointed_offset(dir, DATA_HIGH_WATERMARK, name)};
+    return (struct log_opening){.clean = dir->clean,
+                                .has_all_writes = dir->has_all_writes,
+                                .recovery_point = checkpointed_offset(dir, DATA_RECOVERY_POINT, name),
+                                .log_start_checkpoint = checkpointed_offset(dir, DATA_LOG_START, name),
+                                .cleaner_checkpoint = checkpointed_offset(dir, DATA_CLEANED, name),
+                                .high_watermark_checkpoint =
+                                    checkpointed_offset(dir, DATA_HIGH_WATERMARK, name)};
 }
 
 enum pst_status data_dir_set_offset(struct data_dir *dir, enum data_checkpoint kind, const char *name,

@@ -398,7 +398,7 @@ static int recover(struct follower *run, const char *path)
     env.syncers = env.workers;
     assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &log, &text), PST_OK);
     assert_true(log_last_high_watermark(log) <= log_offsets(log).end);
-    assert_false(log_has_damage(log) || log->manifest.lost_end);
+    assert_false(log_has_damage(log) || log->end.found.lacks_last_segment);
     log_set_high_watermark(log, -1);
     last = check_path(run, log);
     if (last != NOTHING)

@@ -314,7 +314,7 @@ static void recover(struct run *run, enum crash_kind kind)
     env.syncers = env.workers;
     assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &log, &text), PST_OK);
     assert_true(log_offsets(log).end >= promised);
-    assert_false(log_has_damage(log) || log->manifest.lost_end);
+    assert_false(log_has_damage(log) || log->end.found.lacks_last_segment);
     assert_true(log_offsets(log).start <=
                 (run->fixture.log != NULL ? log_offsets(run->fixture.log).start : run->start));
     check_summaries(log);

@@ -123,25 +123,29 @@ struct log_config {
 
 /* ---- lifecycle ---- */
 
+/* Whether a partition that the metadata had at the start has its folder. */
+enum log_folder {
+    LOG_FOLDER_FOUND,    /* or the partition is new since the start */
+    LOG_FOLDER_UNLISTED, /* it is missing, but the checkpoints suggest that it was never created */
+    LOG_FOLDER_LOST,
+};
+
 /* What the checkpoints and the clean-shutdown file say about a log that is being opened. */
 struct log_opening {
     const char *path;     /* the partition's directory, "…/topic-0"; created when missing */
     struct uuid topic_id; /* written to partition.metadata if that file is missing */
     /* the last shutdown was clean: trust the indexes and the producer snapshot */
     bool clean;
-    int64_t recovery_point;            /* everything below this offset was synced */
+    int64_t recovery_point;            /* everything below this offset was synced; -1: none */
     int64_t log_start_checkpoint;      /* -1: none */
     int64_t cleaner_checkpoint;        /* the log is compacted below this offset; -1: never compacted */
     int64_t high_watermark_checkpoint; /* 0 or below: none */
     int32_t leader_epoch;              /* recorded in the epoch cache at the first append */
-    bool has_recovery_point;           /* the checkpoint has an entry for the log */
-    bool has_lost_folder;              /* the partition existed, but no log directory has it */
-    bool is_only_replica;              /* with log_env.replicated: no other broker has the partition */
-    bool is_being_restored;            /* the caller decides where the log ends, so it is never short */
-    bool has_all_writes;  /* the process has ended, but the machine has kept its unsynced writes */
-    int64_t manifest_end; /* used by recovery: the offset that the manifest shows the log to have reached */
+    enum log_folder folder;
+    bool is_only_replica;            /* with log_env.replicated: no other broker has the partition */
+    bool is_being_restored;          /* the caller decides where the log ends, so it is never short */
+    bool has_all_writes;             /* the process has ended, but the machine has kept its unsynced writes */
     _Atomic int64_t *verified_bytes; /* recovery adds the bytes it has verified; may be NULL */
-    int64_t *truncated_bytes;        /* recovery adds the bytes it truncates from segments; may be NULL */
 };
 
 /* Opens the log for appending. After an unclean shutdown it recovers the log and durably truncates a torn

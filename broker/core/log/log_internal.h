@@ -6,6 +6,7 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_LOG_INTERNAL_H
 #define PENSTOCK_BROKER_CORE_LOG_LOG_INTERNAL_H
 
+#include "broker/core/log/end_decision.h"
 #include "broker/core/log/files/epoch_cache.h"
 #include "broker/core/log/files/producer_state.h"
 #include "broker/core/log/files/segment.h"
@@ -61,7 +62,6 @@ struct manifest_state {
     int64_t stopped_end;   /* the log end at the clean stop, by the active segment's summary; 0: unknown */
     int64_t checked_epochs_end; /* the summaries have confirmed the loaded epochs up to this offset */
     bool has_wrong_epochs;      /* the epochs that were loaded disagree with the summaries; constant */
-    bool lost_end;              /* see log_lost_last_segments; constant */
 };
 
 /* The part of a log that is in the object store (remote_start.h, log_tier.h). */
@@ -76,15 +76,11 @@ struct remote_part {
 /* What is known about offsets beyond the log's end (lost_end.h). The flags without _Atomic are constant. */
 struct end_state {
     _Atomic bool awaits_backup;
-    bool is_only_copy; /* the log has no other replica */
-    bool has_lost_folder;
-    bool is_unknown;                /* when the log was opened, nothing showed how far it had gone */
-    bool has_lost_file;             /* see log_lost_last_file */
-    bool has_all_synced;            /* the log reaches the recovery point of its checkpoint */
-    bool has_left_gap;              /* log_settle_end sets it, so that a second attempt adds no second gap */
-    int32_t leader_epoch;           /* as in struct log_opening */
-    _Atomic int64_t reached_offset; /* 0 unless the log is short */
-    int64_t first_lost_offset;      /* this and the next: of the gap that is being written, or 0 */
+    bool is_only_copy;           /* the log has no other replica */
+    int32_t leader_epoch;        /* as in struct log_opening */
+    struct end_evidence found;   /* constant */
+    _Atomic int64_t read_offset; /* the highest that log_note_reached has got */
+    int64_t first_lost_offset;   /* this and the next: of the gap that is being written, or 0 */
     int64_t next_offset;
     struct uuid topic_id;   /* as in struct log_opening */
     int64_t checked_offset; /* the end at the last log_replace_removed_active */
@@ -294,11 +290,6 @@ void log_set_has_reports(struct log *log, bool has_reports);
 bool log_check_file(struct log *log, struct segment *segment);
 /* Says why there is no good batch at `position`, as a static string. Blocks. */
 const char *log_unreadable_reason(const struct segment *segment, int64_t position);
-/* Marks the offsets from `offset` to the end of segment `index` as lost. Nobody knows how many transactions
- * were aborted there, so a log with transactions expects one. */
-MUST_CHECK enum pst_status log_expect_gap(struct log *log, unsigned index, int64_t offset, bool has_txns);
-/* Adds an empty last segment during recovery. */
-MUST_CHECK enum pst_status log_begin_empty(struct log *log, int64_t offset);
 
 /* Call this before opening files: it closes others if too many are open. The caller holds no lock. Blocks. */
 void log_make_room(const struct log *log);

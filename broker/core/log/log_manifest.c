@@ -8,7 +8,6 @@
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/text_line.h"
 #include "broker/core/log/log_internal.h"
-#include "broker/core/log/lost_end.h"
 #include "broker/core/log/remote_start.h"
 #include "broker/core/log/summary.h"
 #include "common/minmax.h"
@@ -39,10 +38,8 @@ static void lower_entry(struct manifest_entry *entry, const struct segment *repl
     struct manifest_entry other = entry_of_segment(replacement);
 
     entry->end_offset = 0;
-    if (other.size_bytes < entry->size_bytes)
-        entry->size_bytes = other.size_bytes;
-    if (other.aborted_count < entry->aborted_count)
-        entry->aborted_count = other.aborted_count;
+    entry->size_bytes = min_i64(entry->size_bytes, other.size_bytes);
+    entry->aborted_count = min_i64(entry->aborted_count, other.aborted_count);
 }
 
 /* Reads the last batch header of each segment that was sealed or replaced since the last save. The caller
@@ -287,15 +284,9 @@ static enum pst_status remove_stale_segment(struct log *log, unsigned index)
 {
     struct segment *segment = log->segments[index];
     char *kept = segment_kept_path(log->path, segment->base_offset);
-    enum pst_status status = kept == NULL ? PST_NOMEM : PST_OK;
+    enum pst_status status =
+        kept == NULL ? PST_NOMEM : segment_unlink_files(log->path, segment, SEGMENT_FILE_COUNT - 1);
 
-    for (unsigned i = 0; i + 1 < SEGMENT_FILE_COUNT && status == PST_OK; i++) {
-        char *path = segment_file_path(log->path, segment->base_offset, segment_suffixes[i]);
-
-        if (path == NULL || (log->env.files->unlink(path) != 0 && errno != ENOENT))
-            status = pst_status_of_errno(errno);
-        free(path);
-    }
     if (status == PST_OK && log->env.files->rename(segment->path, kept) != 0)
         status = pst_status_of_errno(errno);
     if (status == PST_OK) {
@@ -519,8 +510,8 @@ static int64_t next_base_offset(const struct log *log, int64_t offset)
     return log->segments[index]->base_offset;
 }
 
-static enum pst_status expect_segments(struct log *log, const struct manifest *manifest, int64_t start_offset,
-                                       int64_t *ret_sealed_end)
+static enum pst_status expect_segments(struct log *log, const struct manifest *manifest,
+                                       struct recovery_bounds *bounds)
 {
     int64_t active_offset = log_active(log)->base_offset;
     enum pst_status status = PST_OK;
@@ -534,10 +525,10 @@ static enum pst_status expect_segments(struct log *log, const struct manifest *m
         if (entry->base_offset >= active_offset)
             break;
         end_offset = is_sealed ? entry[1].base_offset : next_base_offset(log, entry->base_offset);
-        if (end_offset > start_offset)
+        if (end_offset > bounds->start_offset)
             status = expect_segment(log, entry, is_sealed, end_offset);
         if (is_sealed || log->segment_count > count)
-            *ret_sealed_end = end_offset;
+            bounds->sealed_end = end_offset;
     }
     return status;
 }
@@ -560,38 +551,39 @@ static void note_listed(struct log *log, const struct manifest *manifest)
 }
 
 static enum pst_status apply_loaded(struct log *log, const struct manifest *manifest,
-                                    struct log_opening *opening, int64_t *ret_sealed_end)
+                                    const struct log_opening *opening, struct recovery_bounds *bounds)
 {
     int64_t last_offset = manifest->entries[manifest->count - 1].base_offset;
     enum pst_status status = PST_OK;
 
     if (manifest->has_remote_start && manifest->remote_start > log->remote.start)
         atomic_store(&log->remote.start, manifest->remote_start);
-    if (manifest->start_offset > opening->log_start_checkpoint)
-        opening->log_start_checkpoint = manifest->start_offset;
-    if (log->segment_count == 0 || log_active(log)->base_offset < last_offset)
-        log_note_lost_segments(log, opening, last_offset);
+    bounds->start_offset = max_i64(bounds->start_offset, manifest->start_offset);
+    if (log->segment_count == 0 || log_active(log)->base_offset < last_offset) {
+        bounds->lost_offset = last_offset;
+        LOG_ERROR("log.end.missing", "path=%s reason=\"the segment at offset %" PRId64 " is missing\"",
+                  log->path, last_offset);
+    }
     if (log->segment_count == 0)
         return status;
-    status = remove_returned_segments(log, opening->log_start_checkpoint);
+    status = remove_returned_segments(log, bounds->start_offset);
     if (status == PST_OK)
         status = remove_stale_segments(log, manifest, opening);
     if (status == PST_OK)
-        status = expect_segments(log, manifest, opening->log_start_checkpoint, ret_sealed_end);
-    if (*ret_sealed_end > opening->recovery_point)
-        opening->recovery_point = *ret_sealed_end;
+        status = expect_segments(log, manifest, bounds);
+    bounds->recovery_point = max_i64(bounds->recovery_point, bounds->sealed_end);
     note_listed(log, manifest);
     return status;
 }
 
-static enum pst_status load_and_apply(struct log *log, struct log_opening *opening, int64_t *ret_sealed_end)
+enum pst_status log_apply_manifest(struct log *log, const struct log_opening *opening,
+                                   struct recovery_bounds *bounds)
 {
     struct manifest manifest;
     enum pst_status status = manifest_load(log->path, &manifest);
 
-    *ret_sealed_end = -1;
     if (status != PST_OK)
-        log_assume_remote_start(log, opening->log_start_checkpoint);
+        log_assume_remote_start(log, bounds->start_offset);
     atomic_store(&log->manifest.is_stale,
                  log->segment_count > 1 || log->remote.start >= 0 || status != PST_NOT_FOUND);
     if (status == PST_NOT_FOUND)
@@ -606,21 +598,16 @@ static enum pst_status load_and_apply(struct log *log, struct log_opening *openi
         return PST_OK;
     }
     log->manifest.crc = manifest.crc;
-    status = apply_loaded(log, &manifest, opening, ret_sealed_end);
+    status = apply_loaded(log, &manifest, opening, bounds);
     free(manifest.entries);
     return status;
 }
 
-enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening, int64_t *ret_sealed_end)
-{
-    enum pst_status status = load_and_apply(log, opening, ret_sealed_end);
-
-    return status == PST_OK ? log_apply_summaries(log, opening->clean) : status;
-}
-
 /* ---- gaps that the manifest does not cover ---- */
 
-enum pst_status log_expect_gap(struct log *log, unsigned index, int64_t offset, bool has_txns)
+/* Marks the offsets from `offset` to the end of segment `index` as lost. Nobody knows how many transactions
+ * were aborted there, so a log with transactions expects one. */
+static enum pst_status expect_lost_offsets(struct log *log, unsigned index, int64_t offset, bool has_txns)
 {
     struct manifest_entry entry = {.base_offset = offset, .aborted_count = has_txns ? 1 : 0};
     struct segment *segment = log->segments[index];
@@ -632,7 +619,7 @@ enum pst_status log_expect_gap(struct log *log, unsigned index, int64_t offset, 
     return status;
 }
 
-void log_find_emptied(struct log *log, struct log_opening *opening)
+void log_find_emptied(struct log *log, bool is_clean, struct recovery_bounds *bounds)
 {
     for (unsigned i = 0; i + 1 < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
@@ -640,16 +627,15 @@ void log_find_emptied(struct log *log, struct log_opening *opening)
         struct manifest_entry entry = {.base_offset = segment->base_offset};
 
         /* A seal writes the snapshot last. Without it, a power loss may have emptied the file. */
-        if (!opening->clean && end_offset > opening->recovery_point &&
+        if (!is_clean && end_offset > bounds->recovery_point &&
             !producer_snapshot_exists(log->path, end_offset))
             return;
-        if (segment->size_bytes > 0 || end_offset <= opening->log_start_checkpoint ||
+        if (segment->size_bytes > 0 || end_offset <= bounds->start_offset ||
             !segment_was_emptied(log->path, segment))
             continue;
         entry.aborted_count = txn_index_count(segment->txns);
         expect_bytes(log, segment, &entry, 0);
-        if (end_offset > opening->recovery_point)
-            opening->recovery_point = end_offset;
+        bounds->recovery_point = max_i64(bounds->recovery_point, end_offset);
     }
 }
 
@@ -688,7 +674,7 @@ enum pst_status log_find_gaps(struct log *log, const struct log_opening *opening
         int64_t offset = gap_after(log, i);
 
         if (offset >= 0)
-            status = log_expect_gap(log, i, offset, signs.has_txns);
+            status = expect_lost_offsets(log, i, offset, signs.has_txns);
     }
     return status;
 }

@@ -31,15 +31,22 @@ void log_refresh_manifest(struct log *log);
  * be the only copy, so log_apply_manifest sets them aside before retention deletes them. */
 void log_note_skipped_start(struct log *log, int64_t offset);
 
+/* The offsets within which recovery works. They begin as those of the checkpoints. */
+struct recovery_bounds {
+    int64_t start_offset;
+    int64_t recovery_point;
+    int64_t sealed_end;  /* recovery must truncate nothing below; -1: none */
+    int64_t lost_offset; /* the base offset of a listed segment beyond the last file; -1: none */
+};
+
 /* Recovery calls this once the listed segments, if any, are in the log. Segments that are missing or too
- * short get their expected size and are marked as damaged. Raises the log start and the recovery point in
- * *opening to those of the manifest. *ret_sealed_end is the offset below which recovery must truncate
- * nothing. Fails with PST_NOMEM, PST_NOSPACE or PST_IO. */
-MUST_CHECK enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
-                                              int64_t *ret_sealed_end);
+ * short get their expected size and are marked as damaged. Raises the bounds to those of the manifest. Fails
+ * with PST_NOMEM, PST_NOSPACE or PST_IO. */
+MUST_CHECK enum pst_status log_apply_manifest(struct log *log, const struct log_opening *opening,
+                                              struct recovery_bounds *bounds);
 /* Recovery calls this next, for the segments that were sealed after the manifest was saved. One that has
- * become empty is marked as damaged, and the recovery point in *opening is raised to its end. */
-void log_find_emptied(struct log *log, struct log_opening *opening);
+ * become empty is marked as damaged, and the recovery point is raised to its end. */
+void log_find_emptied(struct log *log, bool is_clean, struct recovery_bounds *bounds);
 /* Recovery calls this once it knows the log's offsets. From `sealed_end` on, or everywhere if that is -1, a
  * gap between two segments becomes a missing segment, unless compaction may have made it. Fails like
  * log_apply_manifest. */

@@ -5,6 +5,7 @@
 #include "broker/core/log/files/producer_reset.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_tier.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -12,22 +13,37 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 /* The offsets on record can be a few seconds old, so the gap also covers what may have been appended since. A
- * busy log has high offsets, so that margin is as large as the offset, within these bounds. */
-#define MARGIN_MIN_OFFSETS LOG_GAP_MIN_OFFSETS
+ * busy log has high offsets, so that margin is as large as the offset, from LOG_GAP_MIN_OFFSETS up to this.
+ */
 #define MARGIN_MAX_OFFSETS INT64_C(100000000)
-/* No log gets this far, so a higher offset comes from a damaged file. */
-#define REACHED_OFFSET_MAX (INT64_MAX / 2)
 #define REPORTED_TEXT      "reported\n"
 
 /* ---- finding the loss ---- */
 
+const struct end_evidence *log_end_evidence(const struct log *log)
+{
+    return &log->end.found;
+}
+
+struct end_verdict log_end_verdict(const struct log *log)
+{
+    struct end_evidence found = log->end.found;
+
+    if (found.supplier == SUPPLIER_NONE &&
+        log_writer(log) == LOG_WRITER_SOURCE) /* a setting, which may change */
+        found.supplier = SUPPLIER_SOURCE;
+    return end_decide(&found, log->end_offset, log->end.read_offset);
+}
+
 void log_note_reached(struct log *log, int64_t offset)
 {
-    if (!log->end.is_only_copy || offset <= log_reached_offset(log) || offset > REACHED_OFFSET_MAX)
+    if (offset <= log_reached_offset(log) ||
+        end_decide(&log->end.found, log->end_offset, offset).reached_offset < offset)
         return;
-    atomic_store(&log->end.reached_offset, offset);
+    atomic_store(&log->end.read_offset, offset);
     log_enter(log, LOG_SHORT);
 }
 
@@ -52,67 +68,17 @@ static bool was_end_reported(const struct log *log)
     return length > 0;
 }
 
-/* Only a clean stop leaves the exact end in the checkpoints. Otherwise the last file alone shows it. */
-static bool has_lost_track_of_end(const struct log *log, const struct log_opening *opening)
+void log_check_end(struct log *log, const struct end_evidence *found)
 {
-    if (opening->has_lost_folder)
-        return !opening->clean || opening->high_watermark_checkpoint < 0;
-    return !opening->clean && (log->end.has_lost_file || log->manifest.lost_end);
-}
+    struct end_verdict verdict;
 
-void log_check_end(struct log *log, const struct log_opening *opening, int64_t named_offset)
-{
-    struct end_state *end = &log->end;
-
-    end->leader_epoch = opening->leader_epoch;
-    end->topic_id = opening->topic_id;
-    end->checked_offset = log->end_offset;
-    end->has_lost_folder = opening->has_lost_folder;
-    end->has_all_synced = opening->has_recovery_point && opening->recovery_point <= log->end_offset &&
-                          !opening->has_lost_folder && !log->manifest.lost_end;
-    end->has_lost_file = end->is_only_copy && opening->recovery_point > log->end_offset &&
-                         (log_active(log)->size_bytes == 0 || (opening->clean && log->manifest.lost_end));
-    if (opening->is_being_restored)
-        return;
-    /* The cleaner's checkpoint is left out. It is below the last segment anyway, unless it is stale. */
-    log_note_reached(log, named_offset);
-    log_note_reached(log, opening->recovery_point);
-    log_note_reached(log, opening->high_watermark_checkpoint);
-    log_note_reached(log, opening->log_start_checkpoint);
-    /* The checkpoints may be gone with the folder, and then only the backup knows of its records. */
-    if ((opening->has_lost_folder || end->is_unknown) && end->is_only_copy)
+    log->end.found = *found;
+    verdict = log_end_verdict(log);
+    if (verdict.action >= END_GO_ON)
         log_enter(log, LOG_SHORT);
-    if (log_is_short(log) && !end->is_unknown && has_lost_track_of_end(log, opening)) {
-        end->is_unknown = true;
-        /* If the disk refuses the file, this run still leaves the gap. */
+    /* The next start may lack the evidence. If the disk refuses the file, this run still leaves the gap. */
+    if (verdict.is_unknown && !found->is_marked_unknown)
         (void)!log_mark_end_unknown(log->env.files, log->path, false);
-    }
-}
-
-void log_presume_new(struct log *log)
-{
-    log->end.has_lost_folder = false;
-}
-
-void log_note_lost_segments(struct log *log, struct log_opening *opening, int64_t last_offset)
-{
-    /* After a clean stop, the checkpoints say whether the last segment had any record. */
-    int64_t reached = opening->clean || last_offset == INT64_MAX ? last_offset : last_offset + 1;
-
-    log->manifest.lost_end = true;
-    opening->manifest_end = reached;
-    LOG_ERROR("log.end.missing", "path=%s reason=\"the segment at offset %" PRId64 " is missing\"", log->path,
-              last_offset);
-}
-
-bool log_lost_last_segments(const struct log *log)
-{
-    return log->manifest.lost_end;
-}
-
-bool log_lost_last_file(const struct log *log)
-{
-    return log->end.has_lost_file;
 }
 
 bool log_is_short(const struct log *log)
@@ -122,12 +88,12 @@ bool log_is_short(const struct log *log)
 
 int64_t log_reached_offset(const struct log *log)
 {
-    return max_i64(log->end.reached_offset, log->end_offset);
+    return log_is_short(log) ? log_end_verdict(log).reached_offset : log->end_offset;
 }
 
 bool log_may_lack_synced(const struct log *log)
 {
-    return log_is_short(log) && !log->end.has_all_synced;
+    return log_is_short(log) && log_end_verdict(log).may_lack_synced;
 }
 
 bool log_awaits_backup(const struct log *log)
@@ -140,37 +106,103 @@ void log_await_backup(struct log *log)
     atomic_store(&log->end.awaits_backup, true);
 }
 
-/* ---- the gap ---- */
+/* ---- the marker ---- */
 
-/* Returns a round number, so that an operator can tell a gap from a backlog. */
-static int64_t offset_after_gap(int64_t reached)
+/* Kafka's transaction coordinator parses every record of its topic, and stops loading at a marker's key
+ * unless it does not know the key's version. These bits, at the end of a marker, change that version. They
+ * also change the unused coordinator epoch so that the batch keeps its CRC, which the manifest may have. */
+static const uint8_t unknown_version_bits[] = {0x40, 0, 0, 0, 0, 0, 0, 0x7a, 0x07, 0xb7, 0x7a, 0};
+
+static void flip_version_bits(uint8_t *marker_end)
 {
-    int64_t offset = reached + clamp_i64(reached, MARGIN_MIN_OFFSETS, MARGIN_MAX_OFFSETS);
-
-    return (offset + MARGIN_MIN_OFFSETS - 1) / MARGIN_MIN_OFFSETS * MARGIN_MIN_OFFSETS;
+    for (size_t i = 0; i < sizeof unknown_version_bits; i++)
+        (marker_end - sizeof unknown_version_bits)[i] ^= unknown_version_bits[i];
 }
 
-/* A consumer moves only past batches that it receives, so the gap has to end with one. It is a commit marker
- * without a producer, because every client steps over markers, while KafkaJS stays in front of an empty
- * batch. Kafka's cleaner cannot rewrite a transactional batch without a producer, so it lacks that attribute.
- */
-static void encode_gap_marker(int64_t offset, int32_t leader_epoch, int64_t now_ms, bool resets_producers,
-                              uint8_t to[TXN_MARKER_BYTES])
+static bool holds_transaction_states(const struct log *log)
 {
-    const struct txn_marker marker = {.producer_id = NO_PRODUCER_ID, .producer_epoch = -1, .commit = true};
+    struct str name = str_of(basename(log->path));
+    int64_t partition;
 
-    txn_marker_encode(&marker, now_ms, to);
+    return str_take_prefix(&name, "__transaction_state-") && str_parse_i64(name, &partition);
+}
+
+/* A consumer moves only past batches that it receives, so the gap has to end with one; FILES.md compares the
+ * forms. Kafka's cleaner cannot rewrite a transactional batch without a producer, so it lacks that attribute.
+ */
+static enum pst_status append_gap_marker(struct log *log, int64_t offset, bool resets_producers)
+{
+    const struct txn_marker commit = {.producer_id = NO_PRODUCER_ID, .producer_epoch = -1, .commit = true};
+    uint8_t marker[TXN_MARKER_BYTES];
+    struct log_replicated append = {
+        .bytes = marker, .size_bytes = sizeof marker, .leader_epoch = INT32_MAX, .is_internal = true};
+    int32_t epoch = (int32_t)max_i64(max_i64(log_latest_epoch(log), log->end.leader_epoch), 0);
+
+    txn_marker_encode(&commit, clock_wall_ms(log->env.clock), marker);
     if (resets_producers)
-        producer_reset_from_marker(to);
-    store_be16(to + RECORD_BATCH_ATTRIBUTES_AT, RECORD_BATCH_CONTROL);
-    store_be32(to + offsetof(struct record_batch_header, crc), record_batch_crc(to, TXN_MARKER_BYTES));
-    record_batch_set_offsets(to, offset, leader_epoch);
+        producer_reset_from_marker(marker);
+    if (holds_transaction_states(log))
+        flip_version_bits(marker + sizeof marker);
+    store_be16(marker + RECORD_BATCH_ATTRIBUTES_AT, RECORD_BATCH_CONTROL);
+    store_be32(marker + offsetof(struct record_batch_header, crc), record_batch_crc(marker, sizeof marker));
+    record_batch_set_offsets(marker, offset, epoch);
+    log_append_replicated(log, &append);
+    return append_outcome_status(append.outcome);
+}
+
+/* The marker ends at byte `end`. A power cut could tear a write in place, so the whole file is replaced. */
+static enum pst_status upgrade_gap_marker(struct segment *segment, int64_t end)
+{
+    size_t size_bytes = (size_t)segment->size_bytes;
+    uint8_t tail[sizeof unknown_version_bits], *bytes;
+    enum pst_status status;
+
+    if (file_read_exactly(segment->fd, tail, sizeof tail, end - (int64_t)sizeof tail) != PST_OK ||
+        tail[0] != 0)
+        return PST_OK;
+    bytes = mmap(NULL, size_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE, segment->fd, 0);
+    if (bytes == MAP_FAILED)
+        return PST_NOMEM;
+    flip_version_bits(bytes + end);
+    status = file_replace(segment->files, segment->path, str_of_bytes(bytes, size_bytes));
+    munmap(bytes, size_bytes);
+    segment_close_files(segment);
+    return status;
+}
+
+enum pst_status log_upgrade_gap_markers(struct log *log)
+{
+    enum pst_status status = PST_OK;
+
+    for (int64_t offset = log->start_offset; status == PST_OK && holds_transaction_states(log); offset++) {
+        struct record_batch_info batch = {.last_offset = -1};
+        struct segment *segment;
+        int64_t position = 0;
+
+        offset +=
+            LOG_GAP_MIN_OFFSETS - 1 - offset % LOG_GAP_MIN_OFFSETS; /* the next that may have a marker */
+        if (offset >= log->end_offset)
+            break;
+        segment = log->segments[log_segment_index(log, offset)];
+        if (segment->indexes_loaded || segment_load_indexes(segment) == PST_OK)
+            position = segment_find(segment, offset);
+        while (batch.last_offset < offset &&
+               segment_read_header(segment, position, segment->size_bytes, true, &batch) == PST_OK)
+            position += batch.size_bytes;
+        /* A compaction may have added a delete horizon, so the marker's size can differ. */
+        if (batch.last_offset == offset && (batch.attributes & RECORD_BATCH_CONTROL) != 0 &&
+            batch.record_count == 1 && !segment->incomplete)
+            status = upgrade_gap_marker(segment, position);
+    }
+    if (status != PST_OK)
+        LOG_WARN("log.marker.outdated", "path=%s reason=\"%s\"", log->path, pst_status_text(status));
+    return status == PST_IO ? status : PST_OK;
 }
 
 bool log_is_gap_marker(const struct record_batch_info *batch)
 {
     return batch->attributes == RECORD_BATCH_CONTROL && batch->producer_id == NO_PRODUCER_ID &&
-           batch->size_bytes == TXN_MARKER_BYTES && (batch->base_offset + 1) % MARGIN_MIN_OFFSETS == 0;
+           batch->size_bytes == TXN_MARKER_BYTES && (batch->base_offset + 1) % LOG_GAP_MIN_OFFSETS == 0;
 }
 
 bool log_ends_with_gap(const struct log *log)
@@ -183,58 +215,72 @@ bool log_ends_with_gap(const struct log *log)
            log_is_gap_marker(&batch);
 }
 
-/* A handover syncs its reset record. A log that has lost synced records may have lost that one too, and then
- * knows the source's producers again. */
-static bool may_lack_reset(struct log *log)
+bool log_is_bare_gap(int64_t base_offset, int64_t end_offset, int64_t size_bytes)
 {
-    return log_config_of(log).had_source && (log->end.is_unknown || !log->end.has_all_synced);
+    return size_bytes == TXN_MARKER_BYTES && end_offset % LOG_GAP_MIN_OFFSETS == 0 &&
+           end_offset - base_offset >= LOG_GAP_MIN_OFFSETS;
 }
 
-static enum pst_status append_gap_marker(struct log *log, int64_t offset)
+unsigned log_spare_gaps(const struct log *log, unsigned count)
 {
-    uint8_t marker[TXN_MARKER_BYTES];
-    struct log_replicated append = {
-        .bytes = marker, .size_bytes = sizeof marker, .leader_epoch = INT32_MAX, .is_internal = true};
-    int32_t epoch = (int32_t)max_i64(max_i64(log_latest_epoch(log), log->end.leader_epoch), 0);
-
-    encode_gap_marker(offset, epoch, clock_wall_ms(log->env.clock), may_lack_reset(log), marker);
-    log_append_replicated(log, &append);
-    return append_outcome_status(append.outcome);
+    while (count > 0 && log_end_of_segment(log, count - 1) > log->start_offset &&
+           log_is_bare_gap(log->segments[count - 1]->base_offset, log_end_of_segment(log, count - 1),
+                           log->segments[count - 1]->size_bytes))
+        count--;
+    return count;
 }
 
-static enum pst_status leave_gap(struct log *log)
+/* ---- acting on the verdict ---- */
+
+/* Returns a round number, so that an operator can tell a gap from a backlog. */
+static int64_t offset_after_gap(int64_t reached)
+{
+    int64_t offset = reached + clamp_i64(reached, LOG_GAP_MIN_OFFSETS, MARGIN_MAX_OFFSETS);
+
+    return (offset + LOG_GAP_MIN_OFFSETS - 1) / LOG_GAP_MIN_OFFSETS * LOG_GAP_MIN_OFFSETS;
+}
+
+/* Lists the records from the log's end up to lost_end_offset, which may be -1. Returns false if the directory
+ * has failed. */
+static bool list_lost_end(struct log *log, int64_t lost_end_offset)
+{
+    bool is_all = log->end.found.folder == LOG_FOLDER_LOST && log->size_bytes == 0;
+
+    return log_dir_note_loss(log->dir, log->path, is_all ? LOSS_FOLDER_MISSING : LOSS_END_MISSING,
+                             log->end_offset, lost_end_offset, clock_wall_ms(log->env.clock)) != PST_OFFLINE;
+}
+
+static enum pst_status leave_gap(struct log *log, const struct end_verdict *verdict)
 {
     struct end_state *end = &log->end;
-    int64_t lost_end_offset = end->reached_offset > log->end_offset ? end->reached_offset : -1;
+    int64_t lost_end_offset = verdict->reached_offset > log->end_offset ? verdict->reached_offset : -1;
     bool is_announced = lost_end_offset < 0 && was_end_reported(log); /* by a restore */
+    /* A log that has left its source has synced a reset of the producers. It may have lost that record too.
+     */
+    bool resets_producers =
+        log_config_of(log).had_source && (verdict->is_unknown || verdict->may_lack_synced);
     enum pst_status status;
 
-    /* A gap of more than 2^31 offsets takes two attempts, and the first one moves the log's end. */
     if (end->next_offset == 0) {
-        bool has_no_record = end->has_lost_folder && log->size_bytes == 0;
-
-        if (!is_announced &&
-            log_dir_note_loss(log->dir, log->path, has_no_record ? LOSS_FOLDER_MISSING : LOSS_END_MISSING,
-                              log->end_offset, lost_end_offset, clock_wall_ms(log->env.clock)) == PST_OFFLINE)
+        if (!is_announced && !list_lost_end(log, lost_end_offset))
             return PST_OFFLINE;
         end->first_lost_offset = log->end_offset;
-        end->next_offset = offset_after_gap(log_reached_offset(log));
+        end->next_offset = offset_after_gap(verdict->reached_offset);
     }
-    status = append_gap_marker(log, end->next_offset - 1);
-    if (status != PST_OK)
-        return status;
-    if (is_announced)
+    /* The marker begins a segment, for log_is_bare_gap. On a full disk it matters more that the log goes on.
+     */
+    (void)!log_roll_below(log, end->first_lost_offset);
+    status = append_gap_marker(log, end->next_offset - 1, resets_producers);
+    if (status == PST_OK && is_announced)
         LOG_INFO("log.end.restored", "path=%s first_offset=%" PRId64 " next_offset=%" PRId64, log->path,
                  end->first_lost_offset, end->next_offset);
-    else
+    else if (status == PST_OK)
         LOG_ERROR("log.end.missing",
                   "path=%s first_offset=%" PRId64 " end_offset=%" PRId64 " next_offset=%" PRId64
-                  " reason=\"the log has lost its newest records\" effect=\"it continues after a gap, which "
-                  "consumers skip\" help=\"see the guide recovery.md\"",
+                  " reason=\"the log has lost its newest records\" effect=\"it continues after a "
+                  "gap; " GAP_MARKER_CLIENTS_TEXT "\" help=\"see the guide recovery.md\"",
                   log->path, end->first_lost_offset, lost_end_offset, end->next_offset);
-    end->next_offset = 0;
-    end->has_left_gap = true;
-    return PST_OK;
+    return status;
 }
 
 void log_repeat_gap(struct log *log, int64_t next_offset)
@@ -244,32 +290,24 @@ void log_repeat_gap(struct log *log, int64_t next_offset)
     log_note_reached(log, next_offset);
 }
 
-static bool needs_gap(const struct log *log)
-{
-    /* The source has the same records at the same offsets. */
-    if (log_writer(log) == LOG_WRITER_SOURCE)
-        return false;
-    return log->end.reached_offset > log->end_offset || log->end.next_offset > 0 ||
-           (log->end.is_unknown && log->end_offset > 0 && !log->end.has_left_gap);
-}
-
 enum pst_status log_settle_end(struct log *log)
 {
+    struct end_verdict verdict = log_end_verdict(log);
     enum pst_status status = PST_OK;
 
     if (!log_is_short(log))
         return PST_OK;
-    if (needs_gap(log))
-        status = leave_gap(log);
-    else if (log->end.has_lost_folder && log->end_offset == 0) /* nothing tells whether it had any record */
-        (void)log_dir_note_loss(log->dir, log->path, LOSS_FOLDER_MISSING, 0, -1,
-                                clock_wall_ms(log->env.clock));
+    /* An earlier attempt may have moved the log's end, so a gap that it has begun is finished as planned. */
+    if (log->end.next_offset > 0 ? log->end_offset < log->end.next_offset : verdict.action == END_LEAVE_GAP)
+        status = leave_gap(log, &verdict);
+    else if (verdict.action == END_REPORT_FOLDER)
+        list_lost_end(log, -1);
     if (status == PST_OK)
         status = log_flush(log);
-    if (status == PST_OK && log->end.is_unknown)
+    if (status == PST_OK && verdict.is_unknown)
         status = text_file_remove(log->env.files, log->path, UNKNOWN_END_FILE);
     if (status == PST_OK) {
-        atomic_store(&log->end.reached_offset, 0);
+        log->end.next_offset = 0;
         log_leave(log, LOG_SHORT);
     }
     return status;

@@ -1,37 +1,28 @@
 /* Keeps a log from giving out an offset twice (invariant 19).
  *
- * Whatever has an offset of the log on record passes it to log_note_reached before the first append. If the
- * log ends below such an offset, it is short: it refuses appends, and its partition is not served. The backup
- * may then add the missing records. Finally log_settle_end reports those that are still missing, and
- * continues the log after a gap. FILES.md describes the gap.
- *
- * A log that loses its folder or its last file without a clean stop may have gone beyond all offsets on
- * record. Its end is unknown, so it gets a gap whatever the backup adds. Until then,
- * UNKNOWN_END_FILE in its folder keeps it short.
- *
- * A log that has other replicas is never short, because it gets its end from its leader. A source's copy
- * gets no gap, because it gets its end from the source.
+ * A log that may have lost its end (end_decision.h) is short: it refuses appends, and its partition is not
+ * served. The backup may then add the missing records. Finally log_settle_end reports those that are still
+ * missing, and continues the log after a gap. FILES.md describes the gap.
  *
  * Threads: recovery, then the control thread until the broker serves. After that a short log belongs to the
  * backup's repair if it awaits the backup, and to the log manager's housekeeping otherwise. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_LOST_END_H
 #define PENSTOCK_BROKER_CORE_LOG_LOST_END_H
 
-#include "broker/core/log/log.h"
+#include "broker/core/log/end_decision.h"
 
 struct record_batch_info;
 
 #define LOG_GAP_MIN_OFFSETS INT64_C(1000000)
 
-/* Notes that the log once had the records below `offset`. Never blocks. */
+/* Recovery calls this once the log has its end. Blocks. */
+void log_check_end(struct log *log, const struct end_evidence *found);
+/* Notes that a reader has had the records below `offset`. Call it before the first append. Never blocks. */
 void log_note_reached(struct log *log, int64_t offset);
-/* Recovery calls this once the log has its end, with the highest offset that the folder's files name. */
-void log_check_end(struct log *log, const struct log_opening *opening, int64_t named_offset);
-/* Declares that a missing folder has probably never existed. The log then reports a loss only if a group or
- * the backup shows one. Call it before the log is shared. */
-void log_presume_new(struct log *log);
 
-/* These four run on any thread, and never block. */
+/* These six run on any thread, and never block. The verdict holds until the log's end is settled. */
+const struct end_evidence *log_end_evidence(const struct log *log);
+struct end_verdict log_end_verdict(const struct log *log);
 bool log_is_short(const struct log *log);
 /* Returns the offset that a short log had reached, or the end of any other log. */
 int64_t log_reached_offset(const struct log *log);
@@ -44,6 +35,15 @@ void log_await_backup(struct log *log);
 /* Durably ends the state of a short log, and does nothing for any other. Blocks. The log stays short after
  * PST_NOSPACE, PST_NOMEM, PST_OFFLINE, or PST_AGAIN, which means that a segment is being sealed. */
 MUST_CHECK enum pst_status log_settle_end(struct log *log);
+
+/* A group that has committed inside a gap has missed nothing, but would be out of range once the log starts
+ * after the gap. So a segment with nothing but a gap's marker expires only together with the next one. */
+bool log_is_bare_gap(int64_t base_offset, int64_t end_offset, int64_t size_bytes);
+/* Returns how many of the first `count` segments may expire under that rule. The caller holds append_lock. */
+unsigned log_spare_gaps(const struct log *log, unsigned count);
+/* Rewrites the markers of release 0.6.0 that Apache Kafka cannot load, and logs a lack of space. Only
+ * recovery calls it. Fails with PST_IO. */
+MUST_CHECK enum pst_status log_upgrade_gap_markers(struct log *log);
 
 /* ---- for the backup and penstock recover ---- */
 
@@ -58,14 +58,5 @@ void log_repeat_gap(struct log *log, int64_t next_offset);
  * told the operator, so the log lists a loss only if it also ends below an offset on record. Blocks. */
 MUST_CHECK enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path,
                                                 bool is_reported);
-/* Whether the log was short when it was opened, because a last file with synced records is gone or empty. */
-bool log_lost_last_file(const struct log *log);
-
-/* ---- the manifest ---- */
-
-/* Recovery calls this if the manifest names a segment at last_offset, beyond the last file. */
-void log_note_lost_segments(struct log *log, struct log_opening *opening, int64_t last_offset);
-/* Whether that was so when the log was opened. Any thread. */
-bool log_lost_last_segments(const struct log *log);
 
 #endif

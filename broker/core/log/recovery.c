@@ -1,5 +1,5 @@
 /* Opens a log's files. They are trusted after a clean shutdown; otherwise everything above the recovery
- * point is verified. */
+ * point is verified. recover_files, near the end, lists the steps. */
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/active_index.h"
 #include "broker/core/log/files/bad_batch.h"
@@ -12,6 +12,7 @@
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/producer_history.h"
 #include "broker/core/log/remote_start.h"
+#include "broker/core/log/summary.h"
 #include "broker/core/log/swap.h"
 #include "broker/core/log/truncation_save.h"
 #include "broker/core/log/verify.h"
@@ -31,6 +32,9 @@
 /* The state of a scan through segments. */
 struct scan {
     struct log *log;
+    const struct log_opening *opening;
+    struct recovery_bounds bounds;
+    struct segment_listing listing;
     struct segment *segment;
     int64_t position;
     int64_t next_offset;
@@ -39,16 +43,9 @@ struct scan {
     int32_t stored_epoch; /* the latest epoch in leader-epoch-checkpoint */
     int64_t replay_from;  /* the producer state covers everything below */
     int64_t snapshot_offset;
-    int64_t recovery_point;
-    int64_t sealed_end;    /* the manifest lists the segments below; damage there truncates nothing */
     int64_t published_end; /* a checkpoint shows that the batches below this offset were once complete */
     int64_t named_offset;  /* the highest offset that the folder's files show the log to have reached */
-    int32_t known_epoch;   /* the leader epoch in the metadata */
-    bool has_all_writes;   /* as in struct log_opening */
-    _Atomic int64_t *verified_bytes; /* may be NULL */
-    int64_t *truncated_bytes;        /* may be NULL */
-    bool has_passed_damage;          /* in the current segment */
-    bool has_snapshots;
+    int64_t truncated_bytes;
     bool trusted;     /* the files are as a clean shutdown leaves them */
     bool epochs_lost; /* the epoch cache is empty or contradicts the batches */
     uint8_t *batch;
@@ -138,7 +135,7 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
         return PST_CORRUPT;
     if (verify && scan->log->end.is_only_copy &&
         bad_batch_has_jumped(segment, scan->position, &info, scan->next_offset,
-                             (int32_t)max_i64(scan->epoch, scan->known_epoch)))
+                             (int32_t)max_i64(scan->epoch, scan->opening->leader_epoch)))
         return PST_CORRUPT;
     if (verify || (info.attributes & RECORD_BATCH_CONTROL) != 0) {
         if (!ARRAY_RESERVE(scan->batch, scan->batch_capacity, info.size_bytes))
@@ -147,7 +144,7 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
         if (status != PST_OK)
             return status;
         if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes)) {
-            if (!segment_can_keep_batch(segment, scan->position, &info, scan->recovery_point))
+            if (!segment_can_keep_batch(segment, scan->position, &info, scan->opening->recovery_point))
                 return PST_CORRUPT;
             segment->damage.was_damaged = true; /* log_verify_suspects reports it */
         }
@@ -161,8 +158,8 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
         segment_note_append(segment, info.last_offset, scan->position, info.size_bytes, info.max_timestamp_ms,
                             scan->log->config.index_interval_bytes);
     scan->position += info.size_bytes;
-    if (verify && scan->verified_bytes != NULL)
-        atomic_fetch_add_explicit(scan->verified_bytes, info.size_bytes, memory_order_relaxed);
+    if (verify && scan->opening->verified_bytes != NULL)
+        atomic_fetch_add_explicit(scan->opening->verified_bytes, info.size_bytes, memory_order_relaxed);
     scan->next_offset = info.last_offset + 1;
     if (info.leader_epoch >= 0)
         scan->epoch = info.leader_epoch;
@@ -275,9 +272,9 @@ static bool has_open_txn(const struct scan *scan)
  * place looks like a crash of the process, and has zeros where the copy has overtaken the appends. */
 static bool is_damage(const struct scan *scan, const struct bad_batch *bad)
 {
-    if (scan->has_all_writes && !bad->begins_with_zeros)
+    if (scan->opening->has_all_writes && !bad->begins_with_zeros)
         return true;
-    return scan->next_offset < scan->recovery_point &&
+    return scan->next_offset < scan->opening->recovery_point &&
            !segment_may_be_unfinished(scan->segment, scan->position, bad->end_position);
 }
 
@@ -290,7 +287,7 @@ static enum pst_status pass_damage(struct scan *scan)
     enum pst_status status;
 
     if (!scan->log->end.is_only_copy || scan->old_magic ||
-        (!scan->has_all_writes && scan->next_offset >= scan->recovery_point))
+        (!scan->opening->has_all_writes && scan->next_offset >= scan->opening->recovery_point))
         return PST_CORRUPT;
     status = bad_batch_measure(segment, scan->position, scan->next_offset,
                                scan->next_offset < scan->published_end, &bad);
@@ -305,7 +302,6 @@ static enum pst_status pass_damage(struct scan *scan)
     segment->damage.was_damaged = true; /* log_verify_suspects reports it */
     /* A read of the later records must not begin its search before the damage. */
     segment_note_append(segment, bad.end_offset, bad.end_position, 0, NO_TIMESTAMP, -1);
-    scan->has_passed_damage = true;
     scan->position = bad.end_position;
     scan->next_offset = bad.end_offset;
     return status;
@@ -316,6 +312,7 @@ static enum pst_status pass_damage(struct scan *scan)
 static enum pst_status verify_segment(struct scan *scan, bool *ret_torn)
 {
     struct segment *segment = scan->segment;
+    bool has_passed_damage = false;
     enum pst_status status;
 
     segment_clear_indexes(segment);
@@ -325,17 +322,14 @@ static enum pst_status verify_segment(struct scan *scan, bool *ret_torn)
     scan->position = 0;
     do {
         status = scan_batch(scan, true);
-        if (status == PST_CORRUPT)
-            status = pass_damage(scan);
+        if (status == PST_CORRUPT && (status = pass_damage(scan)) == PST_OK)
+            has_passed_damage = true;
     } while (status == PST_OK);
     *ret_torn = status == PST_CORRUPT;
     /* A repair finds the end of a batch with a broken header only in the index's file. */
-    if (scan->has_passed_damage && segment_write_indexes(segment) == PST_IO)
+    if (has_passed_damage && segment_write_indexes(segment) == PST_IO)
         return PST_IO;
-    scan->has_passed_damage = false;
-    if (status == PST_EOF || status == PST_CORRUPT)
-        return PST_OK;
-    return status;
+    return status == PST_EOF || status == PST_CORRUPT ? PST_OK : status;
 }
 
 /* Replays the batch headers of a trusted segment into the producer state, from replay_from on. */
@@ -366,7 +360,7 @@ static enum pst_status load_producers(struct scan *scan, unsigned end)
     enum pst_status status = PST_OK;
 
     producer_state_clear(log->producers); /* an earlier pass may have replayed further */
-    if (scan->has_snapshots)
+    if (scan->listing.has_snapshots)
         status =
             producer_snapshot_load(log->producers, log->env.files, log->path, log->segments[0]->base_offset,
                                    end < log->segment_count ? log->segments[end]->base_offset : INT64_MAX,
@@ -444,48 +438,25 @@ static enum pst_status restore_txn_indexes(struct scan *scan, unsigned end)
     return status;
 }
 
-static char *refusal(const struct segment *segment)
-{
-    char *text;
-
-    return asprintf(&text,
-                    "%s holds messages of format 0 or 1 (before Kafka 0.11), which Penstock does not read. "
-                    "The file is "
-                    "intact and unchanged: start Apache Kafka on this directory, and copy the topic with "
-                    "MirrorMaker or "
-                    "remove the old records with kafka-delete-records",
-                    segment->path) < 0
-               ? NULL
-               : text;
-}
-
 /* After a clean shutdown, finds the end offset from the headers after the last index entry. Returns
  * PST_CORRUPT if the segment has to be verified after all. */
 static enum pst_status trust_last(struct scan *scan)
 {
     struct segment *last = log_active(scan->log);
+    int64_t stopped_end = scan->log->manifest.stopped_end;
     enum pst_status status = load_producers(scan, scan->log->segment_count);
 
     if (status == PST_OK && !last->indexes_loaded)
         status = segment_load_indexes(last);
     if (status != PST_OK)
         return status;
-    scan->segment = last;
     scan->replay_from = INT64_MAX; /* load_producers has replayed everything */
-    scan->position = segment_find(last, INT64_MAX);
-    scan->next_offset = last->base_offset;
-    scan->offset_limit = INT64_MAX;
-    scan->epoch = NO_EPOCH;
-    while ((status = scan_batch(scan, false)) == PST_OK)
-        continue;
-    /* The segment has lost whole batches that the producer state and the transaction index still include. */
-    if (status == PST_EOF && scan->snapshot_offset > scan->next_offset)
+    status = replay_segment(scan, last);
+    /* The segment may have lost whole batches that the snapshot includes, and no CRC covers a base offset. */
+    if (status == PST_OK &&
+        (scan->snapshot_offset > scan->next_offset || (stopped_end > 0 && stopped_end != scan->next_offset)))
         return PST_CORRUPT;
-    /* No CRC covers the base offset of the last batch. */
-    if (status == PST_EOF && scan->log->manifest.stopped_end > 0 &&
-        scan->log->manifest.stopped_end != scan->next_offset)
-        return PST_CORRUPT;
-    return status == PST_EOF ? PST_OK : status;
+    return status;
 }
 
 /* Adds the listed segments to the log. Their files are opened on first use. */
@@ -563,8 +534,7 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
         bool torn = false;
 
         scan->segment = segment;
-        if (scan->next_offset < segment->base_offset)
-            scan->next_offset = segment->base_offset;
+        scan->next_offset = max_i64(scan->next_offset, segment->base_offset);
         scan->offset_limit = i + 1 < log->segment_count ? log->segments[i + 1]->base_offset : INT64_MAX;
         status = verify_segment(scan, &torn);
         if (status == PST_OK && scan->old_magic)
@@ -572,8 +542,8 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
         /* The index was rebuilt and may lie below the recovery point, where no flush would sync it. */
         if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
             status = PST_IO;
-        if (torn && scan->truncated_bytes != NULL)
-            *scan->truncated_bytes += segment->size_bytes - scan->position;
+        if (torn)
+            scan->truncated_bytes += segment->size_bytes - scan->position;
         if (status == PST_OK && torn && scan->next_offset < scan->offset_limit)
             save_tail(scan, i);
         if (status == PST_OK && torn)
@@ -597,34 +567,34 @@ static unsigned first_to_verify(const struct scan *scan, int64_t recovery_point)
     unsigned first = log_segment_index(log, recovery_point);
 
     if (first > 0 && log->segments[first]->base_offset == recovery_point &&
-        recovery_point > scan->sealed_end && !producer_snapshot_exists(log->path, recovery_point))
+        recovery_point > scan->bounds.sealed_end && !producer_snapshot_exists(log->path, recovery_point))
         first--;
     return first;
 }
 
-/* Recovery reads only the last segments.  Old messages are the oldest of a log, or the oldest that Kafka's
- * cleaner has not rewritten, so two more reads find them. */
-static bool has_old_closed_segment(struct scan *scan, const struct log_opening *opening)
+static bool begins_with_old_format(struct scan *scan, int64_t offset)
 {
-    const struct log *log = scan->log;
-    unsigned first = log_segment_index(log, opening->log_start_checkpoint);
-    unsigned dirty = log_segment_index(log, opening->cleaner_checkpoint);
-
-    scan->segment = log->segments[first];
+    scan->segment = scan->log->segments[log_segment_index(scan->log, offset)];
     scan->old_magic = scan->segment->sealed && old_format_is_at(scan->segment->path, 0);
-    if (!scan->old_magic && dirty > first) {
-        scan->segment = log->segments[dirty];
-        scan->old_magic = scan->segment->sealed && old_format_is_at(scan->segment->path, 0);
-    }
     return scan->old_magic;
 }
 
-static enum pst_status recover_segments(struct scan *scan, const struct log_opening *opening)
+/* Leaves the log's end in next_offset, and restores the producers there. */
+static enum pst_status recover_segments(struct scan *scan)
 {
+    const struct log_opening *opening = scan->opening;
     struct log *log = scan->log;
-    unsigned first = opening->clean ? log->segment_count - 1 : first_to_verify(scan, opening->recovery_point);
-    enum pst_status status = restore_txn_indexes(scan, opening->clean ? log->segment_count : first);
+    unsigned first =
+        opening->clean ? log->segment_count - 1 : first_to_verify(scan, scan->bounds.recovery_point);
+    enum pst_status status;
 
+    /* Recovery reads only the last segments. Old messages are the oldest of a log, or the oldest that Kafka's
+     * cleaner has not rewritten, so two more reads find them. */
+    if (begins_with_old_format(scan, scan->bounds.start_offset) ||
+        (opening->cleaner_checkpoint > scan->bounds.start_offset &&
+         begins_with_old_format(scan, opening->cleaner_checkpoint)))
+        return PST_CORRUPT;
+    status = restore_txn_indexes(scan, opening->clean ? log->segment_count : first);
     if (status != PST_OK)
         return status;
     if (opening->clean) {
@@ -703,59 +673,38 @@ static enum pst_status settle_epochs(struct scan *scan, int64_t start)
     if (scan->epochs_lost || log->manifest.has_wrong_epochs || scan->epoch > scan->stored_epoch ||
         (!scan->trusted && epochs_begin_late(log, start)))
         status = rebuild_epochs(scan);
-    log->epochs_unsaved |= epoch_cache_truncate_from_end(log->epochs, scan->next_offset);
+    log->epochs_unsaved |= epoch_cache_truncate_from_end(log->epochs, log->end_offset);
     scan->trusted &= !log->epochs_unsaved;
     scan->trusted &=
         !epoch_cache_truncate_from_start(log->epochs, log->remote.start >= 0 ? log->remote.start : start);
     return status;
 }
 
-static void sum_sizes(struct log *log)
-{
-    int64_t sum = 0;
+/* ---- the steps of an opening ---- */
 
-    for (unsigned i = 0; i < log->segment_count; i++)
-        sum += log->segments[i]->size_bytes;
-    atomic_store(&log->size_bytes, sum);
-}
-
-enum pst_status log_begin_empty(struct log *log, int64_t offset)
-{
-    struct segment *segment;
-    enum pst_status status =
-        segment_open(log->env.files, log->path, offset, true, clock_wall_ms(log->env.clock), &segment);
-
-    if (status != PST_OK)
-        return status;
-    status = log_add_segment(log, segment);
-    if (status != PST_OK)
-        segment_unref(segment);
-    log->dir_dirty = true;
-    return status;
-}
-
-/* segment.ms counts from the first batch. An empty or unreadable segment has no such timestamp. */
-static void note_first_timestamp(struct segment *segment)
-{
-    struct record_batch_info batch;
-
-    if (segment->first_timestamp_ms == NO_TIMESTAMP &&
-        segment_read_header(segment, 0, segment->size_bytes, true, &batch) == PST_OK)
-        segment->first_timestamp_ms = batch.max_timestamp_ms;
-}
-
-/* A tiered log trusts only its own files, because the directory's checkpoint does not say which start has
- * risen. A replica without segments has lost its producers too, so it begins anew at the log start. */
-static enum pst_status apply_saved_starts(struct scan *scan, struct log_opening *opening)
+/* Loads the leader epochs and lists the segments, after it has finished any interrupted compaction. */
+static enum pst_status list_files(struct scan *scan)
 {
     struct log *log = scan->log;
-    enum pst_status status;
+    const char *reason = NULL;
+    enum pst_status status = epoch_cache_load(log->epochs, log->path, &reason);
 
-    if (log->remote.start >= 0 && log->segment_count > 0)
-        opening->log_start_checkpoint = log->remote.start;
-    status = log_apply_manifest(log, opening, &scan->sealed_end);
-    if (log->remote.start >= 0 && log->segment_count == 0 && log->env.replicated)
-        opening->log_start_checkpoint = log->remote.start;
+    if (status == PST_CORRUPT)
+        LOG_WARN("log.epochs.corrupt", "path=%s reason=\"%s\"", log->path, reason);
+    scan->epochs_lost = epoch_cache_count(log->epochs) == 0;
+    scan->stored_epoch = epoch_cache_latest(log->epochs);
+    if (status == PST_OK || status == PST_CORRUPT)
+        status = listing_read(log->path, &scan->listing);
+    if (status == PST_OK && scan->listing.left_over) {
+        free(scan->listing.segments);
+        status = swap_recover(log);
+        if (status == PST_OK)
+            status = listing_read(log->path, &scan->listing);
+    }
+    if (status != PST_OK)
+        return status;
+    status = take_segments(log, &scan->listing);
+    free(scan->listing.segments);
     return status;
 }
 
@@ -774,156 +723,203 @@ static void ignore_leftover_segments(struct log *log, int64_t start_offset)
     log->has_leftover_segments = true;
 }
 
-/* Returns the offset that the manifest, the segments' names and the leader epochs show the log to have
- * reached. */
-static int64_t highest_named_offset(const struct log *log, const struct log_opening *opening)
+/* Returns the offset that the manifest, the files' names and the leader epochs show the log to have reached.
+ */
+static int64_t highest_named_offset(const struct scan *scan)
 {
+    const struct log *log = scan->log;
     unsigned count = epoch_cache_count(log->epochs);
     int64_t epoch_start = count == 0 || log->manifest.has_wrong_epochs
                               ? 0
                               : epoch_cache_entry(log->epochs, count - 1).start_offset;
+    int64_t named = scan->bounds.lost_offset;
 
+    /* After a clean stop, the checkpoints say whether a lost segment or an epoch had any record. */
+    if (!scan->opening->clean && named < INT64_MAX)
+        named++;
     if (log->segment_count > 0)
-        return max_i64(max_i64(opening->manifest_end, epoch_start), log_active(log)->base_offset);
-    /* An epoch is saved with its first record, and a log that restarts clears its epochs before it removes
-     * its segments. */
-    if (count > 0 && !opening->clean && epoch_start < INT64_MAX)
-        epoch_start++;
-    return max_i64(opening->manifest_end, epoch_start);
+        named = max_i64(named, log_active(log)->base_offset);
+    else if (count > 0 && !scan->opening->clean && epoch_start < INT64_MAX)
+        epoch_start++; /* a log that restarts clears its epochs before it removes its segments */
+    return max_i64(max_i64(named, epoch_start),
+                   max_i64(scan->listing.last_snapshot_offset, scan->bounds.start_offset));
 }
 
-static enum pst_status recover_files(struct log *log, struct log_opening *opening, char **ret_text)
+/* Compares the segments with the manifest and the summaries, which gives the bounds their final values. */
+static enum pst_status compare_files(struct scan *scan)
 {
-    struct scan scan = {.log = log,
-                        .epoch = NO_EPOCH,
-                        .snapshot_offset = -1,
-                        .recovery_point = opening->recovery_point,
-                        .published_end = max_i64(opening->recovery_point, opening->high_watermark_checkpoint),
-                        .known_epoch = opening->leader_epoch,
-                        .has_all_writes = opening->has_all_writes,
-                        .verified_bytes = opening->verified_bytes,
-                        .truncated_bytes = opening->truncated_bytes};
-    const char *reason = NULL;
-    struct segment_listing listing = {0};
-    int64_t start;
-    bool is_new;
-    enum pst_status status = epoch_cache_load(log->epochs, log->path, &reason);
+    struct log *log = scan->log;
+    struct recovery_bounds *bounds = &scan->bounds;
+    enum pst_status status =
+        scan->listing.has_remote_checkpoint ? log_load_remote_start(log, &scan->epochs_lost) : PST_OK;
 
-    if (status == PST_CORRUPT) {
-        LOG_WARN("log.epochs.corrupt", "path=%s reason=\"%s\"", log->path, reason);
-        status = PST_OK;
-    }
-    scan.epochs_lost = epoch_cache_count(log->epochs) == 0;
-    scan.stored_epoch = epoch_cache_latest(log->epochs);
+    /* A tiered log trusts only its own files, because the checkpoint does not say which start has risen. */
+    if (log->remote.start >= 0 && log->segment_count > 0)
+        bounds->start_offset = log->remote.start;
     if (status == PST_OK)
-        status = listing_read(log->path, &listing);
-    if (status == PST_OK && listing.left_over) {
-        free(listing.segments);
-        listing.segments = NULL;
-        status = swap_recover(log);
-        if (status == PST_OK)
-            status = listing_read(log->path, &listing);
-    }
-    if (status != PST_OK)
-        return status;
-    status = take_segments(log, &listing);
-    free(listing.segments);
-    scan.has_snapshots = listing.has_snapshots;
-    log->end.is_unknown = listing.has_unknown_end;
-    if (status == PST_OK && listing.has_remote_checkpoint)
-        status = log_load_remote_start(log, &scan.epochs_lost);
+        status = log_apply_manifest(log, scan->opening, bounds);
     if (status == PST_OK)
-        status = apply_saved_starts(&scan, opening);
-    if (status == PST_OK) {
-        ignore_leftover_segments(log, opening->log_start_checkpoint);
-        log_find_emptied(log, opening);
-    }
-    is_new = log->segment_count == 0;
-    scan.named_offset = max_i64(highest_named_offset(log, opening), listing.last_snapshot_offset);
-    if (status == PST_OK && is_new)
-        status = log_begin_empty(log, max_i64(opening->log_start_checkpoint, 0));
+        status = log_apply_summaries(log, scan->opening->clean);
     if (status != PST_OK)
         return status;
-    atomic_store(&log->cleaned_offset, opening->cleaner_checkpoint);
-    scan.next_offset = log->segments[0]->base_offset;
-    if (!is_new)
-        status = has_old_closed_segment(&scan, opening) ? PST_CORRUPT : recover_segments(&scan, opening);
-    if (scan.old_magic)
-        *ret_text = refusal(scan.segment);
-    free(scan.batch);
-    if (status != PST_OK)
-        return status;
-    if (scan.next_offset < log_active(log)->base_offset)
-        scan.next_offset = log_active(log)->base_offset;
-    start = log->segments[0]->base_offset;
-    if (opening->log_start_checkpoint > start)
-        start = opening->log_start_checkpoint;
-    if (start > scan.next_offset)
-        start = scan.next_offset;
-    if (log->remote.start > start)
-        atomic_store(&log->remote.start, start);
-    status = settle_epochs(&scan, start);
-    if (status != PST_OK)
-        return status;
-    if (scan.trusted && (scan.next_offset == 0 || scan.snapshot_offset == scan.next_offset))
-        log->closed_end = scan.next_offset;
-    if (!scan.trusted &&
-        scan.has_snapshots) { /* The next clean start would trust the snapshots of truncated records. */
-        status = producer_snapshot_remove(log->env.files, log->path, scan.next_offset + 1, INT64_MAX);
-        if (status != PST_OK)
-            return status;
-    }
-    note_first_timestamp(log_active(log));
+    /* A replica without segments has lost its producers too, so it begins anew at the log start. */
+    if (log->remote.start >= 0 && log->segment_count == 0 && log->env.replicated)
+        bounds->start_offset = log->remote.start;
+    ignore_leftover_segments(log, bounds->start_offset);
+    log_find_emptied(log, scan->opening->clean, bounds);
+    scan->named_offset = highest_named_offset(scan);
+    return PST_OK;
+}
+
+static enum pst_status begin_empty_log(struct log *log, int64_t offset)
+{
+    struct segment *segment;
+    enum pst_status status =
+        segment_open(log->env.files, log->path, offset, true, clock_wall_ms(log->env.clock), &segment);
+
+    if (status == PST_OK && (status = log_add_segment(log, segment)) != PST_OK)
+        segment_unref(segment);
+    log->dir_dirty = true;
+    return status;
+}
+
+/* Fits the offsets, the leader epochs and the snapshots to the end that the scan has found. */
+static enum pst_status adopt_scanned_end(struct scan *scan)
+{
+    struct log *log = scan->log;
+    int64_t end = max_i64(scan->next_offset, log_active(log)->base_offset);
+    int64_t start = clamp_i64(scan->bounds.start_offset, log->segments[0]->base_offset, end);
+    enum pst_status status;
+
+    atomic_store(&log->remote.start, min_i64(log->remote.start, start));
     atomic_store(&log->start_offset, start);
-    if (log->cleaned_offset > scan.next_offset) /* otherwise new records would count as compacted */
+    atomic_store(&log->end_offset, end);
+    atomic_store(&log->recent_from, end);
+    if (log->cleaned_offset > end) /* otherwise new records would count as compacted */
         atomic_store(&log->cleaned_offset, -1);
-    atomic_store(&log->end_offset, scan.next_offset);
     log_settle_txns(log);
-    log->last_high_watermark = clamp_i64(opening->high_watermark_checkpoint, start, scan.next_offset);
+    log->last_high_watermark = clamp_i64(scan->opening->high_watermark_checkpoint, start, end);
     if (log->env.replicated)
         atomic_store(&log->high_watermark, log->last_high_watermark);
     /* The next flush syncs what was verified but may not be durable. */
     atomic_store(&log->recovery_point,
-                 opening->clean ? scan.next_offset : min_i64(opening->recovery_point, scan.next_offset));
-    if (log->recovery_point < scan.next_offset)
+                 scan->opening->clean ? end : min_i64(scan->bounds.recovery_point, end));
+    if (log->recovery_point < end)
         atomic_store(&log->unflushed_since_ms, clock_monotonic_us(log->env.clock) / 1000);
-    status = log_find_gaps(log, opening, scan.sealed_end);
-    if (status != PST_OK)
-        return status;
-    for (unsigned i = 0; i + 1 < log->segment_count; i++)
-        if (log->segments[i]->indexes_saved)
-            segment_unload_indexes(log->segments[i]);
-    active_index_bound(log_active(log));
-    log_check_end(log, opening, scan.named_offset);
-    sum_sizes(log);
-    atomic_store(&log->active_closed, log_active(log)->fd < 0); /* an empty segment was never opened */
-    return PST_OK;
+    status = settle_epochs(scan, start);
+    if (scan->trusted && (end == 0 || scan->snapshot_offset == end))
+        log->closed_end = end;
+    /* The next clean start would trust the snapshots of truncated records. */
+    if (status == PST_OK && !scan->trusted && scan->listing.has_snapshots)
+        status = producer_snapshot_remove(log->env.files, log->path, end + 1, INT64_MAX);
+    return status;
 }
 
-enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text)
+static enum pst_status recover_files(struct scan *scan)
 {
-    struct log_opening adjusted = *opening;
-    enum pst_status status;
+    struct log *log = scan->log;
+    enum pst_status status = list_files(scan);
 
-    log->end.is_only_copy = !log->env.replicated || opening->is_only_replica;
-    status = recover_files(log, &adjusted, ret_text);
-    if (status != PST_OK)
-        return status;
+    if (status == PST_OK)
+        status = compare_files(scan);
+    atomic_store(&log->cleaned_offset, scan->opening->cleaner_checkpoint);
+    if (status == PST_OK)
+        status = log->segment_count > 0 ? recover_segments(scan)
+                                        : begin_empty_log(log, max_i64(scan->bounds.start_offset, 0));
+    if (status == PST_OK)
+        status = adopt_scanned_end(scan);
+    if (status == PST_OK)
+        status = log_find_gaps(log, scan->opening, scan->bounds.sealed_end);
+    return status == PST_OK && log->dir != NULL ? log_upgrade_gap_markers(log) : status;
+}
+
+/* The cleaner's checkpoint is no evidence. It is below the last segment anyway, unless it is stale. */
+static struct end_evidence gather_evidence(const struct scan *scan)
+{
+    const struct log_opening *opening = scan->opening;
+
+    return (struct end_evidence){
+        .end_offset = scan->log->end_offset,
+        .named_offset = scan->named_offset,
+        .recovery_point = opening->recovery_point < 0 ? -1 : scan->bounds.recovery_point,
+        .high_watermark = opening->high_watermark_checkpoint,
+        .last_file_bytes = log_active(scan->log)->size_bytes,
+        .truncated_bytes = scan->truncated_bytes,
+        .folder = opening->folder,
+        .supplier =
+            scan->log->end.is_only_copy && !opening->is_being_restored ? SUPPLIER_NONE : SUPPLIER_LEADER,
+        .was_stopped_cleanly = opening->clean,
+        .lacks_last_segment = scan->bounds.lost_offset >= 0,
+        .is_marked_unknown = scan->listing.has_unknown_end};
+}
+
+/* Counts the log's bytes, and frees the indexes that only recovery has needed. */
+static void prepare_segments(struct log *log)
+{
+    struct segment *active = log_active(log);
+    struct record_batch_info first;
+
+    atomic_store(&log->size_bytes, active->size_bytes);
+    for (unsigned i = 0; i + 1 < log->segment_count; i++) {
+        log->size_bytes += log->segments[i]->size_bytes;
+        if (log->segments[i]->indexes_saved)
+            segment_unload_indexes(log->segments[i]);
+    }
+    if (active->first_timestamp_ms == NO_TIMESTAMP &&
+        segment_read_header(active, 0, active->size_bytes, true, &first) == PST_OK)
+        active->first_timestamp_ms = first.max_timestamp_ms; /* segment.ms counts from here */
+    active_index_bound(active);
+    atomic_store(&log->active_closed, active->fd < 0); /* an empty segment was never opened */
     if (ASSERTIONS_ENABLED)
         log_assert_segments(log);
-    atomic_store(&log->recent_from, log->end_offset);
+}
+
+static enum pst_status finish_opening(const struct scan *scan)
+{
+    const struct end_evidence found = gather_evidence(scan);
+    struct log *log = scan->log;
+    enum pst_status status = PST_OK;
+
+    log->end.checked_offset = log->end_offset;
+    log_check_end(log, &found);
+    prepare_segments(log);
     log_verify_suspects(log);
     /* The manifest must not name segments that the log now goes on without. */
     if ((log->manifest.exists || log->remote.start >= 0) &&
-        (log->manifest.lost_end || log->start_offset < adjusted.log_start_checkpoint)) {
+        (found.lacks_last_segment || log->start_offset < scan->bounds.start_offset)) {
         pthread_mutex_lock(&log->files_lock);
         status = log_save_manifest(log);
         pthread_mutex_unlock(&log->files_lock);
     }
-    if (status == PST_OK && log->had_damage &&
-        !log->env.replicated) /* the next start may lack the evidence */
-        log_refresh_manifest(log);
-    if (opening->clean) /* thousands of partitions may stay idle */
+    if (status == PST_OK && log->had_damage && !log->env.replicated)
+        log_refresh_manifest(log); /* the next start may lack the evidence */
+    if (scan->opening->clean)      /* thousands of partitions may stay idle */
         log_close_files(log, UINT64_MAX, UINT_MAX);
     return status;
+}
+
+enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text)
+{
+    struct scan scan = {
+        .log = log,
+        .opening = opening,
+        .bounds = {opening->log_start_checkpoint, max_i64(opening->recovery_point, 0), -1, -1},
+        .epoch = NO_EPOCH,
+        .snapshot_offset = -1,
+        .published_end = max_i64(max_i64(opening->recovery_point, 0), opening->high_watermark_checkpoint)};
+    enum pst_status status;
+
+    log->end.is_only_copy = !log->env.replicated || opening->is_only_replica;
+    log->end.leader_epoch = opening->leader_epoch;
+    log->end.topic_id = opening->topic_id;
+    status = recover_files(&scan);
+    free(scan.batch);
+    if (scan.old_magic &&
+        asprintf(ret_text,
+                 "%s holds messages of format 0 or 1 (before Kafka 0.11), which Penstock does not read. The "
+                 "file is intact and unchanged: start Apache Kafka on this directory, and copy the topic "
+                 "with MirrorMaker or remove the old records with kafka-delete-records",
+                 scan.segment->path) < 0)
+        *ret_text = NULL;
+    return status == PST_OK ? finish_opening(&scan) : status;
 }

@@ -5,6 +5,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_tier.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/remote_start.h"
 #include "broker/core/log/summary.h"
 #include "common/minmax.h"
@@ -339,6 +340,7 @@ static unsigned apply_total_retention(struct log *log, bool *ret_has_more)
                 : 0;
     if (log->config.floor == LOG_FLOOR_MOVES)
         note_kept_segments(log, count, unexpired_from, high_watermark);
+    count = log_spare_gaps(log, count);
     if (count == log->segment_count && log_roll(log) != PST_OK)
         count--;
     if (count > 0) {

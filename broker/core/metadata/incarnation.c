@@ -1,6 +1,6 @@
 #include "broker/core/metadata/incarnation.h"
 
-#include "broker/core/log/files/last_boot.h"
+#include "broker/core/metadata/files/last_boot.h"
 #include "common/buf.h"
 #include "common/os/logger.h"
 

@@ -6,8 +6,8 @@
  *
  * While a process is registered, the file contains its broker epoch and identifies the lock that it holds:
  * the device and inode of the locked file. A later process that holds the very
- * same lock in the same boot (log/files/last_boot.h) knows that the earlier process is dead. A copy of the
- * directory, another machine or a replaced lock file proves nothing: the earlier process may still be
+ * same lock in the same boot (metadata/files/last_boot.h) knows that the earlier process is dead. A copy of
+ * the directory, another machine or a replaced lock file proves nothing: the earlier process may still be
  * running.
  *
  * Thread: control. */

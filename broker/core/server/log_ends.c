@@ -384,8 +384,10 @@ enum pst_status log_ends_settle(const struct api_env *api, bool may_have_lost_wr
     if (!in_cluster(api->peers)) /* in a cluster, those partitions may be on any broker */
         note_other_partitions(&search, has_short || may_have_lost_writes);
     has_short |= settle_short_partitions(&search, false);
-    /* The recovery points must not stay above the logs, and a log that is still short must stay so. */
-    if (has_short && log_manager_checkpoint(api->logs) == PST_NOMEM)
+    /* The recovery points must not stay above the logs, and a log that is still short must stay so. Without
+     * checkpoints, the next start could not tell an interrupted creation from a lost folder. */
+    if ((has_short || !log_manager_had_checkpoints(api->logs)) &&
+        log_manager_checkpoint(api->logs) == PST_NOMEM)
         search.status = PST_NOMEM;
     *ret_has_loss = search.has_loss;
     metadata_release(search.image);

@@ -1,9 +1,9 @@
 #include "broker/core/server/power_loss.h"
 
-#include "broker/core/log/files/last_boot.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/files/last_boot.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_end.h"
@@ -17,24 +17,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Appends the content of "last-boot" up to the time. Earlier releases write no id after the first word, and
- * take any other text for a reboot. */
 static void describe_mounts(struct log_manager *logs, struct buf *out)
 {
-    buf_printf(out, "boot ");
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++)
         last_boot_append_dir(out, log_dir_path(log_manager_dir(logs, i)));
-    buf_printf(out, "loss ");
-}
-
-/* A directory that has been added since has no sign of a clean stop, and has lost nothing. */
-static bool was_stopped_cleanly(const struct log_manager *logs, const char *last_boot)
-{
-    unsigned listed = 0;
-
-    for (const char *at = last_boot; (at = strstr(at, "directory ")) != NULL; at++)
-        listed++;
-    return log_manager_was_closed(logs) || (listed > 0 && log_manager_closed_count(logs) >= listed);
 }
 
 /* Parses the line "TIME [END]..." of "boot-id". The ends count only if they belong to the loss that
@@ -76,32 +62,30 @@ void power_loss_assume(struct power_loss *loss, const struct clock *clock)
 enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *api, const char *dir)
 {
     enum pst_status status = PST_OK;
-    enum boot_match boot = BOOT_OTHER;
     struct buf ours, ends;
-    size_t length;
-    char *text;
+    struct last_boot last;
 
-    loss->may_have_lost_writes = !log_manager_was_closed(api->logs);
-    if (text_file_load(dir, LAST_BOOT_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL) != PST_OK)
-        return PST_OK;
     buf_init(&ours, LAST_BOOT_BYTES_MAX);
     buf_init(&ends, LAST_BOOT_BYTES_MAX);
     describe_mounts(api->logs, &ours);
-    if (ours.status == PST_OK && length > ours.length && memcmp(text, ours.at, ours.length) == 0 &&
-        str_parse_i64(str_of_bytes(text + ours.length, length - ours.length - 1), &loss->loss_ms))
-        boot = last_boot_compare(dir, &ends);
-    loss->is_same_boot = boot == BOOT_SAME;
-    loss->may_have_lost_writes = boot == BOOT_OTHER && !was_stopped_cleanly(api->logs, text);
-    if (boot == BOOT_SAME)
-        status = parse_txn_ends(loss, buf_view(&ends));
-    if (boot == BOOT_OTHER)
-        loss->loss_ms = 0;
-    forget_old_loss(loss, api);
-    if (loss->may_have_lost_writes)
-        power_loss_assume(loss, api->clock);
+    loss->may_have_lost_writes = !log_manager_was_closed(api->logs);
+    if (last_boot_judge(dir, &ours, &ends, &last)) {
+        enum boot_match boot = last.other_count > 0 ? BOOT_OTHER : last.match; /* a directory is gone */
+
+        loss->is_same_boot = boot == BOOT_SAME;
+        loss->loss_ms = boot == BOOT_OTHER ? 0 : last.loss_ms;
+        /* A directory that has been added since has no sign of a clean stop, and has lost nothing. */
+        if (boot != BOOT_OTHER ||
+            (last.dir_count > 0 && log_manager_closed_count(api->logs) >= last.dir_count))
+            loss->may_have_lost_writes = false;
+        if (boot == BOOT_SAME)
+            status = parse_txn_ends(loss, buf_view(&ends));
+        forget_old_loss(loss, api);
+        if (loss->may_have_lost_writes)
+            power_loss_assume(loss, api->clock);
+    }
     buf_free(&ends);
     buf_free(&ours);
-    free(text);
     return status;
 }
 
@@ -152,8 +136,9 @@ enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *a
     if (status != PST_OK || (loss->is_same_boot && !lacks_ends))
         return status;
     buf_init(&text, LAST_BOOT_BYTES_MAX);
+    buf_printf(&text, "boot "); /* earlier releases write no id here, and take any other text for a reboot */
     describe_mounts(api->logs, &text);
-    buf_printf(&text, "%" PRId64 "\n", loss->loss_ms);
+    buf_printf(&text, "loss %" PRId64 "\n", loss->loss_ms);
     if (!save_boot_file(files, dir, LAST_BOOT_FILE, &text)) /* the old boot id must go on showing the loss */
         return PST_OK;
     buf_init(&text, LAST_BOOT_BYTES_MAX);

@@ -853,12 +853,14 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
 {
     struct replica_manager *replicas = arg;
     struct config_diff diff = extra_diff_of(image, delta);
+    bool has_deletion = false;
     unsigned added = 0;
 
     for (unsigned i = 0; i < delta->topic_count; i++) {
         const struct metadata_topic_change *change = &delta->topics[i];
 
         if (change->after == NULL) {
+            has_deletion = true;
             partition_table_remove(replicas->env->partition_table, &change->before->id, drop_partition,
                                    replicas);
         } else {
@@ -866,6 +868,8 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
             added += add_replicas(replicas, image, change->after, change->before);
         }
     }
+    if (has_deletion)
+        log_manager_sync_deletions(replicas->env->logs);
     if (added > 0 &&
         log_manager_dir_count(replicas->env->logs) > 1) /* with one directory the metadata already knows it */
         replica_dirs_changed(&replicas->dirs);

@@ -2,6 +2,7 @@
  * so this goes on while the store is down. The sweep deletes the objects once no manifest needs them. */
 #include "broker/services/tier/tier_internal.h"
 
+#include "broker/core/log/lost_end.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/server/old_records.h"
 #include "common/minmax.h"
@@ -85,7 +86,11 @@ static int64_t first_retained_offset(struct tier_round *round)
         if (excess_bytes < walk.bytes && !is_past_retention(round, object))
             break;
         excess_bytes = max_i64(excess_bytes, 0) - max_i64(walk.bytes, 1);
-        start = walk.offset;
+        /* Unless more objects follow, a gap that stayed in the store would keep the local segments for ever.
+         */
+        if (!round->config.is_tiered || round->config.copy_disabled ||
+            !log_is_bare_gap(object->first_offset, object->next_offset, object->log_bytes))
+            start = walk.offset;
     }
     return start;
 }

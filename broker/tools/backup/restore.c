@@ -15,6 +15,7 @@
 #include "common/os/logger.h"
 #include "protocol/decode/internal_records.h"
 #include "protocol/health_report.h"
+#include "protocol/txn_marker.h"
 
 #include <inttypes.h>
 
@@ -256,7 +257,8 @@ static void print_steps_after_restore(const struct restore *restore)
     puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
          "     " CLEANUP_RESUME_COMMAND);
     if (files->has_gaps)
-        puts("4. Any records from after the round are lost, so new ones follow after a gap in the offsets.");
+        puts("4. Any records from after the round are lost, so new ones follow after a gap in the offsets.\n"
+             "   " GAP_MARKER_CLIENTS_TEXT ".");
 }
 
 static void print_restore_result(const struct restore *restore)

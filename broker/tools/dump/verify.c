@@ -122,7 +122,7 @@ static void report_absent_segment(struct dump *dump, const char *folder, int64_t
 static bool find_absent_segments(struct dump *dump, struct log *log, const char *folder, bool reports)
 {
     int64_t end_offset = log_offsets(log).end;
-    bool is_found = log_lost_last_segments(log) && producer_snapshot_exists(folder, end_offset);
+    bool is_found = log_end_evidence(log)->lacks_last_segment && producer_snapshot_exists(folder, end_offset);
 
     if (is_found && reports)
         report_absent_segment(dump, folder, end_offset, -1);

@@ -68,6 +68,10 @@ void recover_close_dirs(struct recover_dirs *dirs);
 /* Returns the first directory that has the entry, the id or the metadata; or NULL. */
 struct data_dir *recover_dir_with(const struct recover_dirs *dirs, const char *name);
 struct data_dir *recover_dir_of_id(const struct recover_dirs *dirs, const struct uuid *id);
+/* Whether a start would take a partition without a folder for one whose creation was interrupted. */
+struct metadata_topic;
+bool recover_was_never_created(const struct recover *recover, const struct metadata_topic *topic,
+                               int32_t index, const struct uuid *dir_id);
 struct data_dir *recover_metadata_dir(const struct recover_dirs *dirs);
 /* Checks that all directories and backups belong to one broker. Returns false after printing an error. */
 bool recover_check_dirs(struct recover *recover);

@@ -368,8 +368,8 @@ static void check_records(struct partition_check *check)
                        "records: `penstock recover --set-aside %s/%s`",
                        scratch.reason, check->dir->path, check->name);
     } else {
-        bool lacks_segments = log_lost_last_segments(scratch.log);
-        bool has_lost_file = log_lost_last_file(scratch.log);
+        bool lacks_segments = log_end_evidence(scratch.log)->lacks_last_segment;
+        bool has_lost_file = log_end_verdict(scratch.log).has_lost_file;
         enum pst_status status;
 
         check->needs_repair |= recover->accepts_loss && log_is_short(scratch.log);
@@ -415,7 +415,7 @@ static bool is_blank_partition(const struct partition_check *check)
     char path[PATH_MAX];
 
     return !data_dir_has(check->dir, check->name) ||
-           (data_dir_opening(check->dir, check->name).recovery_point == 0 &&
+           (data_dir_opening(check->dir, check->name).recovery_point <= 0 &&
             listing_is_blank(tree_path(check->dir->path, check->name, path)));
 }
 
@@ -424,10 +424,14 @@ static bool is_blank_partition(const struct partition_check *check)
 static bool has_unknown_end(const struct partition_check *check)
 {
     char path[PATH_MAX];
+    const struct end_evidence found = {
+        .high_watermark = data_dir_opening(check->dir, check->name).high_watermark_checkpoint,
+        .folder = data_dir_has(check->dir, check->name) ? LOG_FOLDER_FOUND : LOG_FOLDER_LOST,
+        .was_stopped_cleanly = check->dir->clean,
+        .is_marked_unknown =
+            text_file_find(tree_path(check->dir->path, check->name, path), UNKNOWN_END_FILE) == PST_OK};
 
-    if (data_dir_has(check->dir, check->name))
-        return text_file_find(tree_path(check->dir->path, check->name, path), UNKNOWN_END_FILE) == PST_OK;
-    return !check->dir->clean || data_dir_opening(check->dir, check->name).high_watermark_checkpoint < 0;
+    return end_decide(&found, 0, 0).is_unknown;
 }
 
 /* gap_end is as end_of_bare_gap returns it. Returns whether the folder is there now. */
@@ -441,7 +445,7 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
     opening.path = tree_path(check->backup_dir->path, check->name, path);
     opening.topic_id = check->topic_id;
     if (has_unknown_end(check)) { /* recovery then marks the copy, before it gets the partition's name */
-        opening.has_lost_folder = true;
+        opening.folder = LOG_FOLDER_LOST;
         opening.clean = false;
     }
     /* The checkpoint has the local start. Without a bucket, the records below it were deleted, and stay so.
@@ -594,8 +598,15 @@ static bool find_lost_folders(void *arg, const struct metadata_topic *topic)
         char name[2 * NAME_MAX];
 
         snprintf(name, sizeof name, "%s-%d", topic->name, i);
-        if (metadata_ids_have(partition->replicas, partition->replica_count, node_id) &&
-            recover_dir_with(&search->recover->dirs, name) == NULL)
+        if (!metadata_ids_have(partition->replicas, partition->replica_count, node_id) ||
+            recover_dir_with(&search->recover->dirs, name) != NULL)
+            continue;
+        if (search->recover->backup_path_count == 0 &&
+            recover_was_never_created(search->recover, topic, i, &id))
+            recover_report(search->recover, RECOVER_NOTE, name, NULL,
+                           "has neither a folder nor a checkpoint, as after an interrupted creation; a start "
+                           "creates it");
+        else
             recover_partition(search->recover, dir_for_lost_folder(search, &id), name);
     }
     return true;

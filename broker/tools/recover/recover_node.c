@@ -1,11 +1,11 @@
 /* penstock recover: a broker's directories, their identity and its metadata. */
 #include "broker/tools/recover/recover.h"
 
-#include "broker/core/log/files/last_boot.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/topic_writer.h"
+#include "broker/core/metadata/files/last_boot.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/offline_log.h"
 
@@ -13,12 +13,24 @@
 
 /* ---- directories ---- */
 
+static bool has_kept_power(const char *home_path, const char *dir_path)
+{
+    struct last_boot last;
+    struct buf line;
+
+    buf_init(&line, LAST_BOOT_BYTES_MAX);
+    last_boot_append_dir(&line, dir_path);
+    last_boot_judge(home_path, &line, NULL, &last);
+    buf_free(&line);
+    return last.match == BOOT_SAME;
+}
+
 /* Only the directory with the metadata has the file that tells, and it may come first or last. */
 static void note_same_boot(struct recover_dirs *dirs, struct data_dir *added)
 {
     for (struct data_dir *dir = dirs->at; dir <= added; dir++) {
-        dir->has_all_writes |= last_boot_is_current(added->path, dir->path);
-        added->has_all_writes |= last_boot_is_current(dir->path, added->path);
+        dir->has_all_writes |= has_kept_power(added->path, dir->path);
+        added->has_all_writes |= has_kept_power(dir->path, added->path);
     }
 }
 
@@ -320,4 +332,18 @@ struct log_config recover_config_of(const struct recover *recover, const char *n
         topic_writer_resolve(topic_mirror_setting(recover->metadata.image, metadata_topic_name(topic)).stage,
                              &config);
     return config;
+}
+
+bool recover_was_never_created(const struct recover *recover, const struct metadata_topic *topic,
+                               int32_t index, const struct uuid *dir_id)
+{
+    const struct recover_dirs *dirs = &recover->dirs;
+    const struct data_dir *home = recover_dir_of_id(dirs, dir_id);
+    struct checkpointed_name listed = {.highest_offset = -1};
+
+    for (unsigned i = 0; i < dirs->count; i++)
+        for (unsigned kind = 0; kind < DATA_CHECKPOINT_COUNT; kind++)
+            checkpointed_name_add(&listed, dirs->at[i].checkpoints[kind], metadata_topic_name(topic), index,
+                                  &topic->id);
+    return home != NULL && checkpointed_name_is_new(&listed, home->checkpoints[DATA_HIGH_WATERMARK] != NULL);
 }

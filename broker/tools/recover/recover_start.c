@@ -98,8 +98,9 @@ static void forecast_partition(struct start_forecast *forecast, const struct dat
         cli_error(&recover->cli, "%s", scratch.reason);
         recover->has_failed = true;
     } else {
-        if (scratch.log != NULL && (log_has_damage(scratch.log) || log_lost_last_file(scratch.log) ||
-                                    (dir->clean && log_lost_last_segments(scratch.log)))) {
+        if (scratch.log != NULL &&
+            (log_has_damage(scratch.log) || log_end_verdict(scratch.log).has_lost_file ||
+             (dir->clean && log_end_evidence(scratch.log)->lacks_last_segment))) {
             buf_append_text(&scratch.notes, "report missing or damaged records\n");
             forecast->has_damage = true;
         }
@@ -123,7 +124,8 @@ static bool forecast_lost_folders(void *arg, const struct metadata_topic *topic)
         char name[2 * NAME_MAX];
 
         snprintf(name, sizeof name, "%s-%d", topic->name, i);
-        if (recover_dir_of_id(dirs, &id) != NULL && recover_dir_with(dirs, name) == NULL) {
+        if (recover_dir_of_id(dirs, &id) != NULL && recover_dir_with(dirs, name) == NULL &&
+            !recover_was_never_created(forecast->recover, topic, i, &id)) {
             print_forecast(forecast, name, STR_LITERAL("start empty, because its folder is missing\n"),
                            str_null(), 0);
             forecast->has_damage = true;

@@ -517,7 +517,7 @@ static enum pst_status restore_end(struct salvaging *run, int64_t *end_offset)
         return PST_OK;
     }
     /* The markers of the backup's open transactions may be among the records that stay lost. */
-    status = log_lost_last_file(run->log) && limit < log_reached_offset(run->log)
+    status = log_end_verdict(run->log).has_lost_file && limit < log_reached_offset(run->log)
                  ? find_decided_end(run->backup, &limit)
                  : PST_OK;
     if (status == PST_OK)

@@ -3,11 +3,11 @@
 #include "client/cli/core/ownership.h"
 
 #include "broker/core/log/files/checkpoint.h"
-#include "broker/core/log/files/last_boot.h"
 #include "broker/core/log/files/loss_list.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/files/last_boot.h"
 #include "broker/core/metadata/files/names.h"
 #include "broker/tools/users/offline_credentials.h"
 #include "common/auth/scram.h"

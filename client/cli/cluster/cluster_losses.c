@@ -5,6 +5,7 @@
 #include "client/cli/core/when.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/ops/losses.h"
+#include "protocol/txn_marker.h"
 
 #include <inttypes.h>
 
@@ -64,6 +65,15 @@ static void print_loss_line(const struct reported_loss *loss)
                when_format(facts->time_ms, "-", when), STR_FORMAT(facts->reason));
 }
 
+static bool may_have_left_gap(const struct cluster_losses *losses)
+{
+    for (size_t i = 0; i < losses->count; i++)
+        if (str_equal_text(losses->at[i].facts->cause, "end_missing") ||
+            str_equal_text(losses->at[i].facts->cause, "folder_missing"))
+            return true;
+    return false;
+}
+
 static void print_loss_list(const struct losses_command *command)
 {
     const struct cluster_losses *losses = &command->losses;
@@ -85,6 +95,8 @@ static void print_loss_list(const struct losses_command *command)
     puts("lost records:");
     for (size_t i = 0; i < losses->count; i++)
         print_loss_line(&losses->at[i]);
+    if (may_have_left_gap(losses))
+        puts("  New records follow after a gap; " GAP_MARKER_CLIENTS_TEXT ".");
     printf("  When you have dealt with these losses, run `" DISMISS_COMMAND " %s`\n", digest);
 }
 

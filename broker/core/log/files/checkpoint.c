@@ -6,6 +6,7 @@
 #include "common/buf.h"
 #include "common/crc32c.h"
 #include "common/json/json_reader.h"
+#include "common/minmax.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -66,6 +67,20 @@ static struct str checkpoint_topic(const struct offset_checkpoint *checkpoint,
                                    const struct stored_entry *entry)
 {
     return str_of_bytes(checkpoint->names.at + entry->topic_at, entry->topic_length);
+}
+
+void checkpointed_name_add(struct checkpointed_name *found, const struct offset_checkpoint *checkpoint,
+                           struct str topic, int32_t partition, const struct uuid *topic_id)
+{
+    uint32_t own_tag = offset_checkpoint_tag_of(topic_id), tag;
+
+    if (checkpoint == NULL)
+        return;
+    tag = offset_checkpoint_find_tag(checkpoint, topic, partition);
+    found->has_this_topic |= tag == own_tag || own_tag == 0;
+    found->has_other_topic |= tag != own_tag && tag != 0;
+    found->highest_offset =
+        max_i64(found->highest_offset, offset_checkpoint_find(checkpoint, topic, partition));
 }
 
 unsigned offset_checkpoint_count(const struct offset_checkpoint *checkpoint)

@@ -76,6 +76,22 @@ int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struc
 /* The same for the partition's tag, or 0. */
 uint32_t offset_checkpoint_find_tag(const struct offset_checkpoint *checkpoint, struct str topic,
                                     int32_t partition);
+/* What several checkpoints have for a partition's name. Begins with highest_offset at -1. */
+struct checkpointed_name {
+    int64_t highest_offset;
+    bool has_this_topic;
+    bool has_other_topic;
+};
+/* Adds the entry of one checkpoint, which may be NULL. */
+void checkpointed_name_add(struct checkpointed_name *found, const struct offset_checkpoint *checkpoint,
+                           struct str topic, int32_t partition, const struct uuid *topic_id);
+/* Whether a partition without a folder has probably never had one. Either the checkpoints still name an
+ * earlier topic, which has to leave them first, or they `are_complete` and name none. */
+static inline bool checkpointed_name_is_new(const struct checkpointed_name *found, bool are_complete)
+{
+    return found->highest_offset < 0 ? are_complete : found->has_other_topic && !found->has_this_topic;
+}
+
 void offset_checkpoint_sort(struct offset_checkpoint *checkpoint);
 unsigned offset_checkpoint_count(const struct offset_checkpoint *checkpoint);
 /* Entries are in the order in which they were added or read. `index` must be below the count. */

@@ -508,9 +508,11 @@ enum pst_status log_dir_note_loss(struct log_dir *dir, const char *partition, en
     if (dir == NULL)
         return PST_OK;
     snprintf(loss.partition, sizeof loss.partition, "%s", slash != NULL ? slash + 1 : partition);
-    if (dir->losses == NULL || loss_list_add(dir->losses, &loss))
-        LOG_ERROR("log.loss", "dir=%s partition=%s first_offset=%" PRId64 " end_offset=%" PRId64 " cause=%s",
-                  dir->path, loss.partition, first_offset, end_offset, loss_cause_name(cause));
+    if (dir->losses == NULL ||
+        loss_list_add(dir->losses, &loss)) /* no rate limit, because the list may be full */
+        logger_event(&(struct logger_site){0}, LOGGER_ERROR, "log.loss",
+                     "dir=%s partition=%s first_offset=%" PRId64 " end_offset=%" PRId64 " cause=%s",
+                     dir->path, loss.partition, first_offset, end_offset, loss_cause_name(cause));
     return log_dir_save_losses(dir);
 }
 

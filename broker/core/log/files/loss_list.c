@@ -142,6 +142,37 @@ static unsigned find_same_loss(const struct loss_list *list, const struct loss *
     return at;
 }
 
+/* Returns the number of losses that it has removed. The caller holds the mutex. */
+static unsigned remove_losses(struct loss_list *list, const int64_t *ids, size_t id_count)
+{
+    unsigned kept = 0, removed;
+
+    for (unsigned i = 0; i < list->count; i++) {
+        if (has_loss_id(ids, id_count, list->losses[i].id))
+            continue;
+        list->is_from_file[kept] = list->is_from_file[i];
+        list->losses[kept++] = list->losses[i];
+    }
+    removed = list->count - kept;
+    list->count = kept;
+    return removed;
+}
+
+/* One power cut can hit 150 internal partitions, but the operator acts on the users' topics. Removes the
+ * newest entry of an internal topic that has an earlier one too, and returns whether there was any. */
+static bool unlist_internal_loss(struct loss_list *list)
+{
+    for (unsigned at = list->count; at-- > 0;) {
+        const char *name = list->losses[at].partition;
+
+        for (unsigned i = 0; i < at && text_starts_with(name, "__"); i++) {
+            if (strncmp(list->losses[i].partition, name, strcspn(name, "-") + 1) == 0)
+                return remove_losses(list, &(int64_t){list->losses[at].id}, 1) > 0;
+        }
+    }
+    return false;
+}
+
 /* When a later process finds a listed loss, the partition may have lost the same offsets a second time. The
  * entry then gets a new id, so that a command from before the restart does not dismiss it. */
 static bool add_loss_locked(struct loss_list *list, const struct loss *loss)
@@ -152,6 +183,11 @@ static bool add_loss_locked(struct loss_list *list, const struct loss *loss)
     if (at < list->count && !list->is_from_file[at] && loss->end_offset <= list->losses[at].end_offset)
         return false;
     if (at == list->count && list->count >= LOSSES_MAX - 1) {
+        if (!text_starts_with(loss->partition, "__") && unlist_internal_loss(list)) {
+            list->is_from_file[list->count] = false;
+            list->losses[list->count] = *loss;
+            list->losses[list->count++].id = new_loss_id();
+        }
         loss = &unlisted;
         at = (unsigned)min_i64(find_same_loss(list, loss), LOSSES_MAX - 1);
         list->losses[at] = unlisted;
@@ -364,24 +400,6 @@ enum pst_status loss_list_save(struct loss_list *list)
     return status;
 }
 
-/* Returns the number of losses that it has removed. */
-static unsigned remove_losses(struct loss_list *list, const int64_t *ids, size_t id_count)
-{
-    unsigned kept = 0, removed;
-
-    pthread_mutex_lock(&list->mutex);
-    for (unsigned i = 0; i < list->count; i++) {
-        if (has_loss_id(ids, id_count, list->losses[i].id))
-            continue;
-        list->is_from_file[kept] = list->is_from_file[i];
-        list->losses[kept++] = list->losses[i];
-    }
-    removed = list->count - kept;
-    list->count = kept;
-    pthread_mutex_unlock(&list->mutex);
-    return removed;
-}
-
 enum pst_status loss_list_dismiss(struct loss_list *list, const int64_t *ids, size_t id_count,
                                   unsigned *ret_count)
 {
@@ -389,7 +407,9 @@ enum pst_status loss_list_dismiss(struct loss_list *list, const int64_t *ids, si
 
     pthread_mutex_lock(&list->write_lock);
     status = save_losses_except(list, ids, id_count);
+    pthread_mutex_lock(&list->mutex);
     *ret_count = status == PST_OK ? remove_losses(list, ids, id_count) : 0;
+    pthread_mutex_unlock(&list->mutex);
     pthread_mutex_unlock(&list->write_lock);
     return status;
 }

@@ -5,6 +5,7 @@
 #include "protocol/record_batch.h"
 #include "protocol/txn_marker.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,6 +98,20 @@ bool segment_has_kept_file(const char *dir_path, const struct segment *segment)
 
     free(path);
     return exists;
+}
+
+enum pst_status segment_unlink_files(const char *dir_path, const struct segment *segment, unsigned count)
+{
+    enum pst_status status = PST_OK;
+
+    for (unsigned i = 0; i < count && status == PST_OK; i++) {
+        char *path = segment_file_path(dir_path, segment->base_offset, segment_suffixes[i]);
+
+        if (path == NULL || (segment->files->unlink(path) != 0 && errno != ENOENT))
+            status = pst_status_of_errno(errno);
+        free(path);
+    }
+    return status;
 }
 
 bool segment_has_intact_batch(struct segment *segment, int64_t position)

@@ -16,6 +16,9 @@
 char *segment_kept_path(const char *dir_path, int64_t base_offset);
 /* Whether the segment has such a file. */
 bool segment_has_kept_file(const char *dir_path, const struct segment *segment);
+/* Removes a segment's files with the first `count` of segment_suffixes. A missing file is no error. */
+MUST_CHECK enum pst_status segment_unlink_files(const char *dir_path, const struct segment *segment,
+                                                unsigned count);
 
 /* Returns the position of the zeros after the segment's last batch, or -1 if it does not end in an intact
  * batch and zeros. Reads all headers. */

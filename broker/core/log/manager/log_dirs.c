@@ -54,8 +54,8 @@ static bool choose_cluster_id(struct log_manager *manager)
     return true;
 }
 
-static enum pst_status load_dir_checkpoint(const struct log_manager *manager, struct log_dir *dir,
-                                           const char *name, struct offset_checkpoint **ret)
+static enum pst_status load_dir_checkpoint(struct log_manager *manager, struct log_dir *dir, const char *name,
+                                           struct offset_checkpoint **ret)
 {
     const char *reason = NULL;
     enum pst_status status = offset_checkpoint_load(log_dir_path(dir), name, ret, &reason);
@@ -69,6 +69,7 @@ static enum pst_status load_dir_checkpoint(const struct log_manager *manager, st
                  reason != NULL ? reason : pst_status_text(status));
         log_manager_report(manager, dir, text);
     }
+    manager->missing_checkpoints += strcmp(name, CHECKPOINT_HIGH_WATERMARK_FILE) == 0;
     *ret = offset_checkpoint_new();
     return *ret == NULL ? PST_NOMEM : PST_OK;
 }

@@ -10,12 +10,12 @@
 #include "broker/core/log/manager/former_dirs.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/repair/lost_start.h"
+#include "common/array.h"
 #include "common/minmax.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 
 #include <dirent.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -29,139 +29,76 @@
 
 /* One log to be opened. */
 struct load_job {
-    struct worker_job job;
     struct log_manager *manager;
-    struct open_waiter *opening; /* NULL at startup */
-    struct log_wanted *wanted;   /* receives the outcome; invalid once the creation is abandoned */
+    struct log_wanted *wanted; /* receives the outcome; invalid once the creation is abandoned */
     unsigned dir;
     char *name;  /* directory name; NULL if the directory may not exist yet */
     bool is_new; /* the directory was just created */
     struct log_identity identity;
     struct log_known known;
     struct log *log;
-    bool has_existed;      /* as in struct log_wanted */
-    bool follows_deletion; /* the disks show an earlier topic of that name, and none of this one */
+    enum log_folder if_missing; /* what it means if the log has no folder */
+    int64_t lost_end_offset;    /* the highest offset that the checkpoints have for a lost folder, or -1 */
     bool had_folder;
-    enum log_loss loss;
     enum pst_status status;
     char *text;
-    struct load_job *next; /* in the list of planned or finished jobs */
+    struct load_job *next; /* in the list of jobs that run together */
 };
 
-/* What the checkpoints of all directories had for a partition's name at the start. */
-struct checkpointed_name {
-    int64_t highest_offset; /* or -1 */
-    bool has_this_topic;
-    bool has_other_topic;
-};
-
-static struct checkpointed_name find_in_checkpoints(const struct load_job *job)
+static const char *folder_path(const struct log_manager *manager, unsigned dir, struct str topic,
+                               int32_t partition, char to[PATH_MAX])
 {
-    const struct log_manager *manager = job->manager;
-    const struct log_identity *name = &job->identity;
-    uint32_t own_tag = offset_checkpoint_tag_of(&job->known.topic_id);
-    struct checkpointed_name found = {.highest_offset = -1};
-
-    for (const struct manager_dir *dir = manager->dirs; dir < manager->dirs + manager->dir_count; dir++) {
-        const struct offset_checkpoint *all[] = {dir->recovery_points, dir->high_watermarks,
-                                                 dir->start_offsets};
-
-        for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
-            uint32_t tag;
-
-            if (all[i] == NULL)
-                continue;
-            tag = offset_checkpoint_find_tag(all[i], name->topic, name->partition);
-            found.has_this_topic |= tag == own_tag || own_tag == 0;
-            found.has_other_topic |= tag != own_tag && tag != 0;
-            found.highest_offset =
-                max_i64(found.highest_offset, offset_checkpoint_find(all[i], name->topic, name->partition));
-        }
-    }
-    return found;
+    snprintf(to, PATH_MAX, "%s/%.*s-%d", log_dir_path(manager->dirs[dir].dir), STR_FORMAT(topic), partition);
+    return to;
 }
 
-static bool has_no_other_replica(const struct load_job *job)
+/* The folder that the start has listed, or its namesake in another directory. */
+static const char *listed_path(const struct load_job *job, unsigned dir, char to[PATH_MAX])
 {
-    return !job->manager->env.replicated || job->known.is_only_replica;
+    snprintf(to, PATH_MAX, "%s/%s", log_dir_path(job->manager->dirs[dir].dir), job->name);
+    return to;
 }
 
-/* Fills in the path and the checkpointed offsets. The caller frees *ret_path. */
-static enum pst_status describe_opening(struct load_job *job, struct log_opening *ret, char **ret_path)
+/* Checkpoint entries for a new log belong to a deleted log of the same name, and are ignored. */
+static int64_t checkpointed_for(const struct load_job *job, const struct offset_checkpoint *checkpoint)
+{
+    return job->had_folder ? offset_checkpoint_find(checkpoint, job->identity.topic, job->identity.partition)
+                           : -1;
+}
+
+static struct log_opening describe_opening(struct load_job *job, char path[PATH_MAX])
 {
     const struct manager_dir *home = &job->manager->dirs[job->dir];
-    struct str topic = job->identity.topic;
-    int32_t partition = job->identity.partition;
-    char name[LOG_NAME_BYTES_MAX];
 
-    if (asprintf(ret_path, "%s/%.*s", log_dir_path(home->dir), STR_FORMAT(log_name(topic, partition, name))) <
-        0)
-        return PST_NOMEM;
-    *ret = (struct log_opening){.path = *ret_path,
+    folder_path(job->manager, job->dir, job->identity.topic, job->identity.partition, path);
+    job->had_folder = job->name != NULL || (!job->is_new && access(path, F_OK) == 0);
+    return (struct log_opening){.path = path,
                                 .topic_id = job->known.topic_id,
                                 .clean = home->clean,
-                                .log_start_checkpoint = -1,
-                                .cleaner_checkpoint = -1,
+                                .recovery_point = checkpointed_for(job, home->recovery_points),
+                                .log_start_checkpoint = checkpointed_for(job, home->start_offsets),
+                                .cleaner_checkpoint = checkpointed_for(job, home->cleaned_offsets),
+                                .high_watermark_checkpoint =
+                                    job->had_folder ? checkpointed_for(job, home->high_watermarks)
+                                                    : job->lost_end_offset,
                                 .leader_epoch = job->known.leader_epoch,
+                                .folder = job->had_folder ? LOG_FOLDER_FOUND : job->if_missing,
                                 .is_only_replica = job->known.is_only_replica,
                                 .has_all_writes = job->manager->has_all_writes};
-    /* Checkpoint entries for a new log belong to a deleted log of the same name, and are ignored. */
-    job->had_folder = job->name != NULL || (!job->is_new && access(*ret_path, F_OK) == 0);
-    if (job->had_folder) {
-        ret->recovery_point = offset_checkpoint_find(home->recovery_points, topic, partition);
-        ret->log_start_checkpoint = offset_checkpoint_find(home->start_offsets, topic, partition);
-        ret->cleaner_checkpoint = offset_checkpoint_find(home->cleaned_offsets, topic, partition);
-        ret->high_watermark_checkpoint = offset_checkpoint_find(home->high_watermarks, topic, partition);
-    }
-    ret->has_recovery_point = job->had_folder && ret->recovery_point >= 0;
-    ret->has_lost_folder = !job->had_folder && job->has_existed;
-    if (ret->has_lost_folder && has_no_other_replica(job))
-        ret->high_watermark_checkpoint = job->follows_deletion ? -1 : find_in_checkpoints(job).highest_offset;
-    if (ret->recovery_point < 0)
-        ret->recovery_point = 0;
-    return PST_OK;
 }
 
-static enum log_loss find_loss(const struct load_job *job, const struct log_opening *opening,
-                               int64_t truncated_bytes)
+/* Judges the log as a replica, which a partition's only one may become before it is served. */
+static enum log_loss find_loss(const struct load_job *job)
 {
-    int64_t end = log_offsets(job->log).end;
+    struct end_evidence found = *log_end_evidence(job->log);
 
     if (!job->had_folder) /* the disk may be an old copy, so a replica must not win an election over others */
-        return job->follows_deletion && has_no_other_replica(job) ? LOG_LOSS_NONE : LOG_LOSS_FOLDER;
-    if (opening->high_watermark_checkpoint > end || log_lost_last_segments(job->log) ||
-        (opening->clean && (truncated_bytes > 0 || opening->recovery_point > end)))
+        return found.folder == LOG_FOLDER_LOST || found.supplier == SUPPLIER_LEADER ? LOG_LOSS_FOLDER
+                                                                                    : LOG_LOSS_NONE;
+    found.supplier = SUPPLIER_LEADER;
+    if (end_decide(&found, found.end_offset, 0).action == END_COPY_AGAIN)
         return LOG_LOSS_TAIL;
-    return opening->clean && opening->high_watermark_checkpoint < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
-}
-
-static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
-{
-    struct log_manager *manager = job->manager;
-    struct log_opening opening;
-    int64_t truncated_bytes = 0;
-    char *path;
-
-    job->status = describe_opening(job, &opening, &path);
-    if (job->status != PST_OK)
-        return;
-    opening.verified_bytes = verified_bytes;
-    opening.truncated_bytes = &truncated_bytes;
-    job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
-                           &job->log, &job->text);
-    if (job->status == PST_OK && job->name != NULL && !manager->env.replicated)
-        log_skip_lost_start(job->log, INT64_MAX);
-    free(path);
-    if (job->status != PST_OK)
-        return;
-    if (job->follows_deletion)
-        log_presume_new(job->log);
-    if (opening.high_watermark_checkpoint > log_reached_offset(job->log))
-        atomic_store(&manager->high_watermarks_fell, true);
-    if (opening.recovery_point > log_offsets(job->log).end && !log_is_short(job->log))
-        atomic_store(&manager->recovery_points_fell, true);
-    job->loss = find_loss(job, &opening, truncated_bytes);
-    log_close_files_if_crowded(job->log);
+    return found.was_stopped_cleanly && found.high_watermark < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
 }
 
 static void load_job_free(struct load_job *job)
@@ -225,17 +162,10 @@ static void rename_to_stray(struct log_manager *manager, struct log_dir *dir, co
 static bool has_partition(const struct log_manager *manager, unsigned dir, struct str topic,
                           int32_t partition)
 {
-    char name[LOG_NAME_BYTES_MAX];
+    char path[PATH_MAX];
     struct stat info;
-    bool found;
-    char *path;
 
-    if (asprintf(&path, "%s/%.*s", log_dir_path(manager->dirs[dir].dir),
-                 STR_FORMAT(log_name(topic, partition, name))) < 0)
-        return false;
-    found = stat(path, &info) == 0 && S_ISDIR(info.st_mode);
-    free(path);
-    return found;
+    return stat(folder_path(manager, dir, topic, partition, path), &info) == 0 && S_ISDIR(info.st_mode);
 }
 
 static struct uuid manager_dir_id(const struct log_manager *manager, unsigned dir)
@@ -244,13 +174,13 @@ static struct uuid manager_dir_id(const struct log_manager *manager, unsigned di
 }
 
 /* Whether the job's topic has ever written to its folder in `dir`. */
-static bool has_used_folder(const struct log_manager *manager, unsigned dir, const struct load_job *job)
+static bool has_used_folder(unsigned dir, const struct load_job *job)
 {
     char path[PATH_MAX];
     const char *reason;
     struct uuid id;
 
-    snprintf(path, sizeof path, "%s/%s", log_dir_path(manager->dirs[dir].dir), job->name);
+    listed_path(job, dir, path);
     return !listing_is_blank(path) && (partition_metadata_load(path, &id, &reason) != PST_OK ||
                                        partition_metadata_may_name(&id, &job->known.topic_id));
 }
@@ -270,8 +200,8 @@ static bool is_second(const struct log_manager *manager, unsigned dir, const str
             !has_partition(manager, i, job->identity.topic, job->identity.partition))
             continue;
         if ((!manager->env.replicated || uuid_is_zero(&job->known.directory)) &&
-            has_used_folder(manager, i, job) != has_used_folder(manager, dir, job)) {
-            if (has_used_folder(manager, i, job))
+            has_used_folder(i, job) != has_used_folder(dir, job)) {
+            if (has_used_folder(i, job))
                 return true;
         } else if (uuid_equal(&job->known.directory, &there) ||
                    (i < dir && !uuid_equal(&job->known.directory, &here))) {
@@ -289,13 +219,12 @@ static bool is_ours(struct log_manager *manager, const struct log_resolver *reso
     struct log_dir *dir = manager->dirs[job->dir].dir;
     enum log_resolution resolution;
     const char *reason;
-    bool ours = false;
-    char *path;
+    char path[PATH_MAX];
 
     if (!log_dir_name_parse(str_of(job->name), &job->identity.topic, &job->identity.partition) ||
-        log_manager_find(manager, job->identity.topic, job->identity.partition) != NULL ||
-        asprintf(&path, "%s/%s", log_dir_path(dir), job->name) < 0)
+        log_manager_find(manager, job->identity.topic, job->identity.partition) != NULL)
         return false;
+    listed_path(job, job->dir, path);
     if (manager->dir_count > 1 && partition_metadata_load(path, &job->identity.topic_id, &reason) != PST_OK)
         memset(&job->identity.topic_id, 0, sizeof job->identity.topic_id);
     resolution = resolver->resolve(resolver->arg, &job->identity, &job->known);
@@ -303,22 +232,18 @@ static bool is_ours(struct log_manager *manager, const struct log_resolver *reso
         resolution = LOG_STRAY;
         text = "another log directory has it too";
     }
-    if (resolution == LOG_RESOLVED)
-        ours = true;
-    else if (resolution != LOG_UNKNOWN)
+    if (resolution != LOG_RESOLVED && resolution != LOG_UNKNOWN)
         rename_to_stray(manager, dir, path, text);
-    free(path);
-    return ours;
+    return resolution == LOG_RESOLVED;
 }
 
-/* The logs that are opened at startup. The workers take them one after the other. */
+/* Logs that are opened together. The workers take them one after the other. */
 struct load {
     struct log_manager *manager;
-    struct load_job **jobs;
+    struct load_job *jobs;
     unsigned count;
-    unsigned capacity;
     void (*step)(struct load *load, struct load_job *job);
-    _Atomic unsigned next;
+    _Atomic(struct load_job *) next;
     _Atomic unsigned done;
     _Atomic int64_t verified_bytes;
     _Atomic int64_t bytes; /* total to be verified */
@@ -331,17 +256,21 @@ struct load_runner {
     struct load *load;
 };
 
-static void run_steps(struct worker_job *job)
+/* Runs the step for one log, and then lets the workers' other jobs go first. */
+static void run_steps(struct worker_job *runner)
 {
-    struct load_runner *runner = CONTAINER_OF(job, struct load_runner, job);
-    struct load *load = runner->load;
-    unsigned at;
+    struct load *load = CONTAINER_OF(runner, struct load_runner, job)->load;
+    struct load_job *job = load->next;
 
-    while ((at = atomic_fetch_add(&load->next, 1)) < load->count) {
-        load->step(load, load->jobs[at]);
+    while (job != NULL && !atomic_compare_exchange_weak(&load->next, &job, job->next))
+        continue;
+    if (job != NULL) {
+        load->step(load, job);
         atomic_fetch_add(&load->done, 1);
     }
-    if (--load->runners == 0)
+    if (load->next != NULL)
+        workers_submit(load->manager->env.workers, runner);
+    else if (--load->runners == 0)
         completion_signal(&load->finished);
 }
 
@@ -352,44 +281,44 @@ static void report_load_progress(const struct load *load, const struct log_resol
                                     .verified_bytes = load->verified_bytes,
                                     .bytes = load->bytes};
 
-    if (resolver != NULL && resolver->progress != NULL)
+    if (resolver->progress != NULL)
         resolver->progress(resolver->arg, &progress);
 }
 
 /* Runs `step` for each job on several workers, and reports the progress to the resolver, which may be
  * NULL. */
 static void run_all(struct load *load, void (*step)(struct load *load, struct load_job *job),
-                    const struct log_resolver *resolver)
+                    unsigned runners_max, const struct log_resolver *resolver)
 {
     struct load_runner runners[LOADERS_MAX];
 
+    if (load->count == 0)
+        return;
     load->step = step;
     completion_init(&load->finished);
-    atomic_store(&load->next, 0);
+    atomic_store(&load->next, load->jobs);
     atomic_store(&load->done, 0);
-    load->runners = load->count < LOADERS_MAX ? load->count : LOADERS_MAX;
+    load->runners = load->count < runners_max ? load->count : runners_max;
     for (unsigned i = 0, count = load->runners; i < count; i++) {
         runners[i] = (struct load_runner){{.run = run_steps}, load};
         workers_submit(load->manager->env.workers, &runners[i].job);
     }
-    while (load->count > 0 && !completion_wait_for(&load->finished, PROGRESS_US))
+    while (resolver != NULL && !completion_wait_for(&load->finished, PROGRESS_US))
         report_load_progress(load, resolver);
+    completion_wait(&load->finished);
 }
 
 /* Adds up the bytes to verify after an unclean shutdown. */
 static void measure_step(struct load *load, struct load_job *job)
 {
-    struct log_opening opening;
+    char path[PATH_MAX];
+    struct log_opening opening = describe_opening(job, path);
     struct segment_listing listing;
-    char *path;
 
-    if (load->manager->dirs[job->dir].clean || describe_opening(job, &opening, &path) != PST_OK)
-        return;
-    if (listing_read(path, &listing) == PST_OK) {
-        atomic_fetch_add(&load->bytes, listing_bytes_from(&listing, opening.recovery_point));
+    if (!opening.clean && listing_read(path, &listing) == PST_OK) {
+        atomic_fetch_add(&load->bytes, listing_bytes_from(&listing, max_i64(opening.recovery_point, 0)));
         free(listing.segments);
     }
-    free(path);
 }
 
 /* Nothing else would close a log that the table has no memory for. */
@@ -398,50 +327,59 @@ static void remember_opened_log(struct load_job *job)
     if (job->status != PST_OK)
         return;
     job->status = log_manager_remember(job->manager, job->identity.topic, job->identity.partition, job->dir,
-                                       job->log, job->loss);
+                                       job->log, find_loss(job));
     if (job->status != PST_OK && log_close(job->log) != PST_OK)
         job->status = PST_IO;
 }
 
 static void open_step(struct load *load, struct load_job *job)
 {
-    open_one(job, &load->verified_bytes);
-    remember_opened_log(job);
+    struct log_manager *manager = job->manager;
+    char path[PATH_MAX];
+    struct log_opening opening = describe_opening(job, path);
+
+    opening.verified_bytes = &load->verified_bytes;
+    job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
+                           &job->log, &job->text);
+    if (job->status != PST_OK)
+        return;
+    if (job->name != NULL && !manager->env.replicated)
+        log_skip_lost_start(job->log, INT64_MAX);
+    log_close_files_if_crowded(job->log);
+    if (job->name != NULL) /* a new log waits until its folder is durable */
+        remember_opened_log(job);
 }
 
-static enum pst_status add_job(struct load *load, unsigned dir, const char *name)
-{
-    struct load_job *job;
-
-    if (load->count == load->capacity) {
-        unsigned capacity = load->capacity == 0 ? 64 : load->capacity * 2;
-        struct load_job **grown = realloc(load->jobs, capacity * sizeof(struct load_job *));
-
-        if (grown == NULL)
-            return PST_NOMEM;
-        load->jobs = grown;
-        load->capacity = capacity;
-    }
-    job = calloc(1, sizeof *job);
-    if (job == NULL)
-        return PST_NOMEM;
-    job->name = strdup(name);
-    job->manager = load->manager;
-    job->dir = dir;
-    load->jobs[load->count++] = job;
-    return job->name == NULL ? PST_NOMEM : PST_OK;
-}
+/* The folders of all directories. Sorted by name, they show the resolver a topic's partitions together. */
+struct folder_list {
+    struct load_job **at;
+    size_t count;
+    size_t capacity;
+};
 
 static int by_job_name(const void *a, const void *b)
 {
     return strcmp((*(struct load_job *const *)a)->name, (*(struct load_job *const *)b)->name);
 }
 
-/* Lists all partition directories, sorted by name, so that the resolver sees a topic's partitions
- * together. */
-static enum pst_status list_jobs(struct load *load)
+static enum pst_status add_job(struct folder_list *list, struct log_manager *manager, unsigned dir,
+                               const char *name)
 {
-    struct log_manager *manager = load->manager;
+    struct load_job *job;
+
+    if (!array_reserve(&list->at, &list->capacity, list->count + 1, sizeof(struct load_job *)) ||
+        (job = malloc(sizeof *job)) == NULL)
+        return PST_NOMEM;
+    *job = (struct load_job){.manager = manager, .dir = dir, .name = strdup(name)};
+    list->at[list->count++] = job;
+    if (job->name != NULL &&
+        log_dir_name_parse(str_of(job->name), &job->identity.topic, &job->identity.partition))
+        manager->dirs[dir].was_empty = false;
+    return job->name == NULL ? PST_NOMEM : PST_OK;
+}
+
+static enum pst_status list_folders(struct log_manager *manager, struct folder_list *list)
+{
     enum pst_status status = PST_OK;
 
     for (unsigned i = 0; i < manager->dir_count; i++) {
@@ -449,57 +387,71 @@ static enum pst_status list_jobs(struct load *load)
         DIR *listing = log_dir_is_offline(dir) ? NULL : opendir(log_dir_path(dir));
         const struct dirent *entry;
 
+        manager->dirs[i].was_empty = true;
         while (listing != NULL && status == PST_OK && (entry = readdir(listing)) != NULL)
             if (entry->d_name[0] != '.' && (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN))
-                status = add_job(load, i, entry->d_name);
+                status = add_job(list, manager, i, entry->d_name);
         if (listing != NULL)
             closedir(listing);
     }
-    if (status == PST_OK && load->count > 0)
-        qsort(load->jobs, load->count, sizeof(struct load_job *), by_job_name);
+    if (status == PST_OK && list->count > 0)
+        qsort(list->at, list->count, sizeof(struct load_job *), by_job_name);
     return status;
 }
 
-static void note_empty_dirs(const struct load *load)
+/* Gives the load a job for each folder that this broker serves. After a failure it has none. */
+static enum pst_status plan_load(struct load *load, const struct log_resolver *resolver)
 {
-    struct manager_dir *dirs = load->manager->dirs;
-    struct str topic;
-    int32_t partition;
+    struct load_job **last = &load->jobs;
+    struct folder_list list = {0};
+    enum pst_status status = list_folders(load->manager, &list);
 
-    for (unsigned i = 0; i < load->manager->dir_count; i++)
-        dirs[i].was_empty = true;
-    for (unsigned i = 0; i < load->count; i++)
-        if (log_dir_name_parse(str_of(load->jobs[i]->name), &topic, &partition))
-            dirs[load->jobs[i]->dir].was_empty = false;
-}
-
-static void keep_ours(struct load *load, const struct log_resolver *resolver)
-{
-    unsigned kept = 0;
-
-    for (unsigned i = 0; i < load->count; i++) {
-        if (is_ours(load->manager, resolver, load->jobs[i]))
-            load->jobs[kept++] = load->jobs[i];
-        else
-            load_job_free(load->jobs[i]);
+    if (status == PST_OK)
+        log_manager_begin(load->manager);
+    if (status == PST_OK && !load->manager->env.replicated)
+        former_dirs_save(load->manager);
+    for (size_t i = 0; i < list.count; i++) {
+        if (status != PST_OK || !is_ours(load->manager, resolver, list.at[i])) {
+            load_job_free(list.at[i]);
+            continue;
+        }
+        *last = list.at[i];
+        last = &(*last)->next;
+        load->count++;
     }
-    load->count = kept;
+    free(list.at);
+    return status;
 }
 
 static void report_load_failure(struct log_manager *manager, const struct log_resolver *resolver,
                                 const struct load_job *job)
 {
-    char *path;
+    char path[PATH_MAX];
 
-    if (job->status == PST_EXISTS) { /* the directory has another topic id */
-        if (asprintf(&path, "%s/%s", log_dir_path(manager->dirs[job->dir].dir), job->name) < 0)
-            return;
-        rename_to_stray(manager, manager->dirs[job->dir].dir, path,
+    if (job->status == PST_EXISTS) /* the directory has another topic id */
+        rename_to_stray(manager, manager->dirs[job->dir].dir, listed_path(job, job->dir, path),
                         "it belongs to an earlier topic of that name");
-        free(path);
-    } else if (resolver->failed != NULL) {
+    else if (resolver->failed != NULL)
         resolver->failed(resolver->arg, &job->identity, job->status, job->text);
+}
+
+/* A replica may end below its checkpoints. By the next start, other records may have taken those offsets. */
+static enum pst_status lower_checkpoints(const struct load *load)
+{
+    bool high_watermark_fell = false, recovery_point_fell = false;
+    enum pst_status status = PST_OK;
+
+    for (const struct load_job *job = load->jobs; job != NULL; job = job->next) {
+        if (job->status != PST_OK)
+            continue;
+        high_watermark_fell |= log_end_evidence(job->log)->high_watermark > log_reached_offset(job->log);
+        recovery_point_fell |= log_end_evidence(job->log)->recovery_point > log_reached_offset(job->log);
     }
+    if (load->manager->env.replicated && high_watermark_fell)
+        status = log_manager_write_checkpoints(load->manager, CHECKPOINT_HIGH_WATERMARK);
+    if (status == PST_OK && recovery_point_fell)
+        log_manager_rewrite_checkpoints(load->manager);
+    return status;
 }
 
 /* The checkpoints of the start are only asked about logs that have yet to be opened, so this frees the other
@@ -531,31 +483,17 @@ static void keep_unopened_entries(struct log_manager *manager, unsigned dir,
 enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver)
 {
     struct load load = {.manager = manager};
-    enum pst_status status = list_jobs(&load);
+    enum pst_status status = plan_load(&load, resolver);
 
-    if (status == PST_OK) {
-        log_manager_begin(manager);
-        note_empty_dirs(&load);
-        if (!manager->env.replicated)
-            former_dirs_save(manager);
-        keep_ours(&load, resolver);
-        for (unsigned i = 0; i < manager->dir_count; i++) {
-            if (manager->dirs[i].clean || log_dir_is_offline(manager->dirs[i].dir))
-                continue;
-            run_all(&load, measure_step, NULL);
-            break;
-        }
-        run_all(&load, open_step, resolver);
-    }
-    /* Lower the checkpoint now: by the next start, other records may have taken those offsets. */
-    if (manager->env.replicated && atomic_exchange(&manager->high_watermarks_fell, false))
-        status = log_manager_write_checkpoints(manager, CHECKPOINT_HIGH_WATERMARK);
-    if (status == PST_OK && atomic_exchange(&manager->recovery_points_fell, false))
-        log_manager_rewrite_checkpoints(manager);
-    for (unsigned i = 0; i < load.count; i++) {
-        if (load.jobs[i]->status != PST_OK)
-            report_load_failure(manager, resolver, load.jobs[i]);
-        load_job_free(load.jobs[i]);
+    if (!log_manager_was_closed(manager))
+        run_all(&load, measure_step, LOADERS_MAX, NULL);
+    run_all(&load, open_step, LOADERS_MAX, resolver);
+    if (status == PST_OK)
+        status = lower_checkpoints(&load);
+    for (struct load_job *job; (job = load.jobs) != NULL; load_job_free(job)) {
+        load.jobs = job->next;
+        if (job->status != PST_OK)
+            report_load_failure(manager, resolver, job);
     }
     if (status == PST_OK) /* now that the strays have their names */
         log_manager_sweep_set_aside(manager, true);
@@ -564,57 +502,10 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
         keep_unopened_entries(manager, i, &manager->dirs[i].high_watermarks);
         keep_unopened_entries(manager, i, &manager->dirs[i].start_offsets);
     }
-    free(load.jobs);
     return status;
 }
 
 /* ---- single logs, later ---- */
-
-/* Collects the finished jobs of one log_manager_open call. */
-struct open_waiter {
-    pthread_mutex_t mutex;
-    pthread_cond_t finished;
-    struct load_job *done;
-};
-
-static void opening_init(struct open_waiter *opening)
-{
-    pthread_mutex_init(&opening->mutex, NULL);
-    pthread_cond_init(&opening->finished, NULL);
-    opening->done = NULL;
-}
-
-static void opening_destroy(struct open_waiter *opening)
-{
-    pthread_cond_destroy(&opening->finished);
-    pthread_mutex_destroy(&opening->mutex);
-}
-
-static struct load_job *wait_for_one(struct open_waiter *opening)
-{
-    struct load_job *job;
-
-    pthread_mutex_lock(&opening->mutex);
-    while (opening->done == NULL)
-        pthread_cond_wait(&opening->finished, &opening->mutex);
-    job = opening->done;
-    opening->done = job->next;
-    pthread_mutex_unlock(&opening->mutex);
-    return job;
-}
-
-static void run_open(struct worker_job *job)
-{
-    struct load_job *load_job = CONTAINER_OF(job, struct load_job, job);
-    struct open_waiter *opening = load_job->opening;
-
-    open_one(load_job, NULL);
-    pthread_mutex_lock(&opening->mutex);
-    load_job->next = opening->done;
-    opening->done = load_job;
-    pthread_cond_signal(&opening->finished);
-    pthread_mutex_unlock(&opening->mutex);
-}
 
 /* Whether `a` is a better directory than `b` for a new log. */
 static bool is_better_dir(const struct log_manager *manager, const struct manager_dir *a,
@@ -736,21 +627,35 @@ static void count_pending_log(struct log_manager *manager, unsigned dir, int cha
     pthread_mutex_unlock(&manager->mutex);
 }
 
-/* A topic's folder is created only after an earlier topic of that name has left the disk and its checkpoints.
- * So if the start has found such a topic, the new one never had a folder there. */
-static void check_earlier_topic(struct log_manager *manager, struct load_job *job)
+bool log_manager_had_checkpoints(const struct log_manager *manager)
 {
-    struct checkpointed_name listed = find_in_checkpoints(job);
+    return manager->missing_checkpoints == 0 && log_manager_is_complete(manager);
+}
+
+/* A crash or a full disk may have interrupted the creation of a partition that the metadata has. */
+static void judge_missing_folder(struct log_manager *manager, struct load_job *job)
+{
+    const struct log_identity *id = &job->identity;
+    struct checkpointed_name listed = {.highest_offset = -1};
     char name[LOG_NAME_BYTES_MAX];
     bool was_marked = manager->late_deletions != NULL &&
-                      hashmap_get(manager->late_deletions,
-                                  log_name(job->identity.topic, job->identity.partition, name)) != NULL;
-    bool is_listed =
-        listed.has_other_topic && !listed.has_this_topic && !is_absent_dir(manager, &job->known.directory);
+                      hashmap_get(manager->late_deletions, log_name(id->topic, id->partition, name)) != NULL;
 
-    job->follows_deletion = job->wanted->has_existed && (was_marked || is_listed);
-    job->has_existed = job->wanted->has_existed && !was_marked;
-    if ((!job->has_existed || job->follows_deletion) && listed.highest_offset > 0)
+    for (const struct manager_dir *dir = manager->dirs; dir < manager->dirs + manager->dir_count; dir++) {
+        checkpointed_name_add(&listed, dir->recovery_points, id->topic, id->partition, &job->known.topic_id);
+        checkpointed_name_add(&listed, dir->high_watermarks, id->topic, id->partition, &job->known.topic_id);
+        checkpointed_name_add(&listed, dir->start_offsets, id->topic, id->partition, &job->known.topic_id);
+    }
+    if (job->wanted->has_existed && !was_marked)
+        job->if_missing = checkpointed_name_is_new(&listed, log_manager_had_checkpoints(manager)) &&
+                                  !is_absent_dir(manager, &job->known.directory)
+                              ? LOG_FOLDER_UNLISTED
+                              : LOG_FOLDER_LOST;
+    job->lost_end_offset =
+        job->if_missing == LOG_FOLDER_LOST && (!manager->env.replicated || job->known.is_only_replica)
+            ? listed.highest_offset
+            : -1;
+    if (job->if_missing != LOG_FOLDER_LOST && listed.highest_offset > 0)
         for (unsigned i = 0; i < manager->dir_count; i++)
             manager->dirs[i].departures++; /* a log of that name may have been deleted before this start */
 }
@@ -774,8 +679,7 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
     job = calloc(1, sizeof *job);
     if (job == NULL)
         return NULL;
-    *job = (struct load_job){.job.run = run_open,
-                             .manager = manager,
+    *job = (struct load_job){.manager = manager,
                              .wanted = wanted,
                              .dir = dir,
                              .identity = {.topic = topic, .partition = wanted->partition},
@@ -784,22 +688,28 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
                                        .leader_epoch = wanted->leader_epoch,
                                        .is_only_replica = wanted->is_only_replica,
                                        .config = *config}};
-    check_earlier_topic(manager, job);
+    judge_missing_folder(manager, job);
     count_pending_log(manager, dir, 1);
     wanted->status = PST_AGAIN;
     return job;
 }
 
-/* Makes the names of the new partitions durable, with one sync per log directory. */
-static void sync_parents(struct log_manager *manager, const struct load_job *opened)
+static void sync_folder_names(const struct log_manager *manager, struct log_dir *dir)
 {
-    for (unsigned i = 0; i < manager->dir_count; i++) {
-        const struct load_job *job = opened;
+    if (file_sync_dir(manager->env.files, log_dir_path(dir)) != PST_OK)
+        log_dir_fail(dir, "syncing the directory of a new or deleted partition failed");
+}
 
-        while (job != NULL && (job->dir != i || job->status != PST_OK))
-            job = job->next;
-        if (job != NULL && file_sync_dir(manager->env.files, log_dir_path(manager->dirs[i].dir)) != PST_OK)
-            log_dir_fail(manager->dirs[i].dir, "syncing the directory of a new partition failed");
+void log_manager_sync_deletions(struct log_manager *manager)
+{
+    for (const struct manager_dir *dir = manager->dirs; dir < manager->dirs + manager->dir_count; dir++) {
+        bool has_deletions;
+
+        pthread_mutex_lock(&manager->mutex);
+        has_deletions = dir->deletions != dir->saved_deletions;
+        pthread_mutex_unlock(&manager->mutex);
+        if (has_deletions && !log_dir_is_offline(dir->dir) && !manager_dir_hangs(dir))
+            sync_folder_names(manager, dir->dir);
     }
 }
 
@@ -818,73 +728,51 @@ static void keep_opened(struct log_manager *manager, struct load_job *opened)
     }
 }
 
-/* Creates the directories of the planned logs that go to `dir` in one batch, if that pays. */
-static void create_directories(struct log_manager *manager, unsigned dir, struct load_job *planned)
+/* Creates the folders of the planned logs in one batch, if that pays. */
+static void create_directories(struct log_manager *manager, struct load_job *planned, unsigned count)
 {
-    const char *root = log_dir_path(manager->dirs[dir].dir);
     struct partition_dir *dirs;
-    unsigned count = 0;
-    unsigned named = 0;
+    char path[PATH_MAX];
+    unsigned named = 0, i = 0;
 
-    for (const struct load_job *job = planned; job != NULL; job = job->next)
-        count += job->dir == dir;
-    if (count == 0 || manager->settings.sync_all == NULL || uuid_is_zero(&planned->known.topic_id) ||
+    if (manager->settings.sync_all == NULL || uuid_is_zero(&planned->known.topic_id) ||
         !partition_dirs_worth_batching(count) || (dirs = calloc(count, sizeof *dirs)) == NULL)
         return;
     for (const struct load_job *job = planned; job != NULL; job = job->next) {
-        char name[LOG_NAME_BYTES_MAX];
-        struct str key = log_name(job->identity.topic, job->identity.partition, name);
-
-        if (job->dir == dir && asprintf(&dirs[named].path, "%s/%.*s", root, STR_FORMAT(key)) >= 0)
-            named++;
+        dirs[named].path =
+            strdup(folder_path(manager, job->dir, job->identity.topic, job->identity.partition, path));
+        named += dirs[named].path != NULL;
     }
-    if (named == count) {
-        unsigned i = 0;
-
-        partition_dirs_create(manager->env.files, manager->settings.sync_all, root, &planned->known.topic_id,
-                              dirs, count);
-        for (struct load_job *job = planned; job != NULL; job = job->next)
-            if (job->dir == dir)
-                job->is_new = dirs[i++].created;
-    }
-    for (unsigned i = 0; i < named; i++)
+    if (named == count)
+        partition_dirs_create(manager->env.files, manager->settings.sync_all,
+                              log_dir_path(manager->dirs[planned->dir].dir), &planned->known.topic_id, dirs,
+                              count);
+    for (struct load_job *job = planned; job != NULL; job = job->next, i++) {
+        job->is_new = dirs[i].created;
         free(dirs[i].path);
+    }
     free(dirs);
 }
 
-/* Does all the work on the disk, for jobs of one directory. Returns the jobs, in another order. */
+/* Does all the work on the disk, for jobs of one directory. Returns the jobs. */
 static struct load_job *open_planned(struct log_manager *manager, struct load_job *planned)
 {
-    bool is_alone = planned->next == NULL;
-    struct load_job *opened = NULL;
-    unsigned under_way = 0;
-    struct open_waiter opening;
+    struct load load = {.manager = manager, .jobs = planned};
+    const struct load_job *job;
 
-    opening_init(&opening);
+    for (job = planned; job != NULL; job = job->next)
+        load.count++;
     log_manager_forget_topic_in(manager, planned->dir, planned->identity.topic);
-    create_directories(manager, planned->dir, planned);
-    while (planned != NULL || under_way > 0) {
-        struct load_job *job;
-
-        if (planned == NULL || under_way == OPENING_MAX) {
-            job = wait_for_one(&opening);
-            under_way--;
-            job->next = opened;
-            opened = job;
-            continue;
-        }
-        job = planned;
-        planned = job->next;
-        job->opening = &opening;
-        under_way++;
-        if (is_alone)
-            run_open(&job->job); /* rather than queue behind the workers' other jobs */
-        else
-            workers_submit(manager->env.workers, &job->job);
-    }
-    opening_destroy(&opening);
-    sync_parents(manager, opened);
-    return opened;
+    create_directories(manager, planned, load.count);
+    if (load.count == 1)
+        open_step(&load, planned); /* rather than wait behind the workers' other jobs */
+    else
+        run_all(&load, open_step, OPENING_MAX, NULL);
+    for (job = planned; job != NULL && job->status != PST_OK;)
+        job = job->next;
+    if (job != NULL)
+        sync_folder_names(manager, manager->dirs[job->dir].dir);
+    return planned;
 }
 
 /* The new logs of one directory. A syncer creates them, so that the caller can abandon them if the disk

@@ -198,6 +198,10 @@ enum log_loss {
     LOG_LOSS_TAIL,
     LOG_LOSS_FOLDER, /* no log directory had the partition: it is new, or entirely lost */
 };
+/* Whether the start has found the high watermarks of every directory, which list the logs that it had. */
+bool log_manager_had_checkpoints(const struct log_manager *manager);
+/* Makes the deletions so far durable, because a folder that returns after a power cut is a stray. Blocks. */
+void log_manager_sync_deletions(struct log_manager *manager);
 /* For a log that is not open, returns LOG_LOSS_FOLDER or LOG_LOSS_NONE. Blocks. */
 enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition);
 

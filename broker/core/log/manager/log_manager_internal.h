@@ -166,9 +166,8 @@ struct log_manager {
     struct log_env env;
     struct log_manager_settings settings;
     char cluster_id[CLUSTER_ID_LENGTH_MAX + 1];
-    _Atomic bool high_watermarks_fell; /* an opened log ends below its checkpointed high watermark */
-    _Atomic bool recovery_points_fell; /* likewise for its recovery point */
-    _Atomic int64_t broker_epoch;      /* for the clean-shutdown file */
+    unsigned missing_checkpoints; /* the directories whose high watermarks the start could not read */
+    _Atomic int64_t broker_epoch; /* for the clean-shutdown file */
     struct manager_dir *dirs;
     unsigned dir_count;
     pthread_mutex_t mutex;

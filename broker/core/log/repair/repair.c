@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/segment_gap.h"
 #include "broker/core/log/files/segment_reader.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
@@ -617,19 +618,9 @@ enum pst_status log_repair_finish(struct log_repair *repair)
 /* The indexes are rebuilt from the segment, also after a crash. */
 static enum pst_status remove_stale_indexes(const struct log_repair *repair)
 {
-    static const char *const suffixes[] = {".index", ".timeindex"};
+    enum pst_status status = segment_unlink_files(repair->dir_path, repair->source, 2);
 
-    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
-        char *path = segment_file_path(repair->dir_path, repair->source->base_offset, suffixes[i]);
-        enum pst_status status = path == NULL ? PST_NOMEM : PST_OK;
-
-        if (path != NULL && repair->files->unlink(path) != 0 && errno != ENOENT)
-            status = pst_status_of_errno(errno);
-        free(path);
-        if (status != PST_OK)
-            return status;
-    }
-    return file_sync_dir(repair->files, repair->dir_path);
+    return status == PST_OK ? file_sync_dir(repair->files, repair->dir_path) : status;
 }
 
 /* The caller holds files_lock. */

@@ -569,7 +569,7 @@ static void a_truncation_can_end_in_a_lost_segment(void **state)
     assert_int_equal(log_truncate(fixture.log, 9), PST_OK);
     assert_int_equal(log_fixture_append(&fixture, &plain), 6);
     reopen(false);
-    assert_false(log_has_damage(fixture.log) || log_lost_last_segments(fixture.log));
+    assert_false(log_has_damage(fixture.log) || log_end_evidence(fixture.log)->lacks_last_segment);
     assert_int_equal(log_fixture_read_all(&fixture), 9);
 }
 

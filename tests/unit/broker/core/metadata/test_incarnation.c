@@ -1,5 +1,5 @@
-#include "broker/core/log/files/last_boot.h"
 #include "broker/core/log/files/text_file.h"
+#include "broker/core/metadata/files/last_boot.h"
 #include "broker/core/metadata/incarnation.h"
 #include "tests/harness/c/temp_dir.h"
 

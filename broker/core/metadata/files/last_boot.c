@@ -1,4 +1,4 @@
-#include "broker/core/log/files/last_boot.h"
+#include "broker/core/metadata/files/last_boot.h"
 
 #include "broker/core/log/files/text_file.h"
 #include "common/uuid.h"
@@ -77,21 +77,34 @@ enum boot_match last_boot_compare(const char *home_path, struct buf *rest)
     return is_same ? BOOT_SAME : BOOT_OTHER;
 }
 
-bool last_boot_is_current(const char *home_path, const char *dir_path)
+bool last_boot_judge(const char *home_path, const struct buf *dirs, struct buf *rest, struct last_boot *ret)
 {
-    struct buf line;
-    bool is_current;
-    size_t length;
+    struct str wanted = buf_view(dirs), lines;
+    size_t length, found_bytes = 0;
+    bool is_well_formed;
+    const char *end;
     char *text;
 
-    if (last_boot_compare(home_path, NULL) != BOOT_SAME ||
-        text_file_load(home_path, LAST_BOOT_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL) != PST_OK)
+    *ret = (struct last_boot){.match = BOOT_OTHER};
+    if (text_file_load(home_path, LAST_BOOT_FILE, LAST_BOOT_BYTES_MAX, &text, &length, NULL) != PST_OK)
         return false;
-    buf_init(&line, LINE_BYTES_MAX);
-    last_boot_append_dir(&line, dir_path);
-    is_current =
-        line.status == PST_OK && line.length > 0 && memmem(text, length, line.at, line.length) != NULL;
-    buf_free(&line);
+    for (const char *at = text; (at = strstr(at, "directory ")) != NULL; at++)
+        ret->dir_count++;
+    lines = str_of_bytes(text, length);
+    is_well_formed = str_take_prefix(&lines, "boot ") && dirs->status == PST_OK && wanted.length > 0;
+    while (is_well_formed && text_starts_with(lines.at, "directory ") &&
+           (end = memchr(lines.at, '\n', lines.length)) != NULL) {
+        size_t line_bytes = (size_t)(end + 1 - lines.at);
+
+        if (memmem(wanted.at, wanted.length, lines.at, line_bytes) != NULL)
+            found_bytes += line_bytes;
+        else
+            ret->other_count++;
+        lines = str_of_bytes(end + 1, lines.length - line_bytes);
+    }
+    if (is_well_formed && found_bytes >= wanted.length && str_take_prefix(&lines, "loss ") &&
+        lines.length > 0 && str_parse_i64(str_of_bytes(lines.at, lines.length - 1), &ret->loss_ms))
+        ret->match = last_boot_compare(home_path, rest);
     free(text);
-    return is_current;
+    return true;
 }

@@ -1,7 +1,7 @@
 /* The files "last-boot" and "boot-id", which name the mounts of the log directories and the boot of the
  * machine. server/power_loss.h explains them. Any thread; the functions block. */
-#ifndef PENSTOCK_BROKER_CORE_LOG_FILES_LAST_BOOT_H
-#define PENSTOCK_BROKER_CORE_LOG_FILES_LAST_BOOT_H
+#ifndef PENSTOCK_BROKER_CORE_METADATA_FILES_LAST_BOOT_H
+#define PENSTOCK_BROKER_CORE_METADATA_FILES_LAST_BOOT_H
 
 #include "common/buf.h"
 
@@ -23,8 +23,17 @@ void last_boot_append_dir(struct buf *out, const char *path);
 /* Compares "boot-id" in home_path with the present boot. With BOOT_SAME, it appends the rest of the file to
  * `rest`, which may be NULL. */
 enum boot_match last_boot_compare(const char *home_path, struct buf *rest);
-/* Whether the files in home_path name this boot and this mount, so that the directory has all that the broker
- * has written. */
-bool last_boot_is_current(const char *home_path, const char *dir_path);
+
+struct last_boot {
+    enum boot_match match; /* BOOT_SAME: the directories have all that the broker has written */
+    unsigned dir_count;    /* the directories that "last-boot" names */
+    unsigned other_count;  /* those that were not asked about */
+    int64_t loss_ms;       /* the time that it notes for a power loss, or 0 */
+};
+
+/* The verdict on a power loss, for the broker and for penstock recover. `dirs` has the present lines of some
+ * directories, and `rest` is as for last_boot_compare. Returns false, with BOOT_OTHER, without a readable
+ * "last-boot". */
+bool last_boot_judge(const char *home_path, const struct buf *dirs, struct buf *rest, struct last_boot *ret);
 
 #endif

@@ -1,0 +1,51 @@
+/* Decides what a log that is being opened has lost at its end, and how it goes on. recovery.c gathers the
+ * evidence, and lost_end.c acts on the verdict. README.md has the table. Any thread. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_END_DECISION_H
+#define PENSTOCK_BROKER_CORE_LOG_END_DECISION_H
+
+#include "broker/core/log/log.h"
+
+/* Who supplies the records that a log has lost. */
+enum end_supplier {
+    SUPPLIER_NONE,
+    SUPPLIER_SOURCE, /* its writer copies them from another cluster, at the same offsets */
+    SUPPLIER_LEADER, /* another replica, or the program that is restoring the log */
+};
+
+/* What the disk showed when the log was opened. An offset is -1 if it is not on record. */
+struct end_evidence {
+    int64_t end_offset;   /* after the last intact batch */
+    int64_t named_offset; /* the highest that the log start or any file in the folder names */
+    int64_t recovery_point;
+    int64_t high_watermark;
+    int64_t last_file_bytes;
+    int64_t truncated_bytes;
+    enum log_folder folder;
+    enum end_supplier supplier;
+    bool was_stopped_cleanly;
+    bool lacks_last_segment; /* the manifest names a segment beyond the last file */
+    bool is_marked_unknown;  /* the folder has UNKNOWN_END_FILE */
+};
+
+/* From END_GO_ON on, the log is short until it has taken the action. */
+enum end_action {
+    END_WHOLE,
+    END_COPY_AGAIN,    /* the replica gets the lost records from its leader */
+    END_GO_ON,         /* no offset is known to be missing, or the source supplies it */
+    END_REPORT_FOLDER, /* the log lists the loss and begins at 0 */
+    END_LEAVE_GAP,     /* the log lists the loss and continues after a gap */
+};
+
+struct end_verdict {
+    enum end_action action;
+    int64_t reached_offset; /* the highest offset on record if the log is short, and at least its end */
+    bool is_unknown;        /* the log may have gone beyond that offset */
+    bool may_lack_synced;   /* it is short, and the bucket, which has only synced records, must be asked */
+    bool has_lost_file; /* a last file with synced records is gone or empty, which no power cut explains */
+};
+
+/* Two offsets can rise after the opening: end_offset with the records from the bucket, and read_offset with
+ * the position that a group has on record. The function reads nothing but its arguments. */
+struct end_verdict end_decide(const struct end_evidence *found, int64_t end_offset, int64_t read_offset);
+
+#endif
