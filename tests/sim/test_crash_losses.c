@@ -118,6 +118,30 @@ static void a_full_list_says_that_there_is_more(void **state)
     assert_int_equal(dismiss(seen), 0);
 }
 
+static void internal_partitions_make_room_for_those_of_users(void **state)
+{
+    char name[LOSS_NAME_BYTES];
+    unsigned user_count = 0;
+
+    (void)state;
+    for (unsigned i = 0; i < 200; i++) {
+        snprintf(name, sizeof name, "%s-%u",
+                 i < 50    ? "__consumer_offsets"
+                 : i < 100 ? "__transaction_state"
+                           : "orders",
+                 i);
+        assert_int_equal(lose(name, 0, 1), PST_OK);
+    }
+    reopen();
+    assert_int_equal(listed(), LOSSES_MAX);
+    assert_string_equal(losses[0].partition, "__consumer_offsets-0");
+    assert_string_equal(losses[1].partition, "__transaction_state-50");
+    assert_int_equal(losses[2].cause, LOSS_UNLISTED);
+    for (unsigned i = 0; i < LOSSES_MAX; i++)
+        user_count += text_starts_with(losses[i].partition, "orders-");
+    assert_int_equal(user_count, LOSSES_MAX - 3);
+}
+
 static void flip_bits(size_t first, size_t second)
 {
     const char *path = path_in(root, LOSS_LIST_FILE);
@@ -254,6 +278,7 @@ int main(void)
         TEST(a_loss_stays_until_it_is_dismissed),
         TEST(an_old_id_does_not_dismiss_a_loss_that_has_grown_or_returned),
         TEST(a_full_list_says_that_there_is_more),
+        TEST(internal_partitions_make_room_for_those_of_users),
         TEST(damage_is_repaired_or_reported),
         TEST(a_full_disk_hides_no_loss),
         TEST(an_io_error_fails_the_directory),

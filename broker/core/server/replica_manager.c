@@ -2,6 +2,7 @@
 
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/partition_metadata.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/extra_configs.h"
@@ -261,6 +262,11 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
     else if (!replicas->serving && log != NULL &&
              log_manager_loss(replicas->env->logs, name, index) == LOG_LOSS_FOLDER)
         report_lost_partition(name, index);
+    if (log != NULL && log_is_short(log) && log_end_evidence(log)->folder == LOG_FOLDER_UNLISTED)
+        LOG_WARN("partition.unfinished",
+                 "topic=%.*s partition=%d reason=\"it has neither a folder nor a checkpoint, as after an "
+                 "interrupted creation\"",
+                 STR_FORMAT(name), index);
     if (replicas->partitions != NULL && log != NULL && log_has_damage(log))
         partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);

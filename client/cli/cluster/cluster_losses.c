@@ -96,7 +96,8 @@ static void print_loss_list(const struct losses_command *command)
     for (size_t i = 0; i < losses->count; i++)
         print_loss_line(&losses->at[i]);
     if (may_have_left_gap(losses))
-        puts("  New records follow after a gap; " GAP_MARKER_CLIENTS_TEXT ".");
+        puts("  After a crash, later offsets may be lost too. New records follow after a gap.\n"
+             "  " GAP_MARKER_CLIENTS_TEXT ".");
     printf("  When you have dealt with these losses, run `" DISMISS_COMMAND " %s`\n", digest);
 }
 

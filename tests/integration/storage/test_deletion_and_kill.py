@@ -76,4 +76,16 @@ def a_topic_that_waited_for_the_old_log_has_lost_nothing():
     broker.stop()
 
 
-run(the_next_start_finishes_the_deletion, a_new_topic_never_inherits_the_checkpoints, a_topic_that_waited_for_the_old_log_has_lost_nothing)
+def a_deletion_is_acknowledged_after_the_sync_of_its_rename():
+    """Otherwise a power cut brings the folder back, as a stray. The broker dies at that sync."""
+    broker = Broker("synced", ["replica.high.watermark.checkpoint.interval.ms=3600000"], faults=True).start()
+    create(broker.client(), "orders")
+    broker.fail("fsync", broker.dir, "KILL")
+    with contextlib.suppress(Closed, ConnectionError):
+        raise AssertionError("the broker has answered with %d" % broker.client().delete_topic("orders"))
+    broker.kill()
+    assert list(Path(broker.dir).glob("orders-0.*-delete"))
+
+
+run(a_deletion_is_acknowledged_after_the_sync_of_its_rename,
+    the_next_start_finishes_the_deletion, a_new_topic_never_inherits_the_checkpoints, a_topic_that_waited_for_the_old_log_has_lost_nothing)

@@ -1,14 +1,18 @@
 """A single node's log goes on above every offset that the broker has on record, and leaves a gap only after a loss."""
+import contextlib
 import os
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 from tests.harness.admin import create
-from tests.harness.batches import batch
+from tests.harness.batches import CONTROL, batch, decode_records, is_intact, raw_batches
+from tests.harness.client import Closed
 from tests.harness.groups import GroupClient
 from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.share_client import Queue, acks_of, initialize, offsets, read_records, topic_id
+from tests.harness.transactions import Producer
 
 AFTER_GAP = 2000000
 KAFKA_STORAGE_ERROR = 56
@@ -73,6 +77,7 @@ def a_checkpoint_is_enough() -> None:
     keep_records(broker, 0)
     assert broker.start().client().produce("t", RECORD) == (0, AFTER_GAP)
     assert losses(broker) == ["t-0 first_offset=0 end_offset=10 cause=end_missing"]
+    assert "kafka-go" in broker.cli("cluster", "losses")
     broker.kill()
 
 
@@ -182,7 +187,76 @@ def a_log_is_offline_until_the_disk_has_room_for_its_gap() -> None:
     broker.kill()
 
 
-run(a_group_gets_every_record_that_is_written_after_a_power_loss, a_checkpoint_is_enough, a_group_that_was_put_beyond_the_end_causes_no_gap,
+def a_group_inside_a_gap_stays_in_range_until_a_later_record_expires() -> None:
+    broker = filled("expiry", "log.retention.check.interval.ms=20", "log.initial.task.delay.ms=0", "log.retention.ms=3600000", faults=True)
+    commit(broker, 9)
+    broker.lose_power()
+    keep_records(broker, 4)
+    client = broker.start().client()
+    broker.shift_clock(7200000)
+    assert wait_for(lambda: client.list_offset("t", -2)[2], "the expiry of the old records") == 4
+    broker.shift_clock(0)
+    assert client.produce("t", batch([b"new"], int(time.time() * 1000) + 3000000)) == (0, AFTER_GAP)
+    assert client.fetch("t", 9)[0] == 0 and consume(broker, "-o", "9") == ["%d=new" % AFTER_GAP]
+    broker.shift_clock(14400000)
+    wait_for(lambda: client.list_offset("t", -2)[2] == AFTER_GAP + 1, "the expiry of the gap")
+    broker.kill()
+
+
+def kafka_skips_the_markers_among_the_transactions() -> None:
+    """Kafka takes a key of version 0 for a transaction's, even in a control batch. Release 0.6.0 has written such keys."""
+    broker = filled("txns", "transaction.state.log.num.partitions=1", faults=True)
+    folder = Path(broker.dir, "__transaction_state-0")
+
+    def transact_and_stop() -> None:
+        producer = Producer(broker.client(), "app")
+        assert producer.send("t", [b"x"])[0] == 0 and producer.end() == 0
+        broker.stop()
+
+    def markers() -> list:
+        return [(path, raw) for path in sorted(folder.glob("*.log")) for raw in raw_batches(path.read_bytes()) if raw.attributes & CONTROL]
+
+    def versions() -> list[bytes]:
+        return [next(decode_records(raw)).key[:2] for _, raw in markers() if is_intact(raw)]
+
+    transact_and_stop()
+    for reached in 1000, AFTER_GAP + 1000:  # the first marker is the last batch of a closed segment
+        Path(broker.dir, "replication-offset-checkpoint").write_text("0\n1\n__transaction_state 0 %d\n" % reached)
+        broker.start().stop()
+    assert versions() == [b"\x40\0"] * 2
+    for path, raw in markers():
+        path.write_bytes(path.read_bytes().replace(raw.data, raw.data[:-12] + bytes.fromhex("00000001 0c 000000000000 00")))
+    broker.fail("pwritev", ".log.tmp", "ENOSPC")
+    broker.start()
+    transact_and_stop()
+    assert versions() == [b"\0\0"] * 2 and broker.has_logged("log.marker.outdated")
+    broker.work()
+    for _ in range(2):
+        broker.start()
+        transact_and_stop()
+        assert versions() == [b"\x40\0"] * 2
+    assert len(losses(broker)) == 2 and " log.damaged " not in broker.text()
+    subprocess.run([os.path.join(BUILD, "penstock"), "dump", "--verify", broker.dir], check=True, capture_output=True)
+
+
+def an_interrupted_creation_is_no_loss() -> None:
+    for fault in "KILL", "ENOSPC":
+        broker = Broker("creation" + fault, [NO_CHECKPOINTS], faults=True).start()
+        broker.fail("mkdir", "orders-0", fault)
+        with contextlib.suppress(Closed, ConnectionError):
+            broker.client().create_topic("orders")
+        broker.kill() if fault == "KILL" else broker.stop()
+        broker.work()
+        assert not Path(broker.dir, "orders-0").exists()
+        for flags in [], ["-n"]:
+            subprocess.run([os.path.join(BUILD, "penstock"), "recover", *flags, broker.dir], check=True, stdout=subprocess.DEVNULL)
+        assert broker.start().client().produce("orders", RECORD) == (0, 0)
+        assert "all is well" in broker.cli("cluster", "status") and " partition.lost " not in broker.text()
+        broker.kill()
+
+
+run(a_group_inside_a_gap_stays_in_range_until_a_later_record_expires, kafka_skips_the_markers_among_the_transactions, an_interrupted_creation_is_no_loss,
+    a_group_gets_every_record_that_is_written_after_a_power_loss, a_checkpoint_is_enough, a_group_that_was_put_beyond_the_end_causes_no_gap,
     a_topic_does_not_inherit_the_offsets_of_a_deleted_one, a_share_group_gets_the_new_records, a_filtered_topic_has_its_source_on_record,
     a_partition_whose_folder_was_deleted_goes_on_above_its_offsets, a_folder_that_is_deleted_under_the_broker_is_created_again,
     a_log_is_offline_until_the_disk_has_room_for_its_gap, a_stale_checkpoint_of_the_cleaner_causes_no_gap)

@@ -178,6 +178,8 @@ def a_smaller_file_from_before_a_compaction_is_not_served():
 
 def a_dry_run_agrees_with_the_start():
     broker = started("forecast")
+    broker.stop()  # the checkpoints now list the topic
+    broker.start()
     log, = Path(broker.dir, "__cluster_metadata-0").glob("*.log")
     size = log.stat().st_size
     assert broker.client().create_topic("late")[0] == 0

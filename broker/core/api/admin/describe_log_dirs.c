@@ -186,7 +186,7 @@ static const char *loss_cause_text(enum loss_cause cause)
     case LOSS_TRUNCATED:
         return "the replica gave up committed records that its leader lacks";
     case LOSS_UNLISTED:
-        return "there were more losses than the list holds";
+        return "there were more losses than the list holds; the broker has logged each as log.loss";
     case LOSS_LIST_DAMAGED:
         return "the list of losses was damaged, so earlier losses are unknown";
     case LOSS_OTHER:
