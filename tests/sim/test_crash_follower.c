@@ -692,7 +692,7 @@ static void take_step(struct follower *run)
     else if (roll < 97)
         restart(run);
     else if (roll < 98)
-        log_close_files(run->fixture.log, UINT64_MAX, UINT_MAX);
+        log_close_files(run->fixture.log);
     else if (roll < 100)
         stop_consuming(run);
     else

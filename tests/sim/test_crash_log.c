@@ -571,7 +571,7 @@ static void take_step(struct run *run)
     else if (roll < 44)
         go_on_with_transactions(run);
     else if (roll < 46)
-        log_close_files(run->fixture.log, UINT64_MAX, UINT_MAX);
+        log_close_files(run->fixture.log);
     else if (roll < 60)
         append_in_parts(run);
     else if (roll < 70)

@@ -20,7 +20,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -72,6 +71,21 @@ unsigned log_segment_index(const struct log *log, int64_t offset)
 int64_t log_end_of_segment(const struct log *log, unsigned index)
 {
     return index + 1 < log->segment_count ? log->segments[index + 1]->base_offset : log->end_offset;
+}
+
+struct segment *log_hold_segment(struct log *log, int64_t offset, int64_t *ret_end_offset)
+{
+    struct segment *segment;
+    unsigned index;
+
+    pthread_mutex_lock(&log->state_lock);
+    index = log_segment_index(log, offset);
+    segment = log->segments[index];
+    segment_ref(segment);
+    if (ret_end_offset != NULL)
+        *ret_end_offset = log_end_of_segment(log, index);
+    pthread_mutex_unlock(&log->state_lock);
+    return segment;
 }
 
 static void log_free(struct log *log)
@@ -332,91 +346,64 @@ unsigned log_list_files(struct log *log, uint64_t *to, unsigned count_max)
 
 #define CLOSED_AT_ONCE 32u /* segments whose descriptors are taken under the lock and closed after it */
 
-struct file_closing {
-    uint64_t used_until;
-    unsigned count_max;
-    unsigned next;   /* index of the next segment to examine */
-    bool active_too; /* the active segment may be closed: append_lock is held */
-    bool unsynced;
-    int fds[CLOSED_AT_ONCE][SEGMENT_OPEN_FILES];
-};
-
-/* Takes the descriptors of idle, synced segments. The caller holds state_lock. */
-static unsigned take_unused(struct log *log, struct file_closing *closing)
+unsigned log_close_synced_files(struct log *log, uint64_t used_until, int64_t synced_end,
+                                unsigned truncations, bool *ret_has_unsynced)
 {
-    int64_t synced = log_offsets(log).recovery_point;
+    int fds[CLOSED_AT_ONCE][SEGMENT_OPEN_FILES];
+    /* If the lock is taken, the active segment is in use. */
+    bool active_too = pthread_mutex_trylock(&log->append_lock) == 0;
     unsigned count = 0;
 
-    for (; closing->next < log->segment_count && count < CLOSED_AT_ONCE && count < closing->count_max;
-         closing->next++) {
-        struct segment *segment = log->segments[closing->next];
-        bool active = closing->next + 1 == log->segment_count;
+    *ret_has_unsynced = false;
+    pthread_mutex_lock(&log->state_lock);
+    synced_end = max_i64(log->recovery_point, truncations == log->truncations ? synced_end : 0);
+    for (unsigned i = 0; i < log->segment_count && count < CLOSED_AT_ONCE; i++) {
+        struct segment *segment = log->segments[i];
+        bool active = i + 1 == log->segment_count;
 
-        if (!segment_is_open(segment) || segment->file_used > closing->used_until ||
-            segment->references > 1 || (active && !closing->active_too))
+        if (!segment_is_open(segment) || segment->file_used > used_until || segment->references > 1 ||
+            (active && !active_too))
             continue;
-        if (log_end_of_segment(log, closing->next) > synced) {
-            closing->unsynced = true;
+        if (log_end_of_segment(log, i) > synced_end) {
+            *ret_has_unsynced = true;
             continue;
         }
         if (active)
             atomic_store_explicit(&log->active_closed, true, memory_order_relaxed);
-        segment_take_files(segment, closing->fds[count++]);
+        segment_take_files(segment, fds[count++]);
     }
+    pthread_mutex_unlock(&log->state_lock);
+    for (unsigned i = 0; i < count * SEGMENT_OPEN_FILES; i++)
+        open_files_finish(log->env.files, fds[i / SEGMENT_OPEN_FILES][i % SEGMENT_OPEN_FILES]);
+    if (active_too)
+        pthread_mutex_unlock(&log->append_lock);
     return count;
 }
 
-static unsigned close_unused(struct log *log, struct file_closing *closing)
+/* Returns false if unsynced files stay open. */
+static bool close_all_synced(struct log *log)
 {
-    unsigned closed = 0;
-    unsigned taken;
+    bool has_unsynced;
 
-    closing->next = 0;
-    closing->unsynced = false;
-    /* If the lock is taken, the active segment is in use. */
-    closing->active_too = pthread_mutex_trylock(&log->append_lock) == 0;
-    do {
-        pthread_mutex_lock(&log->state_lock);
-        taken = take_unused(log, closing);
-        pthread_mutex_unlock(&log->state_lock);
-        for (unsigned i = 0; i < taken * SEGMENT_OPEN_FILES; i++)
-            open_files_finish(log->env.files, closing->fds[i / SEGMENT_OPEN_FILES][i % SEGMENT_OPEN_FILES]);
-        closing->count_max -= taken;
-        closed += taken;
-    } while (taken > 0);
-    if (closing->active_too)
-        pthread_mutex_unlock(&log->append_lock);
-    return closed;
+    while (log_close_synced_files(log, UINT64_MAX, 0, 0, &has_unsynced) == CLOSED_AT_ONCE)
+        continue;
+    return !has_unsynced;
 }
 
-unsigned log_close_files(struct log *log, uint64_t used_until, unsigned count_max)
+void log_close_files(struct log *log)
 {
-    struct file_closing closing = {.used_until = used_until, .count_max = count_max};
-    unsigned closed = close_unused(log, &closing);
-
-    if (closing.unsynced && log_flush(log) == PST_OK)
-        closed += close_unused(log, &closing);
-    return closed;
+    if (!close_all_synced(log) && log_flush(log) == PST_OK)
+        close_all_synced(log);
 }
 
 /* ---- deleting segments ---- */
 
-/* A deletion must not need memory, because a file that stays brings its records back at the next start. */
-#define DISCARDED_PATH_BYTES (PATH_MAX + NAME_MAX)
-
-static void format_discarded_path(const struct log *log, int64_t base_offset, const char *suffix,
-                                  const char *ending, char ret[static DISCARDED_PATH_BYTES])
-{
-    snprintf(ret, DISCARDED_PATH_BYTES, "%s/%020" PRId64 "%s%s", log->path, base_offset, suffix, ending);
-}
-
 /* Few segments have a key index, and it can be rebuilt, so a failure here is no failure of the log. */
 static void discard_key_index(struct log *log, int64_t base_offset)
 {
-    char path[DISCARDED_PATH_BYTES];
+    char path[PATH_BYTES];
 
-    format_discarded_path(log, base_offset, KEY_INDEX_SUFFIX, "", path);
-    if (access(path, F_OK) == 0)
+    if (access(segment_path_to(path, log->path, base_offset, KEY_INDEX_SUFFIX), F_OK) == 0)
         (void)log->env.files->unlink(path);
     log->keys.has_gaps = true;
 }
@@ -444,14 +431,14 @@ static void note_undeletable_file(struct log *log, int64_t base_offset, const ch
         trash_report_stuck(log->env.trash, log->dir, path, error);
 }
 
+/* A deletion must not need memory, because a file that stays brings its records back at the next start. */
 bool log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
 {
-    char from[DISCARDED_PATH_BYTES];
-    char to[DISCARDED_PATH_BYTES];
+    char from[PATH_BYTES];
+    char to[PATH_BYTES];
 
     ASSERT(log_may_finish(log, LOG_REWRITE));
-    format_discarded_path(log, base_offset, suffix, "", from);
-    format_discarded_path(log, base_offset, suffix, DELETED_FILE_SUFFIX, to);
+    path_printf(to, "%s" DELETED_FILE_SUFFIX, segment_path_to(from, log->path, base_offset, suffix));
     if (strcmp(suffix, ".log") == 0)
         discard_key_index(log, base_offset);
     if (log->env.files->rename(from, to) == 0) {

@@ -229,7 +229,7 @@ struct check_budget {
 
 struct log_append {
     /* in */
-    uint8_t *bytes;      /* one whole batch, magic 2; patched in place */
+    uint8_t *bytes;      /* one whole batch, magic 2; the log may change its header */
     uint32_t size_bytes; /* as received; must equal the length in the batch header */
     enum append_origin origin;
     int32_t leader_epoch;
@@ -424,6 +424,7 @@ MUST_CHECK enum pst_status log_find_max_time(struct log *log, int64_t *ret_offse
 /* Returns the largest timestamp of the last non-empty segment, or the file's modification time if its
  * records have no timestamps. Returns -1 if there is no record. Blocks briefly. */
 int64_t log_newest_time(struct log *log);
+int64_t log_oldest_time(struct log *log); /* the same for the first such local segment */
 
 /* ---- leader epochs (LeaderEpochFileCache.endOffsetFor) ---- */
 

@@ -212,6 +212,8 @@ MUST_CHECK enum pst_status log_add_segment(struct log *log, struct segment *segm
 unsigned log_segment_index(const struct log *log, int64_t offset);
 /* Returns the last offset that the segment may hold, plus 1. The caller holds either lock. */
 int64_t log_end_of_segment(const struct log *log, unsigned index);
+/* Returns the segment of log_segment_index with a reference, and its end unless ret_end_offset is NULL. */
+struct segment *log_hold_segment(struct log *log, int64_t offset, int64_t *ret_end_offset);
 /* The age at which a segment is rolled. A compacted log may roll sooner, to remove old values in time. */
 static inline int64_t log_segment_ms(const struct log_config *config)
 {
@@ -296,9 +298,13 @@ void log_make_room(const struct log *log);
 /* Stores the time of last use (open_files_clock) of at most `count_max` open segments, and returns their
  * number. */
 unsigned log_list_files(struct log *log, uint64_t *to, unsigned count_max);
-/* Closes the files of at most `count_max` idle segments that were not used after `used_until`, and returns
- * their number. Unsynced data is flushed first. Blocks. */
-unsigned log_close_files(struct log *log, uint64_t used_until, unsigned count_max);
+/* Closes the files of up to 32 unreferenced segments that were not used after `used_until`, and returns their
+ * number. They must end at or below the recovery point, or at `synced_end` if the log still has that count of
+ * truncations. *ret_has_unsynced tells whether a flush would let it close more. Blocks. */
+unsigned log_close_synced_files(struct log *log, uint64_t used_until, int64_t synced_end,
+                                unsigned truncations, bool *ret_has_unsynced);
+/* Closes the files of all unreferenced segments, after a flush if necessary. Blocks. */
+void log_close_files(struct log *log);
 
 /* Loads segments, epochs, producers and offsets from the directory (recovery.c). Call it before the log is
  * shared. */

@@ -5,8 +5,6 @@
 #include "broker/core/log/remote_checkpoint.h"
 #include "broker/core/log/truncation.h"
 
-#include <stdlib.h>
-
 struct log_backlog log_backlog(struct log *log, int64_t offset)
 {
     struct log_backlog backlog = {.closed_ms = -1};
@@ -205,7 +203,7 @@ enum pst_status log_restart_from_tail(struct log *log, int64_t start_offset, con
 enum pst_status log_create_from_tail(const struct file_ops *files, const char *dir_path, int64_t start_offset,
                                      const struct tier_tail *tail)
 {
-    char *path = segment_file_path(dir_path, tail->next_offset, ".log");
+    char path[PATH_BYTES];
     struct log_prefix prefix;
     enum pst_status status = decode_log_prefix(tail, start_offset, INT64_MAX, 0, &prefix);
 
@@ -214,8 +212,7 @@ enum pst_status log_create_from_tail(const struct file_ops *files, const char *d
     if (status == PST_OK)
         status = epoch_cache_save(prefix.epochs, files, dir_path);
     if (status == PST_OK)
-        status = path == NULL ? PST_NOMEM : file_replace(files, path, str_of(""));
+        status = file_replace(files, segment_path_to(path, dir_path, tail->next_offset, ".log"), str_of(""));
     free_log_prefix(&prefix);
-    free(path);
     return status;
 }

@@ -11,7 +11,6 @@
 #include "protocol/record_batch.h"
 #include "protocol/record_stream.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -734,14 +733,10 @@ static enum pst_status max_time_in_segment(struct log *log, const struct segment
 /* Like max_time_in_segment for the segment that holds `offset`, whose indexes it loads only if it must. */
 static enum pst_status max_time_at(struct log *log, int64_t offset, int64_t start_offset, int64_t *ret_ms)
 {
-    struct segment *segment;
+    struct segment *segment = log_hold_segment(log, offset, NULL);
     enum pst_status status;
     bool is_known;
 
-    pthread_mutex_lock(&log->state_lock);
-    segment = log->segments[log_segment_index(log, offset)];
-    segment_ref(segment);
-    pthread_mutex_unlock(&log->state_lock);
     *ret_ms = log_claimed_timestamp(log, segment);
     pthread_mutex_lock(&log->state_lock);
     is_known = has_known_time(segment) && start_offset <= segment->base_offset;

@@ -894,7 +894,7 @@ static enum pst_status finish_opening(const struct scan *scan)
     if (status == PST_OK && log->had_damage && !log->env.replicated)
         log_refresh_manifest(log); /* the next start may lack the evidence */
     if (scan->opening->clean)      /* thousands of partitions may stay idle */
-        log_close_files(log, UINT64_MAX, UINT_MAX);
+        log_close_files(log);
     return status;
 }
 

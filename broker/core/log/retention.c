@@ -13,44 +13,36 @@
 #include "protocol/record_batch.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
-#include <sys/stat.h>
 
 #define KEPT_ROLL_BYTES        (1 << 20) /* a smaller segment is not closed for the sake of its waiting records */
 /* After reading this much of segments without a summary, retention deletes them before it reads on. */
 #define CHECKED_BYTES_PER_PASS (INT64_C(1) << 30)
 
-/* Returns the file's modification time, or INT64_MAX if it is unknown. */
-static int64_t written_ms(const struct segment *segment)
-{
-    struct stat info;
-
-    if (stat(segment->path, &info) != 0)
-        return INT64_MAX;
-    return (int64_t)info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
-}
-
 bool segment_claims_future(const struct segment *segment, int64_t newest_ms, int64_t now_ms, int64_t age_ms)
 {
-    return newest_ms > now_ms && written_ms(segment) < now_ms - age_ms;
+    return newest_ms > now_ms && file_modified_ms(segment->path) < now_ms - age_ms;
 }
 
 int64_t log_largest_timestamp(struct log *log, struct segment *segment)
 {
     int64_t timestamp_ms = log_claimed_timestamp(log, segment);
 
-    return timestamp_ms >= 0 ? timestamp_ms : written_ms(segment); /* an unknown time never expires */
+    return timestamp_ms >= 0 ? timestamp_ms
+                             : file_modified_ms(segment->path); /* an unknown time never expires */
 }
 
-int64_t log_newest_time(struct log *log)
+/* Returns the time of the first or the last segment that has records. */
+static int64_t outer_segment_time(struct log *log, bool is_last)
 {
     struct segment *segment = NULL;
     int64_t newest_ms;
 
     pthread_mutex_lock(&log->state_lock);
-    for (unsigned i = log->segment_count; i > 0 && segment == NULL; i--) {
-        if (log->segments[i - 1]->size_bytes > 0)
-            segment = log->segments[i - 1];
+    for (unsigned i = 0; i < log->segment_count && segment == NULL; i++) {
+        unsigned index = is_last ? log->segment_count - 1 - i : i;
+
+        if (log->segments[index]->size_bytes > 0)
+            segment = log->segments[index];
     }
     if (segment != NULL)
         segment_ref(segment);
@@ -60,6 +52,16 @@ int64_t log_newest_time(struct log *log)
     newest_ms = log_largest_timestamp(log, segment);
     segment_unref(segment);
     return newest_ms == INT64_MAX ? NO_TIMESTAMP : newest_ms;
+}
+
+int64_t log_oldest_time(struct log *log)
+{
+    return outer_segment_time(log, false);
+}
+
+int64_t log_newest_time(struct log *log)
+{
+    return outer_segment_time(log, true);
 }
 
 /* Returns the segment at `index` with a reference, or NULL. */
@@ -109,7 +111,7 @@ static int64_t expiry_time(struct log *log, struct segment *segment, struct expi
             return now_ms;
         newest_ms = log_largest_timestamp(log, segment);
     }
-    return search->is_local && newest_ms > now_ms ? written_ms(segment) : newest_ms;
+    return search->is_local && newest_ms > now_ms ? file_modified_ms(segment->path) : newest_ms;
 }
 
 /* Returns the base offset of the first segment that has not expired by time, or the log end if all have. A

@@ -73,7 +73,7 @@ static void end_seal(struct seal_job *seal_job)
         log_leave(log, LOG_SEALING_GAP);
     segment_unref(seal_job->segment);
     if (open_files_full())
-        log_close_files(log, UINT64_MAX, UINT_MAX);
+        log_close_files(log);
     buf_free(&seal_job->snapshot);
     free(seal_job);
     log_job_ended(log);

@@ -9,7 +9,6 @@
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -138,17 +137,11 @@ static enum pst_status swap_files(struct log *log, struct segment *const *source
 /* Removes the cleaned segment, whose files may have either suffix. */
 static void remove_renamed(struct log *log, struct segment *cleaned)
 {
-    char suffix[32];
+    char path[PATH_BYTES];
 
-    for (unsigned k = 0; k < SEGMENT_FILE_COUNT; k++) {
-        char *path;
-
-        snprintf(suffix, sizeof suffix, "%s" SWAP_FILE_SUFFIX, segment_suffixes[k]);
-        path = segment_file_path(log->path, cleaned->base_offset, suffix);
-        if (path != NULL)
-            log->env.files->unlink(path);
-        free(path);
-    }
+    for (unsigned k = 0; k < SEGMENT_FILE_COUNT; k++)
+        file_unlink(log->env.files, path_printf(path, "%s/%020" PRId64 "%s" SWAP_FILE_SUFFIX, log->path,
+                                                cleaned->base_offset, segment_suffixes[k]));
     segment_remove(cleaned); /* last: while a ".cleaned" file exists, recovery ignores the ".swap" files */
 }
 
@@ -197,17 +190,9 @@ struct leftover {
     const char *ending;  /* from listing_unfinished_ending */
 };
 
-static struct leftover classify(const char *name)
-{
-    struct leftover ret = {.base_offset = -1, .ending = listing_unfinished_ending(name)};
-    size_t length = strlen(name) - strlen(ret.ending);
-
-    if (length > SEGMENT_NAME_LENGTH && name[0] >= '0' && name[0] <= '9' && name[SEGMENT_NAME_LENGTH] == '.')
-        str_parse_i64(str_of_bytes(name, SEGMENT_NAME_LENGTH), &ret.base_offset);
-    ret.is_log = ret.base_offset >= 0 && length == SEGMENT_NAME_LENGTH + 4 &&
-                 memcmp(name + SEGMENT_NAME_LENGTH, ".log", 4) == 0;
-    return ret;
-}
+struct swap_recovery;
+typedef enum pst_status leftover_fn(struct swap_recovery *recovery, const char *path,
+                                    const struct leftover *leftover);
 
 struct swap_recovery {
     const struct log *log;
@@ -217,37 +202,26 @@ struct swap_recovery {
     int64_t replaced_from; /* the offsets that the "….log.swap" files cover */
     int64_t replaced_before;
     bool found;
+    leftover_fn *step;
 };
 
-/* Calls fn for every entry of the directory until a call fails. */
-static enum pst_status each_name(struct swap_recovery *recovery,
-                                 enum pst_status (*fn)(struct swap_recovery *recovery, const char *path,
-                                                       const struct leftover *leftover))
+static enum pst_status visit_leftover(void *arg, const char *name)
 {
-    DIR *dir = opendir(recovery->dir_path);
-    enum pst_status status = PST_OK;
-    const struct dirent *entry;
-    char *path;
+    struct swap_recovery *recovery = arg;
+    struct leftover leftover = {.base_offset = -1, .ending = listing_unfinished_ending(name)};
+    const char *suffix = segment_name_parse(name, &leftover.base_offset);
+    char path[PATH_BYTES];
 
-    if (dir == NULL)
-        return pst_status_of_errno(errno);
-    while (status == PST_OK && (entry = readdir(dir)) != NULL) {
-        struct leftover leftover = classify(entry->d_name);
-
-        if (asprintf(&path, "%s/%s", recovery->dir_path, entry->d_name) < 0) {
-            status = PST_NOMEM;
-            break;
-        }
-        status = fn(recovery, path, &leftover);
-        free(path);
-    }
-    closedir(dir);
-    return status;
+    leftover.is_log =
+        text_starts_with(suffix, ".log") && strcmp(suffix + strlen(".log"), leftover.ending) == 0;
+    return recovery->step(recovery, path_join(path, recovery->dir_path, name), &leftover);
 }
 
-static enum pst_status remove_file(const struct swap_recovery *recovery, const char *path)
+/* Runs the step for every entry of the directory until it fails. */
+static enum pst_status each_name(struct swap_recovery *recovery, leftover_fn *step)
 {
-    return recovery->files->unlink(path) == 0 || errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+    recovery->step = step;
+    return folder_each(recovery->dir_path, visit_leftover, recovery);
 }
 
 static enum pst_status remove_unfinished(struct swap_recovery *recovery, const char *path,
@@ -257,13 +231,13 @@ static enum pst_status remove_unfinished(struct swap_recovery *recovery, const c
         leftover->base_offset < recovery->first_cleaned)
         recovery->first_cleaned = leftover->base_offset;
     /* Nothing reads a deleted file, so one that stays does not keep the log closed. */
-    if (strcmp(leftover->ending, DELETED_FILE_SUFFIX) == 0 && remove_file(recovery, path) != PST_OK &&
+    if (strcmp(leftover->ending, DELETED_FILE_SUFFIX) == 0 && file_unlink(recovery->files, path) != PST_OK &&
         recovery->log->env.trash != NULL)
         return trash_add(recovery->log->env.trash, recovery->log->dir, path, 0);
     if (strcmp(leftover->ending, CLEANED_FILE_SUFFIX) != 0 &&
         (strcmp(leftover->ending, ".tmp") != 0 || leftover->base_offset < 0))
         return PST_OK;
-    return remove_file(recovery, path);
+    return file_unlink(recovery->files, path);
 }
 
 /* No CRC covers the offsets in a batch header, but the manifest that was saved for the swap names the first
@@ -296,7 +270,7 @@ static enum pst_status examine_swap_file(struct swap_recovery *recovery, const c
     if (strcmp(leftover->ending, SWAP_FILE_SUFFIX) != 0)
         return PST_OK;
     if (leftover->base_offset >= recovery->first_cleaned)
-        return remove_file(recovery, path);
+        return file_unlink(recovery->files, path);
     recovery->found = true;
     if (!leftover->is_log)
         return PST_OK;
@@ -323,37 +297,29 @@ static enum pst_status remove_replaced(struct swap_recovery *recovery, const cha
                                        const struct leftover *leftover)
 {
     enum pst_status status = PST_OK;
+    char file[PATH_BYTES];
 
     (void)path;
     if (!leftover->is_log || leftover->ending[0] != '\0' || leftover->base_offset < recovery->replaced_from ||
         leftover->base_offset >= recovery->replaced_before)
         return PST_OK;
-    for (unsigned i = 0; i < SEGMENT_FILE_COUNT && status == PST_OK; i++) {
-        char *file = segment_file_path(recovery->dir_path, leftover->base_offset, segment_suffixes[i]);
-
-        status = file == NULL ? PST_NOMEM : remove_file(recovery, file);
-        free(file);
-    }
+    for (unsigned i = 0; i < SEGMENT_FILE_COUNT && status == PST_OK; i++)
+        status = file_unlink(recovery->files, segment_path_to(file, recovery->dir_path, leftover->base_offset,
+                                                              segment_suffixes[i]));
     return status;
 }
 
 static enum pst_status put_in_place(struct swap_recovery *recovery, const char *path,
                                     const struct leftover *leftover)
 {
-    char *to;
-    enum pst_status status = PST_OK;
+    char to[PATH_BYTES];
 
     if (strcmp(leftover->ending, SWAP_FILE_SUFFIX) != 0)
         return PST_OK;
-    to = str_dup(str_of_bytes(path, strlen(path) - strlen(SWAP_FILE_SUFFIX)));
-    if (to == NULL)
-        return PST_NOMEM;
+    path_printf(to, "%.*s", (int)(strlen(path) - strlen(SWAP_FILE_SUFFIX)), path);
     if (leftover->is_log)
         LOG_INFO("log.recovery.compacted", "file=%s", to);
-    if (recovery->files->rename(path, to) != 0)
-        status = pst_status_of_errno(errno);
-    free(to);
-    return status;
+    return file_rename(recovery->files, path, to);
 }
 
 enum pst_status swap_recover(struct log *log)

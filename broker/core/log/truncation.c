@@ -15,7 +15,6 @@
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -151,15 +150,10 @@ static bool switch_tail(struct truncation_plan *plan, bool restart, struct remov
 static enum pst_status put_copy(const struct log *log, const char *copy, int64_t base_offset,
                                 const char *suffix, bool empty)
 {
-    char *to = segment_file_path(log->path, base_offset, suffix);
-    enum pst_status status = to == NULL ? PST_NOMEM : PST_OK;
+    char to[PATH_BYTES];
 
-    if (status == PST_OK && empty && log->env.files->unlink(to) != 0 && errno != ENOENT)
-        status = pst_status_of_errno(errno);
-    else if (status == PST_OK && !empty && log->env.files->rename(copy, to) != 0)
-        status = pst_status_of_errno(errno);
-    free(to);
-    return status;
+    segment_path_to(to, log->path, base_offset, suffix);
+    return empty ? file_unlink(log->env.files, to) : file_rename(log->env.files, copy, to);
 }
 
 /* Removes the segments after the truncated one, or all segments. This is durable before the truncated one

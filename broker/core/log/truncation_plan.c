@@ -3,11 +3,11 @@
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/producer_history.h"
 #include "broker/core/log/summary.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -97,24 +97,19 @@ static enum pst_status copy_kept_txns(const struct segment *from, struct truncat
     struct log *log = plan->log;
     struct txn_index *txns = NULL;
     enum pst_status status;
-    char *path;
+    char path[PATH_BYTES];
 
     if (txn_index_count(from->txns) == 0)
         return PST_OK;
-    path = segment_file_path(log->path, from->base_offset, ".txnindex.tmp");
-    status = path == NULL ? PST_NOMEM : txn_index_copy(from->txns, plan->end, path, &txns);
-    if (status != PST_OK) {
-        free(path);
+    plan->txns_copy = segment_file_path(log->path, from->base_offset, ".txnindex.tmp");
+    status =
+        plan->txns_copy == NULL ? PST_NOMEM : txn_index_copy(from->txns, plan->end, plan->txns_copy, &txns);
+    if (status != PST_OK)
         return status;
-    }
-    plan->txns_copy = path;
     txn_index_close(plan->kept->txns);
     plan->kept->txns = txns;
     /* The existing file begins with the same entries. */
-    path = segment_file_path(log->path, from->base_offset, ".txnindex");
-    status = path == NULL ? PST_NOMEM : txn_index_renamed(txns, path);
-    free(path);
-    return status;
+    return txn_index_renamed(txns, segment_path_to(path, log->path, from->base_offset, ".txnindex"));
 }
 
 static enum pst_status new_kept(struct truncation_plan *plan, int64_t base_offset, int64_t created_ms)
@@ -259,18 +254,15 @@ enum pst_status truncation_copy_bytes(const struct file_ops *files, const struct
 {
     uint8_t *buffer = malloc(COPIED_AT_ONCE);
     enum pst_status status = buffer == NULL ? PST_NOMEM : PST_OK;
-    int64_t at = begin;
 
     if (from != NULL) /* a log that restarts copies nothing */
         segment_note_read(from, begin, end - begin);
-    while (status == PST_OK && at < end) {
-        size_t length = end - at < (int64_t)COPIED_AT_ONCE ? (size_t)(end - at) : COPIED_AT_ONCE;
-        ssize_t got = pread(from->fd, buffer, length, at);
+    for (int64_t at = begin; status == PST_OK && at < end; at += COPIED_AT_ONCE) {
+        size_t length = (size_t)min_i64(end - at, COPIED_AT_ONCE);
 
-        if (got < 0 && errno == EINTR)
-            continue;
-        status = got <= 0 ? PST_IO : file_write_all(files, to, buffer, (size_t)got, at - begin);
-        at += got;
+        status = file_read_exactly(from->fd, buffer, length, at) != PST_OK
+                     ? PST_IO
+                     : file_write_all(files, to, buffer, length, at - begin);
     }
     free(buffer);
     if (status == PST_OK && files->fdatasync(to) != 0)

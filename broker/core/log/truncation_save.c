@@ -105,25 +105,21 @@ static enum pst_status fill_folder(const struct truncation_save *save, const cha
 
     for (unsigned i = save->first_index; i < save->end_index && status == PST_OK; i++) {
         int64_t position = position_in(save, i);
-        char *to;
+        int64_t offset = position > 0 ? save->from_offset : log->segments[i]->base_offset;
+        char to[PATH_BYTES];
 
-        if (!has_bytes_in(save, i))
-            continue;
-        to = segment_file_path(folder, position > 0 ? save->from_offset : log->segments[i]->base_offset,
-                               ".log");
-        status = to == NULL ? PST_NOMEM : save_segment(log, i, position, to);
-        free(to);
+        if (has_bytes_in(save, i))
+            status = save_segment(log, i, position, segment_path_to(to, folder, offset, ".log"));
     }
     return status == PST_OK ? file_sync_dir(log->env.files, folder) : status;
 }
 
 static enum pst_status sync_log_dir(const struct log *log)
 {
-    char *parent = strndup(log->path, (size_t)(strrchr(log->path, '/') - log->path));
-    enum pst_status status = parent == NULL ? PST_NOMEM : file_sync_dir(log->env.files, parent);
+    char parent[PATH_BYTES];
 
-    free(parent);
-    return status;
+    path_printf(parent, "%.*s", (int)(strrchr(log->path, '/') - log->path), log->path);
+    return file_sync_dir(log->env.files, parent);
 }
 
 static enum pst_status write_folder(const struct truncation_save *save, const char *unfinished)

@@ -5,7 +5,6 @@
 #include "common/minmax.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 #define REBUILD_BUFFER_BYTES (256u << 10)
 
@@ -45,26 +44,11 @@ static enum pst_status replay_txn_segment(struct txn_replay *replay, const struc
     return status == PST_EOF ? PST_OK : status == PST_CORRUPT ? PST_INVALID : status;
 }
 
-/* Returns the segment that holds `offset`, with a reference. */
-static struct segment *hold_segment_of(struct log *log, int64_t offset, int64_t *ret_end_offset)
-{
-    struct segment *segment;
-    unsigned index;
-
-    pthread_mutex_lock(&log->state_lock);
-    index = log_segment_index(log, offset);
-    segment = log->segments[index];
-    segment_ref(segment);
-    *ret_end_offset = log_end_of_segment(log, index);
-    pthread_mutex_unlock(&log->state_lock);
-    return segment;
-}
-
 /* Restores the producers at `base_offset` from the newest snapshot and the segments after it. */
 static enum pst_status replay_up_to(struct log *log, struct txn_replay *replay, int64_t base_offset)
 {
     int64_t offset;
-    struct segment *first = hold_segment_of(log, 0, &offset);
+    struct segment *first = log_hold_segment(log, 0, &offset);
     enum pst_status status =
         producer_snapshot_load(replay->producers, log->env.files, log->path, first->base_offset, base_offset,
                                clock_wall_ms(log->env.clock), &replay->from_offset);
@@ -72,7 +56,7 @@ static enum pst_status replay_up_to(struct log *log, struct txn_replay *replay, 
     offset = max_i64(replay->from_offset, first->base_offset);
     segment_unref(first);
     while (status == PST_OK && offset < min_i64(base_offset, log->end_offset)) {
-        struct segment *earlier = hold_segment_of(log, offset, &offset);
+        struct segment *earlier = log_hold_segment(log, offset, &offset);
 
         status = replay_txn_segment(replay, earlier, NULL);
         segment_unref(earlier);
@@ -109,14 +93,15 @@ static enum pst_status fill_txn_index(struct log *log, const struct segment *seg
     return status;
 }
 
-static enum pst_status replace_txn_index(struct log *log, struct segment *segment, const char *path,
-                                         const char *temporary)
+enum pst_status log_rebuild_txn_index(struct log *log, struct segment *segment)
 {
     const struct file_ops *files = log->env.files;
+    char path[PATH_BYTES], temporary[PATH_BYTES];
     struct txn_index *txns;
     enum pst_status status;
 
-    files->unlink(temporary);
+    segment_path_to(path, log->path, segment->base_offset, ".txnindex");
+    files->unlink(path_printf(temporary, "%s.tmp", path));
     status = txn_index_new(files, temporary, &txns);
     if (status != PST_OK)
         return status;
@@ -129,16 +114,4 @@ static enum pst_status replace_txn_index(struct log *log, struct segment *segmen
         return pst_status_of_errno(errno);
     status = txn_index_renamed(segment->txns, path);
     return status == PST_OK ? file_sync_dir(files, log->path) : status;
-}
-
-enum pst_status log_rebuild_txn_index(struct log *log, struct segment *segment)
-{
-    char *path = segment_file_path(log->path, segment->base_offset, ".txnindex");
-    char *temporary = segment_file_path(log->path, segment->base_offset, ".txnindex.tmp");
-    enum pst_status status =
-        path == NULL || temporary == NULL ? PST_NOMEM : replace_txn_index(log, segment, path, temporary);
-
-    free(path);
-    free(temporary);
-    return status;
 }

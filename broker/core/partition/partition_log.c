@@ -6,7 +6,6 @@
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/lookup/lookup.h"
 #include "broker/core/log/lost_end.h"
-#include "broker/core/log/oldest_time.h"
 #include "broker/core/log/repair/lost_start.h"
 #include "broker/core/log/upload/remote_source.h"
 #include "broker/core/partition/partition_internal.h"

@@ -430,17 +430,7 @@ int64_t clean_shutdown_epoch(const char *dir_path)
 
 enum pst_status clean_shutdown_remove(const struct file_ops *files, const char *dir_path)
 {
-    enum pst_status status = PST_OK;
-    char *path;
-
-    if (asprintf(&path, "%s/" CLEAN_SHUTDOWN_FILE, dir_path) < 0)
-        return PST_NOMEM;
-    if (files->unlink(path) == 0)
-        status = file_sync_dir(files, dir_path);
-    else if (errno != ENOENT)
-        status = pst_status_of_errno(errno);
-    free(path);
-    return status;
+    return text_file_remove(files, dir_path, CLEAN_SHUTDOWN_FILE);
 }
 
 enum pst_status clean_shutdown_write(const struct file_ops *files, const char *dir_path, int64_t broker_epoch)

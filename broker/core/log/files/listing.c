@@ -12,15 +12,6 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* Parses "<20 digits>.log", or the same with another suffix. */
-static bool parse_segment_name(const char *name, int64_t *ret_base_offset, const char **ret_suffix)
-{
-    if (strnlen(name, SEGMENT_NAME_LENGTH + 1) <= SEGMENT_NAME_LENGTH || name[0] < '0' || name[0] > '9')
-        return false;
-    *ret_suffix = name + SEGMENT_NAME_LENGTH;
-    return str_parse_i64(str_of_bytes(name, SEGMENT_NAME_LENGTH), ret_base_offset);
-}
-
 /* Sorts by base offset, and a segment before the entries for its indexes. */
 static int by_offset(const void *a, const void *b)
 {
@@ -53,14 +44,12 @@ static enum pst_status note_name(struct segment_listing *listing, size_t *capaci
                                  const char *name)
 {
     struct listed_segment entry = {0};
-    const char *suffix;
+    const char *suffix = segment_name_parse(name, &entry.base_offset);
     struct stat info;
 
     listing->left_over |= listing_unfinished_ending(name)[0] != '\0';
     listing->has_remote_checkpoint |= strcmp(name, REMOTE_CHECKPOINT_FILE) == 0;
     listing->has_unknown_end |= strcmp(name, UNKNOWN_END_FILE) == 0;
-    if (!parse_segment_name(name, &entry.base_offset, &suffix))
-        return PST_OK;
     if (strcmp(suffix, ".snapshot") == 0) {
         listing->has_snapshots = true;
         listing->last_snapshot_offset = max_i64(listing->last_snapshot_offset, entry.base_offset);

@@ -1,10 +1,10 @@
 #include "broker/core/log/files/partition_dirs.h"
 
 #include "broker/core/log/files/partition_metadata.h"
+#include "common/os/folder.h"
 
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #define BATCHED_PARTITIONS_MIN 100u
@@ -56,14 +56,11 @@ static enum pst_status create_unsynced(const struct file_ops *files, const struc
 /* log_open would trust a file that may not be durable. */
 static void remove_metadata(const struct file_ops *files, const struct partition_dir *dirs, unsigned count)
 {
-    for (unsigned i = 0; i < count; i++) {
-        char *path;
+    char path[PATH_BYTES];
 
-        if (!dirs[i].created || asprintf(&path, "%s/" PARTITION_METADATA_FILE, dirs[i].path) < 0)
-            continue;
-        files->unlink(path);
-        free(path);
-    }
+    for (unsigned i = 0; i < count; i++)
+        if (dirs[i].created)
+            files->unlink(path_join(path, dirs[i].path, PARTITION_METADATA_FILE));
 }
 
 void partition_dirs_create(const struct file_ops *files, sync_all_fn *sync, const char *root,

@@ -1,72 +1,50 @@
 /* Writes, finds and removes the snapshot files of producer_state.h. */
 #include "broker/core/log/files/producer_state.h"
+#include "broker/core/log/files/segment.h"
 
-#include <dirent.h>
-#include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#define OFFSET_DIGITS 20u
-#define SUFFIX        ".snapshot"
-
-static char *producer_snapshot_path(const char *dir_path, int64_t offset)
-{
-    char *path;
-
-    if (asprintf(&path, "%s/%020" PRId64 SUFFIX, dir_path, offset) < 0)
-        return NULL;
-    return path;
-}
-
-/* Parses the offset from a name of exactly 20 digits and ".snapshot". Returns false for any other name. */
-static bool parse_producer_snapshot(const char *name, int64_t *ret)
-{
-    if (strspn(name, "0123456789") != OFFSET_DIGITS || strcmp(name + OFFSET_DIGITS, SUFFIX) != 0)
-        return false;
-    return str_parse_i64(str_of_bytes(name, OFFSET_DIGITS), ret);
-}
+#define SUFFIX ".snapshot"
 
 enum pst_status producer_snapshot_write(const struct file_ops *files, const char *dir_path, int64_t offset,
                                         struct str bytes)
 {
-    char *path = producer_snapshot_path(dir_path, offset);
-    enum pst_status status;
+    char path[PATH_BYTES];
 
-    if (path == NULL)
-        return PST_NOMEM;
-    status = file_replace(files, path, bytes);
-    free(path);
-    return status;
+    return file_replace(files, segment_path_to(path, dir_path, offset, SUFFIX), bytes);
 }
 
 bool producer_snapshot_exists(const char *dir_path, int64_t offset)
 {
-    char *path = producer_snapshot_path(dir_path, offset);
-    bool exists = path != NULL && access(path, F_OK) == 0;
+    char path[PATH_BYTES];
 
-    free(path);
-    return exists;
+    return access(segment_path_to(path, dir_path, offset, SUFFIX), F_OK) == 0;
 }
 
-/* Finds the greatest snapshot offset in [offset_min, offset_max], or -1 if there is none. */
-static enum pst_status newest(const char *dir_path, int64_t offset_min, int64_t offset_max, int64_t *ret)
-{
-    DIR *dir = opendir(dir_path);
-    struct dirent *entry;
-    int64_t best = -1;
-    int64_t offset;
+/* A walk through the snapshots in [offset_min, offset_max]. */
+struct snapshot_walk {
+    const struct file_ops *removes_with; /* NULL: the walk only finds the newest */
+    const char *dir_path;
+    int64_t offset_min;
+    int64_t offset_max;
+    int64_t newest;
+};
 
-    if (dir == NULL)
-        return pst_status_of_errno(errno);
-    while ((entry = readdir(dir)) != NULL)
-        if (parse_producer_snapshot(entry->d_name, &offset) && offset >= offset_min && offset <= offset_max &&
-            offset > best)
-            best = offset;
-    closedir(dir);
-    *ret = best;
-    return PST_OK;
+static enum pst_status visit_snapshot(void *arg, const char *name)
+{
+    struct snapshot_walk *walk = arg;
+    char path[PATH_BYTES];
+    int64_t offset = -1;
+
+    if (strcmp(segment_name_parse(name, &offset), SUFFIX) != 0 || offset < walk->offset_min ||
+        offset > walk->offset_max)
+        return PST_OK;
+    if (offset > walk->newest)
+        walk->newest = offset;
+    return walk->removes_with == NULL
+               ? PST_OK
+               : file_unlink(walk->removes_with, path_join(path, walk->dir_path, name));
 }
 
 static enum pst_status load_one(struct producer_state *state, const struct file_ops *files, const char *path,
@@ -83,9 +61,8 @@ static enum pst_status load_one(struct producer_state *state, const struct file_
     if (status != PST_CORRUPT && status != PST_UNSUPPORTED && status != PST_FULL)
         return status;
     /* Remove the unreadable snapshot. An older one and a longer replay give the same state. */
-    if (files->unlink(path) != 0 && errno != ENOENT)
-        return pst_status_of_errno(errno);
-    return PST_CORRUPT;
+    status = file_unlink(files, path);
+    return status == PST_OK ? PST_CORRUPT : status;
 }
 
 enum pst_status producer_snapshot_load(struct producer_state *state, const struct file_ops *files,
@@ -95,24 +72,15 @@ enum pst_status producer_snapshot_load(struct producer_state *state, const struc
     enum pst_status status;
 
     do {
-        int64_t offset = -1;
-        char *path;
+        struct snapshot_walk walk = {NULL, dir_path, offset_min, offset_max, -1};
+        char path[PATH_BYTES];
 
         producer_state_clear(state);
-        status = newest(dir_path, offset_min, offset_max, &offset);
-        if (status != PST_OK)
-            return status;
-        if (offset < 0) {
-            *ret_offset = -1;
-            return PST_OK;
-        }
-        path = producer_snapshot_path(dir_path, offset);
-        if (path == NULL)
-            return PST_NOMEM;
-        status = load_one(state, files, path, now_ms);
-        free(path);
+        status = folder_each(dir_path, visit_snapshot, &walk);
+        if (status == PST_OK && walk.newest >= 0)
+            status = load_one(state, files, segment_path_to(path, dir_path, walk.newest, SUFFIX), now_ms);
         if (status == PST_OK)
-            *ret_offset = offset;
+            *ret_offset = walk.newest;
     } while (status == PST_CORRUPT); /* terminates, because each pass removes a file */
     return status;
 }
@@ -120,25 +88,5 @@ enum pst_status producer_snapshot_load(struct producer_state *state, const struc
 enum pst_status producer_snapshot_remove(const struct file_ops *files, const char *dir_path, int64_t from,
                                          int64_t to)
 {
-    DIR *dir = opendir(dir_path);
-    enum pst_status status = PST_OK;
-    struct dirent *entry;
-    int64_t offset;
-
-    if (dir == NULL)
-        return pst_status_of_errno(errno);
-    while (status == PST_OK && (entry = readdir(dir)) != NULL) {
-        char *path;
-
-        if (!parse_producer_snapshot(entry->d_name, &offset) || offset < from || offset >= to)
-            continue;
-        path = producer_snapshot_path(dir_path, offset);
-        if (path == NULL)
-            status = PST_NOMEM;
-        else if (files->unlink(path) != 0 && errno != ENOENT)
-            status = pst_status_of_errno(errno);
-        free(path);
-    }
-    closedir(dir);
-    return status;
+    return folder_each(dir_path, visit_snapshot, &(struct snapshot_walk){files, dir_path, from, to - 1, -1});
 }

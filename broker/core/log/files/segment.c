@@ -25,13 +25,27 @@ char *segment_file_path(const char *dir_path, int64_t base_offset, const char *s
     return asprintf(&path, "%s/%020" PRId64 "%s", dir_path, base_offset, suffix) < 0 ? NULL : path;
 }
 
-/* Returns the path of one of the segment's files. `ending` differs from the segment's own for a rename. */
-static char *path_beside(const struct segment *segment, const char *suffix, const char *ending)
+const char *segment_path_to(char to[static PATH_BYTES], const char *dir_path, int64_t base_offset,
+                            const char *suffix)
+{
+    return path_printf(to, "%s/%020" PRId64 "%s", dir_path, base_offset, suffix);
+}
+
+const char *segment_name_parse(const char *name, int64_t *ret_offset)
+{
+    if (strspn(name, "0123456789") != SEGMENT_NAME_LENGTH || name[SEGMENT_NAME_LENGTH] != '.')
+        return "";
+    return str_parse_i64(str_of_bytes(name, SEGMENT_NAME_LENGTH), ret_offset) ? name + SEGMENT_NAME_LENGTH
+                                                                              : "";
+}
+
+/* Writes the path of one of the segment's files. `ending` differs from the segment's own for a rename. */
+static const char *path_beside(char to[static PATH_BYTES], const struct segment *segment, const char *suffix,
+                               const char *ending)
 {
     size_t stem = strlen(segment->path) - strlen(".log") - strlen(segment->ending);
-    char *path;
 
-    return asprintf(&path, "%.*s%s%s", (int)stem, segment->path, suffix, ending) < 0 ? NULL : path;
+    return path_printf(to, "%.*s%s%s", (int)stem, segment->path, suffix, ending);
 }
 
 static void segment_free(struct segment *segment)
@@ -105,20 +119,19 @@ static struct segment *segment_new(const struct file_ops *files, const char *dir
 /* A damaged index file stays in place until recovery has rebuilt it. */
 static enum pst_status open_txns(struct segment *segment, bool exists, bool is_new)
 {
-    char *path = path_beside(segment, ".txnindex", segment->ending);
-    enum pst_status status = PST_NOMEM;
     struct txn_index *txns = NULL;
+    enum pst_status status;
+    char path[PATH_BYTES];
 
-    if (path != NULL)
-        status =
-            exists ? txn_index_open(segment->files, path, &txns) : txn_index_new(segment->files, path, &txns);
+    path_beside(path, segment, ".txnindex", segment->ending);
+    status =
+        exists ? txn_index_open(segment->files, path, &txns) : txn_index_new(segment->files, path, &txns);
     if (status == PST_CORRUPT) {
         segment->txns_damaged = !is_new;
         if (is_new) /* a stale file under the new segment's name */
             segment->files->unlink(path);
         status = txn_index_new(segment->files, path, &txns);
     }
-    free(path);
     if (status == PST_OK && segment->size_bytes > 0) /* its file may have been lost */
         txn_index_set_checked(txns, false);
     segment->txns = txns;
@@ -144,12 +157,11 @@ static enum pst_status open_named(const struct file_ops *files, const char *dir_
         return PST_NOMEM;
     if (open_files_get(files, segment->path, flags, &segment->fd) < 0 || fstat(segment->fd, &info) != 0) {
         status = pst_status_of_errno(errno);
-        segment_free(segment);
-        return status;
+    } else {
+        segment->file_used = open_files_clock();
+        set_first_size(segment, info.st_size);
+        status = open_txns(segment, true, (flags & O_CREAT) != 0);
     }
-    segment->file_used = open_files_clock();
-    set_first_size(segment, info.st_size);
-    status = open_txns(segment, true, (flags & O_CREAT) != 0);
     if (status != PST_OK) {
         segment_free(segment);
         return status;
@@ -235,39 +247,34 @@ const char *const segment_suffixes[SEGMENT_FILE_COUNT] = {".index", ".timeindex"
 
 enum pst_status segment_rename(struct segment *segment, const char *ending)
 {
-    for (unsigned i = 0; i < SEGMENT_FILE_COUNT; i++) {
-        char *from = path_beside(segment, segment_suffixes[i], segment->ending);
-        char *to = path_beside(segment, segment_suffixes[i], ending);
-        enum pst_status status = from == NULL || to == NULL ? PST_NOMEM : PST_OK;
-        bool last = i + 1 == SEGMENT_FILE_COUNT;
+    char from[PATH_BYTES], to[PATH_BYTES];
+    char *new_path = strdup(path_beside(to, segment, ".log", ending));
+    enum pst_status status = new_path == NULL ? PST_NOMEM : PST_OK;
 
-        if (status == PST_OK && segment->files->rename(from, to) != 0 && (errno != ENOENT || last))
-            status = pst_status_of_errno(errno);
-        free(from);
-        if (status == PST_OK && last) {
-            free(segment->path);
-            segment->path = to;
-            segment->ending = ending;
-            return PST_OK;
-        }
+    for (unsigned i = 0; i < SEGMENT_FILE_COUNT && status == PST_OK; i++) {
+        status = file_rename(segment->files, path_beside(from, segment, segment_suffixes[i], segment->ending),
+                             path_beside(to, segment, segment_suffixes[i], ending));
+        if (status == PST_NOT_FOUND && i + 1 < SEGMENT_FILE_COUNT) /* only the .log has to exist */
+            status = PST_OK;
         if (status == PST_OK && strcmp(segment_suffixes[i], ".txnindex") == 0)
             status = txn_index_renamed(segment->txns, to);
-        free(to);
-        if (status != PST_OK)
-            return status;
     }
+    if (status != PST_OK) {
+        free(new_path);
+        return status;
+    }
+    free(segment->path);
+    segment->path = new_path;
+    segment->ending = ending;
     return PST_OK;
 }
 
 void segment_remove(struct segment *segment)
 {
-    for (unsigned i = 0; i < SEGMENT_FILE_COUNT; i++) {
-        char *path = path_beside(segment, segment_suffixes[i], segment->ending);
+    char path[PATH_BYTES];
 
-        if (path != NULL)
-            segment->files->unlink(path);
-        free(path);
-    }
+    for (unsigned i = 0; i < SEGMENT_FILE_COUNT; i++)
+        segment->files->unlink(path_beside(path, segment, segment_suffixes[i], segment->ending));
 }
 
 static void add_offset_entry(struct segment *segment, int64_t offset, int64_t position)
@@ -427,30 +434,14 @@ bool segment_ends_in_zeros(const struct segment *segment, int64_t position)
 
     if (segment_ready(segment) != PST_OK)
         return false;
-    while (position < segment->size_bytes) {
-        int64_t left = segment->size_bytes - position;
-        ssize_t got =
-            pread(segment->fd, bytes, left < (int64_t)sizeof bytes ? (size_t)left : sizeof bytes, position);
+    for (; position < segment->size_bytes; position += (int64_t)sizeof bytes) {
+        size_t length = (size_t)min_i64(segment->size_bytes - position, sizeof bytes);
 
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0 || bytes[0] != 0 || memcmp(bytes, bytes + 1, (size_t)got - 1) != 0)
+        if (file_read_exactly(segment->fd, bytes, length, position) != PST_OK || bytes[0] != 0 ||
+            memcmp(bytes, bytes + 1, length - 1) != 0)
             return false;
-        position += got;
     }
     return true;
-}
-
-#define INDEX_UNFINISHED_SUFFIX ".tmp"
-
-static enum pst_status make_empty(const struct segment *segment, const char *path)
-{
-    int fd = segment->files->open(path, O_WRONLY | O_CREAT | O_TRUNC, 0644);
-
-    if (fd < 0)
-        return pst_status_of_errno(errno);
-    segment->files->close(fd);
-    return PST_OK;
 }
 
 /* Writes a temporary file and renames it, because a partial index would pass for a complete one. */
@@ -458,55 +449,42 @@ static enum pst_status write_index(const struct segment *segment, const char *su
                                    size_t length)
 {
     const struct file_ops *files = segment->files;
-    char *path = path_beside(segment, suffix, segment->ending);
-    char *temporary = NULL;
-    enum pst_status status = PST_NOMEM;
+    char path[PATH_BYTES], temporary[PATH_BYTES];
+    enum pst_status status;
     int fd;
 
-    if (path != NULL && length == 0) { /* an empty index needs neither a rename nor a sync */
-        status = make_empty(segment, path);
-        goto done;
-    }
-    if (path == NULL || asprintf(&temporary, "%s" INDEX_UNFINISHED_SUFFIX, path) < 0)
-        goto done;
-    fd = files->open(temporary, O_WRONLY | O_CREAT | O_TRUNC, 0644);
-    if (fd < 0) {
-        status = pst_status_of_errno(errno);
-        goto done;
+    path_printf(temporary, "%s.tmp", path_beside(path, segment, suffix, segment->ending));
+    fd = files->open(length == 0 ? path : temporary, O_WRONLY | O_CREAT | O_TRUNC, 0644);
+    if (fd < 0)
+        return pst_status_of_errno(errno);
+    if (length == 0) { /* an empty index needs neither a rename nor a sync */
+        files->close(fd);
+        return PST_OK;
     }
     status = file_write_all(files, fd, bytes, length, 0);
     if (status == PST_OK && files->fdatasync(fd) != 0)
         status = pst_status_of_errno(errno);
     files->close(fd);
-    if (status == PST_OK && files->rename(temporary, path) != 0)
-        status = pst_status_of_errno(errno);
+    if (status == PST_OK)
+        status = file_rename(files, temporary, path);
     if (status != PST_OK)
         files->unlink(temporary);
-
-done:
-    free(temporary);
-    free(path);
     return status;
 }
 
 bool segment_has_index(const struct segment *segment)
 {
-    char *path = path_beside(segment, ".index", segment->ending);
-    bool has = path != NULL && access(path, F_OK) == 0;
+    char path[PATH_BYTES];
 
-    free(path);
-    return has;
+    return access(path_beside(path, segment, ".index", segment->ending), F_OK) == 0;
 }
 
 void segment_remove_indexes(const struct segment *segment)
 {
-    for (unsigned i = 0; i < 2; i++) {
-        char *path = path_beside(segment, i == 0 ? ".index" : ".timeindex", segment->ending);
+    char path[PATH_BYTES];
 
-        if (path != NULL)
-            segment->files->unlink(path);
-        free(path);
-    }
+    segment->files->unlink(path_beside(path, segment, ".index", segment->ending));
+    segment->files->unlink(path_beside(path, segment, ".timeindex", segment->ending));
 }
 
 static struct segment_summary summary_of_indexes(const struct segment *segment)
@@ -603,15 +581,12 @@ void segment_move_txns(struct segment *to, struct segment *from)
 static enum pst_status read_index(const struct segment *segment, const char *suffix, size_t entry_bytes,
                                   void **ret, uint32_t *ret_count)
 {
-    char *path = path_beside(segment, suffix, segment->ending);
-    enum pst_status status;
+    char path[PATH_BYTES];
     char *bytes;
     size_t length;
+    enum pst_status status =
+        file_read_all(path_beside(path, segment, suffix, segment->ending), INDEX_BYTES_MAX, &bytes, &length);
 
-    if (path == NULL)
-        return PST_NOMEM;
-    status = file_read_all(path, INDEX_BYTES_MAX, &bytes, &length);
-    free(path);
     if (status != PST_OK)
         return status == PST_NOMEM ? status : PST_CORRUPT; /* an index on a bad sector is rebuilt too */
     if (length % entry_bytes != 0) {
@@ -743,15 +718,11 @@ static int64_t read_time_entry(int fd, off_t position)
 int64_t segment_stored_timestamp(const struct segment *segment)
 {
     const off_t entry_bytes = sizeof(struct time_index_entry);
-    char *path = path_beside(segment, ".timeindex", segment->ending);
+    char path[PATH_BYTES];
+    int fd = segment->files->open(path_beside(path, segment, ".timeindex", segment->ending), O_RDONLY, 0);
     int64_t timestamp_ms = NO_TIMESTAMP;
     struct stat info;
-    int fd;
 
-    if (path == NULL)
-        return NO_TIMESTAMP;
-    fd = segment->files->open(path, O_RDONLY, 0);
-    free(path);
     if (fd < 0)
         return NO_TIMESTAMP;
     if (fstat(fd, &info) == 0 && info.st_size % entry_bytes == 0)

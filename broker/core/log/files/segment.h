@@ -10,7 +10,7 @@
 #include "broker/core/log/files/open_files.h"
 #include "broker/core/log/files/txn_index.h"
 #include "common/bytes.h"
-#include "common/os/file_ops.h"
+#include "common/os/folder.h"
 #include "common/os/intact_ranges.h"
 #include "common/status.h"
 
@@ -143,6 +143,12 @@ extern const char *const segment_suffixes[SEGMENT_FILE_COUNT];
 
 /* Returns a malloc'ed path such as "…/00000000000000000042.log", with the given suffix. */
 char *segment_file_path(const char *dir_path, int64_t base_offset, const char *suffix);
+
+/* Writes such a path to `to`, and returns it. */
+const char *segment_path_to(char to[static PATH_BYTES], const char *dir_path, int64_t base_offset,
+                            const char *suffix);
+/* Returns the suffix of a name that begins with an offset of 20 digits, and "" for any other name. */
+const char *segment_name_parse(const char *name, int64_t *ret_offset);
 
 /* Opens the .log file, or with `create` creates it. The indexes count as loaded only if the file is empty. */
 MUST_CHECK enum pst_status segment_open(const struct file_ops *files, const char *dir_path,

@@ -5,6 +5,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/trash.h"
 #include "common/bytes.h"
+#include "common/os/folder.h"
 #include "common/os/logger.h"
 
 #include <dirent.h>
@@ -20,15 +21,9 @@
 
 static int move_entry(const struct file_ops *files, const char *from, const char *to, const char *name)
 {
-    char old_path[PATH_MAX];
-    char new_path[PATH_MAX];
+    char old_path[PATH_BYTES], new_path[PATH_BYTES];
 
-    if (snprintf(old_path, sizeof old_path, "%s/%s", from, name) >= (int)sizeof old_path ||
-        snprintf(new_path, sizeof new_path, "%s/%s", to, name) >= (int)sizeof new_path) {
-        errno = ENAMETOOLONG;
-        return -1;
-    }
-    return files->rename(old_path, new_path);
+    return files->rename(path_join(old_path, from, name), path_join(new_path, to, name));
 }
 
 static int moves_first(const struct dirent *entry)

@@ -1,6 +1,7 @@
 #include "broker/core/log/files/sync_batch.h"
 
 #include "common/list.h"
+#include "common/os/folder.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -95,9 +96,8 @@ void sync_batch_leave(void)
 
 static enum pst_status make_change(const struct sync_batch *batch, const struct change *change)
 {
-    if (change->to != NULL)
-        return batch->files->rename(change->from, change->to) == 0 ? PST_OK : pst_status_of_errno(errno);
-    return batch->files->unlink(change->from) == 0 || errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+    return change->to != NULL ? file_rename(batch->files, change->from, change->to)
+                              : file_unlink(batch->files, change->from);
 }
 
 enum pst_status sync_batch_finish(struct sync_batch *batch, sync_all_fn *sync, int fd)

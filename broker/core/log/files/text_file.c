@@ -1,9 +1,8 @@
 #include "broker/core/log/files/text_file.h"
+#include "common/os/folder.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -11,26 +10,18 @@
 
 enum pst_status text_file_find(const char *dir_path, const char *name)
 {
-    enum pst_status status;
-    char *path;
+    char path[PATH_BYTES];
 
-    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
-        return PST_NOMEM;
-    status = access(path, F_OK) == 0 ? PST_OK : PST_NOT_FOUND;
-    free(path);
-    return status;
+    return access(path_join(path, dir_path, name), F_OK) == 0 ? PST_OK : PST_NOT_FOUND;
 }
 
 enum pst_status text_file_load(const char *dir_path, const char *name, size_t length_max, char **ret_content,
                                size_t *ret_length, const char **ret_reason)
 {
-    enum pst_status status;
-    char *path;
+    char path[PATH_BYTES];
+    enum pst_status status =
+        file_read_all(path_join(path, dir_path, name), length_max, ret_content, ret_length);
 
-    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
-        return PST_NOMEM;
-    status = file_read_all(path, length_max, ret_content, ret_length);
-    free(path);
     if (status != PST_FULL)
         return status;
     if (ret_reason != NULL)
@@ -53,15 +44,10 @@ enum pst_status text_file_save(const struct file_ops *files, const char *dir_pat
                                struct buf *text)
 {
     enum pst_status status = text->status;
-    char *path = NULL;
+    char path[PATH_BYTES];
 
-    if (status == PST_OK && asprintf(&path, "%s/%s", dir_path, name) < 0) {
-        path = NULL;
-        status = PST_NOMEM;
-    }
     if (status == PST_OK)
-        status = file_replace(files, path, buf_view(text));
-    free(path);
+        status = file_replace(files, path_join(path, dir_path, name), buf_view(text));
     text_file_free(text);
     return status;
 }
@@ -83,29 +69,17 @@ static enum pst_status overwrite_text_file(const struct file_ops *files, const c
 enum pst_status text_file_force(const struct file_ops *files, const char *dir_path, const char *name,
                                 struct str text)
 {
-    enum pst_status status;
-    char *path;
+    char path[PATH_BYTES];
+    enum pst_status status = file_replace(files, path_join(path, dir_path, name), text);
 
-    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
-        return PST_NOMEM;
-    status = file_replace(files, path, text);
-    if (status == PST_NOSPACE)
-        status = overwrite_text_file(files, path, text);
-    free(path);
-    return status;
+    return status == PST_NOSPACE ? overwrite_text_file(files, path, text) : status;
 }
 
 enum pst_status text_file_remove(const struct file_ops *files, const char *dir_path, const char *name)
 {
-    enum pst_status status;
-    char *path;
+    char path[PATH_BYTES];
 
-    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
-        return PST_NOMEM;
-    if (files->unlink(path) == 0)
-        status = file_sync_dir(files, dir_path);
-    else
-        status = errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
-    free(path);
-    return status;
+    if (files->unlink(path_join(path, dir_path, name)) == 0)
+        return file_sync_dir(files, dir_path);
+    return errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
 }

@@ -6,7 +6,7 @@
 #include "common/os/file_ops.h"
 #include "common/status.h"
 
-/* Returns PST_OK if the file exists, PST_NOT_FOUND if not, or PST_NOMEM. */
+/* Returns PST_OK if the file exists, and PST_NOT_FOUND if not. */
 MUST_CHECK enum pst_status text_file_find(const char *dir_path, const char *name);
 
 /* On success the caller frees *ret_content. Returns PST_NOT_FOUND if there is no file, and PST_CORRUPT if

@@ -5,9 +5,6 @@
 #include "common/os/logger.h"
 #include "protocol/record_stream.h"
 
-#include <dirent.h>
-#include <stdlib.h>
-
 #define STEP_BYTES          (32u << 20) /* of the log; a step delays the partition's deletion and other logs */
 #define STEP_INFLATED_BYTES (128u << 20) /* after decompression; the last batch may go beyond it */
 #define INDEX_RETRY_US      INT64_C(10000000)
@@ -144,28 +141,18 @@ static bool has_segment_at(struct log *log, int64_t base_offset)
     return found;
 }
 
-/* Removes all index files, or those whose segment is gone: Kafka deletes segments and leaves these files. */
-static void remove_key_indexes(struct log *log, bool removes_all)
+/* Removes a key index if the topic has none, or its segment is gone: Kafka deletes segments and leaves these
+ * files. */
+static enum pst_status remove_unused_key_index(void *arg, const char *name)
 {
-    DIR *dir = opendir(log->path);
-    const struct dirent *entry;
-    int64_t base_offset;
+    struct log *log = arg;
+    char path[PATH_BYTES];
+    int64_t base_offset = -1;
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
-        char *path;
-
-        if (strlen(entry->d_name) <= SEGMENT_NAME_LENGTH ||
-            strcmp(entry->d_name + SEGMENT_NAME_LENGTH, KEY_INDEX_SUFFIX) != 0 ||
-            !str_parse_i64(str_of_bytes(entry->d_name, SEGMENT_NAME_LENGTH), &base_offset) ||
-            (!removes_all && has_segment_at(log, base_offset)))
-            continue;
-        path = segment_file_path(log->path, base_offset, KEY_INDEX_SUFFIX);
-        if (path != NULL)
-            (void)log->env.files->unlink(path);
-        free(path);
-    }
-    if (dir != NULL)
-        closedir(dir);
+    if (strcmp(segment_name_parse(name, &base_offset), KEY_INDEX_SUFFIX) == 0 &&
+        (log->keys.fields_hash == 0 || !has_segment_at(log, base_offset)))
+        file_unlink(log->env.files, path_join(path, log->path, name));
+    return PST_OK;
 }
 
 /* Starts again at the first segment if the setting or the segments have changed. Indexes that are still
@@ -179,8 +166,8 @@ static void restart_indexing_if_due(struct log *log, struct str fields)
 
     if (!has_gaps && fields_hash == keys->fields_hash && truncations == keys->truncations)
         return;
-    remove_key_indexes(log, fields_hash == 0);
     keys->fields_hash = fields_hash;
+    folder_each(log->path, remove_unused_key_index, log);
     keys->truncations = truncations;
     keys->segment_offset = 0;
     keys->target_offset = 0;

@@ -3,10 +3,9 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 
-#include <limits.h>
 #include <stdlib.h>
 
-#define CLOSED_AT_ONCE  32u /* segments per log */
+#define LISTED_AT_ONCE  32u /* segments per log */
 #define FLUSHED_AT_ONCE 32u /* logs flushed in turn while other threads wait */
 
 static int by_use(const void *a, const void *b)
@@ -18,39 +17,6 @@ static int by_use(const void *a, const void *b)
 }
 
 /* ---- one log ---- */
-
-/* Closes the files of unreferenced segments that are durable and were not used after
- * `used_until`. Most logs have only a few open; any beyond CLOSED_AT_ONCE wait for the next pass. */
-static unsigned close_durable(struct log *log, struct end_sample synced, uint64_t used_until)
-{
-    int fds[CLOSED_AT_ONCE][SEGMENT_OPEN_FILES];
-    /* If the lock is taken, the active segment is in use. */
-    bool active_too = pthread_mutex_trylock(&log->append_lock) == 0;
-    unsigned count = 0;
-    int64_t durable_end;
-
-    pthread_mutex_lock(&log->state_lock);
-    durable_end = log->recovery_point;
-    if (synced.truncations == log->truncations && synced.end > durable_end)
-        durable_end = synced.end;
-    for (unsigned i = 0; i < log->segment_count && count < CLOSED_AT_ONCE; i++) {
-        struct segment *segment = log->segments[i];
-        bool active = i + 1 == log->segment_count;
-
-        if (!segment_is_open(segment) || segment->file_used > used_until || segment->references > 1 ||
-            log_end_of_segment(log, i) > durable_end || (active && !active_too))
-            continue;
-        if (active)
-            atomic_store_explicit(&log->active_closed, true, memory_order_relaxed);
-        segment_take_files(segment, fds[count++]);
-    }
-    pthread_mutex_unlock(&log->state_lock);
-    for (unsigned i = 0; i < count * SEGMENT_OPEN_FILES; i++)
-        open_files_finish(log->env.files, fds[i / SEGMENT_OPEN_FILES][i % SEGMENT_OPEN_FILES]);
-    if (active_too)
-        pthread_mutex_unlock(&log->append_lock);
-    return count;
-}
 
 static struct end_sample sample_end(struct log *log)
 {
@@ -64,8 +30,8 @@ static struct end_sample sample_end(struct log *log)
 
 static bool has_unused_file(struct log *log, uint64_t used_until)
 {
-    uint64_t used[CLOSED_AT_ONCE];
-    unsigned count = log_list_files(log, used, CLOSED_AT_ONCE);
+    uint64_t used[LISTED_AT_ONCE];
+    unsigned count = log_list_files(log, used, LISTED_AT_ONCE);
 
     while (count > 0 && used[count - 1] > used_until)
         count--;
@@ -94,7 +60,9 @@ static void close_durable_ones(struct files_pass *pass)
 {
     for (size_t i = 0; i < pass->count && pass->surplus > 0; i++) {
         const struct manager_log *entry = pass->entries[i];
-        unsigned closed = close_durable(entry->log, entry->synced, pass->used_until);
+        bool has_unsynced;
+        unsigned closed = log_close_synced_files(entry->log, pass->used_until, entry->synced.end,
+                                                 entry->synced.truncations, &has_unsynced);
 
         pass->surplus -= closed < pass->surplus ? closed : pass->surplus;
     }
@@ -196,5 +164,5 @@ void log_manager_bound_files(void *arg)
 void log_close_files_if_crowded(struct log *log)
 {
     if (open_files_count() > open_files_max() / 2)
-        log_close_files(log, UINT64_MAX, UINT_MAX);
+        log_close_files(log);
 }

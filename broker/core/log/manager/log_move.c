@@ -2,6 +2,7 @@
 
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/key_index.h"
+#include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/files/summary_file.h"
 #include "broker/core/log/files/trash.h"
@@ -10,7 +11,6 @@
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -132,15 +132,11 @@ void log_move_forget(struct log_move *move)
 void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, const char *path)
 {
     const struct log_env *env = &manager->env;
-    char *trash_path;
+    char trash_path[PATH_BYTES];
 
-    if (asprintf(&trash_path, "%.*s" DELETED_DIR_SUFFIX, (int)(strlen(path) - strlen(FUTURE_DIR_SUFFIX)),
-                 path) < 0)
-        trash_path = NULL;
-    if (trash_path == NULL || env->files->rename(path, trash_path) != 0 ||
-        trash_add(env->trash, dir, trash_path, 0) != PST_OK)
+    path_printf(trash_path, "%.*s" DELETED_DIR_SUFFIX, (int)(strlen(path) - strlen(FUTURE_DIR_SUFFIX)), path);
+    if (env->files->rename(path, trash_path) != 0 || trash_add(env->trash, dir, trash_path, 0) != PST_OK)
         log_manager_report(manager, dir, "an unfinished copy stays until the next start");
-    free(trash_path);
 }
 
 void log_move_free(struct log_move *move, bool go_on_later)
@@ -186,22 +182,19 @@ static enum pst_status copy_bytes(struct log_move *move, int from_fd, int to_fd,
     if (move->buffer == NULL && (move->buffer = malloc(COPY_BYTES)) == NULL)
         return PST_NOMEM;
     while (at < end) {
-        size_t length = end - at < (int64_t)COPY_BYTES ? (size_t)(end - at) : COPY_BYTES;
-        ssize_t got = pread(from_fd, move->buffer, length, at);
-        enum pst_status status;
+        int64_t length = min_i64(end - at, COPY_BYTES);
+        enum pst_status status = file_read_exactly(from_fd, move->buffer, (size_t)length, at);
 
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0)
-            return got < 0 ? PST_IO : PST_TRUNCATED;
-        status = file_write_all(files, to_fd, move->buffer, (size_t)got, at);
+        if (status != PST_OK)
+            return status == PST_CORRUPT ? PST_TRUNCATED : status;
+        status = file_write_all(files, to_fd, move->buffer, (size_t)length, at);
         if (status != PST_OK)
             return write_failed(move, status);
-        (void)files->sync_range(to_fd, at, got); /* starts writeback, to shorten the later sync */
-        at += got;
-        move->copied_bytes += got;
+        (void)files->sync_range(to_fd, at, length); /* starts writeback, to shorten the later sync */
+        at += length;
+        move->copied_bytes += length;
         if (move->copied != NULL)
-            move->copied(move->copied_arg, (uint64_t)got);
+            move->copied(move->copied_arg, (uint64_t)length);
         if (move->stopping)
             return PST_AGAIN;
     }
@@ -215,13 +208,9 @@ static enum pst_status copy_file(struct log_move *move, int from_fd, const char 
 {
     const struct file_ops *files = move->manager->env.files;
     enum pst_status status = PST_OK;
-    char *path;
-    int fd;
+    char path[PATH_BYTES];
+    int fd = files->open(path_join(path, move->copy_path, name), O_RDWR | O_CREAT, 0644);
 
-    if (asprintf(&path, "%s/%s", move->copy_path, name) < 0)
-        return PST_NOMEM;
-    fd = files->open(path, O_RDWR | O_CREAT, 0644);
-    free(path);
     if (fd < 0)
         return write_failed(move, pst_status_of_errno(errno));
     if (files->ftruncate(fd, keep_bytes) != 0)
@@ -237,16 +226,10 @@ static enum pst_status copy_file(struct log_move *move, int from_fd, const char 
 /* Returns -1 if there is no such file. */
 static int64_t moved_file_size(const char *dir, const char *name)
 {
+    char path[PATH_BYTES];
     struct stat info;
-    int64_t size = -1;
-    char *path;
 
-    if (asprintf(&path, "%s/%s", dir, name) < 0)
-        return -1;
-    if (stat(path, &info) == 0 && S_ISREG(info.st_mode))
-        size = info.st_size;
-    free(path);
-    return size;
+    return stat(path_join(path, dir, name), &info) == 0 && S_ISREG(info.st_mode) ? info.st_size : -1;
 }
 
 /* Brings one file of the copy up to date. A .log only grows, and the files of a sealed segment do not
@@ -257,17 +240,14 @@ static enum pst_status copy_named(struct log_move *move, const char *name, bool 
     int64_t have = moved_file_size(move->copy_path, name);
     int64_t keep = 0;
     enum pst_status status;
-    char *path;
+    char path[PATH_BYTES];
     int fd;
 
     if (size < 0 || (sealed && size == have))
         return PST_OK;
     if (text_ends_with(name, ".log") && have > 0)
         keep = min_i64(have, size);
-    if (asprintf(&path, "%s/%s", move->old_path, name) < 0)
-        return PST_NOMEM;
-    fd = move->manager->env.files->open(path, O_RDONLY, 0);
-    free(path);
+    fd = move->manager->env.files->open(path_join(path, move->old_path, name), O_RDONLY, 0);
     if (fd < 0)
         return errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
     status = copy_file(move, fd, name, keep, size);
@@ -296,9 +276,7 @@ static struct part *list_parts(struct log *log, unsigned *ret_count)
         struct segment *segment = log->segments[i];
 
         segment_ref(segment);
-        parts[i] =
-            (struct part){segment, segment->size_bytes,
-                          i + 1 < count ? log->segments[i + 1]->base_offset : log->end_offset, i + 1 < count};
+        parts[i] = (struct part){segment, segment->size_bytes, log_end_of_segment(log, i), i + 1 < count};
     }
     pthread_mutex_unlock(&log->state_lock);
     *ret_count = count;
@@ -343,35 +321,21 @@ static enum pst_status copy_part(struct log_move *move, const struct part *part)
     return status;
 }
 
-/* Empties the copy after a truncation, because its files may hold truncated records. */
-static enum pst_status begin_copy_again(struct log_move *move)
+static enum pst_status remove_from_copy(void *arg, const char *name)
 {
-    DIR *listing = opendir(move->copy_path);
-    enum pst_status status = listing == NULL ? PST_IO : PST_OK;
-    const struct dirent *entry;
-    char *path;
+    const struct log_move *move = arg;
+    char path[PATH_BYTES];
 
-    while (status == PST_OK && (entry = readdir(listing)) != NULL) {
-        if (entry->d_name[0] == '.')
-            continue;
-        if (asprintf(&path, "%s/%s", move->copy_path, entry->d_name) < 0) {
-            status = PST_NOMEM;
-            break;
-        }
-        if (move->manager->env.files->unlink(path) != 0)
-            status = pst_status_of_errno(errno);
-        free(path);
-    }
-    if (listing != NULL)
-        closedir(listing);
-    return status;
+    return name[0] == '.' ? PST_OK
+                          : file_unlink(move->manager->env.files, path_join(path, move->copy_path, name));
 }
 
-/* Copies what was added since the last pass. */
+/* Copies what was added since the last pass. After a truncation it begins again with an empty copy. */
 static enum pst_status copy_pass(struct log_move *move)
 {
     unsigned truncations = move->log->truncations;
-    enum pst_status status = truncations == move->truncations ? PST_OK : begin_copy_again(move);
+    enum pst_status status =
+        truncations == move->truncations ? PST_OK : folder_each(move->copy_path, remove_from_copy, move);
     struct part *parts;
     unsigned count;
 
@@ -445,56 +409,24 @@ enum pst_status log_move_copy(struct log_move *move, void (*copied)(void *arg, u
 
 /* ---- the switch ---- */
 
-static int64_t base_offset_of(const char *name)
+/* Appends wait for this copy, so it leaves out key indexes, which are large and are built again. */
+static enum pst_status copy_rest(void *arg, const char *name)
 {
-    return name[0] >= '0' && name[0] <= '9' ? strtoll(name, NULL, 10) : INT64_MAX;
+    struct log_move *move = arg;
+    int64_t base_offset = INT64_MAX;
+
+    if (name[0] == '.' || listing_unfinished_ending(name)[0] != '\0' ||
+        strcmp(segment_name_parse(name, &base_offset), KEY_INDEX_SUFFIX) == 0)
+        return PST_OK;
+    return copy_named(move, name, base_offset < log_active(move->log)->base_offset);
 }
 
-static bool is_temporary_file(const char *name)
+/* Removes a copied file that retention has deleted since. */
+static enum pst_status remove_surplus(void *arg, const char *name)
 {
-    return name[0] == '.' || text_ends_with(name, DELETED_FILE_SUFFIX) ||
-           text_ends_with(name, CLEANED_FILE_SUFFIX) || text_ends_with(name, SWAP_FILE_SUFFIX) ||
-           text_ends_with(name, ".tmp");
-}
+    struct log_move *move = arg;
 
-static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
-{
-    DIR *listing = opendir(move->old_path);
-    enum pst_status status = listing == NULL ? PST_IO : PST_OK;
-    const struct dirent *entry;
-
-    while (status == PST_OK && (entry = readdir(listing)) != NULL)
-        /* appends wait for this copy, and key indexes are large and are built again */
-        if (!is_temporary_file(entry->d_name) && !text_ends_with(entry->d_name, KEY_INDEX_SUFFIX))
-            status = copy_named(move, entry->d_name, base_offset_of(entry->d_name) < active_base);
-    if (listing != NULL)
-        closedir(listing);
-    return status;
-}
-
-/* Removes the copied files that retention has deleted since. */
-static enum pst_status remove_surplus(struct log_move *move)
-{
-    const struct file_ops *files = move->manager->env.files;
-    DIR *listing = opendir(move->copy_path);
-    enum pst_status status = listing == NULL ? PST_IO : PST_OK;
-    const struct dirent *entry;
-    char *path;
-
-    while (status == PST_OK && (entry = readdir(listing)) != NULL) {
-        if (entry->d_name[0] == '.' || moved_file_size(move->old_path, entry->d_name) >= 0)
-            continue;
-        if (asprintf(&path, "%s/%s", move->copy_path, entry->d_name) < 0) {
-            status = PST_NOMEM;
-            break;
-        }
-        if (files->unlink(path) != 0)
-            status = pst_status_of_errno(errno);
-        free(path);
-    }
-    if (listing != NULL)
-        closedir(listing);
-    return status == PST_OK ? file_sync_dir(files, move->copy_path) : status;
+    return moved_file_size(move->old_path, name) >= 0 ? PST_OK : remove_from_copy(move, name);
 }
 
 /* The commit point: the metadata already names the destination. Both directories hold the same records
@@ -535,14 +467,16 @@ static enum pst_status open_copy(struct log_move *move, const struct uuid *topic
                                   .log_start_checkpoint = offsets.local_start,
                                   .cleaner_checkpoint = log_cleaned_offset(move->log),
                                   .leader_epoch = leader_epoch};
-    enum pst_status status = copy_rest(move, log_active(move->log)->base_offset);
+    enum pst_status status = folder_each(move->old_path, copy_rest, move);
 
     if (status == PST_OK)
         status = copy_named(move, MANIFEST_FILE, false);
     if (status == PST_OK)
         status = copy_named(move, SUMMARY_FILE, false);
     if (status == PST_OK)
-        status = remove_surplus(move);
+        status = folder_each(move->copy_path, remove_surplus, move);
+    if (status == PST_OK)
+        status = file_sync_dir(move->manager->env.files, move->copy_path);
     if (status == PST_OK)
         status = take_name(move);
     if (status != PST_OK)

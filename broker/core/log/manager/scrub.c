@@ -7,11 +7,11 @@
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/manager/log_visits.h"
 #include "common/minmax.h"
+#include "common/os/folder.h"
 #include "common/os/logger.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #define SCRUB_CHECKPOINT_FILE "scrub-offset-checkpoint"
 #define SCRUB_START_MS        10000 /* lets a starting broker catch up first */
@@ -24,16 +24,9 @@
 
 static int64_t checkpoint_time_ms(const char *dir_path, int64_t now_ms)
 {
-    int64_t time_ms = now_ms;
-    struct stat info;
-    char *path;
+    char path[PATH_BYTES];
 
-    if (asprintf(&path, "%s/" SCRUB_CHECKPOINT_FILE, dir_path) < 0)
-        return now_ms;
-    if (stat(path, &info) == 0)
-        time_ms = (int64_t)info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
-    free(path);
-    return min_i64(time_ms, now_ms);
+    return min_i64(file_modified_ms(path_join(path, dir_path, SCRUB_CHECKPOINT_FILE)), now_ms);
 }
 
 static void move_scrub_to(struct dir_scrub *scrub, struct str topic, int32_t partition, int64_t offset)

@@ -398,7 +398,7 @@ static void an_unused_file_is_closed_once_it_is_on_disk(void **state)
     assert_int_equal(log_fixture_read_all(&fixture), 60);
     workers_drain(fixture.workers); /* the seal jobs need the files */
     assert_int_equal(log_fixture_read(fixture.log, 0, 60, 400, &slice), PST_OK);
-    log_close_files(fixture.log, UINT64_MAX, UINT_MAX);
+    log_close_files(fixture.log);
     assert_int_equal(open_files_count(), before + 1); /* the slice's file */
     assert_int_equal(log_offsets(fixture.log).recovery_point, 60);
     assert_int_equal(log_raise_start(fixture.log, 30, &start), PST_OK);
@@ -804,7 +804,7 @@ static void transaction_indexes_are_closed_like_segments(void **state)
     assert_int_equal(open_files_count(), before);
     expect_one_aborted(&fixture);
     assert_int_equal(open_files_count(), before + 1);
-    log_close_files(fixture.log, UINT64_MAX, UINT_MAX);
+    log_close_files(fixture.log);
     assert_int_equal(open_files_count(), before);
     expect_one_aborted(&fixture);
     log_fixture_free(&fixture);

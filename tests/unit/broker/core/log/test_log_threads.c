@@ -108,7 +108,7 @@ static void *maintain(void *arg)
         log_retain(log);
         log_tick(log);
         if (shared->closing)
-            log_close_files(log, UINT64_MAX, UINT_MAX);
+            log_close_files(log);
         compact(log);
         if (log_raise_start(log, log_offsets(log).high_watermark / 2, &start) != PST_OK)
             abort();

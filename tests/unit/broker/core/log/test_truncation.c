@@ -321,7 +321,7 @@ static void *maintain(void *arg)
             abort();
         log_retain(log);
         log_tick(log);
-        log_close_files(log, UINT64_MAX, UINT_MAX);
+        log_close_files(log);
         manual_clock_advance_ms(&busy->fixture.clock, 300);
         usleep(300);
     }

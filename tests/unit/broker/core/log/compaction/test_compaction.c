@@ -516,7 +516,7 @@ static void a_segment_that_was_removed_is_damage_like_any_other(void **state)
     put(&fixture, "a=2 b=2");
     roll(&fixture);
     workers_drain(fixture.workers);
-    log_close_files(fixture.log, UINT64_MAX, UINT_MAX);
+    log_close_files(fixture.log);
     assert_int_equal(unlink(path_in(fixture.path, "00000000000000000000.log")), 0);
     assert_int_equal(compact_with(&fixture, &usual),
                      PST_CORRUPT); /* otherwise the cleaner would retry this log forever */

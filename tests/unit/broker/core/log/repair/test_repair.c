@@ -211,7 +211,7 @@ static void a_missing_or_short_file_is_filled_again(void **state)
     assert_true(segment_is_healthy());
     log_fixture_close(&fixture);
     log_fixture_open(&fixture, true, BATCHES * RECORDS);
-    log_close_files(fixture.log, UINT64_MAX, 10);
+    log_close_files(fixture.log);
     assert_int_equal(unlink(segment_path), 0);
     assert_int_equal(repair_at(0).first, 0);
     assert_true(segment_is_healthy());
