@@ -98,9 +98,9 @@ struct copy {
     size_t bytes;
 };
 
-static void copy_to_mapping(void *context)
+void mapped_store(void *destination, const void *source, size_t bytes)
 {
-    struct copy copy = *(struct copy *)context;
+    struct copy copy = {destination, source, bytes};
     size_t done = 0;
 
 #ifdef __SSE2__
@@ -122,6 +122,13 @@ static void copy_to_mapping(void *context)
     }
 #endif
     memcpy(copy.to + done, copy.from + done, copy.bytes - done);
+}
+
+static void copy_to_mapping(void *context)
+{
+    const struct copy *copy = context;
+
+    mapped_store(copy->to, copy->from, copy->bytes);
 }
 
 bool mapped_copy(void *destination, const void *source, size_t bytes)

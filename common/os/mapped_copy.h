@@ -30,4 +30,7 @@ MUST_CHECK bool mapped_file_reaches(const void *end);
  * abandoned the call: `access` must take no lock and allocate nothing.  Calls may nest. */
 MUST_CHECK bool mapped_access(const void *mapped, size_t bytes, void (*access)(void *context), void *context);
 
+/* Copies like mapped_copy, but without a guard of its own. Call it only inside such an `access`. */
+void mapped_store(void *destination, const void *source, size_t bytes);
+
 #endif

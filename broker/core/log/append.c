@@ -278,16 +278,17 @@ static int64_t bytes_of(const struct append_batch *batches, unsigned count)
 
 static enum pst_status write_batches(struct log *log, const struct append_batch *batches, unsigned count)
 {
-    struct iovec parts[TOGETHER_MAX];
+    struct write_part parts[TOGETHER_MAX];
 
     for (unsigned i = 0; i < count; i++)
-        parts[i] = (struct iovec){batches[i].bytes, batches[i].info.size_bytes};
+        parts[i] =
+            (struct write_part){batches[i].bytes, batches[i].info.size_bytes, batches[i].info.base_offset,
+                                batches[i].info.leader_epoch, .needs_patch = true};
     return write_to_active(log, parts, count, bytes_of(batches, count));
 }
 
 static void assign_offsets(struct append_batch *batch, int64_t base_offset)
 {
-    record_batch_set_offsets(batch->bytes, base_offset, batch->append->leader_epoch);
     batch->info.base_offset = base_offset;
     batch->info.last_offset = base_offset + batch->info.last_offset_delta;
     batch->info.leader_epoch = batch->append->leader_epoch;

@@ -143,18 +143,18 @@ static enum pst_status append_run(struct log *log, struct received_batches *rest
     const uint8_t *end;
     unsigned count = 0;
     unsigned aborts;
-    struct iovec run;
+    struct write_part run = {.bytes = (uint8_t *)(uintptr_t)begin};
 
     if (!next_received(rest, &batch.info))
         return PST_CORRUPT; /* unreachable: the batches were checked */
     status = append_make_room(log, &batch.info, batch.info.base_offset);
     if (status != PST_OK)
         return status;
-    run = (struct iovec){(void *)(uintptr_t)begin, (size_t)measure_run(log, rest, &batch.info, &aborts)};
-    end = begin + run.iov_len;
+    run.size_bytes = (size_t)measure_run(log, rest, &batch.info, &aborts);
+    end = begin + run.size_bytes;
     status = txn_index_reserve(log_active(log)->txns, aborts);
     if (status == PST_OK)
-        status = write_to_active(log, &run, 1, (int64_t)run.iov_len);
+        status = write_to_active(log, &run, 1, (int64_t)run.size_bytes);
     while (status == PST_OK && rest->at < end) {
         if (!next_received(rest, &batch.info))
             return PST_CORRUPT;

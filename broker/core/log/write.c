@@ -4,6 +4,7 @@
 #include "broker/core/log/log_internal.h"
 #include "common/bug.h"
 #include "common/os/mapped_copy.h"
+#include "protocol/record_batch.h"
 
 #include <stdalign.h>
 #include <string.h>
@@ -34,13 +35,37 @@ static enum pst_status status_of_fault(const struct log *log, int64_t size_bytes
     return PST_IO;
 }
 
-static enum pst_status copy_parts(const struct log *log, uint8_t *at, const struct iovec *parts,
+struct mapped_batch {
+    uint8_t *at;
+    const struct write_part *part;
+};
+
+/* The CRC covers neither the offset nor the epoch, so recovery could accept a whole batch that a kill has
+ * left with the producer's values. The header is therefore patched before the magic byte and the records
+ * arrive. */
+static void store_and_patch(void *context)
+{
+    const size_t length_at = offsetof(struct record_batch_header, length);
+    const size_t head_bytes = offsetof(struct record_batch_header, magic);
+    const struct mapped_batch *batch = context;
+    const struct write_part *part = batch->part;
+
+    memcpy(batch->at + length_at, part->bytes + length_at, sizeof(be32_t));
+    record_batch_set_offsets(batch->at, part->base_offset, part->leader_epoch);
+    atomic_signal_fence(memory_order_seq_cst);
+    mapped_store(batch->at + head_bytes, part->bytes + head_bytes, part->size_bytes - head_bytes);
+}
+
+static enum pst_status copy_parts(const struct log *log, uint8_t *at, const struct write_part *parts,
                                   unsigned count, int64_t size_bytes)
 {
     for (unsigned i = 0; i < count; i++) {
-        if (!mapped_copy(at, parts[i].iov_base, parts[i].iov_len))
+        struct mapped_batch batch = {at, &parts[i]};
+
+        if (parts[i].needs_patch ? !mapped_access(at, parts[i].size_bytes, store_and_patch, &batch)
+                                 : !mapped_copy(at, parts[i].bytes, parts[i].size_bytes))
             return status_of_fault(log, size_bytes);
-        at += parts[i].iov_len;
+        at += parts[i].size_bytes;
     }
     return mapped_file_reaches(at) ? PST_OK : PST_IO;
 }
@@ -55,7 +80,7 @@ static size_t padding_bytes(const struct log *log, int64_t size_bytes)
     return size_bytes >= PADDED_BYTES_MIN && window_has_blocks_to(log, end + padding) ? (size_t)padding : 0;
 }
 
-static enum pst_status write_parts(struct log *log, const struct iovec *parts, unsigned count,
+static enum pst_status write_parts(struct log *log, const struct write_part *parts, unsigned count,
                                    int64_t size_bytes)
 {
     static uint8_t zeros[WRITE_PADDING_STEP_BYTES]; /* not const, so that it takes no room in the program */
@@ -64,7 +89,11 @@ static enum pst_status write_parts(struct log *log, const struct iovec *parts, u
     size_t padding = padding_bytes(log, size_bytes);
 
     BUG_ON(count > WRITE_PARTS_MAX);
-    memcpy(padded, parts, count * sizeof *parts);
+    for (unsigned i = 0; i < count; i++) {
+        if (parts[i].needs_patch)
+            record_batch_set_offsets(parts[i].bytes, parts[i].base_offset, parts[i].leader_epoch);
+        padded[i] = (struct iovec){parts[i].bytes, parts[i].size_bytes};
+    }
     if (padding > 0)
         padded[count++] = (struct iovec){zeros, padding};
     window_await_trim(log);
@@ -74,7 +103,7 @@ static enum pst_status write_parts(struct log *log, const struct iovec *parts, u
     return file_write_parts(log->env.files, segment->fd, padded, (int)count, segment->size_bytes);
 }
 
-enum pst_status write_to_active(struct log *log, const struct iovec *parts, unsigned count,
+enum pst_status write_to_active(struct log *log, const struct write_part *parts, unsigned count,
                                 int64_t size_bytes)
 {
     uint8_t *at = window_address(log, log_active(log)->size_bytes, size_bytes);

@@ -710,10 +710,36 @@ static void a_mapped_window_offers_no_blocks_for_padding(void **state)
     log_fixture_free(&fixture);
 }
 
+static void a_mapped_batch_is_patched_in_the_segment(void **state)
+{
+    struct log_append append = {.origin = APPEND_FROM_CLIENT, .leader_epoch = 77};
+    struct record_batch_info received, stored;
+    struct log_fixture fixture;
+    int64_t position;
+
+    (void)state;
+    init_mapped(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    append_paced(&fixture, &small, 10, 10);
+    position = log_size_bytes(fixture.log);
+    append.bytes = batch_make(&small, &append.size_bytes);
+    log_append(fixture.log, &append, 1);
+    assert_true(log_is_mapped(fixture.log));
+    assert_int_equal(record_batch_read_header(append.bytes, append.size_bytes, &received), PST_OK);
+    assert_int_equal(received.base_offset, 0);
+    assert_int_equal(segment_read_header(log_active(fixture.log), position, INT64_MAX, true, &stored),
+                     PST_OK);
+    assert_int_equal(stored.base_offset, 40);
+    assert_int_equal(stored.leader_epoch, 77);
+    free(append.bytes);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(mapped_appends_update_the_time_of_the_file),
+        cmocka_unit_test(a_mapped_batch_is_patched_in_the_segment),
         cmocka_unit_test(mapped_and_written_appends_leave_the_same_bytes),
         cmocka_unit_test(a_kill_with_a_mapped_window_leaves_a_log_that_recovers),
         cmocka_unit_test(a_slow_log_is_mapped_from_its_third_append_on),
