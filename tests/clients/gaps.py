@@ -16,6 +16,7 @@ from tests.harness.client import Client
 from tests.harness.groups import GroupClient
 from tests.harness.metrics import scrape
 from tests.harness.penstock import wait_for
+from tests.harness.transactions import Producer
 
 AFTER_GAP = 2000000
 OLD, KEPT, NEW = 20, 10, 5
@@ -139,9 +140,14 @@ def gaps(suite) -> None:
 
 
 def kafka_takes_over(suite) -> None:
-    """Kafka recovers the directory after a kill, serves both sides of the gap, and compacts the marker."""
+    """Kafka recovers the directory after a kill, serves both sides of the gap, and compacts the marker. It also loads the transactions after a gap."""
     INSTALL["java"]()
-    broker = started(suite, "kafka")
+    broker = started(suite, "kafka", "transaction.state.log.num.partitions=1")
+    Producer(broker.client(), "before")
+    broker.stop()
+    Path(broker.dir, "replication-offset-checkpoint").write_text("0\n1\n__transaction_state 0 1000\n")
+    producer_id = Producer(broker.start().client(), "after").id
+    assert broker.has_logged("log.end.missing")
     create(broker.client(), "numbers", {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "segment.ms": "60000"})
     send(broker, range(OLD))
     lose_end(broker)
@@ -161,6 +167,7 @@ def kafka_takes_over(suite) -> None:
         words = ["consume", "numbers", "-o", "beginning", "-e", "-q"]
         assert list(map(int, suite.output([os.path.join(penstock.BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % kafka.port]).split())) == wanted
         assert GroupClient(kafka.port).committed("g")["numbers", 0][0] == AFTER_GAP, "Kafka ignores our field in the commit's record"
+        assert Producer(client, "after").id == producer_id
     finally:
         kafka.stop()
 

@@ -3,7 +3,15 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_END_DECISION_H
 #define PENSTOCK_BROKER_CORE_LOG_END_DECISION_H
 
-#include "broker/core/log/log.h"
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Whether a partition that the metadata had at the start has its folder. */
+enum log_folder {
+    LOG_FOLDER_FOUND,    /* or the partition is new since the start */
+    LOG_FOLDER_UNLISTED, /* it is missing, but the checkpoints suggest that it was never created */
+    LOG_FOLDER_LOST,
+};
 
 /* Who supplies the records that a log has lost. */
 enum end_supplier {

@@ -10,6 +10,7 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_LOG_H
 #define PENSTOCK_BROKER_CORE_LOG_LOG_H
 
+#include "broker/core/log/end_decision.h"
 #include "broker/core/log/files/log_types.h"
 #include "common/codec/compress.h"
 #include "common/os/clock.h"
@@ -122,13 +123,6 @@ struct log_config {
 };
 
 /* ---- lifecycle ---- */
-
-/* Whether a partition that the metadata had at the start has its folder. */
-enum log_folder {
-    LOG_FOLDER_FOUND,    /* or the partition is new since the start */
-    LOG_FOLDER_UNLISTED, /* it is missing, but the checkpoints suggest that it was never created */
-    LOG_FOLDER_LOST,
-};
 
 /* What the checkpoints and the clean-shutdown file say about a log that is being opened. */
 struct log_opening {

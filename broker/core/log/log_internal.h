@@ -6,7 +6,6 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_LOG_INTERNAL_H
 #define PENSTOCK_BROKER_CORE_LOG_LOG_INTERNAL_H
 
-#include "broker/core/log/end_decision.h"
 #include "broker/core/log/files/epoch_cache.h"
 #include "broker/core/log/files/producer_state.h"
 #include "broker/core/log/files/segment.h"

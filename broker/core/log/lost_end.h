@@ -9,7 +9,7 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_LOST_END_H
 #define PENSTOCK_BROKER_CORE_LOG_LOST_END_H
 
-#include "broker/core/log/end_decision.h"
+#include "broker/core/log/log.h"
 
 struct record_batch_info;
 
