@@ -1,6 +1,6 @@
 # broker/docs/kubernetes.md is the guide. `make conf` turns the comments in this file into broker/docs/chart-values.md.
 
-# The name of the objects. The default is RELEASE. It cannot change after the installation.
+# The name of the objects. The default is RELEASE, or RELEASE-penstock if Helm installs a dependency. It cannot change after the installation.
 fullnameOverride: ""
 # Names the objects RELEASE-NAME. Set it in a dependency, so that the names differ from those of your own chart.
 nameOverride: ""

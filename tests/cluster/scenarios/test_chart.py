@@ -6,7 +6,8 @@ from pathlib import Path
 from tests import ROOT
 from tests.clients.install import Skip, conda_programs
 from tests.harness.charts import CHART, ApiMock, first_chart, has_first_chart, parent_of, parse_objects
-from tests.harness.penstock import BUILD, TMP, run
+from tests.harness.penstock import BUILD, TMP, left_out, run
+from tests.harness.releases import commit_of, has_commit
 
 CONF = Path(ROOT, "conf")
 ONLINE = ("--dry-run=server", "--disable-openapi-validation", "--take-ownership")
@@ -168,9 +169,10 @@ def the_values_name_a_dependency_unless_it_has_data():
         return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-%s-0" % name, "labels": labels}}
 
     api.objects = []
-    for values, wanted in ("", plain), ("penstock.nameOverride=penstock", own), ("penstock.useReleaseName=false", own):
+    assert service("") == plain and service("", *ONLINE) == service("", *UPGRADE) == own
+    for values, wanted in ("penstock.useReleaseName=true", plain), ("penstock.nameOverride=penstock", own), ("penstock.useReleaseName=false", own):
         assert service(values) == service(values, *ONLINE) == service(values, *UPGRADE) == wanted, values
-    install(PARENT, "penstock.secured=false,penstock.useReleaseName=false")  # as `helm install` of 0.5.0 did by default
+    install(PARENT, "penstock.secured=false")
     assert service("", *UPGRADE) == service("penstock.nameOverride=penstock", *UPGRADE) == own
     for flags, (name, _) in (UPGRADE, own), ((), plain):
         guard = parse_objects(render("penstock.secured=false", *flags, chart=PARENT))["ConfigMap", "kafka-penstock-installed-name"]
@@ -218,14 +220,24 @@ def two_aliases_get_different_names():
     assert {name for kind, name in objects if kind == "StatefulSet"} == {"kafka-east", "kafka-west"}
 
 
-def applications_of_0_5_0_find_a_new_dependency():
-    """`helm install` of that release named it kafka-penstock."""
+def a_dependency_keeps_the_names_of_its_installation():
+    """`helm install` of 0.5.0 named it kafka-penstock. That of 0.6.0 named it kafka, with the other name beside it."""
     def check(objects):
         assert objects["Service", "kafka-penstock"]["spec"] == objects["Service", "kafka"]["spec"]
         for suffix in "-users", "-tls":
             assert objects["Secret", "kafka-penstock" + suffix]["data"] == objects["Secret", "kafka" + suffix]["data"]
 
-    check(install(PARENT))
+    if not has_commit("0.5.0"):
+        return left_out("the history lacks the earlier charts")
+    new = install(PARENT)
+    for release in "0.5.0", "0.6.0":
+        home = Path(TMP, release)
+        home.mkdir()
+        archive = subprocess.check_output(["git", "archive", commit_of(release), "conf/helm", "conf/prometheus"], cwd=ROOT)
+        subprocess.run(["tar", "-x", "-C", home], input=archive, check=True)
+        installed = install(parent_of(home / "conf/helm/penstock", home / "parent"))
+        assert installed.keys() <= parse_objects(render("", *UPGRADE, chart=PARENT)).keys(), release
+        assert (installed.keys() <= new.keys()) == (release == "0.5.0")
     check(parse_objects(render("", *UPGRADE, chart=PARENT)))
     names = parse_objects(render("penstock.tls.source=certManager", chart=PARENT))["Certificate", "kafka"]["spec"]["dnsNames"]
     assert {"kafka", "kafka-penstock", "kafka-penstock.shop.svc"} <= set(names)
@@ -243,5 +255,5 @@ PARENT = parent_of(CHART, Path(TMP, "parent"))
 run(the_plain_manifests_are_current, the_chart_names_this_releases_images, own_secrets_make_the_output_reproducible,
     the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained,
     the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
-    an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, applications_of_0_5_0_find_a_new_dependency,
+    an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, a_dependency_keeps_the_names_of_its_installation,
     a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, two_aliases_get_different_names, the_schema_and_the_broker_know_the_same_fields)

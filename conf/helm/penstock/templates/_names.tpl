@@ -38,14 +38,15 @@
 
 {{- /* By default, the objects have the release's name and the selector `app`. An override gives them Helm's usual name and selector.
 The values decide that, with two exceptions. A release that already has data keeps its name, because the claims have that name and a selector
-cannot change. A new dependency avoids the release's name if another chart may have that name. */}}
+cannot change. A new dependency gets the usual name, unless the cluster is not visible: volumes with the release's name may then exist. */}}
 {{- define "penstock.chooseNames" }}
 {{- $release := .Release.Name }}
 {{- $chart := include "penstock.name" . }}
 {{- $override := .Values.fullnameOverride }}
 {{- $usual := $override | default (contains $chart $release | ternary $release (print $release "-" $chart)) }}
 {{- $_ := set . "Installed" dict }}
-{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $visible := lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
+{{- range $visible.items }}
 {{- $notes := .metadata.annotations | default dict }}
 {{- $isOurs := and (hasKey $notes "penstock/fixed-values") (has (get $notes "penstock/chart") (list "" $.Chart.Name)) }}
 {{- /* An object that kubectl or Argo CD has applied lacks Helm's annotation. */}}
@@ -65,14 +66,16 @@ cannot change. A new dependency avoids the release's name if another chart may h
 {{- if not (contains "/charts/" .Template.BasePath) }}
 {{- $isPlain = true }}
 {{- else if not (include "penstock.hasLeftClaim" (list .Release $usual "app.kubernetes.io/instance")) }}
-{{- $isWanted := and (ne $choice "false") (not (include "penstock.avoidsReleaseName" .)) }}
+{{- $applied := lookup "apps/v1" "StatefulSet" .Release.Namespace $release | dig "metadata" "annotations" dict }}
+{{- $isApplied := and (hasKey $applied "penstock/fixed-values") (has (get $applied "penstock/chart") (list "" .Chart.Name)) }}
+{{- $isWanted := and (ne $choice "false") (or (not $visible) $isApplied) }}
 {{- $isPlain = or $isWanted (include "penstock.hasLeftClaim" (list .Release $release "app")) }}
 {{- end }}
 {{- end }}
 {{- if $isPlain }}
 {{- $_ = set . "FullName" ($override | default $release) }}
 {{- $_ = set . "Selector" (dict "app" .FullName) }}
-{{- /* `helm install` of 0.5.0 gave a dependency the usual name, which applications have in their settings. An installed release gets no
+{{- /* `helm install` gives a dependency the usual name, which applications have in their settings. An installed release gets no
 further name, because that would replace its certificate during the upgrade. */}}
 {{- $isDefault := and (contains "/charts/" .Template.BasePath) (not .Values.nameOverride) (ne $choice "true") (ne $usual .FullName) }}
 {{- if and $isDefault (or (not .Installed) (hasKey .Installed.metadata.annotations "penstock/second-name")) }}
@@ -92,17 +95,6 @@ further name, because that would replace its certificate during the upgrade. */}
 {{- $service := lookup "v1" "Service" .Release.Namespace .Release.Name }}
 {{- $isOther := or $owner (and $service (ne (toJson (dig "spec" "selector" dict $service)) (toJson (dict "app" .Release.Name)))) }}
 {{- if and $isOther (not (dig "metadata" "annotations" "penstock/fixed-values" "" $owner)) }}true{{ end }}
-{{- end }}
-
-{{- /* Is empty unless the release's name is taken, or another chart of the release is likely to take it. A parent from `helm create` takes
-that name if it contains the parent's own, and a dependency with an alias may be one of several. The other charts' objects are not visible here.
-Without access to the cluster, the result is empty, because volumes with the release's name may exist. */}}
-{{- define "penstock.avoidsReleaseName" }}
-{{- $parent := splitList "/" .Template.BasePath | first }}
-{{- $isContested := or (contains $parent .Release.Name) (ne .Chart.Name "penstock") }}
-{{- if or (not $isContested) (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
-{{- include "penstock.isReleaseNameTaken" . }}
-{{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end }}
 {{- end }}
 
 {{- /* Takes the release, the name of a StatefulSet, and the label of its selector that has the release's name. Is empty unless
