@@ -31,7 +31,8 @@ def controller_settings(program: str = "penstockd") -> list[str]:
     os.makedirs(home, exist_ok=True)
     with open(JARS) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # another test may be fetching them
-        if not os.path.exists(os.path.join(home, "libs", "kafka_2.13-%s.jar" % version)):
+        wanted = ["kafka_2.13-%s.jar" % version, *["0-subnet-acls.jar"] * (home == HOME)]
+        if not all(os.path.exists(os.path.join(home, "libs", name)) for name in wanted):
             done = subprocess.run([os.path.join(os.path.dirname(JARS), "fetch.sh"), os.path.join(home, "libs"), jars],
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
             if done.returncode:
