@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/log_dir.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,15 +15,21 @@
 #define WRITES_PER_SYNC  4u
 #define FIELDS_TO_WRITES 5 /* in /sys/dev/block/N:M/stat, the fifth number counts the completed writes */
 
-/* An error is a response too. The logs find out for themselves whether the disk is full or has failed. */
+/* An error is a response too. The logs find out for themselves whether the disk is full, but in an idle
+ * directory only the probe can find out that the disk has failed. */
 static void write_probe(struct worker_job *job)
 {
     struct disk_probe *probe = CONTAINER_OF(job, struct disk_probe, job);
     int fd = log_dir_descriptor(probe->dir);
 
-    if (file_write_all(probe->files, fd, "\n", 1, 0) == PST_OK && ++probe->writes % WRITES_PER_SYNC == 0) {
+    if (probe->step == PROBE_EMPTY_WRITE) {
+        ssize_t ignored = pwrite(fd, "", 0, 0); /* pwritev may return before it reaches the file system */
+
+        (void)ignored;
+    } else if (file_write_all(probe->files, fd, "\n", 1, 0) == PST_OK && probe->step == PROBE_SYNC) {
         probe->is_syncing = true;
-        (void)probe->files->fdatasync(fd);
+        if (probe->files->fdatasync(fd) != 0 && errno == EIO)
+            log_dir_fail(probe->dir, "syncing the lock file failed");
         probe->is_syncing = false;
     }
     atomic_store(&probe->is_writing, false);
@@ -72,6 +79,15 @@ static void note_probe_waiting(struct disk_probe *probe, int64_t tick_ms)
     probe->completed = completed;
 }
 
+static void choose_probe_step(struct disk_probe *probe, int64_t tick_ms)
+{
+    probe->idle_ms = log_dir_take_appends(probe->dir) || probe->is_urgent ? 0 : probe->idle_ms + tick_ms;
+    if (probe->idle_ms < PROBE_IDLE_MS)
+        probe->step = ++probe->writes % WRITES_PER_SYNC == 0 ? PROBE_SYNC : PROBE_WRITE;
+    else
+        probe->step = probe->idle_ms % PROBE_IDLE_MS < tick_ms ? PROBE_SYNC : PROBE_EMPTY_WRITE;
+}
+
 void disk_probe_tick(struct disk_probe *probe, struct workers *pool, int64_t tick_ms)
 {
     bool is_online = !log_dir_is_offline(probe->dir);
@@ -83,6 +99,7 @@ void disk_probe_tick(struct disk_probe *probe, struct workers *pool, int64_t tic
     probe->waited_ms = probe->silent_ms = 0;
     if (!is_online || pool == NULL)
         return;
+    choose_probe_step(probe, tick_ms);
     atomic_store(&probe->is_writing, true);
     workers_submit(pool, &probe->job);
 }

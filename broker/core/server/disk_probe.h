@@ -3,6 +3,9 @@
  * A saturated disk also makes the probe wait, so the probe looks for other writes that complete meanwhile:
  * the directory's own syncs, and the counter that the kernel keeps for the block device.
  *
+ * A directory without appends gets that byte only every PROBE_IDLE_MS, which spares flash memory. In between,
+ * the probe writes zero bytes, which changes nothing but still waits for a frozen file system.
+ *
  * Thread: one, which the disk never blocks. The write runs on a thread of the given pool. */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_DISK_PROBE_H
 #define PENSTOCK_BROKER_CORE_SERVER_DISK_PROBE_H
@@ -15,6 +18,8 @@
 /* While other writes complete, the probe may wait this many times as long as the threshold. */
 #define PROBE_PATIENCE_FACTOR 6
 
+#define PROBE_IDLE_MS         20000
+
 struct log_dir;
 
 struct disk_probe {
@@ -24,11 +29,14 @@ struct disk_probe {
     int64_t waited_ms;       /* since the current write began; 0: the last one has ended in time */
     int64_t silent_ms;       /* the part of that since any other write completed */
     _Atomic bool is_syncing; /* the page cache has taken the write */
+    bool is_urgent;          /* set by the owner; the directory then never counts as idle */
 
     /* private */
     struct worker_job job;
     _Atomic bool is_writing;
+    enum { PROBE_EMPTY_WRITE, PROBE_WRITE, PROBE_SYNC } step; /* of the job */
     unsigned writes;
+    int64_t idle_ms;    /* since the last append */
     int device_fd;      /* the device's statistics in /sys; -1: there are none */
     uint64_t completed; /* other writes, at the last tick */
 };

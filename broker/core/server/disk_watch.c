@@ -283,6 +283,9 @@ static struct disks_state probe_disks(struct disk_watch *watch)
         bool is_stalled = false;
 
         if (threshold_ms > 0) {
+            /* A cluster must move its leaderships at once, and a late control thread may hang on this disk.
+             */
+            probe->is_urgent = in_cluster(watch->settings.api->peers) || watch->control_silent_ms > 0;
             disk_probe_tick(probe, watch->is_stopping ? NULL : watch->probers, WATCH_TICK_MS);
             is_stalled = disk_probe_is_stalled(probe, threshold_ms);
             state.is_late |= probe->waited_ms > 0;
@@ -433,6 +436,7 @@ static bool find_stall_during_stop(struct disk_watch *watch)
     for (unsigned i = 0; i < watch->dir_count && threshold_ms > 0; i++) {
         struct disk_probe *probe = &watch->dirs[i].probe;
 
+        probe->is_urgent = true;
         disk_probe_tick(probe, watch->has_stop_returned ? NULL : watch->probers, WATCH_TICK_MS);
         if (probe->waited_ms >= PROBE_PATIENCE_FACTOR * threshold_ms) {
             log_dir_set_caching(probe->dir, false);

@@ -19,7 +19,7 @@
 #define PLAUSIBLE_MS   INT64_C(1000000000000) /* the year 2001 */
 #define STORE_CHECK_US INT64_C(86400000000)   /* from the first tiered log that was checked to the last one */
 
-/* Every broker, Apache Kafka's too, rewrites the checkpoint of the high watermarks every few seconds. */
+/* While a broker runs, Apache Kafka's too, the file time of the high watermarks is at most minutes old. */
 static int64_t stopped_for_ms(const struct api_env *api)
 {
     int64_t stopped_ms = -1; /* since 1970 */

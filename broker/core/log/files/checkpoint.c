@@ -9,9 +9,13 @@
 #include "common/minmax.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
 
 /* A topic name has at most 249 characters, a partition 10, an offset 19, a tag 8. */
 #define NUMBERS_BYTES_MAX (1u + 10u + 1u + 19u + 1u + 8u)
@@ -20,6 +24,7 @@
 #define CRC_ENTRY_NAME    "#crc32c"
 #define CRC_ENTRY_START   CRC_ENTRY_NAME " 00 "
 #define TAGS_ENTRY_START  "#topic-tags="
+#define TOUCH_SECONDS     600 /* a new file time costs a write too */
 #define TAG_DIGITS        8u
 
 struct stored_entry {
@@ -366,9 +371,35 @@ static void append_topic_tags(struct buf *to, const struct offset_checkpoint *ch
     buf_append_text(to, " 0 0\n");
 }
 
-enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoint,
-                                       const struct file_ops *files, const char *dir_path,
-                                       const char *file_name)
+/* Returns whether the file has this text and can still be written, and then keeps its time current. */
+static bool touch_if_unchanged(const struct file_ops *files, const char *dir_path, const char *file_name,
+                               struct str text)
+{
+    char path[PATH_MAX], part[16384];
+    struct stat info;
+    bool is_same;
+    int fd;
+
+    snprintf(path, sizeof path, "%s/%s", dir_path, file_name);
+    fd = files->open(path, O_RDWR, 0);
+    if (fd < 0)
+        return false;
+    is_same = fstat(fd, &info) == 0 && info.st_size == (off_t)text.length;
+    for (size_t at = 0; is_same && at < text.length; at += sizeof part) {
+        size_t length = min_size(sizeof part, text.length - at);
+
+        is_same = file_read_exactly(fd, part, length, (off_t)at) == PST_OK &&
+                  memcmp(part, text.at + at, length) == 0;
+    }
+    if (is_same && info.st_mtime < time(NULL) - TOUCH_SECONDS)
+        is_same = futimens(fd, NULL) == 0;
+    files->close(fd);
+    return is_same;
+}
+
+static enum pst_status save_checkpoint_text(const struct offset_checkpoint *checkpoint,
+                                            const struct file_ops *files, const char *dir_path,
+                                            const char *file_name, bool only_if_changed)
 {
     struct buf entries, text;
 
@@ -388,7 +419,25 @@ enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoin
         buf_append_str(&text, buf_view(&entries));
     }
     text_file_free(&entries);
-    return text_file_save(files, dir_path, file_name, &text);
+    if (!only_if_changed || text.status != PST_OK ||
+        !touch_if_unchanged(files, dir_path, file_name, buf_view(&text)))
+        return text_file_save(files, dir_path, file_name, &text);
+    text_file_free(&text);
+    return PST_OK;
+}
+
+enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoint,
+                                       const struct file_ops *files, const char *dir_path,
+                                       const char *file_name)
+{
+    return save_checkpoint_text(checkpoint, files, dir_path, file_name, false);
+}
+
+enum pst_status offset_checkpoint_update(const struct offset_checkpoint *checkpoint,
+                                         const struct file_ops *files, const char *dir_path,
+                                         const char *file_name)
+{
+    return save_checkpoint_text(checkpoint, files, dir_path, file_name, true);
 }
 
 /* ---- clean shutdown ---- */

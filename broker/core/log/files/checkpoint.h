@@ -60,6 +60,11 @@ MUST_CHECK enum pst_status offset_checkpoint_load(const char *dir_path, const ch
 MUST_CHECK enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoint,
                                                   const struct file_ops *files, const char *dir_path,
                                                   const char *file_name);
+/* Like offset_checkpoint_save, for a file that is known to be synced. If it has these entries already, only
+ * its time is renewed, every ten minutes. */
+MUST_CHECK enum pst_status offset_checkpoint_update(const struct offset_checkpoint *checkpoint,
+                                                    const struct file_ops *files, const char *dir_path,
+                                                    const char *file_name);
 
 /* The caller adds each partition only once. Fails with PST_NOMEM or PST_FULL. */
 MUST_CHECK enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, struct str topic,

@@ -43,6 +43,7 @@ struct log_dir {
     _Atomic bool cordoned;
     _Atomic bool stalled;
     _Atomic bool caching;
+    _Atomic bool has_appends; /* since log_dir_take_appends */
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
     struct set_aside_totals set_aside;
@@ -385,8 +386,15 @@ bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
     return room_bytes >= 0 || -room_bytes < dir->reserve_bytes / 4 * quarters[claim];
 }
 
+bool log_dir_take_appends(struct log_dir *dir)
+{
+    return atomic_exchange(&dir->has_appends, false);
+}
+
 void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes)
 {
+    if (dir != NULL && !atomic_load_explicit(&dir->has_appends, memory_order_relaxed))
+        atomic_store_explicit(&dir->has_appends, true, memory_order_relaxed);
     if (dir != NULL && atomic_load_explicit(&dir->room_bytes, memory_order_relaxed) <= COUNTED_ROOM_BYTES)
         atomic_fetch_sub_explicit(&dir->room_bytes, size_bytes, memory_order_relaxed);
 }

@@ -90,7 +90,8 @@ static enum pst_status list_all_offsets(struct checkpoint_write *write)
 
     release_listed_logs(write);
     offset_checkpoint_free(write->written->lines);
-    *write->written = (struct written_checkpoint){offset_checkpoint_new(), write->manager->table_version};
+    write->written->lines = offset_checkpoint_new();
+    write->written->table_version = write->manager->table_version;
     write->entries = log_manager_hold(write->manager, (int)write->dir, NULL, 0, &write->count);
     status = write->written->lines == NULL || write->entries == NULL ? PST_NOMEM : PST_OK;
     for (size_t i = 0; i < write->count && status == PST_OK; i++)
@@ -155,8 +156,13 @@ static enum pst_status write_dir_checkpoint(struct log_manager *manager, unsigne
     if (visits_all || !update_busy_offsets(&write))
         status = list_all_offsets(&write);
     if (status == PST_OK && !log_dir_is_offline(home->dir)) {
-        status = offset_checkpoint_save(write.written->lines, manager->env.files, log_dir_path(home->dir),
-                                        checkpoint_files[kind]);
+        const char *path = log_dir_path(home->dir), *name = checkpoint_files[kind];
+
+        if (visits_all || !write.written->is_synced)
+            status = offset_checkpoint_save(write.written->lines, manager->env.files, path, name);
+        else
+            status = offset_checkpoint_update(write.written->lines, manager->env.files, path, name);
+        write.written->is_synced = status == PST_OK;
         if (status == PST_IO)
             log_dir_fail(home->dir, "writing a checkpoint failed");
         if (status == PST_OK && kind == CHECKPOINT_START_OFFSET)

@@ -24,6 +24,7 @@ enum checkpoint_kind {
 struct written_checkpoint {
     struct offset_checkpoint *lines; /* may be NULL */
     unsigned table_version;          /* of the manager, when all logs were visited */
+    bool is_synced;                  /* the last write of the file succeeded */
 };
 
 /* A list of logs for work that takes long, and therefore holds only one of them at a time (log_visits.h).

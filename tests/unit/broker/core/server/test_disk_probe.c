@@ -3,6 +3,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "tests/harness/c/temp_dir.h"
 
+#include <errno.h>
 #include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -100,6 +101,66 @@ static void only_the_probes_own_write_ends_a_stall(void **state)
     assert_false(disk_probe_is_stalled(&probe, THRESHOLD_MS));
 }
 
+static unsigned probe_writes, probe_syncs;
+
+static ssize_t count_probe_write(int fd, const struct iovec *parts, int count, off_t offset)
+{
+    probe_writes++;
+    return posix_files.pwritev(fd, parts, count, offset);
+}
+
+static int count_probe_sync(int fd)
+{
+    (void)fd;
+    probe_syncs++;
+    return 0;
+}
+
+static int fail_probe_sync(int fd)
+{
+    (void)fd;
+    errno = EIO;
+    return -1;
+}
+
+static void probe_for(int64_t duration_ms)
+{
+    probe_writes = probe_syncs = 0;
+    for (int64_t ms = 0; ms < duration_ms; ms += TICK_MS) {
+        disk_probe_tick(&probe, probers, TICK_MS);
+        workers_drain(probers);
+    }
+}
+
+static void let_probe_idle(void)
+{
+    sem_post(&disk_responds);
+    workers_drain(probers);
+    hanging_files.pwritev = count_probe_write;
+    hanging_files.fdatasync = count_probe_sync;
+    probe_for(PROBE_IDLE_MS);
+}
+
+static void an_idle_directory_is_rarely_written(void **state)
+{
+    (void)state;
+    let_probe_idle();
+    probe_for(120000);
+    assert_true(probe_writes == 6 && probe_syncs == 6);
+    log_dir_note_appended(probed_dir, 1);
+    probe_for(4000);
+    assert_true(probe_writes == 8 && probe_syncs == 2);
+}
+
+static void an_idle_disk_that_fails_goes_offline(void **state)
+{
+    (void)state;
+    let_probe_idle();
+    hanging_files.fdatasync = fail_probe_sync;
+    probe_for(PROBE_IDLE_MS);
+    assert_true(log_dir_is_offline(probed_dir));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -107,6 +168,8 @@ int main(void)
                                         stop_probing),
         cmocka_unit_test_setup_teardown(a_saturated_disk_gets_more_time, start_probing, stop_probing),
         cmocka_unit_test_setup_teardown(only_the_probes_own_write_ends_a_stall, start_probing, stop_probing),
+        cmocka_unit_test_setup_teardown(an_idle_directory_is_rarely_written, start_probing, stop_probing),
+        cmocka_unit_test_setup_teardown(an_idle_disk_that_fails_goes_offline, start_probing, stop_probing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
