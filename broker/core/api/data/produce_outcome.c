@@ -1,15 +1,18 @@
 #include "broker/core/api/data/produce_outcome.h"
 
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/leader_hints.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 #include "protocol/record_stream.h"
 
 #include <inttypes.h>
 
-#define ERRORS_SHOWN_MAX       3 /* record errors that are repeated in the error message */
+#define REFUSAL_PAUSE_US       10000000 /* between two log lines about the same kind of refusal */
+#define ERRORS_SHOWN_MAX       3        /* record errors that are repeated in the error message */
 #define TYPE_ERRORS_MAX        1000
 #define INVALID_TIMESTAMP_TEXT "One or more records have been rejected due to invalid timestamp"
 
@@ -96,8 +99,39 @@ static void set_type_errors(struct arena *arena, const struct log_append *append
     response->error_message = STR_LITERAL(INVALID_TIMESTAMP_TEXT);
 }
 
-void produce_set_outcome(struct arena *arena, const struct partition *partition,
-                         const struct log_append *append, partition_produce_response *response)
+static bool is_refusal_due(_Atomic int64_t *due_us)
+{
+    int64_t now_us = clock_monotonic_us(&real_clock), old_us = *due_us;
+
+    return now_us >= old_us && atomic_compare_exchange_strong(due_us, &old_us, now_us + REFUSAL_PAUSE_US);
+}
+
+/* Producers do not retry these batches, and many applications ignore the error. */
+static void log_exceeded_limit(struct partition *partition, const struct log_append *append)
+{
+    static _Atomic int64_t size_due_us, time_due_us;
+    bool is_large = append->outcome == APPEND_TOO_LARGE || append->outcome == APPEND_LIST_TOO_LARGE;
+    const char *reason = append->text != NULL ? append->text : "";
+    struct log_config config;
+
+    if ((!is_large && append->outcome != APPEND_INVALID_TIMESTAMP) ||
+        !is_refusal_due(is_large ? &size_due_us : &time_due_us) || partition_is_stalled(partition) ||
+        !partition_log_config(partition, &config))
+        return;
+    if (is_large)
+        LOG_WARN("api.produce.too_large",
+                 "topic=%s bytes=%" PRIu32 " max_message_bytes=%" PRId64 " segment_bytes=%" PRId64
+                 " reason=\"%s\"",
+                 partition->topic, append->size_bytes, (int64_t)config.max_message_bytes,
+                 (int64_t)config.segment_bytes, reason);
+    else
+        LOG_WARN("api.produce.timestamp",
+                 "topic=%s before_max_ms=%" PRId64 " after_max_ms=%" PRId64 " reason=\"%s\"",
+                 partition->topic, config.timestamp_before_max_ms, config.timestamp_after_max_ms, reason);
+}
+
+void produce_set_outcome(struct arena *arena, struct partition *partition, const struct log_append *append,
+                         partition_produce_response *response)
 {
     response->error_code = error_of_append(append->outcome);
     response->base_offset = append->base_offset;
@@ -105,6 +139,7 @@ void produce_set_outcome(struct arena *arena, const struct partition *partition,
     response->log_start_offset = append->log_start_offset;
     if (response->error_code == KAFKA_NONE)
         return;
+    log_exceeded_limit(partition, append);
     response->error_message = str_of(append->text);
     if (append->outcome == APPEND_OFFLINE && atomic_load(&partition->deleted)) {
         response->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

@@ -5,8 +5,8 @@
 #include "broker/core/api/data/produce.h"
 
 /* Fills the response. Its strings are allocated in the arena. */
-void produce_set_outcome(struct arena *arena, const struct partition *partition,
-                         const struct log_append *append, partition_produce_response *response);
+void produce_set_outcome(struct arena *arena, struct partition *partition, const struct log_append *append,
+                         partition_produce_response *response);
 
 /* Adds the current leader and its endpoint to each partition that has NOT_LEADER_OR_FOLLOWER, which saves
  * the client a Metadata request. */
