@@ -18,7 +18,7 @@ SYSROOT = Path(os.environ.get("SYSROOT") or "/").resolve()
 JARS = Path(__file__).resolve().parents[1] / "controller/jars.txt"
 NOTICES = Path(__file__).resolve().with_name("notices.sh")
 HEADER_ONLY = {"libxxhash-dev"}
-IMAGE_PACKAGES = {"the images with a shell": ["bash", "busybox-static", "coreutils", "findutils", "netcat-openbsd",
+IMAGE_PACKAGES = {"the images with a shell": ["bash", "busybox-static", "coreutils", "findutils", "netcat-openbsd", "util-linux",
                                               "libbsd0", "libc6", "libmd0", "libtinfo6"],
                   "the controller images": ["openjdk-17-jre-headless", "libc6", "libgcc-s1", "libstdc++6", "zlib1g"]}
 

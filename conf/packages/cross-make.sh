@@ -18,7 +18,7 @@ command -v "$triplet-gcc" >/dev/null || { echo "$triplet-gcc is not installed. R
 if [ $# = 0 ] || [ ! -e "$sysroot.apt/unpacked" ]; then
     # shellcheck disable=SC2046 # each package is a separate argument
     conf/packages/sysroot.sh bookworm "$architecture" "$sysroot" $(conf/deps.sh --print-libraries) libc6-dev libstdc++-12-dev \
-        base-files bash busybox-static ca-certificates coreutils findutils netcat-openbsd openjdk-17-jdk-headless
+        base-files bash busybox-static ca-certificates coreutils findutils netcat-openbsd openjdk-17-jdk-headless util-linux
 fi
 export DEB_HOST_ARCH="$architecture"
 [ $# = 0 ] || exec make --no-print-directory TRIPLET="$triplet" SYSROOT="$sysroot" BUILD="build/$architecture" CFLAGS=-g0 "$@"

@@ -21,11 +21,12 @@ from libraries import OWN_LIBRARIES, OWN_LOADER, SYSROOT, image_libraries, machi
 HERE = os.path.dirname(os.path.abspath(__file__))
 USER = 65532
 DATA_FOLDERS = ["var/lib/penstock", "var/lib/kafka", "var/lib/kafka/data", "bitnami", "bitnami/kafka", "bitnami/kafka/data",
-                "tmp/kraft-combined-logs", "tmp/kafka-logs"]  # this image's, then Confluent's, Bitnami's and Apache's
+                "tmp/kraft-combined-logs", "tmp/kafka-logs", "var/lib/redpanda/data", "kafka", "opt/kafka/data"]  # as in environment_volumes.c
 DATE = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))  # keeps the image reproducible
 # BusyBox's nc has no -z, its shell has no /dev/tcp, and its env, timeout and xargs would run those two in place of the real ones.
+# It has no flock, and its mktemp needs six Xs.
 SHELL_PROGRAMS = {"busybox": "bin/busybox", "bash": "bin/bash", "nc": "bin/nc.openbsd", "env": "usr/bin/env", "timeout": "usr/bin/timeout",
-                  "xargs": "usr/bin/xargs"}
+                  "xargs": "usr/bin/xargs", "flock": "usr/bin/flock", "mktemp": "bin/mktemp"}
 KAFKA_TOOLS = ["kafka-topics", "kafka-configs", "kafka-broker-api-versions", "kafka-console-producer", "kafka-console-consumer",
                "kafka-consumer-groups", "kafka-acls", "kafka-get-offsets", "kafka-cluster", "kafka-metadata-quorum"]
 # Under these names, `penstock` only says which of its commands to use.

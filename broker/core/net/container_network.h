@@ -1,23 +1,28 @@
 /* Tells a container's clients apart.  Other containers on its network know its host name, while clients of a
- * published port know only localhost.  IPv4 only. */
+ * published port know only localhost.
+ *
+ * The rule is a guess, which stays because existing compose files rely on it. Add no further case: such a
+ * user needs advertised.listeners. */
 #ifndef PENSTOCK_BROKER_CORE_NET_CONTAINER_NETWORK_H
 #define PENSTOCK_BROKER_CORE_NET_CONTAINER_NETWORK_H
 
-#include "common/str.h"
+#include "common/subnet.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define CONTAINER_SUBNETS_MAX 32u
+#define CONTAINER_SUBNETS_MAX 64u
 
-/* All addresses are in network byte order. */
+struct container_subnets {
+    struct subnet at[CONTAINER_SUBNETS_MAX];
+    unsigned count;
+};
+
 struct container_network {
-    uint32_t own;     /* 0 if the host name does not resolve */
-    uint32_t gateway; /* 0 without a default route */
-    struct container_subnet {
-        uint32_t address, mask;
-    } subnets[CONTAINER_SUBNETS_MAX];
-    unsigned subnet_count;
+    bool has_name; /* the host name resolves */
+    bool has_ipv4_gateway;
+    struct container_subnets attached;
+    struct container_subnets forwarders; /* engines forward ports from the gateway or the own address */
 };
 
 /* Resolves the host name and reads the kernel's routes, so it may block.  Any thread. */

@@ -1,15 +1,12 @@
-/* What the container supplies: mounted files, volumes, and the image's defaults. */
+/* What the container supplies: mounted files and the image's defaults. */
 #include "broker/core/options/environment_internal.h"
 
-#include "broker/core/log/files/meta_properties.h"
 #include "broker/core/options/cluster_options.h"
 
 #include <dirent.h>
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #define DEFAULT_PREFIX "PENSTOCK_DEFAULT_"
+#define HOST_VARIABLE  "KAFKA_ADVERTISED_HOST_NAME"
 #define WHERE          "the image"
 
 /* ---- mounted files ---- */
@@ -55,128 +52,6 @@ enum pst_status environment_read_files(struct environment *environment)
     }
     check_init_scripts(environment);
     return environment->status;
-}
-
-/* ---- volumes ---- */
-
-/* Where the other images keep their data, and where users mount a volume for it. */
-static const struct {
-    const char *mount;
-    const char *data;
-} volumes[] = {
-    {"/var/lib/kafka/data", "/var/lib/kafka/data"},
-    {"/var/lib/kafka", "/var/lib/kafka/data"},
-    {"/bitnami/kafka/data", "/bitnami/kafka/data"},
-    {"/bitnami/kafka", "/bitnami/kafka/data"},
-    {"/bitnami", "/bitnami/kafka/data"},
-    {"/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"},
-    {"/tmp/kafka-logs", "/tmp/kafka-logs"},
-};
-#define VOLUME_COUNT (sizeof volumes / sizeof volumes[0])
-
-static bool has_data(struct environment *environment, const char *dir)
-{
-    return environment_may_exist(environment_text(environment, "%s/" META_PROPERTIES_FILE, dir));
-}
-
-static bool is_mount_point(struct environment *environment, const char *path)
-{
-    struct statx extended;
-    struct stat here;
-    struct stat parent;
-
-    if (statx(AT_FDCWD, path, 0, 0, &extended) == 0 && (extended.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
-        return true;
-    return stat(path, &here) == 0 && stat(environment_text(environment, "%s/..", path), &parent) == 0 &&
-           here.st_dev != parent.st_dev; /* for Linux before 5.8 */
-}
-
-/* The image's own directory is an anonymous volume unless the user mounts one, so a volume elsewhere is
- * preferred. */
-static const char *choose_log_dir(struct environment *environment, const char *own)
-{
-    if (has_data(environment, own))
-        return own;
-    for (size_t i = 0; i < VOLUME_COUNT; i++) {
-        if (has_data(environment, environment_path(environment, volumes[i].data)))
-            return environment_path(environment, volumes[i].data);
-    }
-    for (size_t i = 0; i < VOLUME_COUNT; i++) {
-        if (is_mount_point(environment, environment_path(environment, volumes[i].mount)))
-            return environment_path(environment, volumes[i].data);
-    }
-    return own;
-}
-
-static void warn_of_unused_data(struct environment *environment, const char *dir)
-{
-    const struct broker_options *options = environment->options;
-
-    if (has_data(environment, dir) && !str_list_has(str_of(options->log_dirs), str_of(dir)) &&
-        strcmp(options->metadata_log_dir, dir) != 0)
-        buf_printf(environment->messages, "warning: %s holds a broker's data, but log.dirs is %s\n", dir,
-                   options->log_dirs);
-}
-
-static void warn_unless_on_volume(struct environment *environment, struct str dir)
-{
-    char *path = arena_str_dup(environment->arena, dir);
-
-    if (path == NULL || path[0] != '/')
-        return;
-    while (strlen(path) > strlen(environment->root) + 1) {
-        if (is_mount_point(environment, path))
-            return;
-        *strrchr(path, '/') = '\0';
-    }
-    buf_printf(environment->messages,
-               "warning: %.*s is not on a volume: its data is lost when the container is removed\n",
-               STR_FORMAT(dir));
-}
-
-static bool has_data_in_log_dirs(struct environment *environment)
-{
-    struct str dir;
-
-    for (struct str rest = str_items(str_of(environment->options->log_dirs)); str_next_item(&rest, &dir);) {
-        if (has_data(environment, environment_text(environment, "%.*s", STR_FORMAT(dir))))
-            return true;
-    }
-    return false;
-}
-
-/* Earlier images stored their data in `own` even if a file, KAFKA_LOG_DIR or KAFKA_CFG_LOG_DIRS named another
- * directory.  Obeying that setting now would start an empty broker. */
-static void keep_existing_data(struct environment *environment, const char *own)
-{
-    if (!has_data(environment, own) || has_data_in_log_dirs(environment))
-        return;
-    buf_printf(environment->messages,
-               "warning: log.dirs=%s has no data, so the broker uses %s, which has. To switch, stop the "
-               "broker and move the data\n",
-               environment->options->log_dirs, own);
-    environment_set(environment, "log.dirs", own, WHERE);
-}
-
-static void resolve_log_dirs(struct environment *environment, const char *own)
-{
-    const struct broker_options *options = environment->options;
-    struct str dir;
-
-    if (options->log_dirs[0] == '\0')
-        environment_set(environment, "log.dirs",
-                        environment->is_image ? choose_log_dir(environment, own) : own, WHERE);
-    if (!environment->is_image)
-        return;
-    keep_existing_data(environment, own);
-    warn_of_unused_data(environment, own);
-    for (size_t i = 0; i < VOLUME_COUNT; i++) {
-        if (strcmp(volumes[i].mount, volumes[i].data) == 0)
-            warn_of_unused_data(environment, environment_path(environment, volumes[i].data));
-    }
-    for (struct str rest = str_items(str_of(options->log_dirs)); str_next_item(&rest, &dir);)
-        warn_unless_on_volume(environment, dir);
-    warn_unless_on_volume(environment, str_of(options->metadata_log_dir));
 }
 
 /* ---- listeners ---- */
@@ -284,27 +159,44 @@ static bool advertises_host_name(const struct environment *environment, const st
     return environment->is_bitnami || has_voters_on_other_hosts(options);
 }
 
+/* Returns the host that old compose files name for other containers, or NULL if it does not apply. */
+static const char *find_named_host(struct environment *environment, const struct listener_address *own)
+{
+    const char *host = environment_get(environment, HOST_VARIABLE);
+    struct listener_addresses parsed;
+
+    if (host == NULL || strcmp(own->host, "localhost") != 0 || options_join_cluster(environment->options) ||
+        strpbrk(host, ":,") != NULL || listener_host_is_wildcard(host))
+        return NULL;
+    return parse_quietly(environment_text(environment, "%s://%s:1", own->name, host), &parsed) ? host : NULL;
+}
+
 /* Advertises the image's default host for the listener of the same name, if that listener is bound to all
- * addresses. */
-static void derive_advertised(struct environment *environment, const char *own_text)
+ * addresses. Returns whether it has used HOST_VARIABLE. */
+static bool derive_advertised(struct environment *environment, const char *own_text)
 {
     struct listener_addresses listeners;
     struct listener_addresses own;
+    const char *named = NULL;
 
     if (!parse_quietly(environment->options->listeners, &listeners) || !parse_quietly(own_text, &own))
-        return;
+        return false;
     for (unsigned i = 0; i < listeners.count; i++) {
         if (strcmp(listeners.at[i].name, own.at[0].name) != 0 ||
             !listener_host_is_wildcard(listeners.at[i].host))
             continue;
-        if (advertises_host_name(environment, &own.at[0]))
+        if (advertises_host_name(environment, &own.at[0])) {
             environment->options->has_two_hosts = !options_join_cluster(environment->options);
-        else
-            environment_set(environment, "advertised.listeners",
-                            environment_text(environment, "%s://%s:%u", own.at[0].name, own.at[0].host,
-                                             listeners.at[i].port),
-                            WHERE);
+            continue;
+        }
+        named = find_named_host(environment, &own.at[0]);
+        environment->options->has_two_hosts = named != NULL;
+        environment_set(environment, "advertised.listeners",
+                        environment_text(environment, "%s://%s:%u", own.at[0].name,
+                                         named != NULL ? named : own.at[0].host, listeners.at[i].port),
+                        WHERE);
     }
+    return named != NULL;
 }
 
 /* ---- entry point ---- */
@@ -314,14 +206,19 @@ void environment_apply_defaults(struct environment *environment)
     const struct broker_options *options = environment->options;
     const char *listeners = environment_get(environment, DEFAULT_PREFIX "LISTENERS");
     const char *log_dirs = environment_get(environment, DEFAULT_PREFIX "LOG_DIRS");
+    bool uses_named_host = false;
 
     if (listeners != NULL &&
         (!options_is_set(options, options_find("listeners")) || options->listeners[0] == '\0'))
         derive_listeners(environment, listeners);
     if (options->advertised_listeners[0] == '\0')
-        derive_advertised(environment, environment_get(environment, DEFAULT_PREFIX "ADVERTISED_LISTENERS"));
+        uses_named_host = derive_advertised(
+            environment, environment_get(environment, DEFAULT_PREFIX "ADVERTISED_LISTENERS"));
+    if (environment_get(environment, HOST_VARIABLE) != NULL)
+        buf_printf(environment->messages, "warning: " HOST_VARIABLE " %s: use advertised.listeners instead\n",
+                   uses_named_host ? "applies only to clients in other containers" : "has no effect");
     if (log_dirs != NULL)
-        resolve_log_dirs(environment, environment_path(environment, log_dirs));
+        environment_choose_log_dirs(environment, environment_path(environment, log_dirs));
     for (size_t i = 0; i < environment->count; i++) {
         const struct variable *variable = &environment->variables[i];
         const char *key;

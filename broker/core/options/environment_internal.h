@@ -49,6 +49,9 @@ void environment_apply_defaults(struct environment *environment);
 void environment_apply_bitnami(struct environment *environment, const struct listener_addresses *listeners);
 void environment_check_java(struct environment *environment, const struct listener_addresses *listeners);
 
+/* Sets log.dirs, and reports the choice and all volumes that stay unused. `own` is the image's directory. */
+void environment_choose_log_dirs(struct environment *environment, const char *own);
+
 /* Whether the variable holds JVM options. */
 bool environment_is_java(const char *name);
 /* Sets penstock.jaas.file and $KRB5_CONFIG from a variable with JVM options. */

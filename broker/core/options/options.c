@@ -419,6 +419,7 @@ enum pst_status options_copy(struct broker_options *to, const struct broker_opti
     enum pst_status status = copy_written(to, from);
 
     to->has_two_hosts = from->has_two_hosts;
+    to->unused_volume = from->unused_volume;
     to->names_zookeeper = from->names_zookeeper;
     if (status == PST_OK)
         status = copy_listener_settings(to, from, 0);

@@ -72,7 +72,10 @@ def any_user_keeps_data_on_the_volumes_of_other_images():
     for user, volume, data in (("1000:1000", None, "/var/lib/penstock"), ("1000650000:0", "/var/lib/kafka/data", "/var/lib/kafka/data"),
                                ("1001:0", "/bitnami", "/bitnami/kafka/data")):
         out = image.run(START + "start\nstop\nls $ROOT" + data, [volume] if volume else [], user)
-        assert "meta.properties" in out and "not on a volume" not in out, out
+        assert "meta.properties" in out and "not on a volume" not in out and "is not used" not in out, out
+    for variables in {}, {"KAFKA_LOG_DIRS": "/kafka/logs"}:
+        out = image.run(START + "start\nstop", ["/kafka"], **variables)
+        assert ("the volume at /kafka is not used" in out) == (not variables), out
     out = image.run("$run penstockd --environment --check-config 2>&1", KAFKA_LOG_DIRS="/var/lib/kafka/data")
     assert "/var/lib/kafka/data is not on a volume" in out, out
 
@@ -105,6 +108,15 @@ done
     assert out.split() == [socket.gethostname(), "localhost", "localhost"], out
     out = image.run(script, KAFKA_LISTENERS="PLAINTEXT://:9092", KAFKA_PROCESS_ROLES="broker,controller")
     assert out.split() == ["localhost"] * 3, "the clients of a proxy container need localhost: " + out
+    out = image.run(script, KAFKA_ADVERTISED_HOST_NAME="kafka")
+    assert out.split() == ["kafka", "localhost", "localhost"], out
+    if not os.path.exists("/proc/net/ipv6_route"):
+        print("this kernel has no IPv6")
+        return
+    for ipv4, ipv6 in ("10.9.0.", "fd09::"), ("10.8.0.", "fd08::"), ("/24", "/64 nodad"), ("/32", "/128 nodad"), ("$client:", "[$client]:"):
+        script = script.replace(ipv4, ipv6)
+    out = image.run(script, KAFKA_CFG_LISTENERS="PLAINTEXT://:9092")
+    assert out.split() == [socket.gethostname(), "localhost", "localhost"], out
 
 
 def start_scripts_find_their_commands():
@@ -117,6 +129,7 @@ def start_scripts_find_their_commands():
 cub kafka-ready -b :9092 1 60
 echo 9092 | xargs nc -z localhost
 env nc -z localhost 9092
+flock $(TMPDIR=. mktemp -t lock-XXXX) true
 ls relative /var/lib/penstock/relative'
 $run env -C {0} sh -c './opt/kafka/bin/kafka-cluster.sh cluster-id --bootstrap-server :9092'
 """.format(image.config["WorkingDir"]), KAFKA_LOG_DIRS="relative")
