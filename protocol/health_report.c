@@ -140,6 +140,12 @@ static const struct {
     [CHECK_QUEUE_AT_LIMIT] = {"queue_at_limit", HEALTH_LEVEL_AT_RISK, NULL, NULL,
                               "a queue runs as many jobs as it may, so further workers get none: penstock "
                               "cluster status names the queue, and the command that raises its limit"},
+    [CHECK_VOLUME_UNUSED] = {"volume_unused", HEALTH_LEVEL_AT_RISK, "broker does", "brokers do",
+                             "not use a mounted volume, so the records may be lost with the container: "
+                             "penstock cluster status names the volume"},
+    [CHECK_DRAINED] = {"drained", HEALTH_LEVEL_AT_RISK, "broker gets", "brokers get",
+                       "no new partitions after a drain: finish with `penstock cluster remove`, or go back "
+                       "with `penstock cluster drain ID --undo --execute`"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_INODES_LOW] = {"inodes_low", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",

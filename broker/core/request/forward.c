@@ -1,5 +1,7 @@
 #include "broker/core/request/forward.h"
 
+#include "broker/core/metadata/configs/drained_brokers.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
 #include "broker/core/request/refusals.h"
@@ -10,7 +12,9 @@
 #include "protocol/error_codes.h"
 #include "protocol/frame.h"
 
+#include "msg/alter_partition_reassignments.h"
 #include "msg/create_acls.h"
+#include "msg/create_partitions.h"
 #include "msg/create_topics.h"
 
 #include <arpa/inet.h>
@@ -85,8 +89,8 @@ static bool fill_envelope(struct forwarding *forwarding)
 
 /* ---- the controller's response ---- */
 
-/* A controller of Kafka 4.4 refuses a subnet as an ACL's host at an older metadata.version. Its message names
- * the level that it needs, but not how to get there. */
+/* An external controller of Kafka 4.4 refuses a subnet as an ACL's host at an older metadata.version. Its
+ * message names the level that it needs, but not how to get there. */
 static void add_upgrade_advice(struct create_acls_response *response, struct arena *arena)
 {
     for (int32_t i = 0; i < response->results_count; i++) {
@@ -99,6 +103,42 @@ static void add_upgrade_advice(struct create_acls_response *response, struct are
                             STR_FORMAT(result->error_message));
         if (text != NULL)
             result->error_message = str_of(text);
+    }
+}
+
+static void explain_cordon(const struct call *call, struct str *message)
+{
+    const struct metadata_image *image;
+
+    if (message->length == 0)
+        return;
+    image = metadata_acquire(call->env->metadata);
+    *message = add_drain_advice(image, *message, call->arena);
+    metadata_release(image);
+}
+
+static void add_advice_to_refusals(const struct forwarding *forwarding, void *response)
+{
+    const struct call *call = forwarding->call;
+
+    if (forwarding->api_key == API_CREATE_ACLS) {
+        add_upgrade_advice(response, call->arena);
+    } else if (forwarding->api_key == API_CREATE_TOPICS) {
+        struct create_topics_response *created = response;
+
+        for (int32_t i = 0; i < created->topics_count; i++)
+            explain_cordon(call, &created->topics[i].error_message);
+    } else if (forwarding->api_key == API_CREATE_PARTITIONS) {
+        struct create_partitions_response *added = response;
+
+        for (int32_t i = 0; i < added->results_count; i++)
+            explain_cordon(call, &added->results[i].error_message);
+    } else if (forwarding->api_key == API_ALTER_PARTITION_REASSIGNMENTS) {
+        struct alter_partition_reassignments_response *moved = response;
+
+        for (int32_t i = 0; i < moved->responses_count; i++)
+            for (int32_t k = 0; k < moved->responses[i].partitions_count; k++)
+                explain_cordon(call, &moved->responses[i].partitions[k].error_message);
     }
 }
 
@@ -123,8 +163,7 @@ static enum kafka_error open_envelope(const struct forwarding *forwarding,
             PST_OK ||
         message_decode(schema, forwarding->version, &reader, arena, *ret) != PST_OK)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    if (forwarding->api_key == API_CREATE_ACLS)
-        add_upgrade_advice(*ret, arena);
+    add_advice_to_refusals(forwarding, *ret);
     return KAFKA_NONE;
 }
 

@@ -76,6 +76,8 @@ def a_drained_broker_gets_no_new_partitions() -> None:
     assert "Nothing was changed" in penstock("cluster", "drain", "2") and not cordon_settings()
     assert "broker 2 gets no new partitions" in penstock("cluster", "drain", "2", "--execute")
     eventually(lambda: not can_place_two_replicas(), SECONDS)
+    remedy = "`penstock cluster drain 2 --undo --execute`"
+    assert remedy in penstock("cluster", "status") and remedy in penstock("topics", "create", "both", "-r", "2", status=1)
     penstock("topics", "create", "later", "-p", "6", "-r", "1")
     eventually(lambda: holders("later") == {1}, SECONDS)
     plan = penstock("partitions", "rebalance")

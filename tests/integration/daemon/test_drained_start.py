@@ -13,8 +13,11 @@ def a_start_removes_the_cordon_of_a_drain() -> None:
     result = penstock("configs", "set", "-n", "1", "cordoned.log.dirs=*", "penstock.drained=true")
     assert result.returncode == 0, result
     assert "cordoned" in penstock("topics", "create", "t").stderr
+    status = penstock("cluster", "status")
+    assert status.returncode == 0 and "`penstock cluster drain 1 --undo --execute`" in status.stdout, status
     broker.stop()
     broker.start()
+    assert "cluster drain" not in penstock("cluster", "status").stdout
     result = penstock("topics", "create", "t")
     assert result.returncode == 0 and "penstock.drained" not in penstock("configs", "describe", "-n", "1").stdout, result
 

@@ -7,9 +7,11 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/acls.h"
 #include "broker/core/metadata/configs/closed_topics.h"
+#include "broker/core/metadata/configs/drained_brokers.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/options/environment.h"
 #include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/health.h"
@@ -147,6 +149,19 @@ static void find_missing_defaults(const struct api_env *api, struct node_health 
     buf_free(&text);
 }
 
+static void find_own_drain(const struct api_env *api, struct node_health *health)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+
+    if (broker_is_drained(image, api->node_id))
+        node_problem_add(
+            health, CHECK_DRAINED,
+            "a drain has cordoned this broker: to use it again, run `penstock cluster drain %" PRId32
+            " --undo --execute`",
+            api->node_id);
+    metadata_release(image);
+}
+
 static void find_broken_queues(const struct api_env *api, struct node_health *health)
 {
     const struct metadata_image *image = metadata_acquire(api->metadata);
@@ -210,6 +225,10 @@ void node_health_read(const struct api_env *api, struct node_health *health)
     find_losses(api->logs, health);
     find_failed_cleanup(api->logs, health);
     find_unenforced_acls(api, health);
+    find_own_drain(api, health);
+    if (api->options->unused_volume != NULL)
+        node_problem_add(health, CHECK_VOLUME_UNUSED, UNUSED_VOLUME_FORMAT, api->options->unused_volume,
+                         api->options->log_dirs);
     find_broken_queues(api, health);
     find_closed_topics(api, health);
     if (api->shares != NULL)
