@@ -24,6 +24,7 @@
 #include "broker/core/server/kafka_remote_logs.h"
 #include "broker/core/server/old_records.h"
 #include "broker/core/server/readiness.h"
+#include "broker/core/server/takeover.h"
 #include "broker/core/share/queue_keeper.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
@@ -165,6 +166,8 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
     bound_open_files(options);
     if (status == PST_OK)
         status = kafka_remote_logs_check_dirs(dirs.at, dirs.count, messages);
+    if (status == PST_OK)
+        status = takeover_check(options, dirs.at, dirs.count, messages);
     if (status == PST_OK) {
         settings.dirs = dirs.at;
         settings.dir_count = dirs.count;

@@ -22,9 +22,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PARTITION_ELR_VERSION   2
-#define REGISTER_BROKER_VERSION 3
-
 /* ---- writing ---- */
 
 static struct record_batch_settings batch_settings(const struct local_metadata *local, int64_t base_offset,
@@ -196,13 +193,6 @@ enum kafka_error local_write_end(struct local_write *write, bool validate_only, 
     return op->error;
 }
 
-int16_t local_partition_version(const struct metadata_image *image, bool has_eligible)
-{
-    if (has_eligible || metadata_feature_level(image, STR_LITERAL("eligible.leader.replicas.version")) > 0)
-        return PARTITION_ELR_VERSION;
-    return 1;
-}
-
 /* ---- beginning an epoch ---- */
 
 static enum pst_status add_control(struct record_batch_builder *builder, int64_t now_ms, int type,
@@ -359,9 +349,9 @@ static int64_t add_registration(struct local_write *write, const struct metadata
     record.rack = registration->rack;
     record.fenced = true;
     record.log_dirs = md->directories;
-    record.log_dirs_count = (int32_t)md->directory_count;
-    local_write_add(write, RECORD_REGISTER_BROKER, REGISTER_BROKER_VERSION, &register_broker_record_schema,
-                    &record);
+    record.log_dirs_count = records_have_directories(md->image) ? (int32_t)md->directory_count : 0;
+    local_write_add(write, RECORD_REGISTER_BROKER, registration_record_version(md->image),
+                    &register_broker_record_schema, &record);
     message_init(&broker_registration_change_record_schema, &change);
     change.broker_id = md->settings.node_id;
     change.broker_epoch = record.broker_epoch;
@@ -409,7 +399,7 @@ static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
             record.isr_count = 1;
         }
         local_write_add(election->write, RECORD_PARTITION_CHANGE,
-                        local_partition_version(local_write_image(election->write), ends_elr),
+                        partition_record_version(local_write_image(election->write), ends_elr),
                         &partition_change_record_schema, &record);
     }
     return election->write->status == PST_OK;

@@ -7,6 +7,7 @@
 
 #include "broker/core/metadata/files/local_log.h"
 #include "broker/core/metadata/image/record.h"
+#include "broker/core/metadata/image/record_versions.h"
 #include "broker/core/metadata/metadata_internal.h"
 #include "protocol/error_codes.h"
 
@@ -43,7 +44,7 @@ struct local_loading {
     struct buf *text;
     char *reason;              /* of a failure; METADATA_REASON_MAX bytes */
     bool has_open_transaction; /* out */
-    bool has_leader_change_v1; /* out: see struct replay */
+    bool has_too_new_record;   /* out: see struct replay */
 };
 
 /* The steps of an opening, in order. After local_new, metadata_close frees the provider. */
@@ -102,9 +103,6 @@ const char *local_assignment_fault(const struct metadata_image *image,
                                    const struct metadata_assignment *assignment, int32_t *factor,
                                    struct arena *arena);
 
-/* Returns the version of partition records to write: 2 if they may carry eligible leader replicas,
- * otherwise 1. */
-int16_t local_partition_version(const struct metadata_image *image, bool has_eligible);
 /* local_partition_record describes the whole partition in one record, which borrows the partition's lists. It
  * returns the record's version. */
 struct partition_record;

@@ -140,7 +140,7 @@ enum pst_status local_load(struct local_metadata *local, struct local_loading *l
     if (status == PST_OK) {
         /* The snapshot of a repair leaves the transaction out. */
         loading->has_open_transaction = replay.in_transaction && scan->condition == METADATA_INTACT;
-        loading->has_leader_change_v1 = replay.has_leader_change_v1;
+        loading->has_too_new_record = replay.has_too_new_record;
         local->md.kraft_version = replay.kraft_version;
         local->md.image = replay.change.next;
         replay.change.next->offset = scan->end_offset - 1;
@@ -253,7 +253,7 @@ static enum pst_status begin_local_writes(struct local_metadata *local, const st
         return status;
     }
     /* Kafka reads no record that a snapshot covers. After a failure, the next start tries again. */
-    if (loading->has_leader_change_v1 && (status = local_snapshot(&local->md)) != PST_OK)
+    if (loading->has_too_new_record && (status = local_snapshot(&local->md)) != PST_OK)
         LOG_WARN("metadata.snapshot", "reason=\"%s\"", pst_status_text(status));
     local_check_files(local);
     local->is_open = true;

@@ -18,7 +18,7 @@ static void refuse_reassignment(struct metadata_reassignment *wanted, enum kafka
 
 static void add_partition_change(struct local_write *write, struct partition_change_record *record)
 {
-    local_write_add(write, RECORD_PARTITION_CHANGE, local_partition_version(local_write_image(write), false),
+    local_write_add(write, RECORD_PARTITION_CHANGE, partition_record_version(local_write_image(write), false),
                     &partition_change_record_schema, record);
 }
 
@@ -61,7 +61,7 @@ static void reassign(struct local_write *write, const struct metadata_topic *top
     record.topic_id = topic->id;
     record.partition_id = partition->index;
     record.directories = &directory;
-    record.directories_count = 1;
+    record.directories_count = records_have_directories(local_write_image(write)) ? 1 : -1;
     record.replicas = &us;
     record.replicas_count = 1;
     record.isr = &us;
@@ -155,7 +155,7 @@ static void assign_directory(struct local_write *write,
             changed = true;
         }
     }
-    if (changed) {
+    if (changed && records_have_directories(local_write_image(write))) {
         message_init(&partition_change_record_schema, &record);
         record.topic_id = topic->id;
         record.partition_id = assignment->partition;
@@ -199,7 +199,8 @@ int16_t local_partition_record(const struct metadata_image *image, const struct 
     ret->adding_replicas = p->adding;
     ret->adding_replicas_count = p->adding_count;
     ret->directories = p->directories;
-    ret->directories_count = p->directories == NULL ? 0 : p->replica_count;
+    ret->directories_count =
+        p->directories == NULL || !records_have_directories(image) ? 0 : p->replica_count;
     if (p->eligible_count > 0) {
         ret->eligible_leader_replicas = p->eligible;
         ret->eligible_leader_replicas_count = p->eligible_count;
@@ -208,7 +209,7 @@ int16_t local_partition_record(const struct metadata_image *image, const struct 
         ret->last_known_elr = p->last_eligible;
         ret->last_known_elr_count = p->last_eligible_count;
     }
-    return local_partition_version(image, p->eligible_count + p->last_eligible_count > 0);
+    return partition_record_version(image, p->eligible_count + p->last_eligible_count > 0);
 }
 
 void local_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,

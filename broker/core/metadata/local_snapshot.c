@@ -9,6 +9,7 @@
 #include "msg/feature_level_record.h"
 #include "msg/k_raft_version_record.h"
 #include "msg/partition_record.h"
+#include "msg/register_broker_record.h"
 #include "msg/snapshot_footer_record.h"
 #include "msg/snapshot_header_record.h"
 #include "msg/topic_record.h"
@@ -190,6 +191,30 @@ static void put_feature(struct snapshot *snapshot, struct str name, int16_t leve
     put_record(snapshot, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &record);
 }
 
+static void put_registration(struct snapshot *snapshot, struct str value)
+{
+    const struct register_broker_record *stored;
+    struct arena *arena;
+
+    if (!is_too_new_registration(snapshot->image, value)) {
+        put_frame(snapshot, value);
+        return;
+    }
+    arena = arena_new(SIZE_MAX);
+    stored = arena == NULL ? NULL : record_read(value, &register_broker_record_schema, arena);
+    if (stored != NULL) {
+        struct register_broker_record record = *stored;
+
+        record.log_dirs_count = 0;
+        record.cordoned_log_dirs_count = -1;
+        put_record(snapshot, RECORD_REGISTER_BROKER, registration_record_version(snapshot->image),
+                   &register_broker_record_schema, &record);
+    } else {
+        snapshot->status = PST_NOMEM;
+    }
+    arena_free(arena);
+}
+
 static void put_image(struct snapshot *snapshot)
 {
     const struct metadata_image *image = snapshot->image;
@@ -205,7 +230,7 @@ static void put_image(struct snapshot *snapshot)
             put_feature(snapshot, feature.name, feature.level);
     }
     for (unsigned i = 0; i < image->broker_count; i++)
-        put_frame(snapshot, image->brokers[i]->record);
+        put_registration(snapshot, image->brokers[i]->record);
     metadata_topic_each(image, put_snapshot_topic, snapshot);
     persistent_map_each(&image->configs, put_configs, snapshot);
     persistent_map_each(&image->opaque, put_opaque, snapshot);

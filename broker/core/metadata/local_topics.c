@@ -405,11 +405,11 @@ static void add_partition_record(struct local_write *write, const struct uuid *t
             directories[i] = md->directories[0];
     }
     record.directories = directories;
-    record.directories_count = replica_count;
+    record.directories_count = records_have_directories(image) ? replica_count : 0;
     record.leader = record.isr_count > 0 ? isr[0] : METADATA_NO_LEADER;
     record.leader_epoch = first_leader_epoch(write, topic_id);
     record.partition_epoch = 0;
-    local_write_add(write, RECORD_PARTITION, local_partition_version(image, false), &partition_record_schema,
+    local_write_add(write, RECORD_PARTITION, partition_record_version(image, false), &partition_record_schema,
                     &record);
 }
 

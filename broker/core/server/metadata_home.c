@@ -25,6 +25,22 @@ static bool read_cluster_id(const char *dir, struct metadata_home *home)
     return true;
 }
 
+/* Only two bits of an id's last character belong to its 16 bytes, and Kafka 3 stores the others as zeros. */
+static bool is_same_cluster_id(const char *configured, const char *stored)
+{
+    static const char *const equal_ends[] = {"ABCDEFGHIJKLMNOP", "QRSTUVWXYZabcdef", "ghijklmnopqrstuv",
+                                             "wxyz0123456789-_"};
+    const size_t last = UUID_TEXT_LENGTH - 1;
+
+    if (strlen(configured) != UUID_TEXT_LENGTH || strlen(stored) != UUID_TEXT_LENGTH)
+        return strcmp(configured, stored) == 0;
+    for (size_t i = 0; i < sizeof equal_ends / sizeof equal_ends[0]; i++) {
+        if (strchr(equal_ends[i], configured[last]) != NULL && strchr(equal_ends[i], stored[last]) != NULL)
+            return strncmp(configured, stored, last) == 0;
+    }
+    return strcmp(configured, stored) == 0;
+}
+
 const char *metadata_home_cluster_id(struct metadata_home *home, const struct broker_options *options,
                                      const char *const *dirs, unsigned count)
 {
@@ -34,7 +50,7 @@ const char *metadata_home_cluster_id(struct metadata_home *home, const struct br
         in_log_dirs = read_cluster_id(dirs[i], home);
     if (!in_log_dirs && !read_cluster_id(options->metadata_log_dir, home))
         snprintf(home->cluster_id, sizeof home->cluster_id, "%s", options->cluster_id);
-    if (options->cluster_id[0] != '\0' && strcmp(options->cluster_id, home->cluster_id) != 0)
+    if (options->cluster_id[0] != '\0' && !is_same_cluster_id(options->cluster_id, home->cluster_id))
         LOG_WARN(
             "cluster.id",
             "id=%s configured=%s reason=\"CLUSTER_ID and penstock.cluster.id apply only to new directories\"",
@@ -75,6 +91,26 @@ static bool is_same_folder(const char *a, const char *b)
            first.st_ino == second.st_ino;
 }
 
+bool metadata_home_find_partition(const char *dir, char ret[NAME_MAX + 1])
+{
+    DIR *folder = opendir(dir);
+    const struct dirent *entry;
+    bool found = false;
+    struct str topic;
+    int32_t partition;
+
+    if (folder == NULL)
+        return false;
+    while (!found && (entry = readdir(folder)) != NULL)
+        found = (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN) &&
+                strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
+                log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
+    if (found)
+        snprintf(ret, NAME_MAX + 1, "%s", entry->d_name);
+    closedir(folder);
+    return found;
+}
+
 /* A standalone broker that began a new metadata log would rename every partition that it finds to -stray. */
 static bool refuse_partitions_without_metadata(const struct metadata_home *home,
                                                const struct log_manager *logs, struct buf *messages)
@@ -83,24 +119,15 @@ static bool refuse_partitions_without_metadata(const struct metadata_home *home,
 
     for (unsigned i = 0; i < log_manager_dir_count(logs) && !found; i++) {
         const char *path = log_dir_path(log_manager_dir(logs, i));
-        DIR *folder = opendir(path);
-        const struct dirent *entry;
-        struct str topic;
-        int32_t partition;
+        char name[NAME_MAX + 1];
 
-        if (folder == NULL)
-            continue;
-        while (!found && (entry = readdir(folder)) != NULL)
-            found = (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN) &&
-                    strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
-                    log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
+        found = metadata_home_find_partition(path, name);
         if (found)
             buf_printf(messages,
                        "error: log.dirs: %s has the partition %s, but no directory has " METADATA_DIR_NAME
                        " with records. Mount its disk, or set metadata.log.dir to the directory that has it. "
                        "If it is lost, run `penstock recover %s`. For a new broker, use an empty directory\n",
-                       path, entry->d_name, home->all_dirs);
-        closedir(folder);
+                       path, name, home->all_dirs);
     }
     return found;
 }

@@ -29,6 +29,8 @@ MUST_CHECK enum pst_status metadata_home_open(struct metadata_home *home,
                                               const struct broker_options *options,
                                               const struct log_manager *logs, bool is_standalone,
                                               struct buf *messages);
+/* Returns whether the directory has the folder of a partition, and copies the name of one to `ret`. */
+bool metadata_home_find_partition(const char *dir, char ret[NAME_MAX + 1]);
 /* Call it after closing the metadata. Accepts a zeroed struct. */
 void metadata_home_close(struct metadata_home *home);
 

@@ -1,5 +1,6 @@
 #include "broker/core/api/group/group_feature.h"
 
+#include "broker/core/metadata/image/record_versions.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/lookup.h"
@@ -43,7 +44,8 @@ void call_with_feature(struct call *call, const char *feature, api_handler next)
     const struct metadata_image *image = in_cluster(call->env->peers) ? NULL : call_image(call);
     struct group_feature_change *change = NULL;
 
-    if (image != NULL && metadata_feature_level(image, str_of(feature)) == 0)
+    if (image != NULL && metadata_feature_level(image, str_of(feature)) == 0 &&
+        !image_has_kafka3_levels(image))
         change = arena_alloc(call->arena, sizeof *change);
     if (change == NULL) {
         next(call);

@@ -12,7 +12,7 @@
 enum kafka_error call_check_feature(struct call *call, const char *feature);
 /* Runs `next` on any thread. A standalone broker first finalizes the feature if it has not yet, so that Kafka
  * serves the groups after it takes over the directory. Until then older releases of Kafka can open it.
- * Overwrites call->state. */
+ * A directory of Kafka 3 keeps its levels, so that it can go back to that release. Overwrites call->state. */
 void call_with_feature(struct call *call, const char *feature, api_handler next);
 
 #endif

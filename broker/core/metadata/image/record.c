@@ -78,6 +78,14 @@ bool record_is_of(struct str value, enum metadata_record_type type)
     return record_type(value, &found) == PST_OK && found == (int16_t)type;
 }
 
+int16_t record_message_version(struct str value)
+{
+    struct wire_reader reader;
+    int16_t type, version;
+
+    return frame_open(value, &reader, &type, &version) == PST_OK ? version : -1;
+}
+
 const void *record_read(struct str value, const struct message_schema *schema, struct arena *arena)
 {
     struct wire_reader reader;

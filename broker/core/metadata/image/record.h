@@ -50,6 +50,8 @@ MUST_CHECK enum pst_status record_frame(enum metadata_record_type type, int16_t 
 MUST_CHECK enum pst_status record_type(struct str value, int16_t *ret_type);
 
 bool record_is_of(struct str value, enum metadata_record_type type);
+/* Returns the version of a framed record, or -1 if the frame is malformed. */
+int16_t record_message_version(struct str value);
 /* Decodes a framed record into the arena. The message's strings point into `value`. Returns NULL if the
  * record is malformed or memory runs out. */
 const void *record_read(struct str value, const struct message_schema *schema, struct arena *arena);

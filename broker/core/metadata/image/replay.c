@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/image/batch.h"
 #include "broker/core/metadata/image/record.h"
+#include "broker/core/metadata/image/record_versions.h"
 #include "common/bytes.h"
 
 #include "msg/k_raft_version_record.h"
@@ -46,6 +47,8 @@ static enum pst_status replay_record(struct replay *replay, struct str value)
         replay->in_transaction = false;
         return replay_from(replay, replay->change.base);
     default:
+        if (type == RECORD_REGISTER_BROKER && is_too_new_registration(replay->change.next, value))
+            replay->has_too_new_record = true;
         if (type != RECORD_NO_OP)
             replay->applied++;
         if (replay->apply_after_gap != NULL)
@@ -66,7 +69,7 @@ static enum pst_status replay_control(struct replay *replay, const struct record
     switch (type) {
     case CONTROL_LEADER_CHANGE:
         if (wire_read_u16(&reader) != 0)
-            replay->has_leader_change_v1 = true;
+            replay->has_too_new_record = true;
         return PST_OK;
     case CONTROL_SNAPSHOT_HEADER:
     case CONTROL_SNAPSHOT_FOOTER:

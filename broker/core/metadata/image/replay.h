@@ -16,8 +16,9 @@ struct replay {
     unsigned applied;      /* the number of records that may have changed the image */
     int64_t timestamp_ms;  /* of the last record */
     int16_t kraft_version; /* selects the controllers' election protocol; not part of an image */
-    /* Earlier releases wrote version 1 of LeaderChangeMessage, on which Kafka's start fails. */
-    bool has_leader_change_v1;
+    /* Earlier releases wrote records on which Kafka's start fails: version 1 of LeaderChangeMessage, and
+     * versions that metadata.version does not allow. */
+    bool has_too_new_record;
 
     void *arg;
     /* Called when a transaction begins. The changes made so far must survive an abort, so the callback

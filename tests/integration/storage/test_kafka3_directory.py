@@ -1,0 +1,84 @@
+"""A directory of Kafka 3 stays readable for that release, or is refused untouched. cluster/scenarios/test_kafka3_and_back.py runs Kafka itself."""
+from pathlib import Path
+
+from tests.harness import kafka_data
+from tests.harness.admin import create
+from tests.harness.batches import CONTROL, batch, split_batches
+from tests.harness.penstock import TMP, Broker, run
+
+# The highest version of each type of record in Kafka 3.6, if it is not 0.
+VERSIONS_OF_3_6 = {0: 2, 17: 1}
+LAST_TYPE_OF_3_6, FEATURE_LEVEL = 26, 12
+kafka_data.unpack("kafka3", TMP)
+
+
+def too_new_records(broker: Broker) -> list[bytes]:
+    folder = Path(broker.dir, "__cluster_metadata-0")
+    values = [record.value for path in (*folder.glob("*.log"), *folder.glob("*.checkpoint"))
+              for one in split_batches(path.read_bytes()) if not one.attributes & CONTROL for record in one.records]
+    assert values
+    return [value for value in values if value[1] > LAST_TYPE_OF_3_6 or value[2] > VERSIONS_OF_3_6.get(value[1], 0)
+            or value[1] == FEATURE_LEVEL and b"metadata.version" not in value]
+
+
+def the_log_and_the_snapshots_keep_their_versions() -> None:
+    for name, settings in ("logged", []), ("saved", ["metadata.log.max.record.bytes.between.snapshots=1"]):
+        broker = Broker("3.6", [*settings, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]).start()
+        broker.cli("queues", "create", name)
+        assert broker.client().produce(name, batch([b"job"])) == (0, 0)
+        broker.cli("consume", "--share", name, name, "-c", "1")
+        assert broker.restart().client().read_all("events") == [b"from Kafka"]
+        broker.stop()
+        assert not too_new_records(broker)
+
+
+def another_spelling_of_the_cluster_id_causes_no_warning() -> None:
+    for end, is_warned in ("k", False), ("w", True):
+        broker = Broker("3.6", ["penstock.cluster.id=MkU3OEVBNTcwNTJENDM2Q" + end]).start()
+        broker.stop()
+        assert (" cluster.id " in broker.text()) == is_warned
+
+
+def an_upgrade_of_the_features_allows_newer_records() -> None:
+    broker = Broker("3.6").start()
+    broker.cli("cluster", "upgrade", "--execute")
+    create(broker.client(), "later")
+    assert broker.client().produce("later", batch([b"one"])) == (0, 0)
+    assert broker.restart().client().read_all("later") == [b"one"]
+    broker.stop()
+    assert too_new_records(broker)
+
+
+def assert_refused_untouched(broker: Broker, reason: str) -> None:
+    def contents() -> dict:
+        return {path: path.is_file() and path.read_bytes() for path in Path(broker.dir).rglob("*")}
+
+    before = contents()
+    assert broker.launch().process.wait(60) == 1
+    assert contents() == before
+    assert reason in broker.text()
+
+
+def a_directory_of_zookeeper_mode_is_refused() -> None:
+    broker = Broker("zookeeper")
+    Path(broker.dir, "events-0").mkdir(parents=True)
+    Path(broker.dir, "meta.properties").write_text("version=0\nbroker.id=1\ncluster.id=MkU3OEVBNTcwNTJENDM2Qg\n")
+    assert_refused_untouched(broker, "ZooKeeper")
+
+
+def an_older_level_is_refused() -> None:
+    assert_refused_untouched(Broker("3.4"), "metadata.version 8")
+
+
+def a_directory_that_an_earlier_release_has_used_is_served_and_repaired() -> None:
+    broker = Broker("3.4-used")
+    Path(broker.dir, "metadata.copy").unlink()  # the first releases wrote none
+    assert too_new_records(broker)
+    for _ in range(2):
+        assert broker.start().client().read_all("events") == [b"from Kafka"]
+        broker.stop()
+        assert not too_new_records(broker)
+
+
+run(the_log_and_the_snapshots_keep_their_versions, another_spelling_of_the_cluster_id_causes_no_warning, an_upgrade_of_the_features_allows_newer_records,
+    a_directory_of_zookeeper_mode_is_refused, an_older_level_is_refused, a_directory_that_an_earlier_release_has_used_is_served_and_repaired)
