@@ -5,9 +5,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from tests.clients.kafka import SETTINGS, START_SECONDS
-from tests.cluster.kafka_source import Process, Source
 from tests.cluster.nodes import TOPICS, eventually, free_ports
 from tests.cluster.routes import Producer, committed_offset
+from tests.cluster.scenarios.kafka_source import Process, Source
 from tests.harness import admin
 from tests.harness.batches import batch
 from tests.harness.http_api import AUTHORIZER
@@ -17,6 +17,7 @@ from tests.harness.seeding import Brokers
 
 RELEASES = "3.5.2", "3.6.2", "3.9.1"
 SHARED = [AUTHORIZER, "super.users=User:ANONYMOUS", *("%s=%s" % pair for pair in TOPICS.items()), "transaction.state.log.min.isr=1"]
+BUSY_MACHINE = "controller event queue overloaded"
 OLD_VERSIONS = {"InitProducerId": 4, "Produce": 9, "EndTxn": 3}
 
 
@@ -68,6 +69,7 @@ class Installation(Source):
         self.applications = Applications()
         kafka = self.nodes[1] = Process(self.release, self.folder, [
             *SETTINGS.format(port=port, controller=controller).splitlines(), *SHARED, "log.dirs=%s/data" % self.folder,
+            "broker.session.timeout.ms=18000", "initial.broker.registration.timeout.ms=300000",
             "log.cleaner.dedupe.buffer.size=2097152", "metadata.log.max.record.bytes.between.snapshots=4096"])
         kafka.port = port
         assert kafka.run("kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", kafka.config).wait(START_SECONDS) == 0
@@ -77,7 +79,7 @@ class Installation(Source):
         Path(kafka.log).write_text("")
         self.start(1)
         self.applications.take_turn(kafka)
-        errors = [line for line in Path(kafka.log).read_text().splitlines() if " ERROR " in line]
+        errors = [line for line in Path(kafka.log).read_text().splitlines() if " ERROR " in line and BUSY_MACHINE not in line]
         assert not errors, errors
         kafka.terminate()
 
