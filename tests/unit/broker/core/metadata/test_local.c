@@ -523,7 +523,7 @@ static void a_replica_that_leads_leaves_the_elr(void **state)
         record.isr_count = i;
         record.eligible_leader_replicas_count = record.last_known_elr_count = 1;
         local_write_add(&write, RECORD_PARTITION_CHANGE,
-                        local_partition_version(local_write_image(&write), true),
+                        partition_record_version(local_write_image(&write), true),
                         &partition_change_record_schema, &record);
     }
     assert_int_equal(local_write_end(&write, false, &(struct metadata_op){0}), KAFKA_NONE);

@@ -102,7 +102,7 @@ static void set_leaving_replica(int32_t leaving)
     record.removing_replicas = &leaving;
     record.removing_replicas_count = 1;
     local_write_add(&write, RECORD_PARTITION_CHANGE,
-                    local_partition_version(local_write_image(&write), false),
+                    partition_record_version(local_write_image(&write), false),
                     &partition_change_record_schema, &record);
     assert_int_equal(local_write_end(&write, false, &(struct metadata_op){0}), KAFKA_NONE);
 }
