@@ -777,6 +777,8 @@ enum pst_status log_pause(struct log *log)
         status = PST_OFFLINE;
     else if (log->closed_end != log->end_offset)
         status = settle_files(log);
+    if (status == PST_IO)
+        log_fail(log, "preparing a move", status);
     log_enter(log, LOG_PAUSED);
     log_leave(log, LOG_PAUSING);
     if (status == PST_OK)

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <errno.h>
 
 #define OPEN            LOG_STATE_COUNT
 #define OPERATION_COUNT 7u
@@ -169,12 +170,33 @@ static void a_replaced_log_keeps_its_files(void **unused)
     log_fixture_free(&fixture);
 }
 
+/* Invariant 6. The records are synced already, so the error strikes the trim of the active segment. */
+static void a_failed_sync_during_a_pause_is_final(void **unused)
+{
+    struct log *log;
+
+    (void)unused;
+    log_fixture_init(&fixture);
+    fixture.env.files = &failing_files;
+    log_fixture_open(&fixture, true, 0);
+    log = fixture.log;
+    log_fixture_append(&fixture, &spec);
+    assert_int_equal(log_flush(log), PST_OK);
+    assert_int_equal(posix_files.ftruncate(log_active(log)->fd, 4096), 0);
+    failing.fdatasync_errno = EIO;
+    assert_int_equal(log_pause(log), PST_IO);
+    failing.fdatasync_errno = 0;
+    assert_true(log_is_offline(log));
+    free_in_any_state();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_state_allows_what_the_readme_says),
         cmocka_unit_test(overlapping_states_allow_what_all_of_them_allow),
         cmocka_unit_test(a_replaced_log_keeps_its_files),
+        cmocka_unit_test(a_failed_sync_during_a_pause_is_final),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
