@@ -12,6 +12,7 @@
 #include "common/os/memory_budget.h"
 #include "common/os/notify.h"
 #include "common/os/output.h"
+#include "common/os/thread.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -88,7 +89,7 @@ static enum pst_status start(struct broker_options *options, struct broker **bro
 
     set_of_ends(&set);
     ends.fd = signalfd(-1, &set, SFD_CLOEXEC);
-    if (pthread_create(&thread, NULL, end_while_starting, &ends) != 0) {
+    if (!thread_start(&thread, end_while_starting, &ends)) {
         close(ends.fd);
         return PST_NOMEM;
     }

@@ -2,6 +2,7 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "common/meter/histogram.h"
+#include "common/os/thread.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -442,7 +443,7 @@ static int perf_latency(void *arg)
         return CLI_FAILED;
     perf->started_us = cli_now_us();
     perf->run_id = (uint64_t)perf->started_us ^ (uint64_t)time(NULL) << 32;
-    if (pthread_create(&receiver, NULL, receive_stamps, perf) != 0) {
+    if (!thread_start(&receiver, receive_stamps, perf)) {
         cli_error(&perf->cli, "cannot start the consumer thread");
         return CLI_FAILED;
     }

@@ -349,6 +349,7 @@ static void look_for_alert(struct tls_stream *stream)
 
 static bool kernel_encrypts(const struct tls_stream *stream)
 {
+    (void)stream; /* an OpenSSL without kTLS ignores the argument */
     return BIO_get_ktls_send(SSL_get_wbio(stream->ssl));
 }
 

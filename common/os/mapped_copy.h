@@ -12,6 +12,12 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/mman.h>
+
+#ifndef MADV_POPULATE_READ /* musl lacks these */
+#define MADV_POPULATE_READ  22
+#define MADV_POPULATE_WRITE 23
+#endif
 
 /* Installs the SIGBUS handler if it is not installed yet. posix_files.map calls this, so a process that
  * maps no file keeps its signal handlers unchanged. */

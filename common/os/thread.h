@@ -1,4 +1,4 @@
-/* Starts threads that never receive the application's signals. */
+/* Starts threads. */
 #ifndef PENSTOCK_COMMON_OS_THREAD_H
 #define PENSTOCK_COMMON_OS_THREAD_H
 
@@ -8,7 +8,27 @@
 #include <stdint.h>
 #include <time.h>
 
-/* Like pthread_create, but the new thread has every signal blocked. The caller's mask is unchanged.
+/* This is glibc's usual size. musl's default of 128 KiB is too small for the recursive parsers. */
+#define THREAD_STACK_BYTES_MIN (8u << 20)
+
+/* Like pthread_create, but the stack has at least THREAD_STACK_BYTES_MIN of address space. Returns false if
+ * the thread could not be created. */
+static inline bool thread_start(pthread_t *ret, void *(*run)(void *), void *arg)
+{
+    pthread_attr_t attributes;
+    size_t stack_bytes;
+    bool started;
+
+    if (pthread_attr_init(&attributes) != 0)
+        return false;
+    if (pthread_attr_getstacksize(&attributes, &stack_bytes) != 0 || stack_bytes < THREAD_STACK_BYTES_MIN)
+        pthread_attr_setstacksize(&attributes, THREAD_STACK_BYTES_MIN);
+    started = pthread_create(ret, &attributes, run, arg) == 0;
+    pthread_attr_destroy(&attributes);
+    return started;
+}
+
+/* Like thread_start, but the new thread has every signal blocked. The caller's mask is unchanged.
  * Returns false if the thread could not be created. */
 static inline bool thread_start_without_signals(pthread_t *ret, void *(*run)(void *), void *arg)
 {
@@ -17,7 +37,7 @@ static inline bool thread_start_without_signals(pthread_t *ret, void *(*run)(voi
 
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    started = pthread_create(ret, NULL, run, arg) == 0;
+    started = thread_start(ret, run, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return started;
 }

@@ -4,6 +4,7 @@
 #include "common/os/assertions.h"
 #include "common/os/completion.h"
 #include "common/os/monotonic_cond.h"
+#include "common/os/thread.h"
 #include "common/os/time_slice.h"
 
 #include <pthread.h>
@@ -171,7 +172,7 @@ static enum pst_status start_worker(struct workers *workers)
     if (start == NULL)
         return PST_NOMEM;
     *start = (struct worker_start){workers, workers->started};
-    if (pthread_create(&workers->threads[workers->started], NULL, worker_main, start) != 0) {
+    if (!thread_start(&workers->threads[workers->started], worker_main, start)) {
         free(start);
         return PST_IO;
     }

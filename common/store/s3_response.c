@@ -96,6 +96,20 @@ bool s3_xml_text(struct str xml, const char *name, char *to, size_t size)
     return false;
 }
 
+/* Parses Z, +hh, +hhmm or +hh:mm. musl's strptime cannot do that. */
+static bool parse_utc_offset(const char *text, long *ret_seconds)
+{
+    char sign[2], hours[3], minutes[3] = "";
+    int length = 0;
+
+    *ret_seconds = 0;
+    if (sscanf(text, " %1[+-]%2[0-9]%n", sign, hours, &length) != 2)
+        return text[strspn(text, " ")] == 'Z';
+    sscanf(text + length + (text[length] == ':'), "%2[0-9]", minutes);
+    *ret_seconds = (sign[0] == '-' ? -60 : 60) * (atol(hours) * 60 + atol(minutes));
+    return strlen(hours) == 2 && strlen(minutes) != 1 && atol(minutes) < 60;
+}
+
 /* Parses 2026-01-01T00:00:00.000Z, to the second. */
 static bool parse_time(const char *text, int64_t *ret_ms)
 {
@@ -103,9 +117,8 @@ static bool parse_time(const char *text, int64_t *ret_ms)
     const char *zone = strptime(text, "%Y-%m-%dT%H:%M:%S", &parts);
     long offset_seconds;
 
-    if (zone == NULL || strptime(zone + strspn(zone, ".0123456789"), "%z", &parts) == NULL)
+    if (zone == NULL || !parse_utc_offset(zone + strspn(zone, ".0123456789"), &offset_seconds))
         return false;
-    offset_seconds = parts.tm_gmtoff;
     *ret_ms = ((int64_t)timegm(&parts) - offset_seconds) * 1000;
     return true;
 }

@@ -42,7 +42,9 @@ SLEEPS = {
     "client/admin/admin_topics.c": "no request of Kafka waits for a change of the metadata",
 }
 RULES = (
-    (r"pthread_create\(|thrd_create\(|(?<!bool )thread_start_without_signals\(", THREADS, "starts a thread; use common/os/workers.h or ticker.h"),
+    (r"pthread_create\(|thrd_create\(", {"common/os/thread.h": "sets the size of the stack"},
+     "starts a thread whose stack is too small with musl; use common/os/workers.h or ticker.h"),
+    (r"(?<!bool )thread_start(?:_without_signals)?\(", THREADS, "starts a thread; use common/os/workers.h or ticker.h"),
     (r"(?:u|nano|clock_nano|thrd_)?sleep\(|p?poll\(NULL|p?select\(0,", SLEEPS, "sleeps; use common/os/completion.h or workers_submit_after"),
     (r"(?:pthread_cond|sem)_(?:timed|clock)wait\(", {"common/os/monotonic_cond.h": "the shared timed wait"},
      "has its own timed wait; use common/os/completion.h or monotonic_cond.h"),

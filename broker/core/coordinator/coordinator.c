@@ -7,6 +7,7 @@
 #include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
+#include "common/os/thread.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
@@ -363,7 +364,7 @@ static enum pst_status start_shard_thread(struct shard_thread *thread)
 {
     char name[16];
 
-    if (pthread_create(&thread->id, NULL, thread_main, thread) != 0)
+    if (!thread_start(&thread->id, thread_main, thread))
         return PST_IO;
     thread->started = true;
     snprintf(name, sizeof name, "%.10s-%u", thread->coordinator->settings.kind->name, thread->index % 1000);

@@ -4,6 +4,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/sizing/window_budget.h"
 #include "common/minmax.h"
+#include "common/os/mapped_copy.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -88,7 +88,7 @@ static void send_to_loop(struct arrival *arrival)
         loop_post(arrival->loop, &arrival->mail);
 }
 
-static void encrypt(struct handshake *handshake)
+static void start_encryption(struct handshake *handshake)
 {
     struct arrival *arrival = CONTAINER_OF(handshake, struct arrival, handshake);
 
@@ -191,7 +191,7 @@ static void dispatch_connection(struct listener *listener, int fd, const struct 
     arrival->tls = listener->tls(listener->context.data);
     arrival->handshake = (struct handshake){.transport = &arrival->transport,
                                             .peer = &arrival->peer,
-                                            .prepare = encrypt,
+                                            .prepare = start_encryption,
                                             .done = on_handshake_done};
     handshakes_begin(listener->handshakes, &arrival->handshake);
 }

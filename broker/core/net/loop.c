@@ -2,6 +2,7 @@
 
 #include "common/bug.h"
 #include "common/os/assertions.h"
+#include "common/os/thread.h"
 #include "common/os/time_slice.h"
 
 #include <stdio.h>
@@ -119,7 +120,7 @@ enum pst_status loop_start(struct loop *loop)
 {
     char name[16];
 
-    if (pthread_create(&loop->thread, NULL, loop_main, loop) != 0)
+    if (!thread_start(&loop->thread, loop_main, loop))
         return PST_IO;
     loop->started = true;
     snprintf(name, sizeof name, "loop-%u", loop->index % 1000);

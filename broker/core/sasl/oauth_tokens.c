@@ -312,20 +312,22 @@ static bool check_times(const struct oauth_signed *tokens, const json_t *claims,
 /* The scope is not used, but Kafka refuses a token whose scope is blank or repeats an item. */
 static bool has_valid_scope(const json_t *scope)
 {
-    json_t *seen;
+    struct str *items;
+    size_t count = 0;
     bool good = true;
 
-    if (!json_is_array(scope))
+    if (json_array_size(scope) == 0)
         return !json_is_string(scope) || trim_claim(jwt_string(scope)).length > 0;
-    seen = json_object();
-    for (size_t i = 0; good && i < json_array_size(scope); i++) {
-        struct str item = trim_claim(jwt_string(json_array_get(scope, i)));
-
-        good =
-            str_is_null(item) || (item.length > 0 && json_object_getn(seen, item.at, item.length) == NULL &&
-                                  json_object_setn_new(seen, item.at, item.length, json_true()) == 0);
-    }
-    json_decref(seen);
+    items = calloc(json_array_size(scope), sizeof *items);
+    if (items == NULL)
+        return false;
+    for (size_t i = 0; i < json_array_size(scope); i++)
+        if (json_is_string(json_array_get(scope, i)))
+            items[count++] = trim_claim(jwt_string(json_array_get(scope, i)));
+    qsort(items, count, sizeof *items, str_compare_elements);
+    for (size_t i = 0; good && i < count; i++)
+        good = items[i].length > 0 && (i == 0 || !str_equal(items[i - 1], items[i]));
+    free(items);
     return good;
 }
 

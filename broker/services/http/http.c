@@ -11,6 +11,7 @@
 #include "common/os/logger.h"
 #include "common/os/memory.h"
 #include "common/os/monotonic_cond.h"
+#include "common/os/thread.h"
 
 #include <errno.h>
 #include <event2/bufferevent.h>
@@ -310,7 +311,7 @@ enum pst_status http_server_start(const struct http_settings *settings, struct h
     status = prepare_http(server);
     if (status == PST_OK)
         status = listen_http(server, &reason);
-    if (status == PST_OK && pthread_create(&server->thread, NULL, serve_http, server) != 0)
+    if (status == PST_OK && !thread_start(&server->thread, serve_http, server))
         status = PST_NOMEM;
     if (status == PST_OK) {
         server->running = true;

@@ -6,6 +6,7 @@
 #include "common/os/logger.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <sched.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -17,12 +18,14 @@
 void tier_lower_priority(void)
 {
     static _Thread_local bool is_lowered;
+    struct sched_param priority;
+    int policy;
 
     if (is_lowered)
         return;
     is_lowered = true;
-    if (sched_getscheduler(0) == SCHED_OTHER)
-        (void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
+    if (pthread_getschedparam(pthread_self(), &policy, &priority) == 0 && policy == SCHED_OTHER)
+        (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &priority);
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(),
                       getpriority(PRIO_PROCESS, (id_t)gettid()) + UPLOAD_NICENESS);
 }

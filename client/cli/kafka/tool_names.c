@@ -49,7 +49,8 @@ static int run_named_tool(struct str name, int argc, char **argv)
 
 bool cli_run_kafka_tool(int argc, char **argv, int *ret_code)
 {
-    struct str name = str_of(argc > 0 ? basename(argv[0]) : "");
+    const char *path = argc > 0 ? argv[0] : "", *slash = strrchr(path, '/');
+    struct str name = str_of(slash != NULL ? slash + 1 : path);
 
     if (!str_starts_with(name, "kafka-") && !str_equal_text(name, "cub"))
         return false;

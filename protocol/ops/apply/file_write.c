@@ -24,7 +24,7 @@ static void emit_scalar(struct file_writer *writer, struct str text)
     yaml_scalar_style_t style =
         apply_file_spells_null(text) ? YAML_DOUBLE_QUOTED_SCALAR_STYLE : YAML_ANY_SCALAR_STYLE;
 
-    emit_event(writer, yaml_scalar_event_initialize(&writer->event, NULL, NULL, (const yaml_char_t *)text.at,
+    emit_event(writer, yaml_scalar_event_initialize(&writer->event, NULL, NULL, (yaml_char_t *)text.at,
                                                     (int)text.length, true, true, style));
 }
 

@@ -75,10 +75,19 @@ static int compare_apply_items(const void *a, const void *b)
     return apply_item_compare(a, b);
 }
 
+/* qsort may swap equal items, but the error about a repetition should name the later line. */
+static int compare_items_and_lines(const void *a, const void *b)
+{
+    const struct apply_item *left = a, *right = b;
+    int order = apply_item_compare(left, right);
+
+    return order != 0 ? order : (left->line > right->line) - (left->line < right->line);
+}
+
 void apply_items_sort(struct apply_items *items)
 {
     if (items->count > 0)
-        qsort(items->at, items->count, sizeof *items->at, compare_apply_items);
+        qsort(items->at, items->count, sizeof *items->at, compare_items_and_lines);
 }
 
 void apply_items_free(struct apply_items *items)

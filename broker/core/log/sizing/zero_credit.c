@@ -17,11 +17,12 @@ static bool was_written_back(int fd, int64_t position)
         struct fiemap map;
         char room[sizeof(struct fiemap) + sizeof(struct fiemap_extent)];
     } query = {.room = {0}};
+    unsigned request = FS_IOC_FIEMAP; /* musl's ioctl takes an int, which the constant would overflow */
 
     query.map.fm_start = (uint64_t)position;
     query.map.fm_length = 1;
     query.map.fm_extent_count = 1;
-    return ioctl(fd, FS_IOC_FIEMAP, &query) == 0 && query.map.fm_mapped_extents == 1 &&
+    return ioctl(fd, request, &query) == 0 && query.map.fm_mapped_extents == 1 &&
            (query.map.fm_extents[0].fe_flags & (FIEMAP_EXTENT_UNWRITTEN | FIEMAP_EXTENT_DELALLOC)) == 0;
 }
 

@@ -24,7 +24,7 @@ static uintmax_t mount_serial(dev_t device)
     if (realpath(path, target) == NULL)
         return 0;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        snprintf(path, sizeof path, "/sys/fs/%s/%.255s", kinds[i], basename(target));
+        snprintf(path, sizeof path, "/sys/fs/%s/%.255s", kinds[i], strrchr(target, '/') + 1);
         if (stat(path, &info) == 0)
             return info.st_ino;
     }

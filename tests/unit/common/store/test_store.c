@@ -206,6 +206,31 @@ static void no_part_of_a_listing_is_a_listing(void **state)
     s3_page_free(&page);
 }
 
+static void a_time_needs_a_zone_in_any_notation(void **state)
+{
+    static const struct {
+        const char *time;
+        enum pst_status status;
+    } cases[] = {{"12:00:00Z", PST_OK},          {"14:00:00+02", PST_OK},   {"17:30:00+0530", PST_OK},
+                 {"08:30:00.25-03:30", PST_OK},  {"12:00:00", PST_INVALID}, {"12:00:00+1", PST_INVALID},
+                 {"12:00:00+01:60", PST_INVALID}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct s3_page page;
+        char xml[256];
+
+        snprintf(xml, sizeof xml,
+                 "<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>k</Key>"
+                 "<LastModified>1970-01-01T%s</LastModified><Size>7</Size></Contents></ListBucketResult>",
+                 cases[i].time);
+        assert_int_equal(s3_parse_page(str_of(xml), &page), cases[i].status);
+        if (cases[i].status == PST_OK)
+            assert_int_equal(page.entries[0].modified_ms, 12 * 3600 * 1000);
+        s3_page_free(&page);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -213,6 +238,7 @@ int main(void)
         cmocka_unit_test(a_put_survives_the_removal_of_its_folder),
         cmocka_unit_test(the_signature_is_that_of_botocore),
         cmocka_unit_test(addresses_follow_the_settings),
+        cmocka_unit_test(a_time_needs_a_zone_in_any_notation),
         cmocka_unit_test(no_part_of_a_listing_is_a_listing),
     };
 
