@@ -13,7 +13,7 @@ stop() {
 trap stop EXIT
 trap 'exit 1' INT TERM
 
-now_ms() { date +%s%3N; }
+now_ms() { echo $(($(date +%s%N) / 1000000)); }
 say() { printf '%s\n' "$*"; }
 
 started=$(now_ms)

@@ -38,9 +38,11 @@ static char *prepare(void)
     return root;
 }
 
-/* Runs the command and discards its output, but not the fuzzer's. */
+/* Runs the command and discards its output, but not the fuzzer's. Only glibc lets a program replace the
+ * streams. */
 static int dump(char **argv)
 {
+#ifdef __GLIBC__
     static FILE *nowhere;
     FILE *out = stdout;
     FILE *error = stderr;
@@ -55,6 +57,9 @@ static int dump(char **argv)
     stdout = out;
     stderr = error;
     return code;
+#else
+    return cli_dump(4, argv);
+#endif
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

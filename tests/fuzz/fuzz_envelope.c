@@ -12,6 +12,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/harness/c/api_stage.h"
 #include "tests/harness/c/fake_node.h"
+#include "tests/harness/c/retry.h"
 #include "tests/harness/c/talk.h"
 #include "tests/harness/c/temp_dir.h"
 

@@ -16,6 +16,7 @@
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/harness/c/retry.h"
 #include "tests/harness/c/talk.h"
 #include "tests/harness/c/temp_dir.h"
 

@@ -5,8 +5,9 @@
 
 #include "common/os/file_ops.h"
 
+#include <dirent.h>
 #include <err.h>
-#include <fts.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,32 +34,40 @@ static void replay(const char *path)
     free(exact);
 }
 
-/* Some targets keep state between inputs, so every machine must use the same order. */
-static int by_name(const FTSENT **a, const FTSENT **b)
+/* Returns the number of inputs. Some targets keep state between inputs, so every machine must use the same
+ * order. */
+static unsigned replay_tree(const char *path)
 {
-    return strcmp((*a)->fts_name, (*b)->fts_name);
+    struct dirent **entries;
+    int entry_count = scandir(path, &entries, NULL, alphasort);
+    unsigned count = 0;
+
+    if (entry_count < 0) {
+        replay(path);
+        return 1;
+    }
+    for (int i = 0; i < entry_count; i++) {
+        const char *name = entries[i]->d_name;
+        char child[PATH_MAX];
+
+        if (snprintf(child, sizeof child, "%s/%s", path, name) >= (int)sizeof child)
+            errx(1, "%s: the path is too long", path);
+        if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+            count += replay_tree(child);
+        free(entries[i]);
+    }
+    free(entries);
+    return count;
 }
 
 int main(int argc, char **argv)
 {
     unsigned count = 0;
-    FTS *tree;
-    FTSENT *entry;
 
     if (argc < 2)
         errx(2, "usage: %s FILE|DIRECTORY...", argv[0]);
-    tree = fts_open(argv + 1, FTS_PHYSICAL | FTS_NOCHDIR, by_name);
-    if (tree == NULL)
-        err(1, "fts_open");
-    while ((entry = fts_read(tree)) != NULL) {
-        if (entry->fts_info == FTS_F) {
-            replay(entry->fts_path);
-            count++;
-        } else if (entry->fts_info == FTS_ERR || entry->fts_info == FTS_NS || entry->fts_info == FTS_DNR) {
-            errx(1, "%s: cannot be read", entry->fts_path);
-        }
-    }
-    fts_close(tree);
+    for (int i = 1; i < argc; i++)
+        count += replay_tree(argv[i]);
     printf("%u inputs\n", count);
     return count == 0;
 }

@@ -6,6 +6,7 @@
 #include "protocol/message_error.h"
 
 #include "msg/create_topics.h"
+#include "tests/harness/c/retry.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -6,16 +6,18 @@
 #include "common/arena.h"
 #include "common/bug.h"
 
+#include <dlfcn.h>
 #include <errno.h>
-#include <execinfo.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <stdatomic.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
+#include <unwind.h>
 
 #define FRAMES_COMPARED 3 /* from the caller of the allocating function on */
 #define FRAMES_MAX      8
@@ -23,7 +25,7 @@
 
 struct allocation_order {
     _Atomic bool is_armed;
-    char threads[255]; /* an extended shell pattern for their names */
+    char threads[255]; /* the beginnings of their names, separated by spaces */
 };
 
 static struct allocation_order *allocations;
@@ -42,23 +44,60 @@ __attribute__((constructor)) static void map_memory_order(void)
     close(fd);
 }
 
+static bool is_thread_selected(void)
+{
+    char thread[16] = "";
+
+    prctl(PR_GET_NAME, thread);
+    for (const char *at = allocations->threads; *at != '\0'; at += strspn(at, " ")) {
+        size_t length = strcspn(at, " ");
+
+        if (strncmp(at, thread, length) == 0)
+            return true;
+        at += length;
+    }
+    return false;
+}
+
+struct callers {
+    uintptr_t nearest; /* the caller of the allocating function; the frames below it are left out */
+    uintptr_t frames[FRAMES_MAX];
+    int count;
+};
+
+/* The compiler's unwinder is used directly, because musl has no backtrace(). */
+static _Unwind_Reason_Code add_caller(struct _Unwind_Context *context, void *arg)
+{
+    struct callers *callers = arg;
+    uintptr_t address = _Unwind_GetIP(context);
+
+    if (callers->count > 0 || address == callers->nearest)
+        callers->frames[callers->count++] = address;
+    return callers->count < FRAMES_MAX ? _URC_NO_REASON : _URC_END_OF_STACK;
+}
+
+/* If the test fails, addr2line turns these into lines. */
+static void print_callers(const struct callers *callers)
+{
+    Dl_info file;
+
+    for (int i = 0; i < callers->count; i++)
+        if (dladdr((void *)callers->frames[i], &file) != 0)
+            dprintf(STDERR_FILENO, "%s(+%#zx)\n", file.dli_fname,
+                    (size_t)(callers->frames[i] - (uintptr_t)file.dli_fbase));
+}
+
 static bool is_allocation_refused(const void *caller)
 {
-    void *frames[FRAMES_MAX];
-    char thread[16] = "";
+    struct callers callers = {.nearest = (uintptr_t)caller};
     uintptr_t place = 0;
-    int depth, first = 0;
 
-    if (allocations == NULL || !allocations->is_armed)
+    if (allocations == NULL || !allocations->is_armed || !is_thread_selected())
         return false;
-    prctl(PR_GET_NAME, thread);
-    if (fnmatch(allocations->threads, thread, FNM_EXTMATCH) != 0)
-        return false;
-    depth = backtrace(frames, FRAMES_MAX);
-    while (first < depth && frames[first] != caller) /* a sanitizer adds a frame of its own */
-        first++;
-    for (int i = first; i < depth && i < first + FRAMES_COMPARED; i++)
-        place = place * 1000003 + (uintptr_t)frames[i];
+    _Unwind_Backtrace(add_caller, &callers);
+    BUG_ON(callers.count == 0);
+    for (int i = 0; i < callers.count && i < FRAMES_COMPARED; i++)
+        place = place * 1000003 + callers.frames[i];
     for (unsigned i = 0; i < failed_count; i++)
         if (failed_places[i] == place)
             return false;
@@ -66,7 +105,7 @@ static bool is_allocation_refused(const void *caller)
         return false;
     BUG_ON(failed_count == PLACES_MAX);
     failed_places[failed_count++] = place;
-    backtrace_symbols_fd(frames, depth, STDERR_FILENO); /* for addr2line, if the test fails */
+    print_callers(&callers);
     errno = ENOMEM;
     return true;
 }

@@ -1,5 +1,6 @@
 """Permissions, quotas and limits of the queue over HTTP."""
 import os
+import re
 import resource
 import select
 import signal
@@ -153,7 +154,7 @@ def accepting_pauses_without_descriptors() -> None:
     resource.prlimit(short.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
     before = short.cpu_seconds("http")
     waiting = HttpWorker(short, "g", "t").begin("none")
-    wait_for(lambda: short.text().count("Too many open files") >= 3, "three attempts to accept")
+    wait_for(lambda: len(re.findall("Too many open files|No file descriptors", short.text())) >= 3, "three attempts to accept")
     resource.prlimit(short.process.pid, resource.RLIMIT_NOFILE, limits)
     assert short.has_logged("http.paused") and short.cpu_seconds("http") - before < 0.1
     assert answer_of(waiting)[0] == 404

@@ -7,7 +7,7 @@ from tests.harness.http_routes import JSON_API, OUTSIDE_THE_API, QUEUE, REGISTRY
 from tests.harness.penstock import run
 from tests.harness.schemas import Schemas
 
-HANDLER_THREADS = "@(http-work|http-metr|http-regi|http-queu|search)*"
+HANDLER_THREADS = "http-work http-metr http-regi http-queu search"
 
 
 def responses_to(row):

@@ -1,9 +1,9 @@
 /* The producer at its limits, and while a topic, a permission or a login is missing. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "tests/harness/c/heap.h"
 #include "tests/harness/c/stage.h"
 
-#include <malloc.h>
 #include <string.h>
 
 #define VALUE_BYTES 100
@@ -53,14 +53,6 @@ static void expect_delivered(unsigned count)
 
 /* ---- limits ---- */
 
-/* Includes the gaps between blocks.  Sanitizers replace malloc, so that the result does not change there. */
-static size_t heap_bytes(void)
-{
-    struct mallinfo2 info = mallinfo2();
-
-    return info.arena + info.hblkhd;
-}
-
 /* Fills the buffer while the broker is away, and then keeps it full.  The proxy's memory counts too. */
 static size_t peak_heap_bytes(const struct stage *stage, int32_t partitions, size_t value_bytes)
 {
@@ -80,8 +72,8 @@ static size_t peak_heap_bytes(const struct stage *stage, int32_t partitions, siz
     for (size_t i = 0; i < count; i++) {
         record.partition = (int32_t)i % partitions;
         WAIT_FOR(pst_produce(producer, &record, NULL, &error) == PST_ERR_NONE);
-        if (i % 256 == 0 && heap_bytes() > peak)
-            peak = heap_bytes();
+        if (i % 256 == 0 && measure_heap().total_bytes > peak)
+            peak = measure_heap().total_bytes;
     }
     expect_delivered(2 * (unsigned)count);
     return peak;
@@ -93,7 +85,7 @@ static void memory_stays_within_buffer_memory_and_16_mb(void **state)
         int32_t partitions;
         size_t value_bytes;
     } loads[] = {{1, 1000}, {60, 300}, {60, 9000}};
-    size_t before = heap_bytes();
+    size_t before = measure_heap().total_bytes;
 
     stage_needs_own(*state);
     for (size_t i = 0; i < sizeof loads / sizeof loads[0]; i++) {

@@ -1,5 +1,6 @@
 """A compaction without room, or a deleted file that stays, harms no other partition, and shows in the status."""
 import os
+import re
 from pathlib import Path
 
 from tests.harness.batches import batch
@@ -65,7 +66,7 @@ def a_deleted_file_that_stays_stops_nothing():
     broker.cli("topics", "delete", "gone")
     for _ in range(2):
         wait_for(lambda: fails(broker, "removal_failed"), "the failure", 60)
-        assert "-delete/foreign/stuck: Input/output error" in broker.cli("cluster", "status")
+        assert re.search("-delete/foreign/stuck: (Input/output|I/O) error", broker.cli("cluster", "status"))
         assert [path.name for path in Path(broker.dir).glob("gone-0*/**/*")] == ["foreign", "stuck"]
         assert broker.client().produce("kept", batch([b"v"]))[0] == 0
         broker.restart()
@@ -89,7 +90,7 @@ def an_expired_segment_that_stays_stops_nothing():
     for _ in range(2):
         broker.wait_for_event(" log.removal.failed ")
         wait_for(lambda: fails(broker, "removal_failed"), "the failure", 60)
-        assert oldest + ": Device or resource busy. Correct that, and remove the file" in broker.cli("cluster", "status")
+        assert re.search(re.escape(oldest) + ": (Device or r|R)esource busy. Correct that, and remove the file", broker.cli("cluster", "status"))
         assert broker.cli("consume", "-t", "t", "-o", "beginning", "-e", "-f", "%o ").split() == [str(offset) for offset in range(30, 35)]
         wait_for(lambda: len(list(Path(broker.dir, "t-0").glob("*.log"))) == 2, "the removal of the later segments", 60)
         broker.kill()
@@ -111,7 +112,7 @@ def a_segment_that_compaction_cannot_replace_stops_nothing():
     command("mount", "--bind", oldest, oldest)
     compact(broker, "stuck")
     wait_for(lambda: fails(broker, "compaction_failed"), "the failure", 60)
-    assert oldest + " cannot be replaced: Device or resource busy" in broker.cli("cluster", "status")
+    assert re.search(re.escape(oldest) + " cannot be replaced: (Device or r|R)esource busy", broker.cli("cluster", "status"))
     compact(broker, "other")
     wait_for(lambda: compactions(broker, "other") > 0, "the compaction of the other topic", 60)
     assert len(broker.cli("consume", "-t", "stuck", "-o", "beginning", "-e", "-f", "%o ").split()) == 25

@@ -8,11 +8,10 @@
 #include "common/subnet.h"
 #include "protocol/access/acl_rules.h"
 #include "protocol/replica_log.h"
+#include "tests/harness/c/heap.h"
 #include "tests/sim/node/faults.h"
 
 #include "msg/elect_leaders.h"
-
-#include <malloc.h>
 
 static const struct broker_options options = {.authorizer_class_name = "StandardAuthorizer",
                                               .super_users = "Role:alice;User-alice;User:root",
@@ -218,10 +217,10 @@ static void replaced_rules_are_freed(void **state)
                                   .host = STR_LITERAL("*")});
     add_prefix(2, ACL_DENY, "team", "10.0.0.0/8");
     image = metadata_acquire(node.env.metadata);
-    used_bytes = mallinfo2().uordblks;
+    used_bytes = measure_heap().used_bytes;
     for (size_t i = 0; i < rounds; i++)
         acl_authorizer_follow(authorizer, image, NULL);
-    assert_true(mallinfo2().uordblks < used_bytes + 16 * rounds);
+    assert_true(measure_heap().used_bytes < used_bytes + 16 * rounds);
     metadata_release(image);
 }
 

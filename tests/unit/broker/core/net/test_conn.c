@@ -5,12 +5,12 @@
 #include "common/list.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "tests/harness/c/heap.h"
 #include "tests/harness/c/manual_clock.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <malloc.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -1054,19 +1054,19 @@ static void an_idle_connection_takes_less_than_a_kilobyte(void **state)
 {
     static int fds[1500];
     unsigned count = files_max() < DESCRIPTORS ? 300 : 1500;
-    struct mallinfo2 before;
-    struct mallinfo2 after;
+    struct heap_size before;
+    struct heap_size after;
 
     (void)state;
     still_serves();
-    before = mallinfo2();
+    before = measure_heap();
     for (unsigned i = 0; i < count; i++) {
         fds[i] = client_connect();
         send_frame(fds[i], "Ehello", 6);
         expect_text(fds[i], "Ehello");
     }
-    after = mallinfo2();
-    assert_true(after.uordblks < before.uordblks + count * 1024ul);
+    after = measure_heap();
+    assert_true(after.used_bytes < before.used_bytes + count * 1024ul);
     for (unsigned i = 0; i < count; i++)
         close(fds[i]);
     wait_until(&seen.closes, count + 1);

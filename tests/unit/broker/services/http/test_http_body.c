@@ -2,9 +2,9 @@
 #include "broker/core/options/options.h"
 #include "broker/services/http/http.h"
 #include "broker/services/http/http_call.h"
+#include "tests/harness/c/heap.h"
 
 #include <arpa/inet.h>
-#include <malloc.h>
 #include <poll.h>
 #include <semaphore.h>
 #include <setjmp.h>
@@ -27,20 +27,12 @@ static void respond_late(struct http_call *call)
     sem_post(&handled);
 }
 
-/* Always 0 under a sanitizer. */
-static size_t heap_bytes(void)
-{
-    struct mallinfo2 heap = mallinfo2();
-
-    return heap.uordblks + heap.hblkhd;
-}
-
 static bool is_body_freed_before_response(const struct http_server *server)
 {
     const char *port = strrchr(http_server_address(server), ':') + 1;
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)atoi(port))};
     struct pollfd response = {.fd = socket(AF_INET, SOCK_STREAM, 0), .events = POLLIN};
-    size_t limit = heap_bytes() + BODY_BYTES / 2;
+    size_t limit = measure_heap().used_bytes + BODY_BYTES / 2;
     bool is_freed = false;
 
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -50,7 +42,7 @@ static bool is_body_freed_before_response(const struct http_server *server)
                         BODY_BYTES, BODY_BYTES, "") > BODY_BYTES);
     while (sem_wait(&handled) != 0)
         ;
-    for (bool is_low = false; poll(&response, 1, 20) == 0; is_low = heap_bytes() < limit)
+    for (bool is_low = false; poll(&response, 1, 20) == 0; is_low = measure_heap().used_bytes < limit)
         is_freed = is_freed || is_low;
     close(response.fd);
     return is_freed;
