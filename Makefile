@@ -92,7 +92,7 @@ BASE_OBJ     := $(call objects,$(COMMON_SRC) $(PROTOCOL_SRC)) $(patsubst %.c,%.o
 BROKER_OBJ   := $(call objects,$(BROKER_SRC)) $(GEN)/console_files.o
 CLIENT_OBJ   := $(call objects,$(CLIENT_SRC))
 # What libpenstock may use of common/ and protocol/. `make library` compiles nothing else, and so needs none of the broker's packages.
-CLIENT_BASE_SRC := $(filter-out protocol/msgc.c,$(wildcard $(addsuffix /*.c,common $(addprefix common/,auth codec http json os text) \
+CLIENT_BASE_SRC := $(filter-out common/os/page_cache.c protocol/msgc.c,$(wildcard $(addsuffix /*.c,common $(addprefix common/,auth codec http json os text) \
                                                                       protocol protocol/groups protocol/link protocol/settings)))
 CLIENT_MESSAGES := $(sort $(shell sed -n 's|^.include "\(msg/.*\)\.h"|\1|p' $(CLIENT_SRC) $(CLIENT_BASE_SRC) $(wildcard client/*/*.h protocol/*.h protocol/groups/*.h protocol/link/*.h)))
 CLIENT_BASE_OBJ := $(call objects,$(CLIENT_BASE_SRC)) $(CLIENT_MESSAGES:%=$(GEN)/%.o)
@@ -115,7 +115,6 @@ MANUALS    := $(addprefix $(BUILD)/man/,penstock.1 penstockd.8 libpenstock.3)
 
 .PHONY: all help clean generated
 .DELETE_ON_ERROR:
-.SECONDARY:
 
 all: $(BUILD)/penstockd $(BUILD)/penstock $(CLIENT_A) $(CLIENT_SO) $(MANUALS) ## build the daemon, the command line, the library and the manuals (default)
 
@@ -383,7 +382,7 @@ check: all quick-bins
 demo demo-cluster: $(BUILD)/penstockd $(BUILD)/penstock
 endif
 
-deps: ## install the packages needed to build and test (Debian, Ubuntu); without make, run conf/deps.sh
+deps: ## install the packages needed to build and test; without make, run conf/deps.sh
 	conf/deps.sh
 
 # The quick tests wait for about half of their time, so two run on each CPU.
