@@ -45,8 +45,8 @@ jobs:
         with:
           fetch-depth: 0 # some tests build earlier releases
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # Debian 12 has no micromamba, which installs Kubernetes, Helm and S3 servers, and its Go is too old for Testcontainers.
-      - if: matrix.step == 'deploy' || matrix.step == 'scenarios' || matrix.step == 'chart'
+      # Debian 12 has no micromamba, which installs Kubernetes, Helm, S3 servers and other compilers, and its Go is too old for Testcontainers.
+      - if: contains(fromJSON('["deploy", "scenarios", "chart", "oldest", "musl", "toolchains"]'), matrix.step)
         uses: mamba-org/setup-micromamba@v2
         with: {init-shell: none, generate-run-shell: false}
       - if: matrix.step == 'deploy'
@@ -88,3 +88,22 @@ jobs:
         run: sudo -u tester sh -c 'make -j4 unit-bins CC=gcc WERROR=1 && tests/run --build build/release --speed medium'
       - if: matrix.steps
         run: sudo -u tester .ci/run ${{ matrix.steps }}
+
+  # The README's commands on the other supported distributions. Their images change without us, so only the nightly run has them.
+  distribution:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    name: ${{ matrix.image }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        image: ["ubuntu:22.04", "ubuntu:24.04", "ubuntu:rolling", "fedora:latest", "archlinux:latest", "alpine:latest"]
+    steps:
+      - uses: actions/checkout@v4
+      - run: |
+          docker run --rm --init --volume /tmp --volume "$PWD:/penstock" --workdir /penstock ${{ matrix.image }} sh -ec '
+            if command -v pacman; then pacman -Syu --noconfirm; fi
+            conf/deps.sh
+            make demo
+            make check'
