@@ -94,8 +94,11 @@ ask_compiler() {
 is_found() { case $answers in *"\"found $name\""*) ;; *) false ;; esac; }
 is_new_enough() { printf '%s\n' "$oldest" "$1" | sort -c -t. -k1,1n -k2,2n -k3,3n 2>/dev/null; }
 
-# Some distributions have no pkg-config file for a library. The header must then suffice.
-has_library() { is_found && { $PKG_CONFIG --atleast-version="$oldest" "$module" || ! $PKG_CONFIG --exists "$module"; } 2>/dev/null; }
+# Some packages have no pkg-config file, or no version in it. The header must then suffice.
+has_library() {
+    is_found || return
+    case $($PKG_CONFIG --modversion "$module" 2>/dev/null) in [0-9]*) $PKG_CONFIG --atleast-version="$oldest" "$module" ;; esac
+}
 
 is_met() {
     case $name in

@@ -86,7 +86,7 @@ def what_is_missing_or_too_old_is_named():
     system = System().remove("include/yaml.h")
     system.write("include/sys/uio.h", GLIBC % 31)
     system.program("pkg-config", 'PKG_CONFIG_LIBDIR=$MOCK exec "%s" "$@"' % shutil.which("pkg-config"))
-    for module, version in {"libdeflate": "1.7", "libssl": "1.1.1w", "liblz4": "1.10.0"}.items():
+    for module, version in {"libdeflate": "1.7", "libssl": "1.1.1w", "liblz4": "1.10.0", "libxxhash": ""}.items():
         system.write(module + ".pc", "Name: x\nDescription: x\nVersion: %s\n" % version)
     system.program("python3", '[ "$1" = -c ] || echo Python 3.9.2')
     assert system.deps() == (1, [])
