@@ -61,9 +61,10 @@ void __longjmp_chk(jmp_buf place, int value)
     longjmp(place, value);
 }
 
-/* Without these, Kerberos does not look for a KDC in the DNS, and OpenSSL has no asynchronous jobs. */
+/* The libraries do without these: DNS records of KDCs, asynchronous jobs and a source of random bytes. */
 FAILS(__res_ninit)
 FAILS(getcontext)
+FAILS(sysctl)
 NEVER_CALLED(__res_nclose)
 NEVER_CALLED(__res_nsearch)
 NEVER_CALLED(makecontext)

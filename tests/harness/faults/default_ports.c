@@ -5,7 +5,8 @@
 #include <sys/socket.h>
 
 int __real_bind(int fd, const struct sockaddr *address, socklen_t length);
-int __wrap_bind(int fd, const struct sockaddr *address, socklen_t length);
+__attribute__((visibility("default"))) int __wrap_bind(int fd, const struct sockaddr *address,
+                                                       socklen_t length);
 
 int __wrap_bind(int fd, const struct sockaddr *address, socklen_t length)
 {

@@ -114,7 +114,7 @@ static bool is_allocation_refused(const void *caller)
  * abort on purpose if those fail. */
 #define MAY_FAIL(name, parameters, arguments)                                                                \
     void *__real_##name parameters;                                                                          \
-    void *__wrap_##name parameters;                                                                          \
+    __attribute__((visibility("default"))) void *__wrap_##name parameters;                                   \
     void *__wrap_##name parameters                                                                           \
     {                                                                                                        \
         return is_allocation_refused(__builtin_return_address(0)) ? NULL : __real_##name arguments;          \

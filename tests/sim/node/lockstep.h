@@ -9,8 +9,9 @@
 
 #include <stdbool.h>
 
-/* The Makefile finds these lines, and has the linker send all calls of the function to __wrap_NAME. */
-#define REDIRECTED(name) __typeof__(name) __real_##name, __wrap_##name
+/* The Makefile finds these lines, and has the linker send all calls of the function to __wrap_NAME.
+ * With musl, the linker refuses a hidden wrapper of a function that a shared library calls too. */
+#define REDIRECTED(name) __attribute__((visibility("default"))) __typeof__(name) __real_##name, __wrap_##name
 
 void lockstep_begin(const struct manual_clock *clock);
 /* Gives one turn to each thread that has work. Returns false if none has. */
