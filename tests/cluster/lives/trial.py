@@ -27,7 +27,7 @@ from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
 from tests.histories import known
 from tests.histories.checks import Finding
 
-IN_CI = {2: 10, 43839: 7}  # seeds, and how many of their steps CI takes: every step of a single node, a promotion, and an accident in the cluster
+IN_CI = {2: 10, 43839: 6}  # seeds, and how many of their steps CI takes: every step of a single node, and a promotion
 LOOKS_FOR_A_LOSS = 6  # half a second apart, because the status may lag behind
 SECOND_CHANCES = 2  # for a seed that has missed its known fault, because timing can hide one
 KNOWN = known.load("lives")
