@@ -189,17 +189,6 @@ struct missing_default {
     bool is_unknown; /* the value keeps everything, because the record has no usable one */
 };
 
-/* Compaction also removes records. So it goes on only if this broker's own data was compacted, and every
- * other record agrees. Otherwise the empty policy keeps everything. */
-static void merge_kept_policy(struct str own, const struct kept_record *record, bool is_first,
-                              struct missing_default *ret)
-{
-    bool compacts = (is_first || ret->value[0] != '\0') && str_list_has(own, STR_LITERAL("compact")) &&
-                    str_list_has(record->value, STR_LITERAL("compact"));
-
-    snprintf(ret->value, sizeof ret->value, "%s", compacts ? "compact" : "");
-}
-
 static void merge_kept_limit(const struct option_row *row, const struct kept_record *record, bool is_first,
                              struct missing_default *ret)
 {
@@ -243,9 +232,7 @@ static bool find_missing_default(const struct kept_defaults *kept, const char *k
         record.value = resolve_kept_value(kept->image, record.node_id, row, record.value);
         if (str_equal_text(record.value, KEPT_CONFIRMED) || !keeps_more_than_built_in(row, record.value))
             continue;
-        if (strcmp(key, POLICY_KEY) == 0)
-            merge_kept_policy(own, &record, !is_missing, ret);
-        else
+        if (strcmp(key, POLICY_KEY) != 0) /* compaction removes records too, so the policy stays empty */
             merge_kept_limit(row, &record, !is_missing, ret);
         is_missing = true;
     }
@@ -270,6 +257,8 @@ void kept_defaults_describe(const struct kept_defaults *kept, bool has_old_recor
         options_format_default(options_find(key), out);
         if (missing.is_unknown)
             buf_append_text(out, ") allows, so nothing expires by it. ");
+        else if (strcmp(key, POLICY_KEY) == 0)
+            buf_append_text(out, ") allows, so topics without a policy of their own keep all records. ");
         else
             buf_printf(out, ") allows, so the broker goes on with %s=%s. ", key, missing.value);
     }

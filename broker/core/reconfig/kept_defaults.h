@@ -5,6 +5,9 @@
  * uses the recorded value that keeps the most, until the operator sets the option or confirms the built-in
  * default with CLEANUP_CONFIRM_COMMAND. server/defaults_recorder.h writes the records.
  *
+ * A kept default only ever keeps records. So a missing cleanup policy becomes the empty one, even if the
+ * recorded policy is "compact".
+ *
  * Thread: control, unless noted otherwise. */
 #ifndef PENSTOCK_BROKER_CORE_RECONFIG_KEPT_DEFAULTS_H
 #define PENSTOCK_BROKER_CORE_RECONFIG_KEPT_DEFAULTS_H

@@ -130,7 +130,8 @@ def every_default_that_deletes_is_kept():
     restart_with(broker, *quick).shift_clock(70 * DAY_MS)
     wait_for(lambda: not groups().committed("witness"), "the expiry after 60 days")
     assert groups().committed("billing")
-    assert {key: in_effect(broker, key) for key in values} == values
+    assert {key: in_effect(broker, key) for key in values} == values | {"log.cleanup.policy": ""}
+    del values["log.cleanup.policy"]
     assert all("%s=%s." % pair in missing_defaults(broker)[0] for pair in values.items())
     create(broker.client(), "deleted", {"cleanup.policy": "delete"})
     write_aged(broker, "deleted", 1)
@@ -138,6 +139,22 @@ def every_default_that_deletes_is_kept():
     assert first_offset(broker, "history") == 0
     confirm_as_the_status_says(broker)
     wait_for(lambda: first_offset(broker, "history") == 3 and not groups().committed("billing"), "the built-in defaults")
+    broker.stop()
+
+
+def a_missing_policy_compacts_nothing():
+    quick = ["log.cleaner.backoff.ms=20", "log.roll.ms=1000"]
+    broker = with_history("policy", *quick, "log.cleanup.policy=compact", ages=())
+    client = restart_with(broker, *quick).client()
+    assert "keep all records" in missing_defaults(broker)[0]
+    create(client, "later")
+    create(client, "witness", {"cleanup.policy": "compact"})
+    for topic in "history", "later", "witness":
+        for age in 30, 20, 10:
+            assert client.produce(topic, batch([b"v"], days_ago(age), keys=[b"same"]))[0] == 0
+    broker.wait_for_event("/witness-0 offset=")
+    for topic in "history", "later":
+        assert client.produce(topic, batch([b"v"], keys=[None]))[0] == 0 and len(client.read_all(topic)) == 4
     broker.stop()
 
 
@@ -253,7 +270,8 @@ def a_user_who_set_nothing_sees_nothing():
 
 
 run(a_missing_line_waits_for_the_confirmation, a_written_value_is_obeyed_at_once, a_reload_is_like_a_restart, every_default_that_deletes_is_kept,
-    the_record_survives_a_full_disk_and_a_changed_bit, a_restore_brings_the_default_along, deleting_a_dynamic_value_needs_no_confirmation)
+    the_record_survives_a_full_disk_and_a_changed_bit, a_restore_brings_the_default_along, deleting_a_dynamic_value_needs_no_confirmation,
+    a_missing_policy_compacts_nothing)
 if has_commit("0.5.0"):
     run(old_records_show_that_the_line_went_missing_in_an_upgrade, old_objects_show_it_too, a_user_who_set_nothing_sees_nothing,
         a_producer_with_an_unset_clock_proves_nothing, a_replay_expires_while_the_store_is_still_checked)
