@@ -9,6 +9,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/write.h"
 #include "common/bug.h"
+#include "common/minmax.h"
 #include "common/os/assertions.h"
 
 #include <stdlib.h>
@@ -55,8 +56,7 @@ static bool check_producer(struct log *log, struct append_batch *batch)
         append->append_time_ms = duplicate.timestamp_ms;
         /* The first attempt may still be waiting for its flush, and the retry must not be acknowledged
          * earlier. */
-        append->wait_for_flush =
-            log->config.flush_messages != INT64_MAX && log->recovery_point < append->end_offset;
+        append->wait_for_flush = log->hidden_from < append->end_offset;
         return false;
     case PRODUCER_OUT_OF_ORDER_SEQUENCE:
         append_refuse(append, APPEND_OUT_OF_ORDER_SEQUENCE,
@@ -199,9 +199,9 @@ static void note_tail_batch(struct log *log, const struct segment *segment,
                             .size_bytes = info->size_bytes};
 }
 
-/* Makes a batch visible to readers once its bytes are in the file. */
+/* Makes a batch visible to readers once its bytes are in the file, unless it awaits a sync. */
 static void publish_batch(struct log *log, struct segment *segment, const struct append_batch *batch,
-                          int64_t position)
+                          int64_t position, bool awaits_sync)
 {
     pthread_mutex_lock(&log->state_lock);
     if (ASSERTIONS_ENABLED)
@@ -210,6 +210,10 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
     ASSERT(segment == log_active(log) && position == segment->size_bytes);
     ASSERT(batch->info.base_offset >= log->end_offset);
     note_end_at_cut(log);
+    if (awaits_sync) {
+        log->hidden_from = min_i64(log->hidden_from, log->end_offset);
+        log->next_hidden_from = min_i64(log->next_hidden_from, log->end_offset);
+    }
     segment_note_append(segment, batch->info.last_offset, position, batch->info.size_bytes,
                         batch->info.max_timestamp_ms, log->config.index_interval_bytes);
     if (segment_index_bytes(segment) != segment->active_index_bytes)
@@ -232,21 +236,23 @@ static bool note_unflushed(struct log *log, const struct append_batch *batch)
         log->unflushed_records = 0;
         return true;
     }
-    if (log->unflushed_since_ms == 0)
-        log->unflushed_since_ms = clock_monotonic_us(log->env.clock) / 1000;
     return false;
 }
 
 bool append_publish(struct log *log, const struct append_batch *batch)
 {
     struct segment *segment = log_active(log);
+    bool awaits_sync = note_unflushed(log, batch);
 
     update_producers(log, segment, batch);
-    publish_batch(log, segment, batch, segment->size_bytes);
+    publish_batch(log, segment, batch, segment->size_bytes, awaits_sync);
     /* A standalone log settles the transaction at once. */
     if (batch->is_marker && atomic_load(&log->high_watermark) < 0)
         log_settle_txns(log);
-    return note_unflushed(log, batch);
+    if (!awaits_sync && log->unflushed_since_ms == 0)
+        log->unflushed_since_ms = clock_monotonic_us(log->env.clock) / 1000;
+    /* A batch that follows a hidden one waits too, because acknowledged records must be readable. */
+    return awaits_sync || log->hidden_from != INT64_MAX;
 }
 
 void append_end(struct log *log, int64_t size_bytes, unsigned batches)

@@ -1,9 +1,13 @@
 /* Group commit: a log runs one fdatasync at a time, which completes every waiter whose offset it covers.
  * The logs for which producers wait sync at the same time, so the kernel merges their journal commits and
- * disk flushes. Each log still has its own fdatasync, and learns of its own errors. */
+ * disk flushes. Each log still has its own fdatasync, and learns of its own errors.
+ *
+ * While the acknowledgement of a batch waits for a sync, log_offsets hides that batch and all later ones. A
+ * reader would otherwise pass offsets that a power loss can still give to other records. */
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/lost_end.h"
 #include "common/minmax.h"
 
 #include <errno.h>
@@ -109,14 +113,30 @@ static enum pst_status sync_locked(struct log *log, int64_t end)
     return PST_OFFLINE;
 }
 
+/* A waiter may arrive just after the sync that covers it, and then causes no other. */
 static enum pst_status sync_to_end(struct log *log, int64_t *ret_end)
 {
-    enum pst_status status;
+    enum pst_status status = PST_OK;
+    bool reveals;
 
     pthread_mutex_lock(&log->sync_lock);
-    *ret_end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
+    pthread_mutex_lock(&log->state_lock);
+    *ret_end = log->end_offset;
+    log->next_hidden_from = INT64_MAX;
     atomic_store(&log->unflushed_since_ms, 0);
-    status = sync_locked(log, *ret_end);
+    pthread_mutex_unlock(&log->state_lock);
+    if (*ret_end > log->recovery_point || log_is_offline(log))
+        status = sync_locked(log, *ret_end);
+    pthread_mutex_lock(&log->state_lock);
+    reveals = status == PST_OK && log->hidden_from != log->next_hidden_from;
+    if (reveals)
+        atomic_store(&log->hidden_from, log->next_hidden_from);
+    pthread_mutex_unlock(&log->state_lock);
+    if (reveals && log->first_unstable >= 0) {
+        pthread_mutex_lock(&log->append_lock);
+        log_settle_txns(log);
+        pthread_mutex_unlock(&log->append_lock);
+    }
     pthread_mutex_unlock(&log->sync_lock);
     return status;
 }
@@ -130,45 +150,24 @@ void log_flush_sealed(struct log *log, int64_t end)
     pthread_mutex_unlock(&log->sync_lock);
 }
 
-/* Removes and returns the waiters whose offset is durable, or all waiters after an error. */
-static struct log_flush_waiter *take_served(struct log *log, enum pst_status status, int64_t end)
+/* Removes and returns the waiters whose end offset is in (low, high]. The caller holds flush_lock. */
+static struct log_flush_waiter *take_waiters(struct log *log, int64_t low, int64_t high)
 {
     struct log_flush_waiter **link = &log->flush_waiters;
-    struct log_flush_waiter *served = NULL;
+    struct log_flush_waiter *taken = NULL;
 
     while (*link != NULL) {
         struct log_flush_waiter *waiter = *link;
 
-        if (status == PST_OK && waiter->end_offset > end) {
+        if (waiter->end_offset <= low || waiter->end_offset > high) {
             link = &waiter->next;
             continue;
         }
         *link = waiter->next;
-        waiter->next = served;
-        served = waiter;
+        waiter->next = taken;
+        taken = waiter;
     }
-    return served;
-}
-
-/* Removes and returns the waiters whose records were truncated. The caller holds flush_lock. */
-static struct log_flush_waiter *take_lost(struct log *log)
-{
-    int64_t end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
-    struct log_flush_waiter **link = &log->flush_waiters;
-    struct log_flush_waiter *lost = NULL;
-
-    while (*link != NULL) {
-        struct log_flush_waiter *waiter = *link;
-
-        if (waiter->end_offset <= end) {
-            link = &waiter->next;
-            continue;
-        }
-        *link = waiter->next;
-        waiter->next = lost;
-        lost = waiter;
-    }
-    return lost;
+    return taken;
 }
 
 static void complete_waiters(struct log_flush_waiter *waiters, enum pst_status status)
@@ -199,8 +198,8 @@ static void flush_job(struct worker_job *job)
     bool again;
 
     pthread_mutex_lock(&log->flush_lock);
-    served = take_served(log, status, end);
-    lost = take_lost(log);
+    served = take_waiters(log, INT64_MIN, status == PST_OK ? end : INT64_MAX);
+    lost = take_waiters(log, log->end_offset, INT64_MAX); /* their records were truncated */
     pthread_mutex_unlock(&log->flush_lock);
     complete_waiters(served, status);
     complete_waiters(lost, PST_OUT_OF_RANGE);
@@ -293,7 +292,15 @@ enum pst_status log_flush(struct log *log)
 {
     int64_t end;
 
-    if (log->recovery_point >= log->end_offset)
+    if (log->recovery_point >= log->end_offset && log->hidden_from == INT64_MAX)
         return log_is_offline(log) ? PST_OFFLINE : PST_OK;
     return sync_to_end(log, &end);
+}
+
+enum pst_status log_flush_recovered(struct log *log)
+{
+    if (log->config.flush_messages == INT64_MAX || log->recovery_point >= log->end_offset)
+        return PST_OK;
+    log->dir_dirty = true;                              /* the last segment may be new */
+    return log_is_short(log) ? PST_OK : log_flush(log); /* log_settle_end syncs a short log */
 }

@@ -152,6 +152,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     atomic_init(&log->high_watermark, -1);
     atomic_init(&log->first_unstable, -1);
     atomic_init(&log->unsealed_from, INT64_MAX);
+    atomic_init(&log->hidden_from, INT64_MAX);
     atomic_init(&log->cleaned_offset, -1);
     atomic_init(&log->remote.start, -1);
     atomic_init(&log->remote.tiered_end, -1);
@@ -217,6 +218,8 @@ enum pst_status log_open(const struct log_env *env, struct log_dir *dir, const s
     status = settle_directory(log, opening, ret_text);
     if (status == PST_OK)
         status = log_recover(log, opening, ret_text);
+    if (status == PST_OK)
+        status = log_flush_recovered(log);
     if (status != PST_OK) {
         log_free(log);
         return status;
@@ -534,9 +537,10 @@ struct log_offsets log_offsets(const struct log *log)
         offsets.start = offsets.local_start;
     offsets.high_watermark = atomic_load_explicit(&log->high_watermark, memory_order_acquire);
     offsets.end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
+    offsets.readable_end = min_i64(max_i64(log->hidden_from, offsets.local_start), offsets.end);
     unstable = atomic_load_explicit(&log->first_unstable, memory_order_acquire);
-    if (offsets.high_watermark < 0 || offsets.high_watermark > offsets.end)
-        offsets.high_watermark = offsets.end;
+    if (offsets.high_watermark < 0 || offsets.high_watermark > offsets.readable_end)
+        offsets.high_watermark = offsets.readable_end;
     if (unstable >= 0 && unstable < offsets.start) /* the open transaction's first records were deleted */
         unstable = offsets.start;
     offsets.last_stable =

@@ -248,7 +248,7 @@ struct log_append {
     int64_t log_start_offset;
     struct log_bad_records *bad; /* malloc'ed, the caller frees; NULL if no single record is at fault */
     const char *text;            /* static string; NULL if the outcome says enough */
-    bool wait_for_flush;         /* flush.messages is reached: acknowledge after log_flush_wait() */
+    bool wait_for_flush;         /* hidden by flush.messages: acknowledge after log_flush_wait() */
     bool wait_for_replicas;      /* set by partition_append: acks=all must wait for the ISR */
 };
 
@@ -356,6 +356,7 @@ struct log_offsets {
     int64_t start;
     int64_t last_stable; /* first remaining offset of the earliest open transaction, or high_watermark */
     int64_t high_watermark;
+    int64_t readable_end;   /* the batch here waits for a sync, so not even a follower may read on */
     int64_t end;            /* offset of the next record */
     int64_t recovery_point; /* recovery begins here: everything below is synced and sealed */
     int64_t local_start;    /* the records from `start` up to here are only in the object store */

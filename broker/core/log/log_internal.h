@@ -134,6 +134,8 @@ struct log {
     int64_t last_high_watermark;    /* checkpointed before the broker started; constant */
     _Atomic int64_t first_unstable; /* -1: none */
     _Atomic int64_t recovery_point; /* everything below is synced */
+    _Atomic int64_t hidden_from;    /* the first batch that waits for a sync, or INT64_MAX; see flusher.c */
+    int64_t next_hidden_from;       /* the first such batch since the last sync began; state_lock */
     /* Base offset of the oldest segment that was rolled but is not sealed yet, or INT64_MAX. Recovery must
      * begin there, because that file may end in zeros. Written under state_lock. */
     _Atomic int64_t unsealed_from;
@@ -272,6 +274,8 @@ void log_forget_empty_epochs(struct log *log);
 /* Syncs everything below `end`, the end of a sealed segment, so that recovery need not read it. The caller
  * holds no lock. Blocks. */
 void log_flush_sealed(struct log *log, int64_t end);
+/* Syncs what may have been waiting for a sync when the process ended. Call it before the log is shared. */
+MUST_CHECK enum pst_status log_flush_recovered(struct log *log);
 /* Bracket a job that uses the log. log_close and log_delete wait for such jobs. */
 void log_job_started(struct log *log);
 void log_job_ended(struct log *log);

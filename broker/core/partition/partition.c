@@ -121,8 +121,7 @@ static enum delay_point delay_after(const struct partition *partition, const str
     return partition->internal ? DELAY_COORDINATOR : DELAY_MARKER;
 }
 
-/* Returns whether any of the batches was appended. */
-static bool count_appended(struct partition *partition, const struct log_append *appends, unsigned count)
+static void count_appended(struct partition *partition, const struct log_append *appends, unsigned count)
 {
     uint64_t bytes = 0;
     uint64_t records = 0;
@@ -134,11 +133,83 @@ static bool count_appended(struct partition *partition, const struct log_append 
         records += (uint64_t)(appends[i].end_offset - appends[i].base_offset);
     }
     if (bytes == 0)
-        return false;
+        return;
     atomic_fetch_add_explicit(&partition->written_bytes, bytes, memory_order_relaxed);
     if (partition->env != NULL) /* a standalone broker reports its end offsets instead */
         atomic_fetch_add_explicit(&partition->written_records, records, memory_order_relaxed);
-    return true;
+}
+
+static void announce_readable_records(struct partition *partition)
+{
+    if (!atomic_load_explicit(&partition->has_followers, memory_order_relaxed)) {
+        partition_notify(partition);
+        return;
+    }
+    partition_wake(partition, EVENT_FOR_FOLLOWERS); /* consumers see the records once they are replicated */
+    if (atomic_load_explicit(&partition->is_sole_isr_member, memory_order_relaxed))
+        partition_advance_high_watermark(partition);
+}
+
+/* Returns true if more appends were hidden meanwhile. Otherwise it drops the reference of the wait. */
+static bool announce_synced_appends(struct partition *partition)
+{
+    unsigned count = partition->syncing_appends;
+
+    announce_readable_records(partition);
+    if (atomic_fetch_sub(&partition->hidden_appends, count) != count)
+        return true;
+    partition_unref(partition);
+    return false;
+}
+
+static void sync_hidden_appends(struct partition *partition);
+
+static void hidden_appends_synced(struct log_flush_waiter *waiter, enum pst_status status)
+{
+    struct partition *partition = CONTAINER_OF(waiter, struct partition, sync_waiter);
+
+    (void)status; /* after a failure the records stay hidden, and their producers get the error */
+    partition_unpin_log(partition, partition->sync_pin);
+    if (announce_synced_appends(partition))
+        sync_hidden_appends(partition);
+}
+
+/* With acks=0 no acknowledgement waits, so the partition itself asks for the sync and wakes the readers. */
+static void sync_hidden_appends(struct partition *partition)
+{
+    do {
+        struct log_offsets offsets;
+        struct log *log;
+
+        partition->syncing_appends = atomic_load(&partition->hidden_appends);
+        log = partition_pin_log(partition, &partition->sync_pin);
+        if (log == NULL)
+            continue;
+        offsets = log_offsets(log);
+        if (offsets.readable_end < offsets.end) {
+            partition->sync_waiter =
+                (struct log_flush_waiter){.end_offset = offsets.end, .done = hidden_appends_synced};
+            log_flush_wait(log, &partition->sync_waiter);
+            return;
+        }
+        partition_unpin_log(partition, partition->sync_pin);
+    } while (announce_synced_appends(partition));
+}
+
+static void announce_appends(struct partition *partition, const struct log_append *appends, unsigned count)
+{
+    bool has_hidden = false, has_readable = false;
+
+    for (unsigned i = 0; i < count; i++) {
+        if (appends[i].outcome != APPEND_OK && appends[i].outcome != APPEND_DUPLICATE)
+            continue;
+        has_hidden |= appends[i].wait_for_flush;
+        has_readable |= !appends[i].wait_for_flush && appends[i].outcome == APPEND_OK;
+    }
+    if (has_hidden && atomic_fetch_add(&partition->hidden_appends, 1) == 0)
+        sync_hidden_appends(partition_ref(partition));
+    if (has_readable)
+        announce_readable_records(partition);
 }
 
 static void append_to_log(struct partition *partition, struct log_append *appends, unsigned count,
@@ -173,15 +244,8 @@ static void append_to_log(struct partition *partition, struct log_append *append
     /* The role may have changed by now. Only a check under `lock` can tell what that means for the ack. */
     for (unsigned i = 0; i < count; i++)
         appends[i].wait_for_replicas = partition->env != NULL;
-    if (!count_appended(partition, appends, taken))
-        return;
-    if (!atomic_load_explicit(&partition->has_followers, memory_order_relaxed)) {
-        partition_notify(partition);
-        return;
-    }
-    partition_wake(partition, EVENT_FOR_FOLLOWERS); /* consumers see the records once they are replicated */
-    if (atomic_load_explicit(&partition->is_sole_isr_member, memory_order_relaxed))
-        partition_advance_high_watermark(partition);
+    count_appended(partition, appends, taken);
+    announce_appends(partition, appends, taken);
 }
 
 void partition_append(struct partition *partition, struct log_append *appends, unsigned count)
@@ -305,6 +369,8 @@ static enum pst_status read_pinned_log(struct partition *partition, struct log *
 
     read->offsets = log_offsets(log);
     fetch->end_offset = partition_view_end(&read->offsets, read->view);
+    if (read->view == VIEW_END && !read->shows_unsynced)
+        fetch->end_offset = read->offsets.readable_end;
     fetch->names_aborted = read->view == VIEW_LAST_STABLE;
     fetch->is_remote = fetch->offset < read->offsets.local_start && fetch->offset >= read->offsets.start;
     /* A consumer may have read further at the source, or here before a power loss. The mirror will bring the

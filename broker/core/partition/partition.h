@@ -95,6 +95,12 @@ struct partition {
     _Atomic unsigned next_pin;       /* selects the counter for new pins */
     _Atomic unsigned pin_wait_count; /* see partition_pins.h */
     _Atomic unsigned pins[2];        /* number of pins on the log */
+    /* Counts the appends whose readers have yet to be woken after a sync. The thread that raises it from 0
+     * gets the next three fields, and hands them to the syncer. */
+    _Atomic unsigned hidden_appends;
+    unsigned syncing_appends; /* those that sync_waiter covers */
+    unsigned sync_pin;
+    struct log_flush_waiter sync_waiter;
     pthread_mutex_t waiters_lock;
     struct list waiters;           /* struct partition_waiter */
     _Atomic unsigned waiter_count; /* lets an append skip the lock if there is no waiter */
@@ -266,7 +272,8 @@ enum partition_view {
 struct partition_read {
     /* in */
     enum partition_view view;
-    bool shows_expired; /* penstock.ttl.ms hides nothing, whatever the view */
+    bool shows_expired;  /* penstock.ttl.ms hides nothing, whatever the view */
+    bool shows_unsynced; /* VIEW_END passes log_offsets.readable_end; only for the broker's own state */
     /* out */
     struct log_offsets offsets;
     /* in: offset, length_max, first_whole; out: the result of log_fetch */

@@ -35,7 +35,7 @@ static bool advance_high_watermark_locked(struct partition *partition, struct lo
     struct replication *replication = &partition->replication;
 
     if (replication->follower_count == 0 ||
-        !isr_advance_high_watermark(replication, &partition->env->replicas, log_offsets(log).end,
+        !isr_advance_high_watermark(replication, &partition->env->replicas, log_offsets(log).readable_end,
                                     partition_now_ms(partition)))
         return false;
     log_set_high_watermark(log, replication->high_watermark);
@@ -460,7 +460,7 @@ static enum kafka_error handle_follower_fetch_locked(struct partition *partition
 {
     struct replication *replication = &partition->replication;
     struct log_offsets offsets = log_offsets(log);
-    struct leader_log ours = {offsets.start, offsets.end, {-1, -1}};
+    struct leader_log ours = {offsets.start, offsets.readable_end, {-1, -1}};
     uint32_t change = replication->isr_change;
     enum kafka_error error;
 
@@ -584,7 +584,7 @@ void partition_tick(struct partition *partition)
     if (log != NULL) {
         struct log_offsets offsets = log_offsets(log);
 
-        drop_lagging_followers(partition, offsets.end);
+        drop_lagging_followers(partition, offsets.readable_end);
         /* A follower that was about to join may have fallen behind. */
         has_advanced = advance_high_watermark_locked(partition, log, &ended);
         has_start = offsets.start != partition->notified_start;

@@ -3,6 +3,7 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/log/log_internal.h"
 #include "broker/core/partition/partition.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"
@@ -867,6 +868,42 @@ static void a_truncation_of_compacted_records_copies_the_log_again(void **state)
 #define PLAIN(test)     cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 #define COMPACTED(test) cmocka_unit_test_setup_teardown(test, set_up_compacted, tear_down)
 
+static uint32_t bytes_for_follower(int64_t offset)
+{
+    struct partition_read read = {.view = VIEW_END, .fetch = {.offset = offset, .length_max = BYTES_MAX}};
+    enum pst_status status;
+
+    while ((status = partition_read(partitions[A], &read)) == PST_AGAIN)
+        partition_warm(partitions[A], offset, VIEW_END);
+    assert_int_equal(status, PST_OK);
+    segment_unref(read.fetch.slice.segment);
+    return read.fetch.slice.length_bytes;
+}
+
+/* The follower is outside the ISR, so only the sync holds the high watermark back. */
+static void a_follower_waits_for_the_sync_of_its_leader(void **state)
+{
+    struct log *log = logs[A].log;
+    int64_t early_high_watermark;
+    uint32_t early_bytes;
+
+    (void)state;
+    logs[A].config.flush_messages = 1;
+    log_set_config(log, &logs[A].config);
+    assign(A, false);
+    pthread_mutex_lock(&log->sync_lock);
+    put("key", "value");
+    partition_tick(partitions[A]);
+    early_bytes = bytes_for_follower(0);
+    early_high_watermark = partitions[A]->replication.high_watermark;
+    pthread_mutex_unlock(&log->sync_lock);
+    workers_drain(logs[A].env.syncers);
+    assert_int_equal(early_bytes, 0);
+    assert_int_equal(early_high_watermark, 0);
+    assert_true(bytes_for_follower(0) > 0);
+    assert_int_equal(log_offsets(log).high_watermark, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -895,6 +932,7 @@ int main(void)
         COMPACTED(a_recent_commit_bound_spares_the_copy),
         COMPACTED(an_old_commit_bound_does_not),
         COMPACTED(a_commit_bound_beyond_the_log_does_not),
+        cmocka_unit_test_setup_teardown(a_follower_waits_for_the_sync_of_its_leader, set_up, tear_down),
         COMPACTED(a_slow_copy_gets_the_tombstone),
         COMPACTED(a_copy_that_is_too_slow_begins_again),
         COMPACTED(a_copy_begins_again_with_another_leader),
