@@ -11,9 +11,66 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+_Thread_local bool (*file_make_room)(void);
+
+/* Returns whether the call that has just failed is worth repeating. Keeps errno. */
+static bool has_made_file_room(void)
+{
+    int error = errno;
+    bool has_room = pst_status_of_errno(error) == PST_NOSPACE && file_make_room != NULL && file_make_room();
+
+    errno = error;
+    return has_room;
+}
+
 static int posix_open(const char *path, int flags, mode_t mode)
 {
-    return open(path, flags | O_CLOEXEC, mode);
+    int result;
+
+    do
+        result = open(path, flags | O_CLOEXEC, mode);
+    while (result < 0 && has_made_file_room());
+    return result;
+}
+
+static ssize_t posix_pwritev(int fd, const struct iovec *iov, int count, off_t offset)
+{
+    ssize_t result;
+
+    do
+        result = pwritev(fd, iov, count, offset);
+    while (result < 0 && has_made_file_room());
+    return result;
+}
+
+static int posix_allocate(int fd, int mode, off_t offset, off_t length)
+{
+    int result;
+
+    do
+        result = fallocate(fd, mode, offset, length);
+    while (result < 0 && has_made_file_room());
+    return result;
+}
+
+static int posix_rename(const char *from, const char *to)
+{
+    int result;
+
+    do
+        result = rename(from, to);
+    while (result < 0 && has_made_file_room());
+    return result;
+}
+
+static int posix_mkdir(const char *path, mode_t mode)
+{
+    int result;
+
+    do
+        result = mkdir(path, mode);
+    while (result < 0 && has_made_file_room());
+    return result;
 }
 
 static void *posix_map(int fd, off_t offset, size_t length)
@@ -39,15 +96,15 @@ static int posix_sync_range(int fd, off_t offset, off_t length)
 const struct file_ops posix_files = {
     .open = posix_open,
     .close = close,
-    .pwritev = pwritev,
-    .fallocate = fallocate,
+    .pwritev = posix_pwritev,
+    .fallocate = posix_allocate,
     .ftruncate = ftruncate,
     .fdatasync = fdatasync,
     .fsync = fsync,
-    .rename = rename,
+    .rename = posix_rename,
     .link = link,
     .unlink = unlink,
-    .mkdir = mkdir,
+    .mkdir = posix_mkdir,
     .rmdir = rmdir,
     .map = posix_map,
     .unmap = munmap,

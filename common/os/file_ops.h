@@ -35,6 +35,9 @@ struct file_ops {
 };
 
 extern const struct file_ops posix_files;
+/* If this is set, a call of posix_files that finds the disk full calls it, and tries again as long as it
+ * returns true. Only reserve.c sets it. */
+extern _Thread_local bool (*file_make_room)(void);
 
 /* Writes 0 to IOV_MAX non-empty parts in order, retrying after short writes and EINTR. Modifies `parts`. */
 MUST_CHECK enum pst_status file_write_parts(const struct file_ops *files, int fd, struct iovec *parts,

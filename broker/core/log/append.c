@@ -325,9 +325,8 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
     struct log_append *append = batch->append;
     enum pst_status status;
 
-    if (append->origin == APPEND_FROM_CLIENT
-            ? !log_dir_has_room(log->dir, LOG_CLAIM_CLIENT)
-            : log->role != LOG_STANDALONE && !log_dir_has_room(log->dir, LOG_CLAIM_INTERNAL)) {
+    if (!log_dir_has_room(log->dir,
+                          append->origin == APPEND_FROM_CLIENT ? LOG_CLAIM_CLIENT : LOG_CLAIM_INTERNAL)) {
         append_refuse(append, APPEND_NO_SPACE, LOG_DIR_FULL_TEXT);
         return false;
     }

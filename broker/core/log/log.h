@@ -446,7 +446,7 @@ int64_t log_kept_from(const struct log *log); /* never blocks */
  * which they end. The two may be from different passes. Never blocks. */
 int64_t log_kept_bytes(const struct log *log, int64_t *ret_end_offset);
 /* Rolls a compacted log's active segment once its records are older than max.compaction.lag.ms, so that
- * they are compacted even if nothing more is appended. Runs on a worker. */
+ * they are compacted even if nothing more is appended, or if the disk is full. Runs on a worker. */
 void log_roll_overdue(struct log *log);
 /* Applies retention.ms and retention.bytes, deletes segments below the log start, and removes expired
  * producers. Returns the number of deleted segments. Runs on a worker. */

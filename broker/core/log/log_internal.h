@@ -234,6 +234,8 @@ void log_inherit_role(struct log *log, struct log *before);
 /* Starts a new segment at the end offset and has the old one sealed. Fails like log_permit, or with the
  * disk's error. The caller holds append_lock. */
 MUST_CHECK enum pst_status log_roll(struct log *log);
+/* Like log_roll, for a segment that is to be deleted or compacted. It may use the reserve. */
+MUST_CHECK enum pst_status log_roll_for_cleanup(struct log *log);
 /* Like log_roll, but the new segment starts at `base_offset`, and the log end moves up to it. It is a step of
  * an append or a truncation, which has checked the state. */
 MUST_CHECK enum pst_status log_roll_at(struct log *log, int64_t base_offset);

@@ -55,7 +55,7 @@ enum pst_status log_roll_below(struct log *log, int64_t offset)
     log_append_prepare(log);
     pthread_mutex_lock(&log->append_lock);
     if (log_active(log)->base_offset < offset && log_active(log)->size_bytes > 0)
-        status = log_roll(log);
+        status = log_roll_for_cleanup(log);
     pthread_mutex_unlock(&log->append_lock);
     if (status == PST_IO)
         log_fail(log, "rolling a segment", status);

@@ -343,7 +343,7 @@ static unsigned apply_total_retention(struct log *log, bool *ret_has_more)
     if (log->config.floor == LOG_FLOOR_MOVES)
         note_kept_segments(log, count, unexpired_from, high_watermark);
     count = log_spare_gaps(log, count);
-    if (count == log->segment_count && log_roll(log) != PST_OK)
+    if (count == log->segment_count && log_roll_for_cleanup(log) != PST_OK)
         count--;
     if (count > 0) {
         int64_t start = log->segments[count]->base_offset;

@@ -156,6 +156,18 @@ enum pst_status log_roll(struct log *log)
     return status == PST_OK ? log_roll_at(log, log->end_offset) : status;
 }
 
+enum pst_status log_roll_for_cleanup(struct log *log)
+{
+    enum pst_status status;
+
+    reserve_enter(log_dir_reserve(log->dir), RESERVE_FOR_CLEANUP);
+    status = log_roll(log);
+    reserve_leave();
+    if (status == PST_NOSPACE)
+        LOG_WARN("log.roll.failed", "path=%s reason=\"%s\"", log->path, pst_status_text(status));
+    return status;
+}
+
 enum pst_status log_roll_at(struct log *log, int64_t base_offset)
 {
     struct segment *old = log_active(log);
@@ -217,6 +229,8 @@ fail:
 
 /* Replayed records may all be older than the lag. This interval keeps each from getting its own segment. */
 #define OVERDUE_ROLLS_APART_MS 60000
+/* On a full disk, the files of a roll could take more than the compaction of a smaller segment frees. */
+#define FULL_DISK_ROLL_BYTES   32768
 
 /* The caller holds append_lock. */
 static bool is_overdue(const struct log *log)
@@ -225,6 +239,8 @@ static bool is_overdue(const struct log *log)
     int64_t now_ms = clock_wall_ms(log->env.clock);
     int64_t lag_ms = log->config.max_compaction_lag_ms;
 
+    if (log->dir != NULL && log_dir_is_full(log->dir) && active->size_bytes >= FULL_DISK_ROLL_BYTES)
+        return log->config.compact && !log->config.cleanup_paused; /* no producer can cause the roll */
     return log->config.compact && lag_ms > 0 && active->size_bytes > 0 && active->first_timestamp_ms >= 0 &&
            now_ms - active->first_timestamp_ms > lag_ms &&
            now_ms - active->created_ms >= min_i64(lag_ms, OVERDUE_ROLLS_APART_MS);
@@ -238,7 +254,7 @@ void log_roll_overdue(struct log *log)
         return;
     pthread_mutex_lock(&log->append_lock);
     if (is_overdue(log))
-        status = log_roll(log);
+        status = log_roll_for_cleanup(log);
     pthread_mutex_unlock(&log->append_lock);
     if (status == PST_IO)
         log_fail(log, "rolling a segment", status);

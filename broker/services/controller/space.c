@@ -1,6 +1,6 @@
 #include "broker/services/controller/space.h"
 
-#include "broker/core/metadata/files/reserve.h"
+#include "common/os/reserve.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 
 static struct reserve controller_reserve(const struct file_ops *files, const char *dir)
 {
-    return (struct reserve){files, dir, RESERVE_BYTES_MAX, "controller.reserve"};
+    return (struct reserve){files, dir, "controller.reserve", "reserve", RESERVE_BYTES_MAX, 0};
 }
 
 /* Only a write tells: a quota or a lack of inodes can refuse it, and root may use blocks that others cannot.

@@ -3,6 +3,7 @@
 #include "client/cli/cluster/broker_comparison.h"
 #include "client/cli/cluster/broker_health.h"
 #include "client/cli/cluster/cluster_losses.h"
+#include "client/cli/cluster/largest_topics.h"
 #include "client/cli/cluster/single_replicas.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -479,6 +480,8 @@ static void print_disk_problem(void *arg, int32_t broker, const struct pst_dir_h
     else
         printf("%s  %" PRId64 " of %" PRId64 " MB free\n", check == CHECK_DISK_FULL ? "FULL" : "NEARLY FULL",
                dir->usable_bytes / 1000000, dir->total_bytes / 1000000);
+    if (check == CHECK_DISK_FULL)
+        print_largest_topics(cli, broker, dir->path);
 }
 
 static void print_node_problem(const struct cli *cli, int32_t node, enum health_check check, const char *text)

@@ -118,7 +118,7 @@ CASES = [
 LEFT_OUT = {
     ".lock": "is empty",
     ".log-dirs": "needs two directories, and has a test below",
-    METADATA + "reserve": "only takes space",
+    ".reserve*": "only takes space",
     "needs-authorizer": "counts by its name",
     "settings-files": "is written again at each start, and only printed",
     "penstock-rehearsal": "counts by its name",

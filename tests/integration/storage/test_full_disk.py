@@ -81,7 +81,7 @@ def producers_get_errors_and_consumers_are_served(mapped, name="tmpfs"):
         error, text = client.create_topic("later-%d" % turn)
         assert error == 0, (name, text)
         assert client.produce("later-%d" % turn, batch([b"v"])) == (0, 0)
-        if turn == 1:  # killed on a full disk: the metadata's reserve allows a start, and writes continue when there is room
+        if turn == 1:  # killed on a full disk: the reserve allows a start, and writes continue when there is room
             disk.fill()
             broker.kill()
             client = broker.start().client()
@@ -186,7 +186,7 @@ def an_abort_waits_for_room_in_the_transaction_index():
     """The marker fits into the segment's last page, but the index needs a new one."""
     for is_killed in (False, True):
         disk = Disk("abort-%s" % is_killed, 32)
-        broker = Broker("abort-data-%s" % is_killed)
+        broker = Broker("abort-data-%s" % is_killed, ["penstock.log.dirs.reserve.bytes=0"])
         broker.dir = disk.path + "/data"
         client = broker.start().client()
         assert client.create_topic("t")[0] == 0

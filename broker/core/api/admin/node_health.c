@@ -24,7 +24,6 @@
 #include <sys/statvfs.h>
 
 #define NODE_DETAIL_BYTES  2048
-#define FREE_INODES_MIN    8 /* what a new partition needs */
 #define INODES_LOW_PERCENT 10
 
 void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
@@ -68,7 +67,7 @@ static void find_dir_problems(struct log_dir *dir, struct node_health *health)
                          strays.count, strays.bytes, path, strays.largest, path, strays.largest);
     if (!node_count_inodes(dir, &inodes) || log_dir_is_full(dir))
         return;
-    if (inodes.free < FREE_INODES_MIN)
+    if (inodes.free < LOG_DIR_INODES_MIN)
         node_problem_add(health, CHECK_NO_INODES, "the file system of %s has run out of inodes", path);
     else if (inodes.free < inodes.total / 100 * INODES_LOW_PERCENT)
         node_problem_add(health, CHECK_INODES_LOW,

@@ -103,13 +103,10 @@ static void apply_lags(struct log *log, const struct log_config *config, struct 
 void log_measure_dirty_range(struct log *log, struct log_dirty_range *ret)
 {
     struct log_offsets offsets = log_offsets(log);
-    struct log_config config;
+    struct log_config config = log_config_of(log);
     struct log_dirty_range range = {.first_dirty = log->cleaned_offset};
     unsigned last;
 
-    pthread_mutex_lock(&log->append_lock);
-    config = log->config;
-    pthread_mutex_unlock(&log->append_lock);
     if (range.first_dirty < offsets.start || range.first_dirty > offsets.end)
         range.first_dirty = offsets.start; /* never compacted, or the checkpoint is stale */
     pthread_mutex_lock(&log->state_lock);
@@ -141,25 +138,16 @@ double log_dirty_ratio(const struct log_dirty_range *range)
 
 bool log_is_compacted(struct log *log)
 {
-    bool compact;
-
-    pthread_mutex_lock(&log->append_lock);
-    compact = log->config.compact && !log_has_remote_part(log); /* a tombstone must outlive old values */
-    pthread_mutex_unlock(&log->append_lock);
-    return compact;
+    /* A tombstone must outlive the old values in a remote part. */
+    return log_config_of(log).compact && !log_has_remote_part(log);
 }
 
 bool log_wants_compaction(struct log *log, const struct log_dirty_range *range)
 {
-    double ratio_min;
-    bool is_paused;
+    struct log_config config = log_config_of(log);
 
-    pthread_mutex_lock(&log->append_lock);
-    ratio_min = log->config.min_cleanable_ratio;
-    is_paused = log->config.cleanup_paused || log_holds_history(log);
-    pthread_mutex_unlock(&log->append_lock);
-    return !is_paused && log_is_compacted(log) && range->dirty_bytes > 0 &&
-           (range->overdue || log_dirty_ratio(range) > ratio_min);
+    return !config.cleanup_paused && !log_holds_history(log) && log_is_compacted(log) &&
+           range->dirty_bytes > 0 && (range->overdue || log_dirty_ratio(range) > config.min_cleanable_ratio);
 }
 
 void log_hold_history(struct log *log, bool is_held)
@@ -626,9 +614,7 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
     if (log_is_offline(log))
         return PST_OFFLINE;
     log_job_started(log);
-    pthread_mutex_lock(&log->append_lock);
-    round.config = log->config;
-    pthread_mutex_unlock(&log->append_lock);
+    round.config = log_config_of(log);
     segment_reader_init(&round.reader, settings->io_buffer_bytes);
     buf_init(&round.out, (size_t)INT32_MAX + settings->io_buffer_bytes);
     round.txns = cleaned_txns_new();

@@ -28,6 +28,7 @@
 struct log_dir {
     const struct file_ops *files;
     char *path;
+    struct reserve reserve;
     int lock_fd;
     bool has_meta;
     bool can_map;
@@ -39,7 +40,8 @@ struct log_dir {
     _Atomic bool full;    /* written by log_dir_watch_space */
     _Atomic bool ran_out; /* a write has run out of space since log_dir_take_no_space */
     _Atomic int64_t reserve_bytes;
-    _Atomic int64_t room_bytes; /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
+    _Atomic int64_t room_bytes;  /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
+    _Atomic int64_t free_inodes; /* at the last check */
     _Atomic bool cordoned;
     _Atomic bool stalled;
     _Atomic bool caching;
@@ -162,12 +164,13 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     if (dir == NULL)
         return PST_NOMEM;
     dir->files = files;
-    dir->room_bytes = AMPLE_ROOM;
+    dir->room_bytes = dir->free_inodes = AMPLE_ROOM;
     dir->lock_fd = -1;
     pthread_mutex_init(&dir->syncs_lock, NULL);
     dir->path = str_dup(str_of(path));
     if (dir->path == NULL)
         goto fail;
+    dir->reserve = (struct reserve){files, dir->path, "log.dir.reserve", DATA_DIR_RESERVE};
     error = make_dirs(files, path);
     if (error != 0) {
         status = pst_status_of_errno(error);
@@ -343,34 +346,41 @@ enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_byte
     return PST_OK;
 }
 
-static void set_room(struct log_dir *dir, int64_t free_bytes)
+const struct reserve *log_dir_reserve(const struct log_dir *dir)
 {
-    int64_t reserve_bytes = dir->reserve_bytes;
-    int64_t room_bytes = free_bytes - reserve_bytes;
+    return dir == NULL || log_dir_is_offline(dir) ? NULL : &dir->reserve;
+}
 
-    dir->room_bytes = reserve_bytes == 0 || room_bytes > COUNTED_ROOM_BYTES ? AMPLE_ROOM : room_bytes;
+/* The bytes that the reserve's file has released are free, but no append may take them. */
+static int64_t set_room(struct log_dir *dir, const struct reserve_space *space)
+{
+    int64_t room_bytes =
+        space->free_bytes - dir->reserve_bytes - max_i64(space->wanted_bytes - space->held_bytes, 0);
+
+    dir->free_inodes = space->free_inodes;
+    return dir->room_bytes =
+               dir->reserve_bytes == 0 || room_bytes > COUNTED_ROOM_BYTES ? AMPLE_ROOM : room_bytes;
+}
+
+static bool measure_log_dir(const struct log_dir *dir, struct reserve_space *ret)
+{
+    return log_dir_reserve(dir) != NULL && reserve_measure(&dir->reserve, ret) == PST_OK;
 }
 
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max)
 {
-    bool was_full = dir->full;
-    int64_t total_bytes;
-    int64_t free_bytes;
+    struct reserve_space space;
+    int64_t room_bytes;
 
-    if (log_dir_space(dir, &total_bytes, &free_bytes) != PST_OK)
+    if (!measure_log_dir(dir, &space))
         return;
-    if (reserve_bytes > total_bytes / 100 * percent_max)
-        reserve_bytes = total_bytes / 100 * percent_max;
-    dir->reserve_bytes = reserve_bytes;
-    set_room(dir, free_bytes);
-    if (!was_full && free_bytes < reserve_bytes) {
+    dir->reserve_bytes = min_i64(reserve_bytes, space.total_bytes / 100 * percent_max);
+    room_bytes = set_room(dir, &space);
+    if (room_bytes < 0 && !atomic_exchange(&dir->full, true))
         LOG_ERROR("log.dir.full", "dir=%s free_bytes=%" PRId64 " reserve_bytes=%" PRId64, dir->path,
-                  free_bytes, reserve_bytes);
-        dir->full = true;
-    } else if (was_full && free_bytes >= reserve_bytes + reserve_bytes / 10) {
-        LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, free_bytes);
-        dir->full = false;
-    }
+                  space.free_bytes, space.free_bytes - room_bytes);
+    if (room_bytes >= dir->reserve_bytes / 10 && atomic_exchange(&dir->full, false))
+        LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, space.free_bytes);
 }
 
 bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
@@ -401,14 +411,13 @@ void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes)
 
 void log_dir_note_no_space(struct log_dir *dir)
 {
-    int64_t total_bytes, free_bytes;
+    struct reserve_space space;
 
-    if (dir == NULL)
-        return;
-    atomic_store(&dir->ran_out, true);
+    if (dir != NULL)
+        atomic_store(&dir->ran_out, true);
     /* Another program may have filled the disk. Appends must not take what a controller releases now. */
-    if (log_dir_space(dir, &total_bytes, &free_bytes) == PST_OK)
-        set_room(dir, free_bytes);
+    if (measure_log_dir(dir, &space))
+        set_room(dir, &space);
 }
 
 bool log_dir_take_no_space(struct log_dir *dir)
@@ -423,13 +432,18 @@ int64_t log_dir_room_bytes(const struct log_dir *dir)
 
 int64_t log_dir_spare_bytes(const struct log_dir *dir)
 {
-    int64_t total_bytes, free_bytes;
+    struct reserve_space space;
 
-    if (log_dir_space(dir, &total_bytes, &free_bytes) != PST_OK || total_bytes == 0)
+    if (!measure_log_dir(dir, &space) || space.total_bytes == 0)
         return INT64_MAX;
     if (log_dir_is_full(dir))
-        return max_i64(free_bytes - dir->reserve_bytes / 2, 0);
-    return max_i64((free_bytes - dir->reserve_bytes) / 10 * 9, 0);
+        return space.free_bytes / 10 * 9 + reserve_usable_bytes(&space, RESERVE_FOR_CLEANUP);
+    return max_i64((space.free_bytes - dir->reserve_bytes) / 10 * 9, 0);
+}
+
+bool log_dir_needs_cleanup(const struct log_dir *dir)
+{
+    return dir != NULL && (log_dir_is_full(dir) || dir->free_inodes < LOG_DIR_INODES_MIN);
 }
 
 bool log_dir_is_full(const struct log_dir *dir)

@@ -8,7 +8,7 @@
 #include "broker/core/log/files/loss_list.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "common/meter/histogram.h"
-#include "common/os/file_ops.h"
+#include "common/os/reserve.h"
 #include "common/status.h"
 #include "common/uuid.h"
 
@@ -60,16 +60,21 @@ const char *log_dir_reason(const struct log_dir *dir);
  * fail. Appends there never use a mapping. Decided by log_dir_open. */
 bool log_dir_can_map(const struct log_dir *dir);
 
-/* Checks that the reserve is free: reserve_bytes, but at most percent_max of the file system. Below that,
+/* The reserve has a free part, and a part that files hold; ../LIMITS.md says which work may use which part.
+ * Returns the held part, or NULL if `dir` is NULL or offline. */
+const struct reserve *log_dir_reserve(const struct log_dir *dir);
+/* Checks the free part: reserve_bytes, but at most percent_max of the file system. Below that,
  * client appends are refused (log_dir_is_full) until the reserve and another tenth of it are free. Each
  * change is logged. Runs on one worker at a time; blocks. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
 bool log_dir_is_full(const struct log_dir *dir);
+#define LOG_DIR_INODES_MIN 8                           /* what a new partition needs */
+bool log_dir_needs_cleanup(const struct log_dir *dir); /* it is full, or lacks inodes; false for NULL */
 /* Returns the free space beyond the reserve at the last check, which may be negative. Any thread. */
 int64_t log_dir_room_bytes(const struct log_dir *dir);
 
 /* Measures how many bytes a compaction may write now. It leaves producers the reserve and a tenth of the
- * space beyond. Once they are refused anyway, it may take half of the reserve, because its result frees
+ * space beyond. Once they are refused anyway, it may take most of the reserve, because its result frees
  * space. Returns INT64_MAX if the space is unknown. Blocks. */
 int64_t log_dir_spare_bytes(const struct log_dir *dir);
 
@@ -79,7 +84,7 @@ int64_t log_dir_spare_bytes(const struct log_dir *dir);
 enum log_claim {
     LOG_CLAIM_CLIENT,   /* not at all */
     LOG_CLAIM_FOLLOWER, /* a quarter, so that replicas on equal disks can finish copying their leaders */
-    LOG_CLAIM_INTERNAL, /* a cluster's offsets and markers: three quarters, which spares a controller */
+    LOG_CLAIM_INTERNAL, /* offsets and markers: three quarters, which spares the cleanup */
 };
 /* Returns whether there is room for such an append. Between two calls of log_dir_watch_space, the bytes of
  * log_dir_note_appended count as used. For both functions `dir` may be NULL. Any thread; neither blocks. */

@@ -249,8 +249,7 @@ static bool is_item_wanted(const struct trash_item *item, const char *folder_pat
 {
     if (folder_path != NULL)
         return item->failure == NULL && is_inside_folder(item->path, folder_path);
-    return item->due_us <= now_us ||
-           (item->failure == NULL && item->dir != NULL && log_dir_is_full(item->dir));
+    return item->due_us <= now_us || (item->failure == NULL && log_dir_needs_cleanup(item->dir));
 }
 
 /* Takes an item in this folder, or one that is due if folder_path is NULL. Returns NULL if there is none. */

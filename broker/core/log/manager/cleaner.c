@@ -153,6 +153,7 @@ static bool needs_compaction(const struct cleaner *cleaner, struct manager_log *
         log_roll_overdue(entry->log);
         log_measure_dirty_range(entry->log, range);
         warn_future_timestamps(entry, range);
+        range->overdue |= range->first_dirty < entry->round_end || log_dir_is_full(log_dir_of(entry->log));
         needed = log_wants_compaction(entry->log, range);
     }
     if (!needed)
@@ -333,8 +334,11 @@ static bool compact(struct cleaner *cleaner, struct manager_log *entry, const st
         .arg = &cleaning,
     };
     struct compaction_result result;
-    enum pst_status status = log_compact(entry->log, range, &settings, &result);
+    enum pst_status status;
 
+    reserve_enter(log_dir_reserve(log_dir_of(entry->log)), RESERVE_FOR_CLEANUP);
+    status = log_compact(entry->log, range, &settings, &result);
+    reserve_leave();
     switch (status) {
     case PST_OK:
         LOG_INFO("log.compacted",
@@ -342,6 +346,7 @@ static bool compact(struct cleaner *cleaner, struct manager_log *entry, const st
                  " now=%" PRId64,
                  log_path(entry->log), log_cleaned_offset(entry->log), result.bytes_read,
                  result.bytes_written, result.segments_before, result.segments_after);
+        entry->round_end = range->end;
         cleaner->read_bytes += result.bytes_read;
         cleaner->written_bytes += result.bytes_written;
         entry->dirty_since_ms = 0;

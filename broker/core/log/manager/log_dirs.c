@@ -156,7 +156,18 @@ void log_manager_begin(struct log_manager *manager)
             clean_shutdown_remove(manager->env.files, log_dir_path(dir)) != PST_OK)
             log_dir_fail(dir, "the clean-shutdown file cannot be removed");
     }
-    log_manager_save_losses(manager); /* takes the files' blocks before a disk can fill up */
+    log_manager_hold_space(manager);
+}
+
+void log_manager_hold_space(struct log_manager *manager)
+{
+    log_manager_save_losses(manager);
+    for (unsigned i = 0; i < manager->dir_count && manager->settings.reserve_bytes > 0; i++) {
+        const struct reserve *reserve = log_dir_reserve(manager->dirs[i].dir);
+
+        if (reserve != NULL && !manager_dir_hangs(&manager->dirs[i]))
+            reserve_refill(reserve);
+    }
 }
 
 /* Whether the broker can start without a directory that fails with this status. */
@@ -209,6 +220,7 @@ static enum pst_status prepare_dirs(struct log_manager *manager, char **ret_text
 
         if (log_dir_is_offline(dir))
             continue;
+        reserve_release_for_start(log_dir_reserve(dir));
         status = prepare_dir(manager, &manager->dirs[i], ret_text);
         if (is_tolerable_dir_error(status) && manager->dir_count > 1) {
             log_dir_fail(dir, *ret_text != NULL ? *ret_text : pst_status_text(status));

@@ -30,14 +30,14 @@ static int64_t now_ms(const struct log_manager *manager)
     return clock_monotonic_us(manager->env.clock) / 1000;
 }
 
-/* Returns whether a directory is full. */
+/* Returns whether a directory is full, or lacks inodes. */
 static bool watch_free_space(const struct log_manager *manager)
 {
     bool has_full = false;
 
     for (unsigned i = 0; i < manager->dir_count; i++) {
         log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
-        has_full |= log_dir_is_full(manager->dirs[i].dir);
+        has_full |= log_dir_needs_cleanup(manager->dirs[i].dir);
     }
     return has_full;
 }
@@ -232,7 +232,7 @@ static void run_periodic(struct worker_job *job)
         log_manager_forget_deleted(manager);
         log_manager_sweep_set_aside(manager, false);
         if (manager->has_begun)
-            log_manager_save_losses(manager);
+            log_manager_hold_space(manager);
         break;
     case PERIODIC_SCRUB:
         log_manager_scrub(manager);

@@ -274,24 +274,26 @@ static bool has_uncordoned(const struct log_manager *manager)
 }
 
 /* A directory, a segment and two small files, of a few blocks each. */
-#define PARTITION_BYTES (32 * 1024)
+#define PARTITION_BYTES  (32 * 1024)
+#define PARTITION_INODES 4
 
 bool log_manager_has_room(const struct log_manager *manager, unsigned partition_count)
 {
     bool spares_cordoned = has_uncordoned(manager);
-    int64_t total;
-    int64_t available;
 
     for (unsigned i = 0; i < manager->dir_count; i++) {
         const struct manager_dir *dir = &manager->dirs[i];
+        const struct reserve *reserve = log_dir_reserve(dir->dir);
+        struct reserve_space space = {.free_inodes = INT64_MAX};
 
-        if (log_dir_is_offline(dir->dir) || (spares_cordoned && log_dir_is_cordoned(dir->dir)))
+        if (reserve == NULL || (spares_cordoned && log_dir_is_cordoned(dir->dir)))
             continue;
         if (manager_dir_hangs(dir)) /* asking it could hang too, so its last measurement counts */
-            available = log_dir_room_bytes(dir->dir);
-        else if (log_dir_space(dir->dir, &total, &available) != PST_OK)
+            space.free_bytes = log_dir_room_bytes(dir->dir);
+        else if (reserve_measure(reserve, &space) != PST_OK)
             continue;
-        if (available >= (int64_t)partition_count * PARTITION_BYTES)
+        if (space.free_bytes >= (int64_t)partition_count * PARTITION_BYTES &&
+            space.free_inodes >= (int64_t)partition_count * PARTITION_INODES + RESERVE_STEP_INODES)
             return true;
     }
     return false;
@@ -402,8 +404,11 @@ void log_manager_mark_deleted(struct log_manager *manager, const struct log *log
 enum pst_status log_manager_delete(struct log_manager *manager, struct log *log)
 {
     struct manager_log *entry = log_manager_take(manager, log);
-    enum pst_status status = log_delete(log);
+    enum pst_status status;
 
+    reserve_enter(log_dir_reserve(log_dir_of(log)), RESERVE_FOR_CLEANUP); /* the new name is longer */
+    status = log_delete(log);
+    reserve_leave();
     log_manager_note_deletion(manager, entry->dir, str_of_bytes(entry->topic, entry->topic_length));
     log_manager_entry_free(entry);
     return status;

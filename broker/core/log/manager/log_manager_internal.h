@@ -136,6 +136,7 @@ struct manager_log {
     char *compaction_failure;    /* why the last round failed; NULL if it did not; mutex */
     bool failed_when_full;       /* its directory was full then; mutex */
     unsigned failed_rounds;      /* in a row; mutex */
+    _Atomic int64_t round_end;   /* where the last round would have ended with room for all keys */
     int64_t next_round_ms;       /* monotonic time before which the cleaner skips the log; mutex */
     /* What each checkpoint of its directory has for the log, or -1, and on which line; checkpoint_lock. */
     _Atomic int64_t checkpointed[CHECKPOINT_KIND_COUNT];
@@ -245,6 +246,8 @@ void log_manager_close_logs(struct log_manager *manager);
 void log_manager_sweep_set_aside(struct log_manager *manager, bool all);
 /* Plans the first run of each kind of periodic work. */
 void log_manager_plan_work(struct log_manager *manager);
+/* Takes the blocks of the lists of losses and of the reserves, before a disk can fill up. Blocks. */
+void log_manager_hold_space(struct log_manager *manager);
 
 /* ---- log_checkpoints.c ---- */
 

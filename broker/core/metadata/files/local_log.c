@@ -5,11 +5,11 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/metadata/files/names.h"
-#include "broker/core/metadata/files/reserve.h"
 #include "broker/core/metadata/image/synced_end.h"
 #include "common/crc32c.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "common/os/reserve.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -19,11 +19,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define LOCAL_RESERVE_BYTES (INT64_C(2) << 20)
-#define LOCAL_AHEAD_BYTES   (INT64_C(128) << 10)
-#define LOCAL_PATH_BYTES    (PATH_MAX + NAME_MAX + 2)
-#define MODE_DIR            0755
-#define MODE_FILE           0644
+#define LOCAL_AHEAD_BYTES (INT64_C(128) << 10)
+#define LOCAL_PATH_BYTES  (PATH_MAX + NAME_MAX + 2)
+#define MODE_DIR          0755
+#define MODE_FILE         0644
 
 /* The active segment, or the second copy. */
 struct appended_file {
@@ -76,12 +75,6 @@ static enum pst_status go_offline(struct local_log *log, enum pst_status status)
     LOG_ERROR("metadata.offline", "dir=%s reason=\"%s\" help=\"repair the disk and restart the broker\"",
               log->folder, pst_status_text(status));
     return status;
-}
-
-/* Returns true if a write that ended with `status` is worth repeating. */
-static bool has_made_room(const struct local_log *log, enum pst_status status)
-{
-    return status == PST_NOSPACE && reserve_release(&log->reserve);
 }
 
 /* ---- watching ---- */
@@ -184,9 +177,9 @@ static enum pst_status append_and_sync(const struct local_log *log, struct appen
 {
     enum pst_status status;
 
-    do
-        status = file_write_all(log->files, file->fd, batches.at, batches.length, file->bytes);
-    while (has_made_room(log, status));
+    reserve_enter(&log->reserve, RESERVE_FOR_METADATA);
+    status = file_write_all(log->files, file->fd, batches.at, batches.length, file->bytes);
+    reserve_leave();
     /* remove the partial batch, which a restart would treat as a torn tail */
     if (status == PST_NOSPACE && log->files->ftruncate(file->fd, file->bytes) != 0)
         return PST_IO;
@@ -254,11 +247,11 @@ enum pst_status local_log_begin_epoch(struct local_log *log, int32_t epoch)
 
     if (status != PST_OK)
         return status;
-    do {
-        status = save_quorum_state(log, epoch);
-        if (status == PST_OK)
-            status = epoch_cache_save(log->epochs, log->files, log->folder);
-    } while (has_made_room(log, status));
+    reserve_enter(&log->reserve, RESERVE_FOR_METADATA);
+    status = save_quorum_state(log, epoch);
+    if (status == PST_OK)
+        status = epoch_cache_save(log->epochs, log->files, log->folder);
+    reserve_leave();
     if (status == PST_OK)
         log->epoch = epoch;
     log->sealed_stamp = stamp_sealed_files(log);
@@ -347,9 +340,9 @@ enum pst_status local_log_put_snapshot(struct local_log *log, struct str content
 
     if (status != PST_OK)
         return status;
-    do
-        status = write_snapshot_files(log, content, is_repair);
-    while (is_repair && has_made_room(log, status));
+    reserve_enter(is_repair ? &log->reserve : NULL, RESERVE_FOR_METADATA);
+    status = write_snapshot_files(log, content, is_repair);
+    reserve_leave();
     if (status != PST_OK)
         return status;
     log->grown_bytes = 0;
@@ -417,11 +410,9 @@ static enum pst_status begin_metadata_repair(struct local_log *log, bool has_los
 
     if (aside == NULL)
         return PST_NOMEM;
-    do {
-        status = set_metadata_aside(log, aside);
-        if (status == PST_OK)
-            status = new_segment(log);
-    } while (has_made_room(log, status));
+    status = set_metadata_aside(log, aside);
+    if (status == PST_OK)
+        status = new_segment(log);
     free(aside);
     return status;
 }
@@ -460,6 +451,21 @@ static enum pst_status continue_metadata_log(struct local_log *log, const struct
     return status;
 }
 
+/* Releases up to 0.6.0 keep a reserve in the metadata's folder. XFS frees the blocks of an unlinked file only
+ * later, and this start may need them. */
+static void remove_former_reserve(const struct local_log *log)
+{
+    char path[LOCAL_PATH_BYTES];
+    struct stat info;
+    int fd;
+
+    snprintf(path, sizeof path, "%s/reserve", log->folder);
+    if (stat(path, &info) != 0 || (fd = log->files->open(path, O_WRONLY | O_TRUNC, 0)) < 0)
+        return;
+    log->files->close(fd);
+    (void)log->files->unlink(path);
+}
+
 enum pst_status local_log_open(const struct local_log_settings *settings, const struct local_scan *scan,
                                struct local_log **ret)
 {
@@ -470,13 +476,15 @@ enum pst_status local_log_open(const struct local_log_settings *settings, const 
         return PST_NOMEM;
     log->settings = *settings;
     log->files = settings->files;
-    log->reserve = (struct reserve){log->files, log->folder, LOCAL_RESERVE_BYTES, "metadata.reserve"};
+    log->reserve = (struct reserve){log->files, settings->dir, "metadata.reserve", DATA_DIR_RESERVE};
     log->segment.fd = log->copy.fd = -1;
     log->end_offset = scan->end_offset;
     log->epoch = scan->epoch;
     log->epochs = epoch_cache_new();
     snprintf(log->folder, sizeof log->folder, "%s/" METADATA_DIR_NAME, settings->dir);
     snprintf(log->copy.path, sizeof log->copy.path, "%s/" METADATA_COPY_FILE, settings->dir);
+    remove_former_reserve(log);
+    reserve_enter(&log->reserve, RESERVE_FOR_METADATA);
     status = log->epochs == NULL ? PST_NOMEM : make_metadata_folder(log);
     if (status == PST_OK && stat(settings->dir, &log->home) != 0)
         status = pst_status_of_errno(errno);
@@ -484,6 +492,7 @@ enum pst_status local_log_open(const struct local_log_settings *settings, const 
         status = scan->condition == METADATA_INTACT
                      ? continue_metadata_log(log, scan)
                      : begin_metadata_repair(log, scan->condition == METADATA_LOST);
+    reserve_leave();
     if (status != PST_OK) {
         local_log_close(log);
         return status;

@@ -219,7 +219,6 @@ static void the_keys_stay_within_the_memory_budget(void **state)
     struct log *log;
 
     (void)state;
-    fixture.config.min_cleanable_ratio = 0;
     fixture.config.segment_bytes = 3000;
     log = fixture.log = open_log(&fixture, manager, "a");
     for (int64_t key = 1; key < 3000; key += 100)
@@ -230,7 +229,7 @@ static void the_keys_stay_within_the_memory_budget(void **state)
     claimed_while_writing = 0;
     clean(&fixture, manager);
     assert_in_range(claimed_while_writing, 1, 15100);
-    assert_true(log_cleaned_offset(log) >= 2800);
+    assert_true(log_cleaned_offset(log) >= 2800); /* although the dirty ratio fell below its minimum */
     assert_int_equal(memory_budget_used(), 0);
     memory_budget_set(usual_budget);
     assert_int_equal(log_manager_close(manager), PST_OK);

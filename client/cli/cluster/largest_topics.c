@@ -1,0 +1,69 @@
+#include "client/cli/cluster/largest_topics.h"
+
+#include "client/cli/core/print.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define LARGEST_TOPICS_MAX 3u
+#define LARGEST_TOPICS_MS  5000
+
+static int by_replica_topic(const void *a, const void *b)
+{
+    const struct pst_replica_size *left = a, *right = b;
+
+    return strcmp(left->topic, right->topic);
+}
+
+static int by_falling_replica_size(const void *a, const void *b)
+{
+    const struct pst_replica_size *left = a, *right = b;
+
+    return (left->size_bytes < right->size_bytes) - (left->size_bytes > right->size_bytes);
+}
+
+/* Leaves one entry for each topic that has records, the largest first, and returns their number. */
+static size_t sum_sizes_by_topic(struct pst_replica_size *sizes, size_t count)
+{
+    size_t topics = 0;
+
+    qsort(sizes, count, sizeof *sizes, by_replica_topic);
+    for (size_t i = 0; i < count; i++) {
+        if (topics > 0 && by_replica_topic(&sizes[topics - 1], &sizes[i]) == 0)
+            sizes[topics - 1].size_bytes += sizes[i].size_bytes;
+        else if (sizes[i].size_bytes > 0)
+            sizes[topics++] = sizes[i];
+    }
+    qsort(sizes, topics, sizeof *sizes, by_falling_replica_size);
+    return topics;
+}
+
+static void print_largest_in_dir(const struct pst_log_dir *dir)
+{
+    struct pst_replica_size *sizes = malloc(dir->replica_count * sizeof *sizes);
+    size_t count;
+
+    if (sizes == NULL)
+        return;
+    memcpy(sizes, dir->replicas, dir->replica_count * sizeof *sizes);
+    count = sum_sizes_by_topic(sizes, dir->replica_count);
+    for (size_t i = 0; i < count && i < LARGEST_TOPICS_MAX; i++)
+        cli_printf(stdout, "%s %s (%.1f MB)", i == 0 ? "  largest topics:" : ",", sizes[i].topic,
+                   (double)sizes[i].size_bytes / 1e6);
+    if (count > 0)
+        puts("\n  to give up records, run `penstock configs set -t TOPIC retention.ms=AGE` or `penstock "
+             "topics delete TOPIC`");
+    free(sizes);
+}
+
+void print_largest_topics(const struct cli *cli, int32_t broker, const char *path)
+{
+    const struct pst_log_dirs *found;
+
+    if (pst_describe_log_dirs(cli->client, broker, LARGEST_TOPICS_MS, &found, NULL) != 0)
+        return;
+    for (size_t i = 0; i < found->count; i++)
+        if (found->dirs[i].replica_count > 0 && strcmp(found->dirs[i].path, path) == 0)
+            print_largest_in_dir(&found->dirs[i]);
+    pst_result_free(found);
+}

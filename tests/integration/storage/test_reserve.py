@@ -1,0 +1,133 @@
+"""On a disk without free bytes or inodes, the broker starts, and retention, compaction and deletion free space.
+
+Each case fills the same disk several times, so it also needs the reserve to come back. Needs root."""
+import contextlib
+import itertools
+import os
+import shutil
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from tests.harness.admin import TOPIC, alter, create
+from tests.harness.batches import batch
+from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_namespace
+from tests.harness.groups import GroupClient
+from tests.harness.messages import ask
+from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
+
+EARLIEST, RECORDS = -2, 60
+DATA = batch([bytes(100000)], keys=[b"same"])
+try:
+    enter_mount_namespace()
+except Unavailable as why:
+    print(why)
+    sys.exit(77)
+
+
+def start_on(disk, *settings):
+    broker = Broker(os.path.basename(disk.path) + "-data", ["offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=100", *settings])
+    broker.dir = disk.path + "/data"
+    return broker.start()
+
+
+def fill_until_freed(broker, disk, free):
+    """Another program takes all space, and `free` makes the broker give up a topic's 6 MB."""
+    def is_full():
+        disk.fill()
+        return broker.client().produce("probe", DATA)[0] != 0 and broker.text().rfind(" log.dir.full ") > broker.text().rfind(" log.dir.space ")
+
+    wait_for(is_full, "a full disk", 60)
+    disk.fill()
+    free(broker.client())
+    wait_for(lambda: broker.client().produce("probe", batch([b"x"]))[0] == 0, "room on " + disk.path, 60)
+
+
+def free_space_in_every_way(kind):
+    try:
+        disk = Disk(kind, 300 if kind == "xfs" else 128, kind)
+    except Unavailable as why:
+        return left_out(str(why))
+    broker = start_on(disk)
+    client = broker.client()
+    create(client, "probe")
+    for topic in "expired", "compacted", "emptied", "deleted":
+        create(client, topic)
+        assert all(client.produce(topic, DATA)[0] == 0 for _ in range(RECORDS))
+    broker.restart()  # which frees the blocks that were allocated ahead
+    fill_until_freed(broker, disk, lambda client: alter(client, TOPIC, "expired", {"retention.ms": "1"}))
+    for _ in range(5):
+        broker.kill()
+        disk.fill()
+        broker.start()
+    fill_until_freed(broker, disk, lambda client: alter(client, TOPIC, "compacted", {"cleanup.policy": "compact"}))
+    fill_until_freed(broker, disk, lambda client: client.delete_records("emptied", -1))
+    fill_until_freed(broker, disk, lambda client: client.delete_topic("deleted"))
+    wait_for(lambda: Path(broker.dir, ".reserve").stat().st_size == 2 << 20, "the whole reserve", 60)
+    client = broker.restart().client()
+    assert client.list_offset("expired", EARLIEST)[2] == client.list_offset("emptied", EARLIEST)[2] == RECORDS
+    assert len(client.read_all("compacted", offset=RECORDS - 1, check_crc=False)) == 1
+    assert "offline" not in broker.text() and " log.loss " not in broker.text(), broker.text()[-3000:]
+    return broker.stop()
+
+
+def space_is_freed_on_ext4_and_xfs():
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(free_space_in_every_way, ["ext4", "xfs"]))
+
+
+def commits_leave_room_and_the_status_names_the_topics():
+    disk = Disk("commits", 32)
+    broker = start_on(disk, "penstock.log.cleanup.paused=true", "penstock.log.append.mode=write")
+    client = GroupClient(broker.port)
+    create(client, "events")
+    create(client, "orders", partitions=2)
+    client.find_coordinator("billing")
+    assert client.commit("billing", {("events", 0): 0}) == 0
+    assert all(client.produce("orders", batch([bytes(200000)]), partition)[0] == 0 for partition in (0, 1))
+    request = {"groupId": "billing", "generationIdOrMemberEpoch": -1,
+               "topics": [{"name": "events", "partitions": [{"partitionIndex": 0, "committedOffset": 1, "committedMetadata": "m" * 4000}]}]}
+
+    def commit():
+        return ask(client, "OffsetCommit", 7, request)["topics"][0]["partitions"][0]["errorCode"]
+
+    with open(disk.path + "/other", "wb") as other:
+        os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(disk.path).free - 300000)
+    broker.wait_for_event(" log.dir.full ")
+    assert commit() == 0 and any(commit() for _ in range(200))
+    assert shutil.disk_usage(disk.path).free > 30000
+    status = subprocess.run([BUILD + "/penstock", "cluster", "status", "-b", "127.0.0.1:%d" % broker.port], capture_output=True, text=True, timeout=60)
+    assert "largest topics: orders (0.4 MB), __consumer_offsets (" in status.stdout and "retention.ms=AGE" in status.stdout, status
+    broker.kill()
+
+
+def a_broker_without_inodes_starts_and_frees_some():
+    disk, numbers = Disk("inodes", 64), itertools.count()
+    command("mount", "-o", "remount,nr_inodes=150", disk.path)
+
+    def take_all_inodes():
+        with contextlib.suppress(OSError):
+            for number in numbers:
+                Path(disk.path, str(number)).touch()
+
+    broker = start_on(disk)
+    client = broker.client()
+    create(client, "expired")
+    create(client, "deleted", partitions=20)
+    assert client.produce("expired", DATA)[0] == 0
+    assert "space" in client.create_topic("too-many", 40)[1]
+    for _ in range(6):
+        broker.kill()
+        take_all_inodes()
+        client = broker.start().client()
+    take_all_inodes()
+    assert alter(client, TOPIC, "expired", {"retention.ms": "1"})[0] == 0
+    wait_for(lambda: client.list_offset("expired", EARLIEST)[2] == 1, "retention", 60)
+    take_all_inodes()
+    client.delete_topic("deleted")
+    wait_for(lambda: client.create_topic("new")[0] == 0, "free inodes", 60)
+    broker.kill()
+
+
+run(space_is_freed_on_ext4_and_xfs, commits_leave_room_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some)
