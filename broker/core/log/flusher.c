@@ -150,24 +150,26 @@ void log_flush_sealed(struct log *log, int64_t end)
     pthread_mutex_unlock(&log->sync_lock);
 }
 
-/* Removes and returns the waiters whose end offset is in (low, high]. The caller holds flush_lock. */
-static struct log_flush_waiter *take_waiters(struct log *log, int64_t low, int64_t high)
+/* Removes the waiters that a sync up to synced_end has served, and those whose records were truncated. The
+ * caller holds flush_lock. */
+static void take_waiters(struct log *log, int64_t synced_end, struct log_flush_waiter **served,
+                         struct log_flush_waiter **lost)
 {
-    struct log_flush_waiter **link = &log->flush_waiters;
-    struct log_flush_waiter *taken = NULL;
+    struct log_offsets offsets = log_offsets(log);
 
-    while (*link != NULL) {
-        struct log_flush_waiter *waiter = *link;
+    for (struct log_flush_waiter **link = &log->flush_waiters, *waiter; (waiter = *link) != NULL;) {
+        bool is_served = waiter->end_offset <= synced_end ||
+                         (waiter->until_readable && waiter->end_offset <= offsets.readable_end);
+        struct log_flush_waiter **to = is_served ? served : lost;
 
-        if (waiter->end_offset <= low || waiter->end_offset > high) {
+        if (!is_served && waiter->end_offset <= offsets.end) {
             link = &waiter->next;
             continue;
         }
         *link = waiter->next;
-        waiter->next = taken;
-        taken = waiter;
+        waiter->next = *to;
+        *to = waiter;
     }
-    return taken;
 }
 
 static void complete_waiters(struct log_flush_waiter *waiters, enum pst_status status)
@@ -194,12 +196,11 @@ static void flush_job(struct worker_job *job)
     struct log *log = CONTAINER_OF(job, struct log, flush_job);
     int64_t end = 0;
     enum pst_status status = sync_to_end(log, &end);
-    struct log_flush_waiter *served, *lost;
+    struct log_flush_waiter *served = NULL, *lost = NULL;
     bool again;
 
     pthread_mutex_lock(&log->flush_lock);
-    served = take_waiters(log, INT64_MIN, status == PST_OK ? end : INT64_MAX);
-    lost = take_waiters(log, log->end_offset, INT64_MAX); /* their records were truncated */
+    take_waiters(log, status == PST_OK ? end : INT64_MAX, &served, &lost);
     pthread_mutex_unlock(&log->flush_lock);
     complete_waiters(served, status);
     complete_waiters(lost, PST_OUT_OF_RANGE);

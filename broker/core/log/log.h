@@ -338,6 +338,7 @@ struct log_flush_waiter {
     int64_t end_offset; /* in: everything below this offset must be synced */
     void (*done)(struct log_flush_waiter *waiter, enum pst_status status); /* runs on a syncer */
     struct log_flush_waiter *next;                                         /* used by the log */
+    bool until_readable; /* in: it is enough that no batch below end_offset is hidden any more */
 };
 
 /* Group commit: calls done() once everything below end_offset is durable. One fdatasync serves all

@@ -174,7 +174,7 @@ static void hidden_appends_synced(struct log_flush_waiter *waiter, enum pst_stat
         sync_hidden_appends(partition);
 }
 
-/* With acks=0 no acknowledgement waits, so the partition itself asks for the sync and wakes the readers. */
+/* A writer may never await its ack, so the partition itself asks for the sync and wakes the readers. */
 static void sync_hidden_appends(struct partition *partition)
 {
     do {
@@ -187,8 +187,8 @@ static void sync_hidden_appends(struct partition *partition)
             continue;
         offsets = log_offsets(log);
         if (offsets.readable_end < offsets.end) {
-            partition->sync_waiter =
-                (struct log_flush_waiter){.end_offset = offsets.end, .done = hidden_appends_synced};
+            partition->sync_waiter = (struct log_flush_waiter){
+                .end_offset = offsets.end, .until_readable = true, .done = hidden_appends_synced};
             log_flush_wait(log, &partition->sync_waiter);
             return;
         }

@@ -222,6 +222,7 @@ struct pending_ack {
     int64_t end_offset;   /* covers all records below this offset */
     int32_t leader_epoch; /* the epoch that the append returned */
     bool synced;          /* wait for the local sync (log_append.wait_for_flush) */
+    bool until_readable;  /* with `synced`: as in struct log_flush_waiter */
     bool replicated;      /* wait until the high watermark reaches end_offset */
     int64_t deadline_us;  /* for replication, on the monotonic clock; 0 means none */
     /* `error` is KAFKA_NONE, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER. The last

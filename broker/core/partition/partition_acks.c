@@ -132,8 +132,8 @@ void partition_await_ack(struct partition *partition, struct pending_ack *ack)
         return;
     }
     ack->partition = partition;
-    ack->flush.end_offset = ack->end_offset;
-    ack->flush.done = flushed;
+    ack->flush = (struct log_flush_waiter){
+        .end_offset = ack->end_offset, .until_readable = ack->until_readable, .done = flushed};
     log_flush_wait(log, &ack->flush);
 }
 

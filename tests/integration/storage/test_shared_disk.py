@@ -4,10 +4,12 @@ import contextlib
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.client import Client, Closed
+from tests.harness.messages import ask
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.pipelines import has_response
 
 PARTITIONS = 12
+DEBUGGER = -2  # gets the log end instead of the high watermark
 
 
 def send_to_all(broker: Broker, topic: str) -> list[Client]:
@@ -29,7 +31,8 @@ def syncs_overlap_and_none_stands_in_for_another() -> None:
         assert errors_of(send_to_all(broker, topic)) == [0] * PARTITIONS
     broker.fail("fdatasync", "/held-", "HOLD")
     held = send_to_all(broker, "held")
-    wait_for(lambda: all(client.list_offset("held", -1, index)[2] == 2 for index in range(PARTITIONS)), "the appends")
+    ends = {"replicaId": DEBUGGER, "topics": [{"name": "held", "partitions": [{"partitionIndex": i, "timestamp": -1} for i in range(PARTITIONS)]}]}
+    wait_for(lambda: all(one["offset"] == 2 for one in ask(client, "ListOffsets", 1, ends)["topics"][0]["partitions"]), "the appends")
     assert errors_of(send_to_all(broker, "free")) == [0] * PARTITIONS
     assert not any(has_response(one) for one in held)
     broker.work()

@@ -38,6 +38,14 @@ def a_consumer_is_woken_after_the_sync():
             assert b"second" in fetch_result(waiting.receive_response("Fetch", 4))["records"]
 
 
+def a_producer_without_acks_may_leave_at_once():
+    client, producer = broker.client(), broker.client()
+    create(client, "left", SYNCED)
+    producer.send_raw(producer.frame(0, 3, producer.produce_body("left", batch([bytes(100)]), acks=0)) * 3000)
+    producer.close()
+    wait_for(lambda: client.list_offset("left", LATEST)[2] == 3000, "all records", 60)
+
+
 def queues_http_and_filtered_topics_wait_too():
     client, queue = broker.client(), create_queue(broker, "jobs", partitions=1)
     assert alter(client, TOPIC, "jobs", SYNCED)[0] == 0
@@ -89,5 +97,5 @@ def a_start_syncs_what_a_kill_has_left():
 
 broker = Broker(settings=[*SMALL, "num.network.threads=1", "log.retention.ms=-1"], http=True, faults=True).start()
 run(a_consumer_is_woken_after_the_sync, queues_http_and_filtered_topics_wait_too, a_change_of_the_setting_neither_hides_nor_reveals,
-    a_transaction_ends_with_the_sync_of_its_marker, a_start_syncs_what_a_kill_has_left)
+    a_transaction_ends_with_the_sync_of_its_marker, a_start_syncs_what_a_kill_has_left, a_producer_without_acks_may_leave_at_once)
 broker.stop()

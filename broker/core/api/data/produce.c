@@ -120,10 +120,13 @@ static void settle_produced(struct produce *produce, struct partition *partition
 {
     struct pending_ack wanted = pending_ack_of(append);
 
+    /* A request with acks=0 waits for the sync too, so that the connection's next request sees the records.
+     */
     wanted.replicated &= produce->acks == ACKS_ALL;
+    wanted.until_readable = true;
     produce_set_outcome(produce->call->arena, partition, append, response);
     free(append->bad);
-    if (response->error_code == KAFKA_NONE && produce->acks != 0 && pending_ack_must_wait(&wanted)) {
+    if (response->error_code == KAFKA_NONE && pending_ack_must_wait(&wanted)) {
         if (add_pending_ack(produce, partition, &wanted, response))
             return;
         produce_set_error(response, KAFKA_UNKNOWN_SERVER_ERROR);
