@@ -1,0 +1,1 @@
+"""Compares one picture of an installation across every operation."""
