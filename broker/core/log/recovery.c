@@ -236,21 +236,18 @@ static void save_tail(struct scan *scan, unsigned index)
 static enum pst_status drop_after(struct log *log, unsigned keep)
 {
     static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};
+    char path[PATH_BYTES];
     enum pst_status status = PST_OK;
 
     while (log->segment_count > keep) {
         struct segment *segment = log->segments[--log->segment_count];
 
         LOG_WARN("log.recovery.dropped", "file=%s", segment->path);
-        for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
-            char *path = segment_file_path(log->path, segment->base_offset, suffixes[i]);
-
-            if (path == NULL)
-                status = PST_NOMEM;
-            else if (log->env.files->unlink(path) != 0 && errno != ENOENT)
+        for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++)
+            if (log->env.files->unlink(segment_path_to(path, log->path, segment->base_offset, suffixes[i])) !=
+                    0 &&
+                errno != ENOENT)
                 status = PST_IO; /* a later roll could collide with this file */
-            free(path);
-        }
         segment_unref(segment);
     }
     if (status == PST_OK && file_sync_dir(log->env.files, log->path) != PST_OK)
@@ -421,15 +418,12 @@ static enum pst_status restore_txn_indexes(struct scan *scan, unsigned end)
 
     for (unsigned i = 0; i < end && status == PST_OK; i++) {
         const struct segment *segment = log->segments[i];
-        char *path, *temporary;
+        char path[PATH_BYTES], temporary[PATH_BYTES];
 
         if (!segment->txns_damaged)
             continue;
-        path = segment_file_path(log->path, segment->base_offset, ".txnindex");
-        temporary = segment_file_path(log->path, segment->base_offset, ".txnindex.tmp");
-        status = path == NULL || temporary == NULL ? PST_NOMEM : restore_txn_index(scan, i, path, temporary);
-        free(path);
-        free(temporary);
+        segment_path_to(path, log->path, segment->base_offset, ".txnindex");
+        status = restore_txn_index(scan, i, path, path_printf(temporary, "%s.tmp", path));
         segment_close_files(log->segments[i]); /* there may be thousands of segments */
         if (status == PST_OK)
             LOG_WARN("log.txnindex.rebuilt", "file=%s aborted=%u", segment->path,

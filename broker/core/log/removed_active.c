@@ -4,6 +4,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/log_tier.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -38,18 +39,6 @@ static enum pst_status create_folder_again(struct log *log)
     return status;
 }
 
-static enum pst_status leave_removed_active(struct log *log)
-{
-    enum pst_status status = PST_AGAIN;
-
-    log_append_prepare(log);
-    pthread_mutex_lock(&log->append_lock);
-    if (log_may(log, LOG_ROLL))
-        status = log_active(log)->size_bytes > 0 ? log_roll(log) : PST_OK;
-    pthread_mutex_unlock(&log->append_lock);
-    return status;
-}
-
 void log_replace_removed_active(struct log *log)
 {
     int64_t end_offset = log->end_offset;
@@ -64,11 +53,11 @@ void log_replace_removed_active(struct log *log)
         status = create_folder_again(log);
     pthread_mutex_unlock(&log->files_lock);
     if (is_removed && status == PST_OK)
-        status = leave_removed_active(log);
+        status = log_roll_below(log, INT64_MAX);
     if (is_removed && status == PST_OK)
         log_check_files(log);
     if (status == PST_OK)
         log->end.checked_offset = end_offset;
-    else if (status != PST_NOSPACE && status != PST_NOMEM && status != PST_AGAIN)
+    else if (status != PST_NOSPACE && status != PST_NOMEM && status != PST_AGAIN && status != PST_OFFLINE)
         log_fail(log, "replacing a removed segment", status);
 }

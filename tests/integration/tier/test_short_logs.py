@@ -2,9 +2,10 @@
 import contextlib
 import os
 import shutil
+import time
 from pathlib import Path
 
-from tests.harness.admin import create
+from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.crc import crc32c
 from tests.harness.groups import GroupClient
@@ -204,6 +205,22 @@ def test_a_log_with_a_gap_is_tiered_restored_and_undeleted() -> None:
     broker.stop()
 
 
+def test_a_gap_in_the_store_expires_only_with_a_later_record() -> None:
+    broker = BackedUpBroker("expiry", SETTINGS).start()
+    broker.create_tiered("t")
+    broker.fill("t", 2)
+    assert alter(broker.client(), TOPIC, "t", {"segment.ms": "60000"})[0] == 0
+    broker.stop()
+    Path(broker.dir, "replication-offset-checkpoint").write_text("0\n1\nt 0 5\n")
+    client = broker.start().client()
+    assert client.produce("t", batch([b"new"], int(time.time() * 1000) + 3000000)) == (0, AFTER_GAP)  # it begins a new segment
+    wait_for(lambda: broker.segment_bases("t")[0] >= AFTER_GAP, "local retention")
+    assert alter(client, TOPIC, "t", {"retention.ms": "1", "local.retention.ms": "1"})[0] == 0
+    assert wait_for(lambda: client.list_offset("t", -2)[2], "the expiry of the old records") == 2
+    assert broker.cli("consume", "t", "-o", "5", "-e", "-q") == "new\n"
+    broker.stop()
+
+
 def test_a_folder_that_was_given_up_keeps_its_tiered_records() -> None:
     broker = BackedUpBroker("accepted", [*SETTINGS, "penstock.tier.backup=false"]).start()
     broker.create_tiered("t")
@@ -310,7 +327,8 @@ def test_a_power_loss_needs_no_store() -> None:
     broker.kill()
 
 
-run(test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
+run(test_a_gap_in_the_store_expires_only_with_a_later_record,
+    test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
     test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check,

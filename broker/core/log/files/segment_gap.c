@@ -20,13 +20,12 @@
 /* Returns the position in the last entry of the .index file, or 0 if there is none within the segment. */
 static int64_t last_indexed_position(const char *dir_path, const struct segment *segment)
 {
-    char *path = segment_file_path(dir_path, segment->base_offset, ".index");
-    int fd = path == NULL ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+    char path[PATH_BYTES];
+    int fd = open(segment_path_to(path, dir_path, segment->base_offset, ".index"), O_RDONLY | O_CLOEXEC);
     struct offset_index_entry last;
     int64_t position = 0;
     struct stat info;
 
-    free(path);
     if (fd < 0)
         return 0;
     if (fstat(fd, &info) == 0 && info.st_size >= (off_t)sizeof last &&
@@ -93,25 +92,21 @@ char *segment_kept_path(const char *dir_path, int64_t base_offset)
 
 bool segment_has_kept_file(const char *dir_path, const struct segment *segment)
 {
-    char *path = segment_file_path(dir_path, segment->base_offset, DAMAGED_FILE_SUFFIX);
-    bool exists = path != NULL && access(path, F_OK) == 0;
+    char path[PATH_BYTES];
 
-    free(path);
-    return exists;
+    return access(segment_path_to(path, dir_path, segment->base_offset, DAMAGED_FILE_SUFFIX), F_OK) == 0;
 }
 
 enum pst_status segment_unlink_files(const char *dir_path, const struct segment *segment, unsigned count)
 {
-    enum pst_status status = PST_OK;
+    char path[PATH_BYTES];
 
-    for (unsigned i = 0; i < count && status == PST_OK; i++) {
-        char *path = segment_file_path(dir_path, segment->base_offset, segment_suffixes[i]);
-
-        if (path == NULL || (segment->files->unlink(path) != 0 && errno != ENOENT))
-            status = pst_status_of_errno(errno);
-        free(path);
-    }
-    return status;
+    for (unsigned i = 0; i < count; i++)
+        if (segment->files->unlink(
+                segment_path_to(path, dir_path, segment->base_offset, segment_suffixes[i])) != 0 &&
+            errno != ENOENT)
+            return pst_status_of_errno(errno);
+    return PST_OK;
 }
 
 bool segment_has_intact_batch(struct segment *segment, int64_t position)

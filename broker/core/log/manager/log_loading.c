@@ -87,7 +87,7 @@ static struct log_opening describe_opening(struct load_job *job, char path[PATH_
                                 .has_all_writes = job->manager->has_all_writes};
 }
 
-/* Judges the log as a replica, which a partition's only one may become before it is served. */
+/* A partition with one replica has no leader to copy from, but its loss is classified like any replica's. */
 static enum log_loss find_loss(const struct load_job *job)
 {
     struct end_evidence found = *log_end_evidence(job->log);
