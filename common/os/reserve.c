@@ -17,13 +17,13 @@
 #define RESERVE_STEPS       16
 #define RESERVE_BLOCK_BYTES 4096
 
-/* File 0 holds the bytes. */
+/* File 0 holds the bytes. With a dash before the number, the name would be that of a partition. */
 static const char *reserve_path(const struct reserve *reserve, int number, char to[PATH_MAX])
 {
     if (number == 0)
         snprintf(to, PATH_MAX, "%s/%s", reserve->dir, reserve->name);
     else
-        snprintf(to, PATH_MAX, "%s/%s-%d", reserve->dir, reserve->name, number);
+        snprintf(to, PATH_MAX, "%s/%s.%d", reserve->dir, reserve->name, number);
     return to;
 }
 

@@ -1,6 +1,6 @@
 /* Holds bytes and inodes of a file system back, so that work which frees space has room on a full disk.
  *
- * The file NAME holds the bytes, and each of the empty files NAME-1, NAME-2, ... holds an inode. The files
+ * The file NAME holds the bytes, and each of the empty files NAME.1, NAME.2, ... holds an inode. The files
  * are the whole state, so several users can share a reserve without knowing of each other. The files are not
  * synced, and a refill replaces those that are missing.
  *
