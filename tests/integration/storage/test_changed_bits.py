@@ -123,6 +123,7 @@ LEFT_OUT = {
     "settings-files": "is written again at each start, and only printed",
     "penstock-rehearsal": "counts by its name",
     "TOPIC-N/.topic.deleted": "counts by its name",
+    "TOPIC-N/.unknown-end.deleted": "counts by its name and its length",
     "TOPIC-N/.topic.unsaved": "exists only in a deleted folder; tier/test_deleted_topics.py changes it",
     "penstock-bucket-restored": "has the format of penstock-bucket",
     METADATA + "incarnation": "exists only in a cluster",
