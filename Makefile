@@ -285,7 +285,7 @@ $(FUZZ_BIN): private ALL_LDFLAGS += $(if $(FUZZ_MAIN),,-fsanitize=fuzzer)
 $(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): private TEST_ARCHIVES := $(BROKER_LIB) $(BASE_LIB)
 
 # Crash simulations run their workers inline, in an order that the seed determines.
-SIM_BIN := $(filter-out $(BUILD)/tests/sim/node/%,$(filter $(BUILD)/tests/sim/%,$(UNIT_BIN)))
+SIM_BIN := $(filter-out $(BUILD)/tests/sim/node/% $(BUILD)/tests/sim/broker/%,$(filter $(BUILD)/tests/sim/%,$(UNIT_BIN)))
 SIM_OBJ := $(call objects,$(filter-out $(UNIT_SRC),$(wildcard tests/sim/*.c)))
 # The model of the bucket needs the real metadata, which another simulation replaces.
 $(SIM_BIN): $(filter-out %/bucket_world.o,$(SIM_OBJ))
@@ -298,6 +298,17 @@ NODE_OBJ := $(call objects,$(NODE_SRC))
 NODE_WRAPS = $(shell sed -n 's/^REDIRECTED(\(.*\));/\1/p' $(NODE_SRC))
 $(NODE_BIN): $(NODE_OBJ) $(BUILD)/tests/sim/inline_workers.o
 $(NODE_BIN): private ALL_LDFLAGS += -Wl,--allow-multiple-definition $(NODE_WRAPS:%=-Wl,--wrap=%)
+
+# Random histories run the whole broker. broker.c is compiled again, with the simulated disk.
+HISTORIES     := $(BUILD)/tests/sim/broker/test_histories
+HISTORIES_SRC := $(filter-out $(UNIT_SRC),$(wildcard tests/sim/broker/*.c))
+$(HISTORIES): $(call objects,$(HISTORIES_SRC) tests/sim/crash_disk.c) $(BUILD)/tests/sim/broker/broker.o
+$(HISTORIES): private ALL_LDFLAGS += $(shell sed -n 's/^REDIRECTED(\(.*\));/-Wl,--wrap=\1/p' $(HISTORIES_SRC))
+
+$(BUILD)/tests/sim/broker/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
+	@mkdir -p $(@D)
+	$(call say,CC)
+	$(Q)$(CC) $(ALL_CFLAGS) -Dposix_files=simulated_files -MMD -MP -c -o $@ $<
 
 # A daemon with injectable file errors: broker.c is compiled again, with faulty_files and shifted_clock.
 FAULTS_OBJ := $(BUILD)/tests/harness/faults/broker.o $(BUILD)/tests/harness/faults/faulty_files.o $(BUILD)/tests/harness/faults/delays.o \

@@ -41,7 +41,7 @@ AREAS = {
                    */test_schema_examples.py */test_cli_records.py fuzz/fuzz_avro.c fuzz/fuzz_decoder.c fuzz/fuzz_protobuf.c fuzz/fuzz_schema.c"""),
     "net": Area("broker/core/net", "integration/protocol */test_listeners.py */test_data_path.py */test_tls_* */test_stall.py"),
     "request": Area("broker/core/api broker/core/request broker/core/service",
-                    """unit/broker/core/api unit/broker/core/request sim/node integration/protocol */test_permissions.py */test_groups.py
+                    """unit/broker/core/api unit/broker/core/request sim/node sim/broker integration/protocol */test_permissions.py */test_groups.py
                     */test_transactions.py */test_share_fetch.py */test_extra_configs.py */test_client_admin.c */test_services.py
                     fuzz/fuzz_*request.c fuzz/fuzz_envelope.c fuzz/fuzz_leader_offsets.c"""),
     "produce": Area("broker/core/**/produce.c broker/core/**/produce_*.c",
@@ -61,13 +61,13 @@ AREAS = {
                     """unit/broker/core/options unit/broker/core/reconfig */test_dynamic_options.py */test_kafka_settings.py */test_listeners.py
                     */test_start.py */test_containers.py */test_secrets.py */test_secured_file.py */test_kept_*
                     fuzz/fuzz_config.c fuzz/fuzz_environment.c"""),
-    "server": Area("broker/*.[ch] broker/core/server", "integration/daemon integration/storage sim/node */test_connections.py"),
+    "server": Area("broker/*.[ch] broker/core/server", "integration/daemon integration/storage sim/node sim/broker */test_connections.py"),
     "group": Area("broker/core/group broker/core/coordinator",
                   """unit/broker/core/group unit/broker/core/coordinator integration/groups */test_client_group.c */test_oracle.py
-                  */test_shared_tables.py fuzz/fuzz_group_log.c fuzz/fuzz_streams_topology.c"""),
+                  */test_shared_tables.py sim/broker fuzz/fuzz_group_log.c fuzz/fuzz_streams_topology.c"""),
     "txn": Area("broker/core/txn broker/core/coordinator",
-                "unit/broker/core/txn sim/node fuzz/fuzz_txn_log.c */test_*transactions.* */test_txn_power_loss.py */test_responses.py"),
-    "share": Area("broker/core/share", "unit/broker/core/share sim/node fuzz/fuzz_share_* integration/*share* integration/*/test_queue*"),
+                "unit/broker/core/txn sim/node sim/broker fuzz/fuzz_txn_log.c */test_*transactions.* */test_txn_power_loss.py */test_responses.py"),
+    "share": Area("broker/core/share", "unit/broker/core/share sim/node sim/broker fuzz/fuzz_share_* integration/*share* integration/*/test_queue*"),
     "acl": Area("broker/core/acl protocol/access protocol/acl.* broker/core/**/authorizer.c broker/core/**/*_access.c",
                 "unit/broker/core/acl unit/broker/core/request */test_authorizer.c */test_*_access.* integration/security"),
     "sasl": Area("broker/core/sasl broker/core/security",
@@ -87,7 +87,7 @@ AREAS = {
     "queue": Area("broker/services/queue protocol/ops/*.h protocol/ops/queue protocol/ops/redrive protocol/ops/scheduled client/cli/ops",
                   """*/test_http_queue* */test_queue* */test_redrive* */test_scheduled.py */test_route_* */test_apply.py fuzz/fuzz_receipt.c
                   fuzz/fuzz_redrive.c */test_release_http.py */test_job_cost.py */test_repeated_sends.py"""),
-    "relay": Area("broker/services/relay", "integration/relay */test_relay_parts.c */test_copying.c */test_scheduling.c fuzz/fuzz_relay.c"),
+    "relay": Area("broker/services/relay", "integration/relay sim/broker */test_relay_parts.c */test_copying.c */test_scheduling.c fuzz/fuzz_relay.c"),
     "schemas": Area("broker/services/schemas client/cli/schemas", "integration/registry */test_route_* */test_release_http.py fuzz/fuzz_schema_records.c"),
     "tier": Area("broker/services/tier", BUCKET + "*/test_tiered.py */test_crash_tiered.c fuzz/fuzz_tier_*"),
     "tools": Area("broker/tools", """integration/tier */test_offline.py */test_recover.py */test_promote.py */test_ownership.py */test_backup.py

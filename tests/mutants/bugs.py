@@ -166,7 +166,27 @@ BUCKET_BUGS = {
         "node/test_tier_uploads", "broker/services/tier/listing.c", "catalog_named_end(", "catalog_covered_end("),
 }
 
+# description: (source file, original code, mutated code)
+HISTORY_BUGS = {
+    "a fetch lists no aborted transactions": (
+        "broker/core/api/data/fetch.c", "data->aborted_transactions_count = (int32_t)read->aborted_count;", "data->aborted_transactions_count = 0;"),
+    "a repeated batch gets another offset": (
+        "broker/core/log/append.c", "append->base_offset = duplicate.base_offset;", "append->base_offset = duplicate.last_offset;"),
+    "paused cleanup deletes by size": (
+        "broker/core/log/retention.c", "!config->cleanup_paused ? config->retention_bytes", "true ? config->retention_bytes"),
+    "a tombstone goes in the first compaction": (
+        "broker/core/log/compaction/batch_filter.c", "!str_is_null(record->value) || !horizon_passed(filter, info)", "!str_is_null(record->value)"),
+    "a synced transaction does not sync its other topics": (
+        "broker/core/txn/txn.c", "is_synced = txn_topic_is_synced(shard, items[i].topic);", "is_synced = shard == NULL;"),
+    "the relay repeats a sequence number": (
+        "broker/services/relay/delivery.c", "batch->base_sequence += delivery->sent_count;", "batch->base_sequence += 0;"),
+    "a job gets one attempt too many": (
+        "broker/core/share/spans/in_flight.c", "span->delivery_count >= flight->rules->delivery_count_limit",
+        "span->delivery_count > flight->rules->delivery_count_limit"),
+    "a new segment's name is not synced": ("broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
+}
 SIMULATION_BUGS = {
+    **{"histories: " + name: ("broker/test_histories", *change) for name, change in HISTORY_BUGS.items()},
     **{"bucket: " + name: change for name, change in BUCKET_BUGS.items()},
     **{name: ("test_replication", "broker/core/partition/isr.c", *change) for name, change in ISR_BUGS.items()},
     **{name: ("test_replication", *change) for name, change in ELECTION_BUGS.items()},

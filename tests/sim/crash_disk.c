@@ -157,6 +157,7 @@ static bool is_in_dir(const char *path, const char *dir)
     return strlen(dir) == length && strncmp(path, dir, length) == 0;
 }
 
+/* NULL stands for all directories. */
 static void sync_names(const char *dir)
 {
     unsigned left = 0;
@@ -164,7 +165,7 @@ static void sync_names(const char *dir)
     for (unsigned i = 0; i < disk.change_count; i++) {
         struct change *change = &disk.changes[i];
 
-        if (!is_in_dir(change->path, dir)) {
+        if (dir != NULL && !is_in_dir(change->path, dir)) {
             disk.changes[left++] = *change;
             continue;
         }
@@ -228,9 +229,9 @@ static struct inode *inode_new(int fd)
     return inode;
 }
 
-static void sync_file(struct inode *inode)
+static void read_synced(struct inode *inode, int fd, size_t size, size_t at)
 {
-    inode->synced_size = size_of(inode->fd);
+    inode->synced_size = size;
     if (inode->synced_size > inode->synced_capacity) {
         inode->synced_capacity = inode->synced_size;
         inode->synced = realloc(inode->synced, inode->synced_capacity);
@@ -238,7 +239,12 @@ static void sync_file(struct inode *inode)
             err(1, "realloc");
     }
     if (inode->synced_size > 0)
-        read_at(inode->fd, inode->synced, inode->synced_size, 0);
+        read_at(fd, inode->synced, inode->synced_size, at);
+}
+
+static void sync_file(struct inode *inode)
+{
+    read_synced(inode, inode->fd, size_of(inode->fd), 0);
 }
 
 static int sync_any(int fd)
@@ -265,6 +271,16 @@ static int sync_any(int fd)
 }
 
 /* ---- the operations ---- */
+
+int crash_disk_sync_all(int fd)
+{
+    (void)fd;
+    step();
+    sync_names(NULL);
+    for (unsigned i = 0; i < disk.name_count; i++)
+        sync_file(disk.names[i].inode);
+    return 0;
+}
 
 static int crash_open(const char *path, int flags, mode_t mode)
 {
@@ -582,6 +598,42 @@ void crash_disk_begin(const char *root, void (*step_fn)(void *arg), void *arg)
     adopt(root);
     disk.step = step_fn;
     disk.arg = arg;
+}
+
+struct saved_inode {
+    ino_t number;
+    size_t size;
+};
+
+void crash_disk_save_synced(int fd)
+{
+    off_t at = 0;
+
+    sync_names(NULL);
+    for (unsigned i = 0; i < disk.name_count; i++) {
+        const struct inode *inode = disk.names[i].inode;
+        struct saved_inode saved = {inode->number, inode->synced_size};
+        struct iovec parts[] = {{&saved, sizeof saved}, {inode->synced, saved.size}};
+
+        if (pwritev(fd, parts, 2, at) != (ssize_t)(sizeof saved + saved.size))
+            err(1, "saving the crash disk");
+        at += (off_t)(sizeof saved + saved.size);
+    }
+}
+
+void crash_disk_load_synced(int fd)
+{
+    struct saved_inode saved;
+
+    for (size_t at = 0, end = size_of(fd); at < end; at += sizeof saved + saved.size) {
+        read_at(fd, (uint8_t *)&saved, sizeof saved, at);
+        for (unsigned i = 0; i < disk.inode_count; i++) {
+            if (disk.inodes[i]->number == saved.number)
+                read_synced(disk.inodes[i], fd, saved.size, at + sizeof saved);
+        }
+    }
+    if (ftruncate(fd, 0) != 0)
+        err(1, "ftruncate");
 }
 
 void crash_disk_end(void)

@@ -28,6 +28,12 @@ char *crash_disk_in_memory(void);
  * syncs. */
 void crash_disk_begin(const char *root, void (*step)(void *arg), void *arg);
 void crash_disk_end(void);
+/* The death of a process makes nothing durable. The first function writes the synced contents to an empty
+ * file. The next process calls the second after crash_disk_begin, which empties that file. */
+void crash_disk_save_synced(int fd);
+void crash_disk_load_synced(int fd);
+/* Makes all files and names durable, as syncfs(2) does. Ignores `fd`, and returns 0. */
+int crash_disk_sync_all(int fd);
 
 enum crash_kind {
     CRASH_KILL,  /* only the process dies: all writes survive */

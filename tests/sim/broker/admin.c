@@ -1,0 +1,154 @@
+#include "tests/sim/broker/admin.h"
+
+#include "common/minmax.h"
+#include "tests/sim/broker/ledger.h"
+
+#include "msg/create_topics.h"
+#include "msg/delete_records.h"
+#include "msg/incremental_alter_configs.h"
+
+#include <inttypes.h>
+
+enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 };
+
+static const char *const policy_names[] = {NULL, "delete", "compact", "compact,delete"};
+
+static const struct {
+    const char *key;
+    int64_t values[4];
+} choices[SETTINGS] = {
+    [SETTING_POLICY] = {"cleanup.policy",
+                        {POLICY_DELETE, POLICY_DELETE, POLICY_COMPACT, POLICY_DELETE | POLICY_COMPACT}},
+    [SETTING_RETENTION_MS] = {"retention.ms", {-1, -1, 2000, 20000}},
+    [SETTING_RETENTION_BYTES] = {"retention.bytes", {-1, -1, 2000, 10000}},
+    [SETTING_TOMBSTONE_MS] = {"delete.retention.ms", {0, 0, 1000, 10000}},
+    [SETTING_LAG_MS] = {"min.compaction.lag.ms", {0, 0, 0, 5000}},
+    [SETTING_SEGMENT_MS] = {"segment.ms", {20, 500, 3000, 86400000}},
+    [SETTING_PAUSED] = {"penstock.log.cleanup.paused", {false, false, true, true}},
+};
+
+static int *default_policy;
+LASTING(default_policy)
+
+const char *edit_default_policy(struct dice *dice)
+{
+    if (dice_hit(dice, 2))
+        *default_policy = (int)dice_roll(dice, COUNT_OF(policy_names));
+    trace("log.cleanup.policy is %s", *default_policy == 0 ? "not set" : policy_names[*default_policy]);
+    setting_requested(TOPIC_DEFAULTS, SETTING_POLICY, *default_policy == 0 ? POLICY_DELETE : *default_policy);
+    setting_confirmed(TOPIC_DEFAULTS, SETTING_POLICY);
+    return policy_names[*default_policy];
+}
+
+/* Tells the model of the value, and returns its text. */
+static struct str request_value(struct client *client, enum setting setting, int64_t value)
+{
+    const char *text = setting == SETTING_POLICY   ? policy_names[value]
+                       : setting == SETTING_PAUSED ? (value ? "true" : "false")
+                                                   : arena_printf(client->arena, "%" PRId64, value);
+
+    trace("set %s=%s on %s", choices[setting].key, text,
+          setting == SETTING_PAUSED ? "the broker" : topic_names[client->topic]);
+    setting_requested(client->topic, setting, value);
+    return str_of(text);
+}
+
+static void add_config(struct create_topics_request_creatable_topic *topic, const char *key, struct str value)
+{
+    topic->configs[topic->configs_count++] =
+        (struct create_topics_request_creatable_topic_config){.name = str_of(key), .value = value};
+}
+
+/* Every attempt asks for the same settings, so it does not matter which one creates the topic. */
+static void add_first_configs(struct client *client, struct create_topics_request_creatable_topic *topic)
+{
+    struct dice dice = dice_of(run->seed * TOPICS + client->topic);
+
+    if (client->topic != TOPIC_DEFAULTS)
+        add_config(topic, choices[SETTING_POLICY].key,
+                   request_value(client, SETTING_POLICY,
+                                 client->topic == TOPIC_COMPACTED ? POLICY_COMPACT : POLICY_DELETE));
+    for (enum setting setting = SETTING_POLICY + 1; setting < SETTING_PAUSED; setting++)
+        add_config(topic, choices[setting].key,
+                   request_value(client, setting, PICK(&dice, choices[setting].values)));
+    if (client->topic == TOPIC_SYNCED)
+        add_config(topic, "flush.messages", STR_LITERAL("1"));
+}
+
+bool create_topic(struct client *client)
+{
+    struct create_topics_request_creatable_topic_config configs[SETTINGS];
+    struct create_topics_request_creatable_topic topic = {.name = str_of(topic_names[client->topic]),
+                                                          .num_partitions = 1,
+                                                          .replication_factor = 1,
+                                                          .configs = configs};
+    struct create_topics_request request = {
+        .topics = &topic, .topics_count = 1, .timeout_ms = REQUEST_TIMEOUT_MS};
+    struct create_topics_response response;
+    bool *exists = &ledger->topics[client->topic].exists;
+
+    if (*exists)
+        return true;
+    add_first_configs(client, &topic);
+    if (ask(client, API_CREATE_TOPICS, 7, &request, &response))
+        *exists |= response.topics->error_code == KAFKA_TOPIC_ALREADY_EXISTS ||
+                   succeeded("CreateTopics", response.topics->error_code);
+    return *exists;
+}
+
+static bool alter(struct client *client, int8_t type, const char *name, enum setting setting)
+{
+    struct incremental_alter_configs_request_alterable_config config = {
+        .name = str_of(choices[setting].key),
+        .value = request_value(client, setting, PICK(&client->dice, choices[setting].values))};
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = type, .resource_name = str_of(name), .configs = &config, .configs_count = 1};
+    struct incremental_alter_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct incremental_alter_configs_response response;
+
+    if (!ask(client, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response) ||
+        !succeeded("IncrementalAlterConfigs", response.responses->error_code))
+        return false;
+    setting_confirmed(client->topic, setting);
+    return true;
+}
+
+bool change_setting(struct client *client)
+{
+    enum setting setting = dice_roll(&client->dice, SETTING_PAUSED);
+
+    if (setting == SETTING_POLICY && client->topic == TOPIC_DEFAULTS)
+        setting = SETTING_RETENTION_MS;
+    return create_topic(client) && alter(client, RESOURCE_TOPIC, topic_names[client->topic], setting);
+}
+
+bool pause_or_resume_cleanup(struct client *client)
+{
+    return alter(client, RESOURCE_BROKER, "", SETTING_PAUSED);
+}
+
+bool delete_records(struct client *client)
+{
+    struct topic_state *state = &ledger->topics[client->topic];
+    struct delete_records_request_partition partition = {.offset = state->end - dice_roll(&client->dice, 8)};
+    struct delete_records_request_topic topic = {
+        .name = str_of(topic_names[client->topic]), .partitions = &partition, .partitions_count = 1};
+    struct delete_records_request request = {
+        .topics = &topic, .topics_count = 1, .timeout_ms = REQUEST_TIMEOUT_MS};
+    struct delete_records_response response;
+    int64_t before = state->may_delete_below;
+
+    if (partition.offset <= state->deleted_below)
+        return false;
+    trace("delete %s below %" PRId64, topic.name.at, partition.offset);
+    state->may_delete_below = max_i64(before, partition.offset);
+    if (!ask(client, API_DELETE_RECORDS, 2, &request, &response))
+        return false;
+    if (response.topics->partitions->error_code == KAFKA_POLICY_VIOLATION)
+        state->may_delete_below = before;
+    if (!succeeded("DeleteRecords", response.topics->partitions->error_code))
+        return false;
+    state->deleted_below = partition.offset;
+    state->deleted_us = now_us();
+    return true;
+}

@@ -1,0 +1,17 @@
+/* The operator's steps on topics and settings. Each returns whether the broker has confirmed it. */
+#ifndef PENSTOCK_TESTS_SIM_BROKER_ADMIN_H
+#define PENSTOCK_TESTS_SIM_BROKER_ADMIN_H
+
+#include "tests/sim/broker/client.h"
+
+/* Creates the client's topic with random settings, unless it exists. */
+bool create_topic(struct client *client);
+bool change_setting(struct client *client);
+bool pause_or_resume_cleanup(struct client *client);
+bool delete_records(struct client *client);
+
+/* Sometimes adds, changes or removes log.cleanup.policy in the file of a broker that is about to start.
+ * Returns the value, or NULL without such a line. */
+const char *edit_default_policy(struct dice *dice);
+
+#endif

@@ -1,0 +1,11 @@
+/* Decides whether the settings and the requests so far allow a record to be gone. */
+#ifndef PENSTOCK_TESTS_SIM_BROKER_EXCUSES_H
+#define PENSTOCK_TESTS_SIM_BROKER_EXCUSES_H
+
+#include "tests/sim/broker/ledger.h"
+
+/* For a record below the log's start. */
+bool may_be_deleted(const struct sent_record *record);
+bool may_be_compacted(const struct sent_record *record);
+
+#endif

@@ -1,0 +1,24 @@
+/* Runs a history, as one life of the broker after another. */
+#ifndef PENSTOCK_TESTS_SIM_BROKER_LIFE_H
+#define PENSTOCK_TESTS_SIM_BROKER_LIFE_H
+
+#include "tests/sim/broker/steps.h"
+
+struct run_options {
+    const char *root; /* the data directory, which must not exist */
+    bool is_verbose;
+    bool reports_known;
+};
+
+/* Leaves the result in `run`. Returns false after a finding; a crash of the broker is one too. */
+bool history_run(const struct history *history, const struct run_options *options);
+
+/* ---- the steps that end a life ---- */
+
+bool life_stop(struct client *client);
+/* The history goes on, and the crash comes before one of the next file operations or after one of the next
+ * steps. */
+bool life_plan_kill(struct client *client);
+bool life_plan_power_cut(struct client *client);
+
+#endif

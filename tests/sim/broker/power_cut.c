@@ -1,0 +1,130 @@
+#include "tests/sim/broker/power_cut.h"
+
+#include "common/bug.h"
+#include "tests/harness/c/temp_dir.h"
+#include "tests/sim/broker/disk.h"
+#include "tests/sim/broker/machine.h"
+#include "tests/sim/crash_disk.h"
+
+#include <fcntl.h>
+#include <ftw.h>
+#include <glob.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static struct {
+    char names[512][32];
+    unsigned count, forgotten;
+} * hit;
+LASTING(hit)
+
+static bool is_listed_from(unsigned first, struct str partition)
+{
+    for (unsigned i = first; i < hit->count; i++) {
+        if (str_equal_text(partition, hit->names[i]))
+            return true;
+    }
+    return false;
+}
+
+bool power_cut_has_hit(struct str partition)
+{
+    return is_listed_from(hit->forgotten, partition);
+}
+
+bool power_cut_has_ever_hit(struct str partition)
+{
+    return is_listed_from(0, partition);
+}
+
+void power_cut_forget(void)
+{
+    hit->forgotten = hit->count;
+}
+
+static bool has_lost_bytes(const char *before_path, const char *after_path)
+{
+    size_t before_bytes, after_bytes = 0;
+    char *before = file_get(before_path, &before_bytes);
+    char *after = path_exists(after_path) ? file_get(after_path, &after_bytes) : NULL;
+    bool has_lost =
+        before_bytes > after_bytes || (before_bytes > 0 && memcmp(before, after, before_bytes) != 0);
+
+    free(before);
+    free(after);
+    return has_lost;
+}
+
+static void note_hit_partitions(const char *root, const char *image)
+{
+    glob_t segments;
+
+    if (glob(path_in(root, "*/*.log"), 0, NULL, &segments) != 0)
+        return;
+    for (size_t i = 0; i < segments.gl_pathc; i++) {
+        const char *name = segments.gl_pathv[i] + strlen(root) + 1;
+        struct str partition = str_of_bytes(name, strcspn(name, "/"));
+
+        if (power_cut_has_hit(partition) || !has_lost_bytes(segments.gl_pathv[i], path_in(image, name)))
+            continue;
+        trace("the cut takes bytes of %s", name);
+        BUG_ON(hit->count == COUNT_OF(hit->names));
+        snprintf(hit->names[hit->count++], sizeof hit->names[0], "%.*s", STR_FORMAT(partition));
+    }
+    globfree(&segments);
+}
+
+/* An image has only the folders that have files. */
+static void keep_empty_partitions(const char *root, const char *image)
+{
+    glob_t folders;
+
+    if (glob(path_in(root, "*-[0-9]"), 0, NULL, &folders) != 0)
+        return;
+    for (size_t i = 0; i < folders.gl_pathc; i++)
+        mkdir(path_in(image, folders.gl_pathv[i] + strlen(root) + 1), 0755);
+    globfree(&folders);
+}
+
+/* An image has holes in place of zeros, so the broker's reserves would hold no space. */
+static int fill_holes(const char *path, const struct stat *info, int type)
+{
+    int fd = type == FTW_F && info->st_blocks * 512 < info->st_size ? open(path, O_WRONLY) : -1;
+
+    return fd < 0 ? 0 : posix_fallocate(fd, 0, info->st_size) || close(fd);
+}
+
+static int64_t counted_bytes;
+
+static int count_bytes(const char *path, const struct stat *info, int type)
+{
+    (void)path;
+    counted_bytes += type == FTW_F ? info->st_blocks * 512 : 0;
+    return 0;
+}
+
+static int64_t bytes_in(const char *dir)
+{
+    counted_bytes = 0;
+    BUG_ON(ftw(dir, count_bytes, 4) != 0);
+    return counted_bytes;
+}
+
+void power_cut(const char *root)
+{
+    char image[PATH_MAX];
+
+    snprintf(image, sizeof image, "%s.image", root);
+    crash_disk_image(image, CRASH_POWER, &run->chance);
+    keep_empty_partitions(root, image);
+    BUG_ON(ftw(image, fill_holes, 4) != 0);
+    note_hit_partitions(root, image);
+    if (disk_was_full_since(NEVER))
+        disk_add_free_bytes(bytes_in(root) - bytes_in(image));
+    temp_dir_remove(strdup(root));
+    BUG_ON(rename(image, root) != 0);
+    machine_reboot();
+}
