@@ -1,16 +1,13 @@
-"""Transactions through a real daemon: what consumers see of them, and that they stay atomic when the broker is killed.
-
-PENSTOCK_KILLS: how many kills (default 4)."""
-import os, random, threading
+"""Transactions through a real daemon: what consumers see of them. tests/sim/broker tests them across kills."""
+import threading
 
 from tests.harness.batches import batch
-from tests.harness.client import Client, Closed
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.transactions import ABORTABLE, INVALID_EPOCH, INVALID_STATE, Producer, fetch, patient, read_committed
 
-PRODUCERS, PARTITIONS = 4, 2
+PARTITIONS = 2
 UNKNOWN_TOPIC_ID = 100
 broker = Broker().start()
 client = GroupClient(broker.port)
@@ -129,90 +126,8 @@ def transactions_go_on_when_their_version_is_lowered():
         assert left.send("levels", [b"late"])[0] == INVALID_EPOCH
 
 
-# ---- kills ----
-
-class Worker(threading.Thread):
-    """Transaction n of a worker writes "<worker>-<n>" to every partition, and commits n as its group's offset."""
-
-    def __init__(self, number):
-        super().__init__()
-        self.number, self.group = number, "group-%d" % number
-        self.next, self.committed, self.uncertain = 0, set(), set()
-
-    def commit_offset(self, producer):
-        version = 5 if producer.epochs else 3
-        if not producer.epochs:
-            assert patient(lambda: (ask(producer.client, "AddOffsetsToTxn", 3, {
-                **producer.who(), "groupId": self.group})["errorCode"],), "the group's partition")[0] == 0
-        commit = lambda: (ask(producer.client, "TxnOffsetCommit", version, {
-            **producer.who(), "groupId": self.group, "topics": [{"name": "t", "partitions": [
-                {"partitionIndex": 0, "committedOffset": self.next, "committedMetadata": ""}]}]})
-            ["topics"][0]["partitions"][0]["errorCode"],)
-        assert patient(commit, "the offset")[0] == 0
-
-    def transaction(self, producer, commit):
-        value = b"%d-%d" % (self.number, self.next)
-        for partition in range(PARTITIONS):
-            assert producer.send("t", [value], partition)[0] == 0
-        self.commit_offset(producer)
-        if commit:
-            self.uncertain.add(self.next)
-        assert producer.end(commit) == 0
-        if commit:
-            self.uncertain.discard(self.next)
-            self.committed.add(self.next)
-
-    def run(self):
-        try:
-            producer = Producer(Client(broker.port, 60), "worker-%d" % self.number, epochs=self.number % 2 == 0)
-            while True:
-                self.next += 1
-                self.transaction(producer, self.next % 3 != 0)
-        except (Closed, OSError):
-            pass  # killed
-
-
-def check(workers):
-    """New producers have ended all open transactions, so none may be undecided."""
-    seen = [sorted(read_committed(client, "t", partition)) for partition in range(PARTITIONS)]
-    assert all(values == seen[0] for values in seen), "partitions differ"
-    assert len(set(seen[0])) == len(seen[0]), "a record twice"
-    for worker in workers:
-        prefix = b"%d-" % worker.number
-        found = {int(value[len(prefix):]) for value in seen[0] if value.startswith(prefix)}
-        assert worker.committed <= found, ("lost", worker.number, worker.committed - found)
-        assert found <= worker.committed | worker.uncertain, ("aborted but seen", worker.number, found - worker.committed)
-        offset = client.committed(worker.group, [("t", 0)])["t", 0][0]
-        assert offset == max(found, default=-1), ("offset", worker.number, offset, max(found, default=-1))
-
-
-def transactions_stay_atomic_across_kills():
-    global client
-    draw, workers = random.Random(7), [Worker(number) for number in range(PRODUCERS)]
-    for _ in range(int(os.environ.get("PENSTOCK_KILLS", "4"))):
-        for worker in workers:
-            worker.start()
-        before = sum(len(worker.committed) for worker in workers)
-        wait_for(lambda: sum(len(worker.committed) for worker in workers) >= before + 20 + draw.randrange(20), "transactions", 60)
-        broker.kill()
-        for worker in workers:
-            worker.join(60)
-            assert not worker.is_alive()
-        client = GroupClient(broker.start().port)
-        for worker in workers:
-            Producer(client, "worker-%d" % worker.number)
-        check(workers)
-        workers = [replacement(worker) for worker in workers]
-
-
-def replacement(worker):
-    other = Worker(worker.number)
-    other.next, other.committed, other.uncertain = worker.next, worker.committed, worker.uncertain
-    return other
-
-
 run(readers_see_whole_transactions, a_waiting_reader_is_woken_by_the_commit, an_abandoned_transaction_is_aborted,
     an_offset_for_a_deleted_topic_does_not_reach_its_successor,
     records_come_only_with_their_transaction, partition_leaders_verify_and_add_for_their_clients,
-    transactions_go_on_when_their_version_is_lowered, transactions_stay_atomic_across_kills)
+    transactions_go_on_when_their_version_is_lowered)
 broker.stop()

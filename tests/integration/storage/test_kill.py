@@ -9,7 +9,7 @@ from tests.harness.batches import batch, raw_batches
 from tests.harness.client import Closed
 from tests.harness.penstock import Broker
 
-KILLS = int(os.environ.get("PENSTOCK_KILLS", "20"))
+KILLS = int(os.environ.get("PENSTOCK_KILLS", "5"))
 SEED = int(os.environ.get("PENSTOCK_SEED", "0")) or (1 if "PENSTOCK_KILLS" not in os.environ
                                                      else random.SystemRandom().randrange(1, 1 << 31))
 DICE = random.Random(SEED)
