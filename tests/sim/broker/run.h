@@ -27,19 +27,13 @@
 enum ending { ENDING_STOP, ENDING_KILL, ENDING_POWER_CUT };
 
 /* What the histories have reached. The fixed seeds must reach each of these. */
-#define EVENTS(X)                                                                                            \
-    X(records_read)                                                                                          \
-    X(reads_during_sync)                                                                                     \
-    X(batches_repeated)                                                                                      \
-    X(aborted_hidden)                                                                                        \
-    X(committed_read)                                                                                        \
-    X(expired)                                                                                               \
-    X(over_size)                                                                                             \
-    X(deleted)                                                                                               \
-    X(compacted)                                                                                             \
-    X(tombstones_removed) X(lost_in_power_cut) X(losses_reported) X(commits_read) X(jobs_accepted)           \
-        X(jobs_delayed) X(jobs_retried) X(dead_letters) X(purges) X(writes_without_space) X(stops) X(kills)  \
-            X(power_cuts)
+/* clang-format off */
+#define EVENTS(X) \
+    X(records_read) X(reads_during_sync) X(batches_repeated) X(aborted_hidden) X(committed_read) \
+    X(expired) X(over_size) X(deleted) X(compacted) X(tombstones_removed) X(lost_in_power_cut) \
+    X(losses_reported) X(commits_read) X(jobs_accepted) X(jobs_delayed) X(jobs_retried) X(dead_letters) \
+    X(purges) X(writes_without_space) X(stops) X(kills) X(power_cuts)
+/* clang-format on */
 #define EVENT_ID(name) EVENT_##name,
 enum reached { EVENTS(EVENT_ID) EVENT_COUNT };
 #define REACHED(name)      (run->events[EVENT_##name]++)
