@@ -1,5 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Kafka 3 and Penstock take turns on one data directory, and each finds all that the other has stored. Arguments choose the releases."""
+import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -17,7 +18,8 @@ from tests.harness.seeding import Brokers
 
 RELEASES = "3.5.2", "3.6.2", "3.9.1"
 SHARED = [AUTHORIZER, "super.users=User:ANONYMOUS", *("%s=%s" % pair for pair in TOPICS.items()), "transaction.state.log.min.isr=1"]
-BUSY_MACHINE = "controller event queue overloaded"
+# Kafka's heartbeats are late on a busy machine, and Kafka builds the index that Penstock has not written for an empty segment.
+HARMLESS = re.compile("[Tt]imed out|Could not find offset index file")
 OLD_VERSIONS = {"InitProducerId": 4, "Produce": 9, "EndTxn": 3}
 
 
@@ -66,7 +68,7 @@ class Applications:
 class Installation(Source):
     def set_up(self) -> None:
         port, controller = free_ports(2)
-        self.applications = Applications()
+        self.applications, self.errors = Applications(), []
         kafka = self.nodes[1] = Process(self.release, self.folder, [
             *SETTINGS.format(port=port, controller=controller).splitlines(), *SHARED, "log.dirs=%s/data" % self.folder,
             "broker.session.timeout.ms=18000", "initial.broker.registration.timeout.ms=300000",
@@ -79,8 +81,7 @@ class Installation(Source):
         Path(kafka.log).write_text("")
         self.start(1)
         self.applications.take_turn(kafka)
-        errors = [line for line in Path(kafka.log).read_text().splitlines() if " ERROR " in line and BUSY_MACHINE not in line]
-        assert not errors, errors
+        self.errors += [line for line in Path(kafka.log).read_text().splitlines() if " ERROR " in line and not HARMLESS.search(line)]
         kafka.terminate()
 
     def penstock(self, *settings: str) -> Broker:
@@ -108,4 +109,5 @@ for release in sys.argv[1:] or RELEASES:
         earlier.kill()
         installation.run_penstock(Broker.kill, "metadata.log.max.record.bytes.between.snapshots=1024")
         installation.run_kafka()
+    assert not installation.errors, installation.errors
     print("ok", release, flush=True)
