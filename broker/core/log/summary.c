@@ -337,17 +337,25 @@ static enum pst_status settle_txns(struct log *log, struct segment *segment, con
     return PST_OK;
 }
 
-/* Saves and uses the indexes of a scan. The caller holds files_lock. */
-static enum pst_status install_scanned(struct log *log, struct segment *segment,
-                                       const struct batch_scan *scan)
+static enum pst_status save_scanned(struct log *log, struct segment *segment, const struct batch_scan *scan)
 {
     enum pst_status status = scan->is_intact ? settle_txns(log, segment, scan) : PST_OK;
 
+    ASSERT(log_may_finish(log, LOG_SAVE));
     /* If the headers end early, the batches before the damage can be found, and reads report the rest. */
     if (status == PST_OK && scan->reached_end) {
         status = segment_write_indexes(scan->twin);
         scan->twin->indexes_saved = status == PST_OK;
     }
+    return status;
+}
+
+/* Uses the indexes of a scan, and saves them if the log's state allows it. The caller holds files_lock. */
+static enum pst_status install_scanned(struct log *log, struct segment *segment,
+                                       const struct batch_scan *scan)
+{
+    enum pst_status status = log_may(log, LOG_SAVE) ? save_scanned(log, segment, scan) : PST_OK;
+
     if (status == PST_IO)
         return status;
     if (status != PST_OK) /* The disk is full or the directory was removed. The indexes stay in memory. */

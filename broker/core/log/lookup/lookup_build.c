@@ -111,8 +111,26 @@ static enum pst_status fill_run(const struct indexed_segment *indexed, struct st
     return status;
 }
 
+/* A move waits only for jobs, so each change of a file counts as one. Returns false if the state forbids it.
+ */
+static bool begin_key_index_change(struct log *log)
+{
+    log_job_started(log);
+    if (log_may(log, LOG_SCAN))
+        return true;
+    log_job_ended(log);
+    return false;
+}
+
+static void end_key_index_change(struct log *log)
+{
+    ASSERT(log_may_finish(log, LOG_SCAN));
+    log_job_ended(log);
+}
+
 /* Appends one run to the index. Returns as fill_run does, or the error of the write. */
-static enum pst_status index_next_run(struct indexed_segment *indexed, struct str fields, int64_t end_offset)
+static enum pst_status index_next_run(struct log *log, struct indexed_segment *indexed, struct str fields,
+                                      int64_t end_offset)
 {
     size_t count;
     const struct key_run *runs = key_index_runs(&indexed->index, &count);
@@ -125,8 +143,13 @@ static enum pst_status index_next_run(struct indexed_segment *indexed, struct st
         return PST_EOF;
     buf_init(&entries, KEY_RUN_BYTES_MAX);
     status = fill_run(indexed, fields, end_offset, &run, &entries);
-    if (run.to > run.from) /* the next step finds out again why the run has ended */
-        status = key_index_append(&indexed->index, run, &entries);
+    if (run.to > run.from) { /* the next step finds out again why the run has ended */
+        status = PST_BUSY;
+        if (begin_key_index_change(log)) {
+            status = key_index_append(&indexed->index, run, &entries);
+            end_key_index_change(log);
+        }
+    }
     buf_free(&entries);
     return status;
 }
@@ -181,23 +204,24 @@ bool log_index_step(struct log *log, struct str fields)
     struct indexed_segment indexed;
     enum pst_status status;
 
-    if (!log_may(log, LOG_SCAN))
+    if (!begin_key_index_change(log))
         return false;
     restart_indexing_if_due(log, fields);
+    end_key_index_change(log);
     /* a pass has a fixed end, or a busy log would be indexed a few records at a time, without a pause */
     if (keys->target_offset == keys->end_offset)
         keys->target_offset = log_offsets(log).high_watermark;
     if (fields.length == 0 || keys->end_offset == keys->target_offset || now_us < keys->retry_us ||
-        log_dir_is_full(log->dir))
+        (log->dir != NULL && log_dir_is_full(log->dir)))
         return false;
     status = indexed_segment_open(log, keys->segment_offset, fields, &indexed);
     if (status == PST_OK) {
-        status = index_next_run(&indexed, fields, keys->target_offset);
+        status = index_next_run(log, &indexed, fields, keys->target_offset);
         indexed_segment_close(&indexed);
     }
     if (status == PST_OK)
         return true;
-    if (status == PST_BUSY) { /* other readers hold the memory */
+    if (status == PST_BUSY) { /* other readers hold the memory, or the log has changed its state */
         keys->retry_us = now_us + PASS_PAUSE_US;
         return false;
     }

@@ -4,6 +4,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/log_tier.h"
+#include "broker/core/log/lookup/lookup.h"
 #include "broker/core/log/verify.h"
 #include "tests/harness/c/log_fixture.h"
 
@@ -170,6 +171,46 @@ static void a_replaced_log_keeps_its_files(void **unused)
     log_fixture_free(&fixture);
 }
 
+static void a_read_saves_a_rebuilt_index_only_if_the_state_allows_it(void **unused)
+{
+    (void)unused;
+    for (int is_paused = 0; is_paused < 2; is_paused++) {
+        struct log *log = open_two_segments();
+        struct log_slice slice;
+
+        log_expire_indexes(log);
+        log_expire_indexes(log);
+        assert_int_equal(text_file_remove(&posix_files, fixture.path, "00000000000000000000.timeindex"),
+                         PST_OK);
+        if (is_paused)
+            log_enter(log, LOG_PAUSED);
+        assert_int_equal(log_fixture_read(log, 0, 2, 1, &slice), PST_OK);
+        segment_unref(slice.segment);
+        assert_int_equal(has_file("00000000000000000000.timeindex"), !is_paused);
+        free_in_any_state();
+    }
+}
+
+static void pause_log(void *unused)
+{
+    (void)unused;
+    log_enter(fixture.log, LOG_PAUSED);
+}
+
+/* A step calls make_room after it has begun, and before it writes. */
+static void a_key_index_is_not_written_after_a_pause(void **unused)
+{
+    struct log *log = open_two_segments();
+
+    (void)unused;
+    log->env.make_room = pause_log;
+    log_index_step(log, STR_LITERAL("key"));
+    log->env.make_room = NULL;
+    assert_true(log_is_paused(log));
+    assert_false(has_file("00000000000000000000.keyindex"));
+    free_in_any_state();
+}
+
 /* Invariant 6. The records are synced already, so the error strikes the trim of the active segment. */
 static void a_failed_sync_during_a_pause_is_final(void **unused)
 {
@@ -196,6 +237,8 @@ int main(void)
         cmocka_unit_test(each_state_allows_what_the_readme_says),
         cmocka_unit_test(overlapping_states_allow_what_all_of_them_allow),
         cmocka_unit_test(a_replaced_log_keeps_its_files),
+        cmocka_unit_test(a_read_saves_a_rebuilt_index_only_if_the_state_allows_it),
+        cmocka_unit_test(a_key_index_is_not_written_after_a_pause),
         cmocka_unit_test(a_failed_sync_during_a_pause_is_final),
     };
 
