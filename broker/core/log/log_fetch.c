@@ -32,6 +32,7 @@ static struct segment *next_with_aborted(struct log *log, int64_t at, int64_t *r
         i++;
     if (i < log->segment_count) {
         found = log->segments[i];
+        found->file_used = open_files_clock();
         segment_ref(found);
         if (i + 1 < log->segment_count)
             *ret_next = log->segments[i + 1]->base_offset;
@@ -81,10 +82,10 @@ enum pst_status log_find_aborted(struct log *log, int64_t offset, int64_t end_of
     return status;
 }
 
-enum pst_status log_aborted_txns(struct log *log, int64_t offset, int64_t end_offset,
-                                 struct log_aborted_txn **ret, unsigned *ret_count)
+static enum pst_status list_aborted_txns(struct log *log, int64_t offset, int64_t end_offset, bool wait,
+                                         struct log_aborted_txn **ret, unsigned *ret_count)
 {
-    struct txn_index_found found = {0};
+    struct txn_index_found found = {.must_not_wait = !wait};
     struct log_aborted_txn *txns = NULL;
     enum pst_status status = log_find_aborted(log, offset, end_offset, &found);
 
@@ -103,6 +104,12 @@ enum pst_status log_aborted_txns(struct log *log, int64_t offset, int64_t end_of
         *ret_count = found.count;
     }
     return status;
+}
+
+enum pst_status log_aborted_txns(struct log *log, int64_t offset, int64_t end_offset,
+                                 struct log_aborted_txn **ret, unsigned *ret_count)
+{
+    return list_aborted_txns(log, offset, end_offset, true, ret, ret_count);
 }
 
 /* Returns an offset above all records of the slice: that of the first index entry after it, or the end of
@@ -155,9 +162,10 @@ enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
         if (status != PST_OK || !fetch->names_aborted || length == 0)
             return status;
         delay_point(DELAY_ABORTS);
-        end = end_of_slice(log, &fetch->slice);
-        status = log_aborted_txns(log, fetch->offset, min_i64(end, fetch->end_offset), &fetch->aborted,
-                                  &fetch->aborted_count);
+        end = min_i64(end_of_slice(log, &fetch->slice), fetch->end_offset);
+        status = list_aborted_txns(log, fetch->offset, end, false, &fetch->aborted, &fetch->aborted_count);
+        if (status == PST_AGAIN)
+            fetch->slice.segment->cold_aborts_end = end;       /* for log_read_warm */
         if (fetch->offset < atomic_load(&log->start_offset)) { /* retention may have deleted the aborts */
             drop_slice(fetch);
             continue;

@@ -451,8 +451,29 @@ void log_expire_indexes(struct log *log)
     pthread_mutex_unlock(&log->files_lock);
 }
 
+static void pause_if_no_room(enum pst_status status)
+{
+    if (status == PST_NOMEM) /* a throttle: the reader retries as soon as the warming returns */
+        usleep(NO_ROOM_PAUSE_US);
+}
+
+/* Repeats the search for aborted transactions that log_fetch has given up. Its retry reports any error. */
+static void warm_aborted_txns(struct log *log, struct segment *segment, int64_t offset)
+{
+    int64_t end_offset = segment->cold_aborts_end;
+    struct log_aborted_txn *txns;
+    unsigned count;
+
+    if (offset >= end_offset)
+        return;
+    pause_if_no_room(log_aborted_txns(log, offset, end_offset, &txns, &count));
+    free(txns);
+    atomic_compare_exchange_strong(&segment->cold_aborts_end, &end_offset, 0);
+}
+
 void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
 {
+    const int64_t first_offset = offset;
     enum pst_status status;
 
     do { /* like log_read, continue in the next segment if compaction left nothing here */
@@ -462,8 +483,7 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
         uint32_t batch_bytes;
 
         status = warm_segment(log, offset, true, &segment);
-        if (status == PST_NOMEM) /* a throttle: the reader retries as soon as this returns */
-            usleep(NO_ROOM_PAUSE_US);
+        pause_if_no_room(status);
         if (status != PST_OK)
             return;
         segment_unref(segment);
@@ -474,6 +494,7 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
             last_position_before(log, &origin, end_offset, true, &status);
             segment_note_read(origin.segment, position, WARM_AHEAD_BYTES);
             readahead(origin.segment->fd, position, WARM_AHEAD_BYTES);
+            warm_aborted_txns(log, origin.segment, first_offset);
         }
         if (status == PST_CORRUPT) {
             leave_failure(log, origin.segment, offset);

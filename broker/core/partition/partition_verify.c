@@ -29,7 +29,8 @@ enum pst_status partition_verify(struct partition *partition, struct partition_r
 
     read->fetch = wanted;
     status = partition_read(partition, read);
-    if (status == PST_AGAIN && !read->fetch.is_remote) {
+    /* Only a read that has found its records can tell which transaction indexes it needs. */
+    for (int warmings = 0; warmings < 2 && status == PST_AGAIN && !read->fetch.is_remote; warmings++) {
         partition_warm(partition, wanted.offset, read->view);
         read->fetch = wanted;
         status = partition_read(partition, read);

@@ -106,6 +106,7 @@ struct segment {
     _Atomic(struct txn_index *) txns; /* opened with the segment; replaced under files_lock and state_lock */
     struct txn_index *former_txns;    /* replaced, but holders of a reference may still read it; or NULL */
     unsigned aborted_expected;        /* of an incomplete segment: the entries that `txns` should have */
+    _Atomic int64_t cold_aborts_end;  /* a fetch here waits for the aborts below this offset; or 0 */
     struct segment_damage damage;
     struct intact_ranges intact;
 };

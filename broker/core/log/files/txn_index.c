@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define ENTRY_BYTES        sizeof(struct txn_index_entry)
@@ -26,6 +27,8 @@ struct txn_index {
     _Atomic unsigned count;
     _Atomic uint32_t crc;
     _Atomic bool is_checked;
+    _Atomic bool was_missing; /* an open has failed, and leaves that result for one read that must not wait */
+    _Atomic bool lacks_nowait; /* the file system refuses RWF_NOWAIT */
     struct txn_index *closed_too;
 };
 
@@ -57,30 +60,56 @@ static void txn_entry_write(struct txn_index_entry *entry, const struct aborted_
 static int file_of(const struct txn_index *index)
 {
     struct txn_index *unlocked = (struct txn_index *)(uintptr_t)index;
+    int fd = open_files_get(index->files, index->path, 0, &unlocked->fd);
 
-    return open_files_get(index->files, index->path, 0, &unlocked->fd);
+    if (fd < 0 && errno == ENOENT && txn_index_count(index) > 0)
+        unlocked->was_missing = true;
+    return fd;
+}
+
+/* Returns PST_AGAIN if the file is closed, or the bytes are not in the page cache. */
+static enum pst_status read_cached_txns(struct txn_index *index, struct iovec rest, off_t position)
+{
+    if (index->fd < 0)
+        return atomic_exchange(&index->was_missing, false) ? PST_NOT_FOUND : PST_AGAIN;
+    while (rest.iov_len > 0 && !index->lacks_nowait) {
+        ssize_t got = preadv2(index->fd, &rest, 1, position, RWF_NOWAIT);
+
+        if (got < 0 && errno == EAGAIN)
+            return PST_AGAIN;
+        if (got <= 0) { /* the plain read reports an error or the end of the file */
+            index->lacks_nowait = got < 0 && errno == EOPNOTSUPP;
+            break;
+        }
+        rest = (struct iovec){(char *)rest.iov_base + got, rest.iov_len - (size_t)got};
+        position += got;
+    }
+    return file_read_exactly(index->fd, rest.iov_base, rest.iov_len, position);
 }
 
 /* Reads entries [from, from + count), count at most CHUNK_ENTRIES, into `to`. */
-static enum pst_status read_entries(const struct txn_index *index, unsigned from, unsigned count,
+static enum pst_status read_entries(const struct txn_index *index, unsigned from, unsigned count, bool wait,
                                     struct txn_index_entry *to)
 {
-    int fd = file_of(index);
+    const struct iovec part = {to, count * ENTRY_BYTES};
+    off_t position = (off_t)(from * ENTRY_BYTES);
 
-    if (fd < 0)
+    if (!wait)
+        return read_cached_txns((struct txn_index *)(uintptr_t)index, part, position);
+    if (file_of(index) < 0)
         return pst_status_of_errno(errno);
-    return file_read_exactly(fd, to, count * ENTRY_BYTES, (off_t)(from * ENTRY_BYTES));
+    return file_read_exactly(index->fd, to, part.iov_len, position);
 }
 
 /* Calls fn for the entries [from, count) in order until it returns false. */
-static enum pst_status walk(const struct txn_index *index, unsigned from, unsigned count,
+static enum pst_status walk(const struct txn_index *index, unsigned from, unsigned count, bool wait,
                             bool (*fn)(void *arg, const struct aborted_txn *txn), void *arg)
 {
     struct txn_index_entry chunk[CHUNK_ENTRIES];
 
     for (; from < count; from += CHUNK_ENTRIES) {
         unsigned part = count - from < CHUNK_ENTRIES ? count - from : CHUNK_ENTRIES;
-        enum pst_status status = read_entries(index, from, part, chunk);
+        enum pst_status status = read_entries(index, from, part, wait, chunk);
 
         if (status != PST_OK)
             return status;
@@ -134,7 +163,7 @@ static enum pst_status load_txn_index(struct txn_index *index)
     if (info.st_size % (off_t)ENTRY_BYTES != 0 || info.st_size / (off_t)ENTRY_BYTES > INT32_MAX)
         return PST_CORRUPT;
     count = (unsigned)(info.st_size / (off_t)ENTRY_BYTES);
-    status = walk(index, 0, count, check_order, &check);
+    status = walk(index, 0, count, true, check_order, &check);
     if (status != PST_OK)
         return status;
     if (check.broken)
@@ -304,7 +333,7 @@ enum pst_status txn_index_copy(const struct txn_index *from, int64_t end_offset,
     status = txn_index_new(from->files, path, &copying.to);
     if (status != PST_OK)
         return status;
-    status = walk(from, 0, txn_index_count(from), copy_step, &copying);
+    status = walk(from, 0, txn_index_count(from), true, copy_step, &copying);
     if (status == PST_OK)
         status = copying.status;
     if (status == PST_OK)
@@ -342,7 +371,7 @@ void txn_index_set_checked(struct txn_index *index, bool is_checked)
 bool txn_index_has_changed(const struct txn_index *index)
 {
     struct order_check check = {.last_offset = -1};
-    enum pst_status status = walk(index, 0, txn_index_count(index), check_order, &check);
+    enum pst_status status = walk(index, 0, txn_index_count(index), true, check_order, &check);
 
     return status == PST_OK ? check.crc != index->crc : status != PST_NOMEM;
 }
@@ -380,7 +409,7 @@ static bool search_step(void *arg, const struct aborted_txn *txn)
 }
 
 /* Finds the first of `count` sorted entries whose marker is not below `offset`. */
-static enum pst_status find_first(const struct txn_index *index, unsigned count, int64_t offset,
+static enum pst_status find_first(const struct txn_index *index, unsigned count, int64_t offset, bool wait,
                                   unsigned *ret)
 {
     unsigned low = 0;
@@ -390,7 +419,7 @@ static enum pst_status find_first(const struct txn_index *index, unsigned count,
         unsigned middle = low + (high - low) / 2;
         struct txn_index_entry entry;
         struct aborted_txn txn;
-        enum pst_status status = read_entries(index, middle, 1, &entry);
+        enum pst_status status = read_entries(index, middle, 1, wait, &entry);
 
         if (status != PST_OK)
             return status;
@@ -411,10 +440,10 @@ enum pst_status txn_index_find(const struct txn_index *index, int64_t offset, in
     struct search search = {offset, end_offset, found, PST_OK};
     unsigned count = txn_index_count(index);
     unsigned from = 0;
-    enum pst_status status = find_first(index, count, offset, &from);
+    enum pst_status status = find_first(index, count, offset, !found->must_not_wait, &from);
 
     if (status == PST_OK)
-        status = walk(index, from, count, search_step, &search);
+        status = walk(index, from, count, !found->must_not_wait, search_step, &search);
     return status == PST_OK ? search.status : status;
 }
 

@@ -86,11 +86,13 @@ struct txn_index_found {
     unsigned count;
     size_t capacity;
     unsigned count_max; /* in; 0: TXN_INDEX_FOUND_MAX */
+    bool must_not_wait; /* in */
     bool complete;      /* no later segment can hold a match, so the search may stop */
 };
 
 /* Adds the aborted transactions that overlap [offset, end_offset) to `found`. Returns PST_FULL if they
- * exceed its maximum. Any thread; blocks if the file is not cached. */
+ * exceed its maximum. If the file is closed or not cached, it blocks, or with must_not_wait returns
+ * PST_AGAIN. Any thread. */
 MUST_CHECK enum pst_status txn_index_find(const struct txn_index *index, int64_t offset, int64_t end_offset,
                                           struct txn_index_found *found);
 /* Empties the index and its file. Call it before the log is shared. */

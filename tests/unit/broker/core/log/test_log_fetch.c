@@ -1,15 +1,20 @@
 /* The aborted transactions and readable bytes that log_fetch returns with a slice. */
 #include "broker/core/log/log_fetch.h"
+#include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_tier.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/os/delay_point.h"
 #include "tests/harness/c/log_fixture.h"
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -205,6 +210,103 @@ static void a_damaged_base_offset_does_not_hide_the_batch_before_it(void **state
     log_fixture_free(&fixture);
 }
 
+/* ---- a transaction index that is not in the page cache (invariant 4) ---- */
+
+static _Atomic ino_t uncached_inode; /* a read that waits resets it */
+static char txn_index_path[PATH_BYTES];
+
+/* Reads bypass file_ops, so these take the place of the C library's functions. */
+ssize_t cold_preadv2(int fd, const struct iovec *parts, int count, off_t position,
+                     int flags) __asm__("preadv2");
+ssize_t cold_pread(int fd, void *to, size_t length, off_t position) __asm__("pread");
+ssize_t cold_pread_chk(int fd, void *to, size_t length, off_t position, size_t room) __asm__("__pread_chk");
+
+ssize_t cold_preadv2(int fd, const struct iovec *parts, int count, off_t position, int flags)
+{
+    struct stat info;
+
+    (void)count;
+    if (uncached_inode != 0 && fstat(fd, &info) == 0 && info.st_ino == uncached_inode) {
+        errno = EAGAIN;
+        if ((flags & RWF_NOWAIT) != 0)
+            return -1;
+        uncached_inode = 0;
+    }
+    return syscall(SYS_pread64, fd, parts->iov_base, parts->iov_len, position);
+}
+
+ssize_t cold_pread(int fd, void *to, size_t length, off_t position)
+{
+    return cold_preadv2(fd, &(struct iovec){to, length}, 1, position, 0);
+}
+
+ssize_t cold_pread_chk(int fd, void *to, size_t length, off_t position, size_t room)
+{
+    (void)room;
+    return cold_pread(fd, to, length, position);
+}
+
+/* The record's segment is ready to be read. The abort marker is in the next one, whose files are closed. */
+static void open_with_later_abort(struct log_fixture *fixture)
+{
+    log_fixture_init(fixture);
+    log_fixture_open(fixture, true, 0);
+    for (unsigned part = DATA; part <= ABORT; part++) {
+        append_aborted(fixture, 1, part);
+        assert_int_equal(log_roll_below(fixture->log, INT64_MAX), PST_OK);
+    }
+    assert_int_equal(log_pause(fixture->log), PST_OK); /* waits for the seals */
+    log_resume(fixture->log);
+    segment_close_files(fixture->log->segments[1]);
+    log_read_warm(fixture->log, 0, 2);
+    path_join(txn_index_path, fixture->path, "00000000000000000001.txnindex");
+}
+
+static enum pst_status fetch_aborted_record(struct log *log)
+{
+    struct log_fetch fetch = {.end_offset = 2, .first_whole = true, .names_aborted = true};
+    enum pst_status status = log_fetch(log, &fetch);
+
+    assert_int_equal(fetch.aborted_count, status == PST_OK);
+    segment_unref(fetch.slice.segment);
+    free(fetch.aborted);
+    return status;
+}
+
+static enum pst_status fetch_after_one_warming(struct log *log)
+{
+    assert_int_equal(fetch_aborted_record(log), PST_AGAIN);
+    log_read_warm(log, 0, 2);
+    return fetch_aborted_record(log);
+}
+
+static void a_worker_opens_and_loads_the_transaction_index(void **state)
+{
+    struct log_fixture fixture;
+    struct stat info;
+
+    (void)state;
+    open_with_later_abort(&fixture);
+    assert_int_equal(fetch_after_one_warming(fixture.log), PST_OK);
+    assert_int_equal(stat(txn_index_path, &info), 0);
+    uncached_inode = info.st_ino;
+    assert_int_equal(fetch_after_one_warming(fixture.log), PST_OK);
+    log_fixture_free(&fixture);
+}
+
+static void a_missing_or_short_transaction_index_ends_the_retries(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    for (int is_missing = 0; is_missing < 2; is_missing++) {
+        open_with_later_abort(&fixture);
+        assert_int_equal(is_missing ? unlink(txn_index_path) : truncate(txn_index_path, 10), 0);
+        assert_int_equal(fetch_after_one_warming(fixture.log), PST_CORRUPT);
+        log_fixture_free(&fixture);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +314,8 @@ int main(void)
         cmocka_unit_test(a_new_abort_is_found_after_a_search_that_found_none),
         cmocka_unit_test(records_are_not_returned_if_retention_has_taken_their_aborts),
         cmocka_unit_test(a_damaged_base_offset_does_not_hide_the_batch_before_it),
+        cmocka_unit_test(a_worker_opens_and_loads_the_transaction_index),
+        cmocka_unit_test(a_missing_or_short_transaction_index_ends_the_retries),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
