@@ -37,9 +37,11 @@ static void keep_gap_search(struct partition *partition, const struct gap_search
     pthread_mutex_unlock(&partition->lock);
 }
 
-/* Compaction can empty a marker or give it a delete horizon, so this is wider than log_is_gap_marker. */
+/* Compaction gives a marker a delete horizon, and later empties or removes it. */
 static bool ends_gap_at(const struct record_batch_info *batch, int64_t end)
 {
+    if (batch->base_offset >= end)
+        return true;
     return batch->last_offset + 1 == end && (batch->attributes & RECORD_BATCH_CONTROL) != 0 &&
            batch->producer_id == NO_PRODUCER_ID;
 }
@@ -63,15 +65,15 @@ static enum pst_status probe_for_gap(struct partition *partition, int64_t offset
 static bool lower_gap_search(struct partition *partition, struct gap_search *search, int64_t low)
 {
     struct offset_gap gap = {search->bottom, search->bottom};
+    int64_t offset = max_i64(gap.end - LOG_GAP_MIN_OFFSETS, low); /* even the smallest gap includes it */
 
-    /* Unless the last offset has a marker, the first probe ends this bisection. */
-    for (int64_t offset = gap.end - 1; low < gap.first; offset = low + (gap.first - low) / 2) {
+    for (; low < gap.first; offset = low + (gap.first - low) / 2) {
         enum pst_status status = probe_for_gap(partition, offset, gap.end);
 
         if (status == PST_OK)
             gap.first = offset;
         else if (status == PST_NOT_FOUND)
-            low = offset + 1;
+            low = gap.first == gap.end ? gap.end : offset + 1;
         else
             return false;
     }

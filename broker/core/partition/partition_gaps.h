@@ -1,9 +1,9 @@
 /* Finds the gaps that lost records have left in a partition's log (log/lost_end.h), so that counts can leave
  * them out.
  *
- * No file lists the gaps. Each one ends with a marker at a multiple of LOG_GAP_MIN_OFFSETS, so the search
- * reads the header at each such offset once, and the partition keeps the result. The search downloads
- * nothing, and so misses a gap that is only in the object store. Threads: any. */
+ * No file lists the gaps. Each one has at least LOG_GAP_MIN_OFFSETS and ends at a multiple of that, so the
+ * search reads the header at each such multiple once, and the partition keeps the result. The search
+ * downloads nothing, and so misses a gap that is only in the object store. Threads: any. */
 #ifndef PENSTOCK_BROKER_CORE_PARTITION_PARTITION_GAPS_H
 #define PENSTOCK_BROKER_CORE_PARTITION_PARTITION_GAPS_H
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.cluster.nodes import Cluster, eventually
 from tests.cluster.routes import Routes
 from tests.harness.batches import batch
-from tests.harness.penstock import run
+from tests.harness.penstock import FREE_HTTP_PORT, run
 from tests.harness.transactions import read_committed
 
 AFTER_GAP = 2000000
@@ -33,6 +33,7 @@ def only_a_sole_replica_gets_a_gap() -> None:
     routes.forget()
     assert [produce(topic, batch([b"new"])) for topic in TOPICS] == [AFTER_GAP, AFTER_GAP, 5]
     assert read_committed(routes.to(1), "alone") == [b"old", b"old", b"new"]
+    eventually(lambda: second.get("/topics/alone")["records_at_most"] == 3, what="a count without the gap, on a broker that has no replica")
     assert sorted(line.partition(" partition=")[2] for line in first.text().splitlines() if " log.loss " in line) == [
         "alone-0 first_offset=2 end_offset=5 cause=end_missing", "gone-0 first_offset=0 end_offset=5 cause=folder_missing"]
 
@@ -76,6 +77,6 @@ def a_new_replica_copies_the_gap() -> None:
 
 with Cluster() as cluster:
     first = cluster.add(1, ["replica.high.watermark.checkpoint.interval.ms=50"]).start()
-    cluster.add(2).start()
+    second = cluster.add(2, [FREE_HTTP_PORT]).start()
     routes = Routes(cluster)
     run(only_a_sole_replica_gets_a_gap, a_topic_that_was_created_again_has_lost_nothing, a_new_replica_copies_the_gap)

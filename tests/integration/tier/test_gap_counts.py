@@ -1,10 +1,11 @@
 """Counts, lag and `consume -o -N` leave out the gaps that two restores have left."""
 import json
 
-from tests.harness.admin import create
+from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import FREQUENT, BackedUpBroker
+from tests.harness.transactions import fetch
 
 WAITING_JOBS = 300  # more batches than the count of a backlog reads
 
@@ -12,7 +13,7 @@ WAITING_JOBS = 300  # more batches than the count of a backlog reads
 def produce(topic, *numbers):
     client = broker.client()
     for number in numbers:
-        assert client.produce(topic, batch([b"%d" % number]))[0] == 0
+        assert client.produce(topic, batch([b"%d" % number], keys=[b"%d" % number]))[0] == 0
 
 
 def queue_status():
@@ -68,8 +69,25 @@ def a_deleted_gap_is_no_missed_record():
     assert lags_of("billing") == (3, 3) and broker.get("/groups/billing")["missed_records"] == 4
 
 
-broker = BackedUpBroker("gaps", FREQUENT, http=True).start()
+def a_gap_is_found_after_compaction_has_removed_its_marker():
+    settings = {"cleanup.policy": "compact", "delete.retention.ms": 0, "max.compaction.lag.ms": 1, "min.cleanable.dirty.ratio": 0}
+    client = broker.client()
+    last_gap_end = client.list_offset("orders", -1)[2] - 2
+    assert alter(client, TOPIC, "orders", settings)[0] == 0
+    broker.resume_cleanup()
+
+    def has_lost_marker():
+        produce("orders", client.list_offset("orders", -1)[2])  # gives the cleaner work
+        return int.from_bytes(fetch(client, "orders", last_gap_end - 1)["records"][:8], "big") == last_gap_end
+
+    wait_for(has_lost_marker, "the marker's removal", 60)
+    count = 1 + client.list_offset("orders", -1)[2] - last_gap_end
+    broker.restart()
+    assert broker.cli("offsets", "orders").split()[-1] == str(count)
+
+
+broker = BackedUpBroker("gaps", [*FREQUENT, "log.cleaner.backoff.ms=100"], http=True).start()
 broker.keeps_gaps = True
 run(two_restores_leave_gaps, a_groups_lag_leaves_them_out, the_counts_of_a_topic_leave_them_out, consume_steps_back_over_them,
-    the_counts_of_a_queue_leave_them_out, a_deleted_gap_is_no_missed_record)
+    the_counts_of_a_queue_leave_them_out, a_deleted_gap_is_no_missed_record, a_gap_is_found_after_compaction_has_removed_its_marker)
 broker.stop()
