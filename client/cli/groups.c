@@ -5,6 +5,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
 #include "common/array.h"
+#include "protocol/access/redrive_group.h"
 #include "protocol/access/topic_name.h"
 
 #include <inttypes.h>
@@ -364,21 +365,26 @@ static void print_total_lag(struct lag_total total)
     printf("\n");
 }
 
-void group_rows_print_missed(const struct group_rows *rows, const char *group)
+void group_rows_print_missed(const struct group_rows *rows, const struct pst_group_info *info)
 {
+    const char *group = info->group_id;
     int64_t missed = 0;
 
     for (size_t i = 0; i < rows->count; i++)
         missed += consumer_missed(rows->rows[i].offsets);
     if (missed == 0)
         return;
+    printf("missed: up to %" PRId64 " records were deleted before the group read them\n", missed);
+    /* Share groups and redrives continue by themselves, and a reset would make them repeat finished records.
+     */
+    if (strcmp(info->type, "share") == 0 || text_starts_with(group, REDRIVE_GROUP_PREFIX))
+        return;
     /* A client chooses the group's name, so a name that a shell would interpret stays out of the command. */
     if (!topic_name_is_valid(str_of(group)) || group[0] == '-')
         group = "GROUP";
-    printf("missed: up to %" PRId64 " records were deleted before the group read them\n"
-           "  To continue at the oldest records that are left, stop the members and run:\n"
+    printf("  To continue at the oldest records that are left, stop the members and run:\n"
            "  penstock groups reset-offsets %s --all-topics --shift-by 0 --execute\n",
-           missed, group);
+           group);
 }
 
 static bool add_members(struct group_rows *rows, const struct pst_group_info *group)
@@ -434,7 +440,7 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
     }
     if (known && !groups->cli.json && rows.count > 0) {
         waiting_topics_print(groups, &rows);
-        group_rows_print_missed(&rows, group->group_id);
+        group_rows_print_missed(&rows, group);
         print_total_lag(total);
     }
     free(rows.rows);

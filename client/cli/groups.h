@@ -77,8 +77,8 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
                               const struct pst_group_offsets **ret);
 /* Fetches each row's start and end offsets. Returns false after printing an error. */
 bool group_rows_measure(struct group_rows *rows, const struct groups *groups);
-/* Prints how many records the group has missed, if any, and the command that resets it. */
-void group_rows_print_missed(const struct group_rows *rows, const char *group);
+/* Prints how many records the group has missed, if any, and the command that resets it, if it needs one. */
+void group_rows_print_missed(const struct group_rows *rows, const struct pst_group_info *info);
 /* Does both, and adds the members' assignments. */
 bool group_rows_describe(struct group_rows *rows, const struct groups *groups,
                          const struct pst_group_info *group, const struct pst_group_offsets **ret);

@@ -142,7 +142,7 @@ bool groups_print_share(const struct groups *groups, const struct pst_group_info
     if (known && !groups->cli.json) {
         waiting_topics_print(groups, &rows);
         group_letters_print(&totals.letters);
-        group_rows_print_missed(&rows, group->group_id);
+        group_rows_print_missed(&rows, group);
         if (totals.lag >= 0)
             printf("total lag %s%" PRId64 "\n", totals.is_exact ? "" : "at least ", totals.lag);
         else if (found->count > 0)

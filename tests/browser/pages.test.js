@@ -211,3 +211,17 @@ test("the link to a queue's topic says that the topic also holds finished jobs",
     await page.getByRole('link', { name: 'its topic' }).click();
     await shows(page, 'This topic keeps finished jobs');
   }));
+
+test('a group that has missed records says so, and only a consumer group gets the command that resets it', async () => {
+  command('topics create expiring -p 1');
+  command('produce -t expiring', 'a\nb\nc\n');
+  command('groups reset-offsets late -t expiring --to-earliest --execute');
+  command('groups reset-offsets late-workers --share -t expiring --to-earliest --execute');
+  command('records delete expiring -p 0 -o 3');
+  await browser.inPage('groups/late', async (page) => {
+    await shows(page, /^missed records$/);
+    await shows(page, /Up to 3 records were deleted.* and run penstock groups reset-offsets late --all-topics --shift-by 0 --execute$/);
+    await page.goto(`${daemon.console}?poll=0#/groups/late-workers`);
+    await shows(page, /Up to 3 records were deleted.* to prevent that\.$/);
+  });
+});

@@ -127,6 +127,18 @@ def a_group_whose_unread_records_are_gone_is_not_keeping_up():
     assert (broker.get("/groups/overtaken")["word"], metric("group_missed_records", group="overtaken", topic="expired")) == ("keeping up", 0)
 
 
+def share_groups_and_redrives_are_not_told_to_reset():
+    fill("passed", 10)
+    groups = {"sharing": ["--share"], "penstock-redrive:passed:jobs": []}
+    for name, flags in groups.items():
+        assert cli("groups", "reset-offsets", name, *flags, "-t", "passed", "--to-earliest", "--execute").returncode == 0
+    assert client.delete_records("passed", 6)[0] == 0
+    for name in groups:
+        described = cli("groups", "describe", name).stdout
+        assert "up to 6 records" in described and "reset-offsets" not in described, described
+        assert cli("groups", "delete", name).returncode == 0
+
+
 def a_deleted_marker_is_no_missed_record():
     assert client.delete_records("txn", 4)[0] == 0
     assert broker.get("/groups/marked")["missed_records"] == 0
@@ -248,11 +260,13 @@ def hidden_data_is_neither_shown_nor_reported_as_healthy():
     assert done.returncode == 0 and "all is well" not in done.stdout and "not checked: the disks" in done.stdout, done
 
 
-SETTINGS = ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
+SETTINGS = ["share.coordinator.state.topic.num.partitions=1",
+            "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
 broker = Broker("lag", SETTINGS, http=True).start()
 client = broker.client()
 run(a_group_without_commits_is_not_keeping_up, a_transaction_marker_is_no_lag, lag_in_seconds_is_the_oldest_of_all_partitions,
     a_partial_lag_is_marked_as_a_lower_bound, a_group_whose_unread_records_are_gone_is_not_keeping_up, a_deleted_marker_is_no_missed_record,
+    share_groups_and_redrives_are_not_told_to_reset,
     deleted_records_are_no_lag, resets_follow_one_rule, offset_files_of_kafka_and_of_spreadsheets_are_read,
     names_cannot_control_the_terminal, partitions_report_their_leader, damage_is_a_problem_until_it_is_deleted,
     records_that_were_set_aside_are_a_warning_until_they_are_removed, paused_cleanup_is_a_warning_and_holds_the_ttl,
