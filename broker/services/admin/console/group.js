@@ -91,8 +91,8 @@ export function Group({ names: [group] }) {
       <${QueueFact} of=${g} />
     </dl>
     ${g.state === 'NotReady' && html`<p class="note">The group cannot work: topics are missing or have the wrong number of partitions. The application's log names them.</p>`}
-    ${g.missed_records > 0 && html`<p class="note">Up to ${plural(g.missed_records, 'record')} were deleted before the group read them. Raise the retention to prevent that.${needsReset && html` To continue at the oldest records that are left, stop the members and run
-      <code>penstock groups reset-offsets ${shellWord(group)} --all-topics --shift-by 0 --execute</code>`}</p>`}
+    ${g.missed_records > 0 && html`<p class="note">Up to ${plural(g.missed_records, 'record')} were deleted before the group read them. Raise the retention to prevent that.${needsReset && html` To continue at the oldest records that are left, stop the members${' '}
+      and run <code>penstock groups reset-offsets ${shellWord(group)} --all-topics --shift-by 0 --execute</code>`}</p>`}
     ${g.uncommitted_records > 0 && html`<p class="note">Assigned partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read.</p>`}
     ${alone === false && g.lag_complete && !g.lag_s_complete && html`<p class="intro">Broker ${node_id} knows the time lag only of the partitions that it has a replica of.</p>`}
     ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
