@@ -110,6 +110,8 @@ static void expose_to_power_cut(struct sent_record *record)
 {
     const struct sent_txn *txn = record->txn;
 
+    if (record->is_removed_or_lost)
+        record->may_be_lost = record->may_be_lost_silently = true;
     if (topic_is_synced(record->topic) || record->placed_us < run->unsynced_since_us ||
         (txn != NULL && txn->is_synced && txn->outcome == OUTCOME_COMMITTED))
         return;

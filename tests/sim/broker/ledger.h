@@ -33,6 +33,7 @@ struct sent_record {
     bool is_acknowledged;
     bool is_compacted;
     bool is_lost;
+    bool is_removed_or_lost; /* both would explain it, and an unsynced marker may have its offset by now */
     /* These two hold from a power cut until the next reading of the whole topic. */
     bool may_be_lost;
     bool may_be_lost_silently;

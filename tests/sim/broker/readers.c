@@ -135,6 +135,7 @@ static void settle_lost_record(struct sent_record *record, const struct fetched 
         (record->removed_us != 0 || (record->offset < last_response->start && may_be_deleted(record)) ||
          may_be_compacted(record))) {
         record->removed_us = now_us();
+        record->is_removed_or_lost = true;
         return;
     }
     if (!record->may_be_lost_silently && !(is_reported && is_below_end))
