@@ -72,7 +72,11 @@ enum pst_status text_file_force(const struct file_ops *files, const char *dir_pa
     char path[PATH_BYTES];
     enum pst_status status = file_replace(files, path_join(path, dir_path, name), text);
 
-    return status == PST_NOSPACE ? overwrite_text_file(files, path, text) : status;
+    if (status != PST_NOSPACE)
+        return status;
+    /* The text may name new files. Without a rename, nothing else makes their names durable before it. */
+    status = file_sync_dir(files, dir_path);
+    return status == PST_OK ? overwrite_text_file(files, path, text) : status;
 }
 
 enum pst_status text_file_remove(const struct file_ops *files, const char *dir_path, const char *name)
