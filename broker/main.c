@@ -297,6 +297,7 @@ int main(int argc, char **argv)
     buf_init(&messages, MESSAGES_BYTES_MAX);
     logger_define(loggers, sizeof loggers / sizeof loggers[0]);
     journal_detect();
+    output_open();
     memory_budget_watch(&real_clock, log_memory_shortage);
     if (options_init(&options) != PST_OK)
         return EXIT_FAILURE;

@@ -139,6 +139,7 @@ int main(int argc, char **argv)
     int code;
 
     reserve_closed_streams();
+    output_open();
     signal(SIGPIPE, SIG_DFL);
     if (!cli_run_kafka_tool(argc, argv, &code) && !cli_run_kafka_tool(argc - 1, argv + 1, &code))
         code = run_command(argc, argv);

@@ -4,8 +4,20 @@
 #include <stdio.h>
 #include <stdio_ext.h>
 #include <string.h>
+#include <unistd.h>
 
 static int first_reason; /* errno; 0: not known */
+
+/* musl writes the first line at once, and the rest in pieces of 1 KiB. If such a write fails, nothing is left
+ * for output_close to learn the reason from. */
+void output_open(void)
+{
+#ifndef __GLIBC__
+    static char buffer[16 << 10];
+
+    setvbuf(stdout, buffer, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF, sizeof buffer);
+#endif
+}
 
 bool output_flush(void)
 {

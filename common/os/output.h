@@ -4,6 +4,8 @@
 
 #include <stdbool.h>
 
+/* Call this before the first output. */
+void output_open(void);
 /* Flushes standard output. Returns false if this or an earlier write failed; output_close reports the
  * reason. */
 bool output_flush(void);
