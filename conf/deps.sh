@@ -55,6 +55,7 @@ cmocka        1.1.5   tests      cmocka.h              cmocka        libcmocka-d
 Python        3.10    tests      -                     -             python3               python3             python             python3
 tomli         -       tests      -                     -             python3-tomli         -                   -                  -
 cmp           -       tests      -                     -             diffutils             diffutils           diffutils          diffutils
+prlimit       -       tests      -                     -             util-linux            util-linux          util-linux         util-linux
 curl          -       tests      -                     -             curl                  curl                curl               curl
 jq            -       tests      -                     -             jq                    jq                  jq                 jq
 openssl       -       tests      -                     -             openssl               openssl             openssl            openssl'

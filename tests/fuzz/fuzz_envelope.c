@@ -52,7 +52,7 @@ static void set_envelope(struct str response, enum kafka_error error)
     pthread_mutex_unlock(&lock);
 }
 
-static void stop(void)
+static void stop_fixture(void)
 {
     peers_stop(stage.env.peers);
     api_stage_close(&stage);
@@ -84,7 +84,7 @@ static void start(void)
     BUG_ON(peers_start(&peers, &stage.env.peers, &messages) != PST_OK);
     buf_free(&messages);
     peers_set_controller(stage.env.peers, 3001, "127.0.0.1", controller.port);
-    atexit(stop);
+    atexit(stop_fixture);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

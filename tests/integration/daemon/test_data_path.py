@@ -17,7 +17,7 @@ from tests.harness.certificates import make_self_signed
 from tests.harness.client import Client, fetch_request, fetch_result, produce_request, produce_results
 from tests.harness.file_systems import counts_cached_pages
 from tests.harness.messages import ask, encode_request
-from tests.harness.penstock import TMP, Broker, is_sanitized, left_out, run
+from tests.harness.penstock import BUILD, TMP, Broker, is_sanitized, left_out, run
 
 REQUESTS, BATCH, FETCHED_BATCHES = 100, batch([b"v" * 25000]), 10
 FETCHED_BYTES = FETCHED_BATCHES * len(BATCH)
@@ -26,6 +26,8 @@ SMALL_BATCH = batch([b"v" * 50] * 3)
 TRACE = Path(TMP, "trace")
 COPIES = {"recvfrom": "received", "recvmsg": "received", "sendto": "sent", "sendmsg": "sent", "pread64": "read", "preadv2": "read",
           "pwrite64": "written", "pwritev": "written", "pwritev2": "written", "sendfile": "sendfile"}
+# clock_gettime is a system call only on some machines, and musl's malloc maps each large block anew.
+UNCOUNTED = {"clock_gettime"} if b"GLIBC_2" in Path(BUILD, "penstockd").read_bytes() else {"clock_gettime", "mmap", "munmap"}
 
 
 def cost_of(request: Callable[[], None]) -> collections.Counter:
@@ -38,7 +40,7 @@ def cost_of(request: Callable[[], None]) -> collections.Counter:
     for thread, call, result in re.findall(r"^(\d+) +(?:<\.\.\. )?(\w+).* = (-?\d+)", TRACE.read_text()[began:], re.M):
         if call in COPIES:
             cost[COPIES[call]] += max(int(result), 0) / REQUESTS
-        if thread == loop and call != "clock_gettime":  # which is a system call only on some machines
+        if thread == loop and call not in UNCOUNTED:
             cost["calls"] += 1 / REQUESTS
             cost["hand_overs"] += (call in ("futex", "write", "read")) / REQUESTS
     return cost

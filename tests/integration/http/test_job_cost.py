@@ -37,7 +37,7 @@ def can_read_without_waiting() -> bool:
     """Where the file system cannot tell whether a page is cached, as on tmpfs, the broker needs further calls."""
     with TRACE.open("rb") as file:
         try:
-            os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
+            os.preadv(file.fileno(), [bytearray(1)], 0, getattr(os, "RWF_NOWAIT", 8))  # conda-forge's Python lacks the name
         except OSError as error:
             return error.errno == errno.EAGAIN
     return True

@@ -26,7 +26,7 @@ static void start(struct pst_client *opened, pst_delivery_fn on_delivery)
     MUST(pst_producer_new(client, on_delivery, &outcomes, &producer, &error));
 }
 
-static int stop(void **state)
+static int stop_fixture(void **state)
 {
     pst_producer_free(producer);
     pst_client_free(client);
@@ -83,7 +83,7 @@ static void the_descriptor_signals_reports_and_room(void **state)
     assert_int_equal(outcomes.out_of_order, 0);
     expect_partition(client, record.topic, 0, RECORDS + 1, VALUE_BYTES);
     put_values(producer, topic_name(), 0, 0, 3, VALUE_BYTES);
-    stop(state);
+    stop_fixture(state);
     assert_int_equal(outcomes.failed, 3);
     assert_int_equal(outcomes.last_error, PST_ERR_CLOSED);
 }
@@ -197,13 +197,13 @@ static void purging_fails_the_chosen_records_and_the_producer_goes_on(void **sta
         assert_int_equal(outcomes.failed, 10);
         assert_int_equal(outcomes.last_error, PST_ERR_PURGED);
         expect_partition(client, topic, 0, 5, VALUE_BYTES);
-        stop(state);
+        stop_fixture(state);
     }
 }
 
 int main(int argc, char **argv)
 {
-#define TEST(f) cmocka_unit_test_teardown(f, stop)
+#define TEST(f) cmocka_unit_test_teardown(f, stop_fixture)
     const struct CMUnitTest tests[] = {
         TEST(the_descriptor_signals_reports_and_room),
         TEST(records_wait_for_metadata_and_are_then_partitioned_in_order),

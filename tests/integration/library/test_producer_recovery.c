@@ -30,7 +30,7 @@ static void start(struct pst_client *opened)
     MUST(pst_producer_new(client, note_delivery, &outcomes, &producer, &error));
 }
 
-static int stop(void **state)
+static int stop_fixture(void **state)
 {
     pst_producer_free(producer);
     pst_client_free(client);
@@ -95,7 +95,7 @@ static void memory_stays_within_buffer_memory_and_16_mb(void **state)
         peak = peak_heap_bytes(*state, loads[i].partitions, loads[i].value_bytes) - before;
         print_message("%zu MB\n", peak >> 20);
         assert_in_range(peak, 0, (32 + 16) << 20);
-        stop(state);
+        stop_fixture(state);
     }
 }
 
@@ -116,7 +116,7 @@ static void batches_are_large_unless_the_topic_refuses_them(void **state)
         expect_partition(client, topic, 0, RECORDS, BYTES);
         pst_producer_stats(producer, &stats);
         assert_in_range(stats.batches_retried, 0, 10);
-        stop(state);
+        stop_fixture(state);
     }
     start(client_open(*state, "linger.ms=60000", NULL));
     put_values(producer, topic_make(client, 1, NULL), 0, 0, RECORDS, BYTES);
@@ -230,7 +230,7 @@ static void a_forbidden_topic_is_used_once_it_is_allowed(void **state)
         MUST_FAIL(KAFKA_TOPIC_AUTHORIZATION_FAILED, send_one(topic));
         allow_everything();
         WAIT_FOR(send_one(topic) == PST_ERR_NONE);
-        stop(state);
+        stop_fixture(state);
     }
 }
 
@@ -295,7 +295,7 @@ static void accepted_records_outlast_failed_logins(void **state)
     WAIT_FOR(spoiled > 0 && has_retried_or_failed());
     proxy_set_hook(stage->proxy, NULL, NULL);
     expect_delivered(1);
-    stop(&own);
+    stop_fixture(&own);
     stage_close(&own);
 }
 
@@ -368,7 +368,7 @@ static void an_abort_renews_an_expired_id_unless_another_producer_has_it(void **
 
 int main(int argc, char **argv)
 {
-#define TEST(f) cmocka_unit_test_teardown(f, stop)
+#define TEST(f) cmocka_unit_test_teardown(f, stop_fixture)
     const struct CMUnitTest tests[] = {
         TEST(memory_stays_within_buffer_memory_and_16_mb),
         TEST(batches_are_large_unless_the_topic_refuses_them),

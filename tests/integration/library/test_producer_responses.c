@@ -26,7 +26,7 @@ static void start(struct pst_client *opened)
     MUST(pst_producer_new(client, note_delivery, &outcomes, &producer, &error));
 }
 
-static int stop(void **state)
+static int stop_fixture(void **state)
 {
     pst_producer_free(producer);
     pst_client_free(client);
@@ -157,7 +157,7 @@ static void an_invalid_record_fails_only_itself(void **state)
         assert_int_equal(outcomes.last_error, KAFKA_INVALID_RECORD);
         expect_keyed_records(topic, i < 2);
         assert_true(i == 2 || outcomes.out_of_order == 0);
-        stop(state);
+        stop_fixture(state);
     }
 }
 
@@ -268,7 +268,7 @@ static void an_offset_that_is_given_out_twice_causes_an_event(void **state)
 
 int main(int argc, char **argv)
 {
-#define TEST(f) cmocka_unit_test_teardown(f, stop)
+#define TEST(f) cmocka_unit_test_teardown(f, stop_fixture)
     const struct CMUnitTest tests[] = {
         TEST(results_follow_their_topics_in_any_order),
         TEST(an_invalid_record_fails_only_itself),

@@ -18,7 +18,7 @@ class System:
         for name in ("calls", "restore", *("include/" + header for header in HEADERS)):
             self.write(name, "")
         self.write("include/sys/uio.h", GLIBC % 35)
-        for name in "awk bash cmp curl find gzip jq openssl pkg-config".split():
+        for name in "awk bash cmp curl find gzip jq openssl pkg-config prlimit".split():
             self.program(name, "")
         for name in "env grep mv sed sort true uname".split():
             (self.root / "bin" / name).symlink_to(shutil.which(name))

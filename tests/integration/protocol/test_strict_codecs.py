@@ -114,7 +114,7 @@ def a_zstd_frame_cannot_read_an_earlier_one() -> None:
         assert error_of(ZSTD, ending_with(b"S" * 16, b"\0"), "secret") == 0
         assert error_of(ZSTD, ending_with(b"x", sequence(1, 15, ring_bytes)), "plain") in (0, INVALID_RECORD)
     found = {value.strip(b"\0") for value in client.read_all("plain")}
-    assert found <= {b"x"}, found
+    assert found <= {b"x", b"x" * 16}, found  # libzstd 1.4 fills the other 15 with the frame's own literal
 
 
 if __name__ == "__main__":

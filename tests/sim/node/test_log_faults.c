@@ -83,7 +83,7 @@ static bool start(void)
     return stored != NULL;
 }
 
-static bool stop(void)
+static bool stop_fixture(void)
 {
     bool is_clean = manager != NULL && log_manager_close(manager) == PST_OK;
 
@@ -137,7 +137,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    stop();
+    stop_fixture();
     assert_int_equal(dir_entry_count("/proc/self/fd"), descriptors);
     node_close();
     return 0;
@@ -204,7 +204,7 @@ static void run_operation(void)
         assert_true(!is_done || reports > 0 || node_logged("\n") > node_logged("log.flushes"));
     if (is_online)
         check_log(is_done);
-    stop();
+    stop_fixture();
     assert_true(start());
     if (check_log(is_done && is_online) != offsets_after) {
         assert_true(operation());
@@ -367,7 +367,7 @@ static bool restart_cleanly(void)
     bool is_clean;
 
     faults_allow(swept_error != ENOMEM); /* a stop without memory leaves the logs to the end of the process */
-    is_clean = stop();
+    is_clean = stop_fixture();
     faults_allow(true);
     return start() && is_clean;
 }
@@ -383,7 +383,7 @@ static bool recover_log(void)
     bool were_allowed = faults_allow(false);
 
     log_dir_fail(log_dir_of(stored), "the test needs an unclean stop");
-    stop();
+    stop_fixture();
     reports = 0;
     faults_allow(were_allowed);
     return start();

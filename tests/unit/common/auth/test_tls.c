@@ -826,7 +826,7 @@ static void a_key_update_works_while_sending_is_blocked(void **state)
     size_t sent = 0, received = 0;
 
     (void)state;
-    for (int turn = 0; received < BULK_BYTES; turn++) {
+    while (received < BULK_BYTES) {
         struct iovec part = {bytes + sent, BULK_BYTES - sent};
         ssize_t count = sent < BULK_BYTES ? transport_send(&broker, &part, 1, false) : 0;
         char asked;

@@ -300,8 +300,8 @@ static void a_folder_without_indexes_gets_its_aborts_back(void **state)
 
     (void)state;
     for (int clean = 0; clean < 2; clean++) {
-        snprintf(command, sizeof command, "find '%s' -type f ! -name '*.log' ! -name '*.snapshot' -delete",
-                 fixture.path);
+        snprintf(command, sizeof command,
+                 "find '%s' -type f ! -name '*.log' ! -name '*.snapshot' -exec rm {} \\;", fixture.path);
         assert_int_equal(system(command), 0);
         reopen(clean);
         expect_aborts();

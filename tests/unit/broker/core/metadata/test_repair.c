@@ -44,7 +44,7 @@ static int count_sync(int fd)
     return syncs_left-- == 0 ? -1 : 0;
 }
 
-static void stop(void)
+static void stop_fixture(void)
 {
     metadata_close(md);
     md = NULL;
@@ -91,7 +91,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    stop();
+    stop_fixture();
     metadata_findings_free(&found);
     found = (struct metadata_findings){0};
     arena_free(arena);
@@ -259,7 +259,7 @@ static void no_byte_or_length_of_one_file_loses_a_change(void **state)
     (void)state;
     create("a");
     create("b");
-    stop();
+    stop_fixture();
     copy_all(root, backup);
     for (size_t i = 0; i < 2; i++) {
         for (size_t at = 0; at <= last_byte(names[i]); at++) {
@@ -283,7 +283,7 @@ static void without_the_copy_no_loss_goes_unnoticed(void **state)
     (void)state;
     create("a");
     last = create("b");
-    stop();
+    stop_fixture();
     lose(METADATA_COPY_FILE);
     for (size_t at = 0; at <= last; at++) {
         flip(SEGMENT, at);
@@ -302,7 +302,7 @@ static void two_damaged_files_complete_each_other(void **state)
 
     (void)state;
     create("b");
-    stop();
+    stop_fixture();
     flip(SEGMENT, first);
     flip(METADATA_COPY_FILE, last_byte(METADATA_COPY_FILE));
     expect_start(2, false);
@@ -312,11 +312,11 @@ static void two_damaged_files_complete_each_other(void **state)
 static void an_outdated_copy_proves_nothing(void **state)
 {
     (void)state;
-    stop();
+    stop_fixture();
     copy_all(root, backup);
     expect_start(0, false);
     create("a");
-    stop();
+    stop_fixture();
     copy_file(backup, root, METADATA_COPY_FILE);
     assert_int_equal(examine(NULL), METADATA_INTACT);
     lose(SEGMENT);
@@ -336,11 +336,11 @@ static void the_copy_of_another_history_is_ignored(void **state)
     create("a");
     create("b");
     create("c");
-    stop();
+    stop_fixture();
     assert_int_equal(rename(path_in(root, METADATA_COPY_FILE), path_in(root, "longer")), 0);
     copy_all(backup, root);
     expect_start(0, false);
-    stop();
+    stop_fixture();
     assert_int_equal(rename(path_in(root, "longer"), path_in(root, METADATA_COPY_FILE)), 0);
     expect_start(0, false);
 }
@@ -352,7 +352,7 @@ static void a_backup_fills_only_the_gaps_that_it_covers(void **state)
     (void)state;
     copy_all(root, backup);
     recent = create("b");
-    stop();
+    stop_fixture();
     lose(METADATA_COPY_FILE);
     flip(SEGMENT, old);
     flip(SEGMENT, recent);
@@ -382,7 +382,7 @@ static void an_accepted_loss_keeps_the_later_changes(void **state)
     lost[3] = grant_and_withdraw();
     grant_and_withdraw();
     set_retention("again", "7");
-    stop();
+    stop_fixture();
     lose(METADATA_COPY_FILE);
     for (size_t i = 0; i < 4; i++)
         flip(SEGMENT, lost[i]);
@@ -406,10 +406,10 @@ static void folders_bring_topics_back(void **state)
     create("a");
     make_folder("a", "a-0");
     delete_topic("a");
-    stop();
+    stop_fixture();
     assert_int_equal(run_repair((struct metadata_repair){.execute = true, .adopts_folders = true}), PST_OK);
     expect_start(1, false);
-    stop();
+    stop_fixture();
     lose(METADATA_COPY_FILE);
     temp_dir_remove(strdup(path_in(root, METADATA_DIR_NAME)));
     assert_int_equal(run_repair(accepting), PST_OK);
@@ -424,7 +424,7 @@ static void an_interrupted_repair_can_be_repeated(void **state)
         for (int step = 0; was_interrupted; step++) {
             create("a");
             create("b");
-            stop();
+            stop_fixture();
             flip(SEGMENT, last_byte(SEGMENT));
             if (has_loss)
                 lose(METADATA_COPY_FILE);

@@ -278,7 +278,7 @@ static int setup_short_of_memory(void **state)
     return setup(state);
 }
 
-static void stop(void)
+static void stop_fixture(void)
 {
     if (net.loop == NULL)
         return;
@@ -296,7 +296,7 @@ static void stop(void)
 static int teardown(void **state)
 {
     (void)state;
-    stop();
+    stop_fixture();
     return 0;
 }
 
@@ -1252,7 +1252,7 @@ static void stopping_ends_everything_in_progress(void **state)
     request_file(fds[3], false, 0, 2000000);
     wait_until(&seen.waits, 1);
     wait_until(&seen.frames, 2);
-    stop();
+    stop_fixture();
     assert_int_equal(seen.closes, 5);
     assert_int_equal(seen.released, 2);
     for (unsigned i = 0; i < 5; i++)

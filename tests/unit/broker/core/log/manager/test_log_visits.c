@@ -100,7 +100,7 @@ static int start(void **state)
     return 0;
 }
 
-static int stop(void **state)
+static int stop_fixture(void **state)
 {
     (void)state;
     assert_int_equal(log_manager_close(manager), PST_OK);
@@ -346,7 +346,7 @@ static void the_scrub_lists_the_logs_once_for_several_steps(void **state)
     assert_in_range(manager->visit_count - before, LOG_COUNT, 4 * LOG_COUNT);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop_fixture)
 
 int main(void)
 {

@@ -74,7 +74,7 @@ static int start(void **state)
     return 0;
 }
 
-static int stop(void **state)
+static int stop_fixture(void **state)
 {
     (void)state;
     image_change_end(&change);
@@ -159,7 +159,7 @@ static void only_the_delay_topics_before_a_changed_topic_are_visited(void **stat
     expect_visits("a", "111000");
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop_fixture)
 
 int main(void)
 {
