@@ -44,7 +44,8 @@ say     = $(if $(V),@:,@printf '  %-6s %s\n' $(1) $@)
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla \
             -Wno-missing-field-initializers $(if $(WERROR),-Werror)
-HARDEN   := -D_FORTIFY_SOURCE=2 -fstack-protector-strong
+# Some distributions' compilers define _FORTIFY_SOURCE themselves.
+HARDEN   := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
 MODE_release := -O2 -g $(HARDEN)
 MODE_debug   := -Og -g3 -DXXH_NO_INLINE_HINTS=1 # xxhash.h cannot be inlined with -Og
 MODE_asan    := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
@@ -263,6 +264,8 @@ $(BUILD)/tests/integration/library/test_client_mock $(filter $(BUILD)/tests/inte
 # Optimizing a test takes longer than running it, except for the crash simulations.
 UNOPTIMIZED_SRC := $(filter-out tests/sim/test_%,$(UNIT_SRC)) $(if $(FUZZ_MAIN),$(FUZZ_SRC))
 $(call objects,$(UNOPTIMIZED_SRC)): private ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
+# cmocka 2 deprecates assert_in_range, but cmocka 1 lacks its successors. Version 2.0.1 knows only this spelling of the macro.
+$(BUILD)/tests/%.o: private ALL_CFLAGS += -DCMOCKA_DISABLE_DEPRECTATION_WARNINGS
 # Each of hundreds of programs would have its own copy of the debug information. CONFIG=debug and the sanitizers keep it.
 ifeq ($(CONFIG),release)
 FAST_LINKER := $(if $(LDFLAGS),,$(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=mold))
