@@ -60,7 +60,7 @@ def groups_are_reset_and_deleted() -> None:
     assert "moved Empty share group" in " ".join(penstock("groups list").split())
     penstock("groups reset-offsets moved --all-topics --shift-by 7 --execute")
     assert described("moved") == {"group": "moved", "type": "share", "state": "Empty", "topic": "moved", "partition": 0,
-                                  "start": 7, "end": 10, "lag": 3, "members": 0, "total_lag": 3, "total_lag_exact": True,
+                                  "start": 7, "end": 10, "lag": 3, "missed": 0, "members": 0, "total_lag": 3, "total_lag_exact": True,
                                   "dead_letter_topic": None, "dead_letters": 0}
     assert "whole topics" in penstock("groups delete-offsets moved -t moved:0", status=2)
     penstock("groups delete-offsets moved -t moved")
