@@ -16,8 +16,9 @@ def only_a_change_is_written() -> None:
         harm()
         wait_for(lambda: path.exists() and "t 0 1\n" in path.read_text(), "the checkpoint")
     with open(path) as old:
-        os.utime(path, (1, 1))
-        wait_for(lambda: path.stat().st_mtime > 1, "a new file time")
+        for wrong in 1, 2 ** 31 - 1:
+            os.utime(path, (wrong, wrong))
+            wait_for(lambda wrong=wrong: path.stat().st_mtime != wrong, "a new file time")
         assert os.fstat(old.fileno()).st_nlink == 1, "the file was replaced"
     broker.stop()
 

@@ -391,7 +391,7 @@ static bool touch_if_unchanged(const struct file_ops *files, const char *dir_pat
         is_same = file_read_exactly(fd, part, length, (off_t)at) == PST_OK &&
                   memcmp(part, text.at + at, length) == 0;
     }
-    if (is_same && info.st_mtime < time(NULL) - TOUCH_SECONDS)
+    if (is_same && llabs(time(NULL) - info.st_mtime) > TOUCH_SECONDS) /* the clock may go back */
         is_same = futimens(fd, NULL) == 0;
     files->close(fd);
     return is_same;
