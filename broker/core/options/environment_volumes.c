@@ -5,6 +5,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #ifndef STATX_ATTR_MOUNT_ROOT
 #define STATX_ATTR_MOUNT_ROOT 0x2000 /* musl 1.2.5 lacks it */
@@ -138,6 +139,14 @@ static void warn_of_unused_data(struct environment *environment, const char *dir
                    environment->options->log_dirs);
 }
 
+/* A path such as /kafka is also a usual place for certificates and settings. */
+static bool is_read_only_extra(const struct volume *volume)
+{
+    struct statvfs info;
+
+    return volume->data == NULL && statvfs(volume->mount, &info) == 0 && (info.f_flag & ST_RDONLY) != 0;
+}
+
 static void report_volumes(struct environment *environment, const char *own, const struct volume *found)
 {
     struct broker_options *options = environment->options;
@@ -146,7 +155,8 @@ static void report_volumes(struct environment *environment, const char *own, con
     warn_of_unused_data(environment, own);
     for (size_t i = 0; i < VOLUME_COUNT; i++) {
         warn_of_unused_data(environment, found[i].mount);
-        if (!found[i].is_mounted || is_folder_used(environment, found[i].mount, true))
+        if (!found[i].is_mounted || is_read_only_extra(&found[i]) ||
+            is_folder_used(environment, found[i].mount, true))
             continue;
         buf_printf(environment->messages, "warning: " UNUSED_VOLUME_FORMAT "\n", volumes[i].mount,
                    options->log_dirs);

@@ -76,6 +76,8 @@ def any_user_keeps_data_on_the_volumes_of_other_images():
     for variables in {}, {"KAFKA_LOG_DIRS": "/kafka/logs"}:
         out = image.run(START + "start\nstop", ["/kafka"], **variables)
         assert ("the volume at /kafka is not used" in out) == (not variables), out
+    out = image.run("mount -o remount,bind,ro $ROOT/kafka\n$run penstockd --environment --check-config 2>&1", ["/kafka"])
+    assert "the data directory is" in out and "is not used" not in out, out
     out = image.run("$run penstockd --environment --check-config 2>&1", KAFKA_LOG_DIRS="/var/lib/kafka/data")
     assert "/var/lib/kafka/data is not on a volume" in out, out
 
