@@ -329,7 +329,8 @@ static void open_missing_logs(struct replica_manager *replicas, const struct met
                                     .directory = assigned_directory(replicas, topic->partitions[i]),
                                     .is_new = new,
                                     .is_only_replica = topic->partitions[i]->replica_count == 1,
-                                    .has_existed = !replicas->serving};
+                                    .has_existed = !replicas->serving,
+                                    .may_be_elsewhere = topic->partitions[i]->directories == NULL};
         if (!new &&may_be_offline(replicas, next))
             LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"a log directory is offline\"",
                       STR_FORMAT(name), i);

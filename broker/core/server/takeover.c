@@ -2,10 +2,12 @@
 
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/text_file.h"
-#include "broker/core/metadata/image/record_versions.h"
+#include "broker/core/metadata/image/record.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/server/metadata_home.h"
+
+#include "msg/register_broker_record.h"
 
 #include <stdlib.h>
 
@@ -27,7 +29,22 @@ static bool refuse_zookeeper_data(const char *dir, const struct meta_properties 
     return true;
 }
 
-/* The first releases of Penstock left no second copy of the metadata, but their registration shows them. */
+/* An upgrade of Kafka leaves metadata.version as it was, so only the registration shows which program ran
+ * last. Penstock's names a high level, and that of a Kafka before 3.3 names none. */
+static bool is_old_kafka(const struct metadata_broker *broker)
+{
+    struct arena *arena = arena_new(SIZE_MAX);
+    const struct register_broker_record *record =
+        arena == NULL ? NULL : record_read(broker->record, &register_broker_record_schema, arena);
+    bool is_old = record != NULL;
+
+    for (int32_t i = 0; is_old && i < record->features_count; i++)
+        if (str_equal_text(record->features[i].name, "metadata.version"))
+            is_old = record->features[i].max_supported_version < TAKEOVER_LEVEL_MIN;
+    arena_free(arena);
+    return is_old;
+}
+
 static bool refuse_old_metadata(const char *dir, const struct meta_properties *meta, struct buf *messages)
 {
     const struct metadata_settings settings = {.clock = &real_clock,
@@ -49,15 +66,14 @@ static bool refuse_old_metadata(const char *dir, const struct meta_properties *m
     }
     level = metadata_feature_level(image, STR_LITERAL("metadata.version"));
     broker = metadata_broker_find(image, meta->node_id);
-    is_refused = level > 0 && level < TAKEOVER_LEVEL_MIN && broker != NULL &&
-                 !is_too_new_registration(image, broker->record);
+    is_refused = level < TAKEOVER_LEVEL_MIN && broker != NULL && is_old_kafka(broker);
     metadata_release(image);
     if (is_refused)
         buf_printf(messages,
-                   "error: %s has metadata.version %d, and a Kafka before 3.5 could not use it after "
-                   "Penstock. Nothing was changed. Start Kafka 3.5 or later on it and run `kafka-features.sh "
-                   "upgrade --metadata 3.5` first, or mirror its topics: see penstock mirror --help\n",
-                   dir, level);
+                   "error: %s belongs to a Kafka before 3.5, which could not use it after Penstock. Nothing "
+                   "was changed. Upgrade Kafka to 3.5 or later first, or mirror its topics: see penstock "
+                   "mirror --help\n",
+                   dir);
     return is_refused;
 }
 

@@ -113,6 +113,21 @@ static void forecast_partition(struct start_forecast *forecast, const struct dat
                       forecast->total);
 }
 
+/* The metadata of Kafka before 3.7 names no directories, so there only a checkpoint shows where a folder was.
+ */
+static bool was_in_named_dir(const struct recover_dirs *dirs, const struct metadata_topic *topic,
+                             int32_t index, const struct uuid *dir_id)
+{
+    struct checkpointed_name listed = {.highest_offset = -1};
+
+    if (!uuid_is_zero(dir_id))
+        return recover_dir_of_id(dirs, dir_id) != NULL;
+    for (unsigned i = 0; i < dirs->count; i++)
+        checkpointed_name_add(&listed, dirs->at[i].checkpoints[DATA_HIGH_WATERMARK],
+                              metadata_topic_name(topic), index, &topic->id);
+    return !checkpointed_name_is_new(&listed, true);
+}
+
 /* The command line need not name all directories, so only a named one can prove that a folder is lost. */
 static bool forecast_lost_folders(void *arg, const struct metadata_topic *topic)
 {
@@ -124,7 +139,7 @@ static bool forecast_lost_folders(void *arg, const struct metadata_topic *topic)
         char name[2 * NAME_MAX];
 
         snprintf(name, sizeof name, "%s-%d", topic->name, i);
-        if (recover_dir_of_id(dirs, &id) != NULL && recover_dir_with(dirs, name) == NULL &&
+        if (was_in_named_dir(dirs, topic, i, &id) && recover_dir_with(dirs, name) == NULL &&
             !recover_was_never_created(forecast->recover, topic, i, &id)) {
             print_forecast(forecast, name, STR_LITERAL("start empty, because its folder is missing\n"),
                            str_null(), 0);

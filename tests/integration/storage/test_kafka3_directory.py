@@ -1,10 +1,12 @@
 """A directory of Kafka 3 stays readable for that release, or is refused untouched. cluster/scenarios/test_kafka3_and_back.py runs Kafka itself."""
+import shutil
+import subprocess
 from pathlib import Path
 
 from tests.harness import kafka_data
 from tests.harness.admin import create
 from tests.harness.batches import CONTROL, batch, split_batches
-from tests.harness.penstock import TMP, Broker, run
+from tests.harness.penstock import BUILD, TMP, Broker, run
 
 # The highest version of each type of record in Kafka 3.6, if it is not 0.
 VERSIONS_OF_3_6 = {0: 2, 17: 1}
@@ -66,8 +68,31 @@ def a_directory_of_zookeeper_mode_is_refused() -> None:
     assert_refused_untouched(broker, "ZooKeeper")
 
 
-def an_older_level_is_refused() -> None:
-    assert_refused_untouched(Broker("3.4"), "metadata.version 8")
+def an_older_kafka_is_refused() -> None:
+    for release in "3.2", "3.4":
+        assert_refused_untouched(Broker(release), "a Kafka before 3.5")
+
+
+def an_old_level_under_a_newer_kafka_is_served() -> None:
+    broker = Broker("3.4-under-3.9")
+    for _ in range(2):
+        assert broker.start().client().read_all("events") == [b"from Kafka"]
+        broker.stop()
+        Path(broker.dir, "metadata.copy").unlink()
+
+
+def a_missing_folder_is_reported_although_the_metadata_names_no_directory() -> None:
+    first, second = TMP + "/3.6", TMP + "/second"
+    broker = Broker("3.6", ["log.dirs=%s,%s" % (first, second)]).start()
+    create(broker.client(), "far")
+    assert broker.client().produce("far", batch([b"one"])) == (0, 0)
+    broker.stop()
+    shutil.rmtree(second + "/far-0")
+    forecast = subprocess.run([BUILD + "/penstock", "recover", "--dry-run", first, second], capture_output=True, text=True)
+    assert forecast.returncode == 1 and "far-0: start empty" in forecast.stdout, forecast
+    broker = Broker("3.6").start()
+    broker.stop()
+    assert " partition.lost topic=far " in broker.text()
 
 
 def a_directory_that_an_earlier_release_has_used_is_served_and_repaired() -> None:
@@ -80,5 +105,7 @@ def a_directory_that_an_earlier_release_has_used_is_served_and_repaired() -> Non
         assert not too_new_records(broker)
 
 
-run(the_log_and_the_snapshots_keep_their_versions, another_spelling_of_the_cluster_id_causes_no_warning, an_upgrade_of_the_features_allows_newer_records,
-    a_directory_of_zookeeper_mode_is_refused, an_older_level_is_refused, a_directory_that_an_earlier_release_has_used_is_served_and_repaired)
+run(the_log_and_the_snapshots_keep_their_versions, another_spelling_of_the_cluster_id_causes_no_warning,
+    a_missing_folder_is_reported_although_the_metadata_names_no_directory, an_upgrade_of_the_features_allows_newer_records,
+    a_directory_of_zookeeper_mode_is_refused, an_older_kafka_is_refused, an_old_level_under_a_newer_kafka_is_served,
+    a_directory_that_an_earlier_release_has_used_is_served_and_repaired)

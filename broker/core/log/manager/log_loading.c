@@ -638,6 +638,8 @@ static void judge_missing_folder(struct log_manager *manager, struct load_job *j
     const struct log_identity *id = &job->identity;
     struct checkpointed_name listed = {.highest_offset = -1};
     char name[LOG_NAME_BYTES_MAX];
+    bool has_all_checkpoints =
+        log_manager_had_checkpoints(manager) && (manager->env.replicated || !job->wanted->may_be_elsewhere);
     bool was_marked = manager->late_deletions != NULL &&
                       hashmap_get(manager->late_deletions, log_name(id->topic, id->partition, name)) != NULL;
 
@@ -647,7 +649,7 @@ static void judge_missing_folder(struct log_manager *manager, struct load_job *j
         checkpointed_name_add(&listed, dir->start_offsets, id->topic, id->partition, &job->known.topic_id);
     }
     if (job->wanted->has_existed && !was_marked)
-        job->if_missing = checkpointed_name_is_new(&listed, log_manager_had_checkpoints(manager)) &&
+        job->if_missing = checkpointed_name_is_new(&listed, has_all_checkpoints) &&
                                   !is_absent_dir(manager, &job->known.directory)
                               ? LOG_FOLDER_UNLISTED
                               : LOG_FOLDER_LOST;

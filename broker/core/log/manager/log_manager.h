@@ -145,6 +145,8 @@ struct log_wanted {
     bool is_new; /* the replica has just been assigned to this broker, so no folder has its records */
     bool is_only_replica;
     bool has_existed; /* before this start, so a missing folder is a loss */
+    /* The metadata is too old to name directories, so the log may be on a disk that log.dirs leaves out. */
+    bool may_be_elsewhere;
     /* out */
     enum pst_status status;
     char *text; /* malloc'ed or NULL */
