@@ -80,7 +80,7 @@ class Applications:
         """A producer creates its topic with the broker's defaults, and a worker repeats the creation of its queue."""
         missing = [name for name, topic in TOPICS.items() if topic.is_written and name in self.deleted]
         ask(self.site.client(), "Metadata", 9, {"topics": [{"name": name} for name in missing], "allowAutoTopicCreation": True})
-        if not self.site.is_kafka and QUEUE not in self.site.leaders():
+        if QUEUE in self.deleted and QUEUE not in self.site.leaders():
             self.site.node.ask("PUT", "/queues/" + QUEUE, QUEUES[QUEUE])
 
     # ---- transactions ----

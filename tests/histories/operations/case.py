@@ -106,7 +106,7 @@ class Case:
 
     def let_applications_work(self) -> None:
         """The applications work in the operator's thread, so nothing else changes the expectation meanwhile."""
-        if not self.are_applications_running or not (self.site.is_kafka or self.site.node.is_serving()):
+        if not self.are_applications_running or not self.site.node.is_serving():
             return
         try:
             if "creating" in self.conditions:
@@ -114,7 +114,7 @@ class Case:
             if self.conditions & {"busy", "creating"}:
                 self.apps.write_everywhere()
                 self.apps.commit("billing", "plain", "synced")
-                if not self.site.is_kafka and self.site.node.ask("GET", "/queues/" + QUEUE)[1].get("complete"):
+                if self.site.node.ask("GET", "/queues/" + QUEUE)[1].get("complete"):
                     self.apps.send_jobs(DUE)
             if "transaction" in self.conditions:
                 self.apps.end_transaction()

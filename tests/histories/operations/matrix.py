@@ -1,6 +1,7 @@
 """The operations with what each may change, and the cases that combine them with the conditions."""
 import itertools
 import random
+import re
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
@@ -22,18 +23,21 @@ ABORTED_RECORDS = r"missing: \S+ with read_uncommitted"
 RECREATED = (r"(setting|probe): (plain|compacted|tiered|debits) ",)
 RETRY_IS_DUE = ("queue: reports count (delayed is 0|due is 2), and not 1",)
 LEFT_BEHIND = (r"(topic|queue|scheduled): (%s)\b.* is absent," % "|".join(switches.NOT_MIRRORED),)
-KEPT_DEFAULTS = ("status: default_missing", r"setting: \S+ (cleanup\.policy|retention\.ms|delete\.retention\.ms|min\.compaction\.lag\.ms) ")
+KEPT_DEFAULTS = r"setting: \S+ (cleanup\.policy|retention\.ms|delete\.retention\.ms|min\.compaction\.lag\.ms) "
+# The end of a reassignment removes the topics' throttles.
+REPLICATED = (r"setting: \S+ (min\.insync\.replicas is 2|\S+\.throttled\.replicas is absent),", r"queue: \w+ rules replicas is 3,")
 
 OPERATIONS = {
     "restart": Operation(restarts.restart, (), STOPS),
     "crash": Operation(restarts.crash, (), ("mailing",)),
     "upgrade": Operation(restarts.upgrade),
     "downgrade": Operation(restarts.downgrade, then="upgrade"),
-    "remove-defaults": Operation(restarts.remove_defaults, KEPT_DEFAULTS),
+    "remove-defaults": Operation(restarts.remove_defaults, (KEPT_DEFAULTS, "status: default_missing"), then="confirm-defaults"),
+    "confirm-defaults": Operation(restarts.confirm_defaults, (KEPT_DEFAULTS,)),
     "restore": Operation(restarts.restore, (), ("slow-backup", "mailing")),
     "restore-stopped": Operation(restarts.restore_stopped, (), ("clone", "slow-backup")),
     "restore-earlier": Operation(restarts.restore_earlier),
-    "recover": Operation(restarts.recover, ("status: set_aside",)),
+    "recover": Operation(restarts.recover),
     "repair": Operation(restarts.repair),
     "undelete": Operation(deletions.undelete, (ABORTED_RECORDS,), DELETES),
     "undelete-queues": Operation(deletions.undelete_queues, RETRY_IS_DUE, DELETES),
@@ -51,7 +55,7 @@ OPERATIONS = {
     "wait": Operation(deletions.wait_a_period),
     "switch": Operation(switches.switch, LEFT_BEHIND),
     "fail-over": Operation(switches.fail_over, LEFT_BEHIND),
-    "promote": Operation(with_java.promote, (r"setting: \S+ min\.insync\.replicas is 2,", r"queue: \w+ rules replicas is 3,")),
+    "promote": Operation(with_java.promote, REPLICATED),
     "replace-node": Operation(with_java.replace_node),
     "kafka": Operation(with_java.visit_kafka, ("topic: tiered is absent",)),
 }
@@ -59,7 +63,8 @@ WITHOUT_JAVA = [name for name, operation in OPERATIONS.items() if operation.appl
 JAVA_CASES = ["promote,replace-node+busy+transaction", "restore,promote,replace-node,replace-node+twice+interrupted", "kafka,kafka+transaction",
               "restore,undelete,kafka+busy"]
 CI_CASES = ["switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+transaction", "restore,fail-over+transaction",
-            "restore-stopped,recover+interrupted", "restart,repair,restore-stopped,remove-defaults+twice", "restore-earlier,restore-earlier",
+            "restore-stopped,recover+interrupted", "restart,repair,restore-stopped,remove-defaults,confirm-defaults+twice",
+            "restore-earlier,restore-earlier",
             "restore-stopped+clone", "undelete+transaction", "undelete-queues,undelete-linked", "undelete-queues+creating", "merge", "erase",
             "purge,delete-idle-groups", "start-compacting,delete-keys,wait", "delete-records,shorten-retention,recreate,wait",
             "recreate,erase-at-once+slow-backup"]
@@ -78,9 +83,9 @@ class Plan(NamedTuple):
         return "wait" in self.operations or "disk-image" in self.conditions
 
     def is_possible(self) -> bool:
-        """The first round must not have expired, lost a topic or stayed with the other installation before it is restored."""
-        before = ",".join(self.operations).rpartition("restore-earlier")
-        return not before[1] or not (self.has_short_period or any(word in before[0] for word in ("erase", "switch", "fail-over")))
+        """Some operations need earlier rounds. Those must not have expired, lost a topic or stayed with the other installation."""
+        has_expired = self.has_short_period and re.search("undelete|merge|erase|restore-earlier", str(self))
+        return not (has_expired or re.search("(erase|switch|fail-over).*restore-earlier", str(self)))
 
 
 def parse(text: str) -> Plan:
@@ -92,8 +97,8 @@ def parse(text: str) -> Plan:
 
 
 def plan_of(names: tuple[str, ...], conditions: tuple[str, ...] = ()) -> Plan:
-    """An upgrade follows a downgrade at once, so that no operation tests the previous release. The wait comes last."""
-    steps = [step for name in names for step in ([name, "upgrade"] if OPERATIONS[name].then == "upgrade" else [name])]
+    """Adds the operations that must follow. A wait comes last, and any other one at once."""
+    steps = [step for name in names for step in ([name] if OPERATIONS[name].then in ("", "wait") else [name, OPERATIONS[name].then])]
     waits = any(OPERATIONS[name].then == "wait" for name in names) and steps[-1] != "wait"
     return Plan((*steps, *["wait"] * waits), conditions)
 

@@ -3,6 +3,7 @@ import copy
 import json
 import os
 import re
+import shlex
 import shutil
 import time
 from pathlib import Path
@@ -85,6 +86,13 @@ def remove_defaults(case: Case) -> None:
         case.site.await_backup()
 
 
+def confirm_defaults(case: Case) -> None:
+    """The status names the defaults that the broker has kept, and the commands that give them up."""
+    for line in re.findall(r" is not set, but .*?`penstock (.*?)`", case.execute(["cluster", "status"]).text):
+        case.must(*shlex.split(line))
+    case.expected.facts.pop("status default_missing", None)
+
+
 def replace_disk(case: Case, *flags: str) -> None:
     """If the command asks which history to take, the operator takes the broker's own."""
     site = case.site
@@ -141,6 +149,8 @@ def damage(case: Case) -> None:
 def recover(case: Case) -> None:
     damage(case)
     case.must("recover", "--from", case.site.url, case.site.node.dir)
+    if replaced := [str(path) for pattern in ("*-stray", "*/*.damaged") for path in Path(case.site.node.dir).glob(pattern)]:
+        assert (result := case.execute(["recover", "--discard", *replaced])).status == 0, result.text
     case.start_node()
 
 
