@@ -4,6 +4,7 @@ import struct
 import zlib
 
 from tests.harness import batches
+from tests.harness.client import Client
 from tests.harness.groups import by_partition, commit_request
 from tests.harness.messages import ask
 from tests.harness.penstock import wait_for
@@ -23,6 +24,14 @@ def new_value(kind: str) -> str:
     return "<%s#%d>" % (kind, next(NUMBERS))
 
 
+def wait_for_producer_id(client: Client) -> tuple[int, int]:
+    """A broker that has just started may first have to ask the controller for ids."""
+    def attempt() -> tuple[int, int, int]:
+        response = ask(client, "InitProducerId", 0, {"transactionalId": None, "transactionTimeoutMs": 60000})
+        return response["errorCode"], response["producerId"], response["producerEpoch"]
+    return patient(attempt, "a producer id")[1:]
+
+
 class Applications:
     def __init__(self, site: Installation) -> None:
         self.site, self.expected = site, Expectation()
@@ -35,7 +44,7 @@ class Applications:
         """Sends one record as an idempotent producer, to the partition of its key. Returns whether it was acknowledged."""
         index = zlib.crc32(key) % len(leaders)
         client, content = self.site.client(leaders[index]), (value, key, (("tag", tag),))
-        data = batches.batch_of([batches.Sent(value, content[2], key)], producer=(*client.init_producer_id(), 0))
+        data = batches.batch_of([batches.Sent(value, content[2], key)], producer=(*wait_for_producer_id(client), 0))
         error, offset = client.produce(topic, data, index)
         sent = Sent(content, NO_OFFSET, IN_DOUBT if error else ACKNOWLEDGED)
         if topic != "delayed":

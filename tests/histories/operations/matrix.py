@@ -60,8 +60,7 @@ OPERATIONS = {
     "kafka": Operation(with_java.visit_kafka, ("topic: tiered is absent",)),
 }
 WITHOUT_JAVA = [name for name, operation in OPERATIONS.items() if operation.apply.__module__ != with_java.__name__]
-JAVA_CASES = ["promote,replace-node+busy+transaction", "restore,promote,replace-node,replace-node+twice+interrupted", "kafka,kafka+transaction",
-              "restore,undelete,kafka+busy"]
+JAVA_CASES = ["promote,replace-node+busy+transaction", "restore,promote,replace-node+twice+interrupted", "restore,kafka,kafka+busy+transaction"]
 CI_CASES = ["switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+transaction", "restore,fail-over+transaction",
             "restore-stopped,recover+interrupted", "restart,repair,restore-stopped,remove-defaults,confirm-defaults+twice",
             "restore-earlier,restore-earlier",

@@ -9,6 +9,7 @@ from tests.clients.kafka import Kafka
 from tests.cluster.combined import controller_settings
 from tests.cluster.nodes import eventually
 from tests.harness.client import kafka_responds
+from tests.harness.messages import ask
 from tests.histories.operations.case import Case
 from tests.histories.operations.installation import COMMON, Node
 
@@ -60,15 +61,23 @@ def replace_node(case: Case) -> None:
     case.must("partitions", "elect", "--execute")
 
 
-def visit_kafka(case: Case) -> None:
-    """Kafka must show the same picture, and takes more records. As the manual says, it cannot have the tiered topic."""
-    install_java()
-    site, node = case.site, case.site.node
+def prepare_for_kafka(case: Case) -> None:
+    """As the manual says, Kafka cannot read the tiered topic, and needs share.version 2 for dead letters."""
     case.stop_applications()
     case.await_records()
-    if "tiered" in site.leaders():
-        assert site.client().delete_topic("tiered") == 0
-    case.expected.remove_topic("tiered")
+    if "tiered" in case.site.leaders():
+        client, update = case.site.client(), {"feature": "share.version", "maxVersionLevel": 2, "upgradeType": 1}
+        assert client.delete_topic("tiered") == 0
+        case.expected.remove_topic("tiered")
+        assert (response := ask(client, "UpdateFeatures", 2, {"timeoutMs": 60000, "featureUpdates": [update]}))["errorCode"] == 0, response
+        case.site.node.wait_for_event(" configs.copied ")
+
+
+def visit_kafka(case: Case) -> None:
+    """Kafka must show the same picture. It takes more records, and leaves a transaction open."""
+    site, node = case.site, case.site.node
+    install_java()
+    prepare_for_kafka(case)
     node.stop()
     kafka = Kafka(str(site.folder / "kafka"), [*COMMON, "errors.deadletterqueue.topic.name.prefix=", *PATIENT], data=node.dir)
     kafka.port, listeners = node.port, "PLAINTEXT://%s,SASL_PLAINTEXT://127.0.0.1:%d" % (site.address, node.login_port)
