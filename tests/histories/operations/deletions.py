@@ -76,6 +76,7 @@ def undelete_linked(case: Case) -> None:
     case.apps.deleted.add("filtered")
     case.await_records()
     undelete_all(case, LINKED)
+    case.are_applications_running = False  # until the next picture shows which links are back
 
 
 def merge(case: Case) -> None:

@@ -82,9 +82,12 @@ class Plan(NamedTuple):
         return "wait" in self.operations or "disk-image" in self.conditions
 
     def is_possible(self) -> bool:
-        """Some operations need earlier rounds. Those must not have expired, lost a topic or stayed with the other installation."""
+        """Some operations need earlier rounds. Those must not have expired, lost a topic or stayed with the other installation.
+
+        The way back refuses a topic that was deleted since the switch."""
         has_expired = self.has_short_period and re.search("undelete|merge|erase|restore-earlier", str(self))
-        return not (has_expired or re.search("(erase|switch|fail-over).*restore-earlier", str(self)))
+        has_diverged = re.search("switch.*(undelete|merge|recreate|erase).*(switch|fail-over)", str(self))
+        return not (has_expired or has_diverged or re.search("(erase|switch|fail-over).*restore-earlier", str(self)))
 
 
 def parse(text: str) -> Plan:
