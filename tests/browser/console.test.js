@@ -364,6 +364,7 @@ test('dismiss the losses that were shown, and no later one', () =>
     await answer(page, 'losses', { losses: [loss], digest: 'seen', complete: true });
     await page.reload();
     assert.match(await row(page, 'orders-2').innerText(), /100 to 149/);
+    await page.getByText("kafka-go's Reader and kafka-python 2.0").waitFor();
     assert.deepEqual(await findBarriers(page), []);
     await button(page, 'Resume updates').click();
     await button(page, 'Dismiss').click();

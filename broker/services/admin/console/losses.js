@@ -22,6 +22,9 @@ const COLUMNS = [
 /** @param {Api['Loss']} loss */
 const keyOf = (loss) => [loss.node, loss.dir, loss.topic, loss.partition, loss.cause, loss.first_offset].join(' ');
 
+/** @param {Api['Loss']} loss */
+const mayHaveLeftGap = (loss) => loss.cause === 'end_missing' || loss.cause === 'folder_missing';
+
 /** The dialog keeps the list that was shown when it opened, so that it dismisses no loss that a later poll brings. */
 export function Losses() {
   const polled = usePolled('losses');
@@ -37,6 +40,9 @@ export function Losses() {
     ${found.losses.length > 0 && html`<section>
       <h2>Lost records</h2>
       <p class="note bad">These records are gone from their partitions. Write them again if you can, and then dismiss this report.</p>
+      ${found.losses.some(mayHaveLeftGap) && html`<p class="note">
+        After a crash, later offsets may be lost too. New records follow after a gap. kafka-go's Reader and kafka-python 2.0 return the gap's marker as a record.
+      </p>`}
       ${mayDismiss && html`<div class="tools"><button type="button" onClick=${() => open(found)}>Dismiss</button></div>`}
       <${Table} caption="Lost records" columns=${COLUMNS} rows=${found.losses} id=${keyOf} />
     </section>`}`;
