@@ -193,6 +193,8 @@ enum pst_status log_upgrade_gap_markers(struct log *log)
         if (batch.last_offset == offset && (batch.attributes & RECORD_BATCH_CONTROL) != 0 &&
             batch.record_count == 1 && !segment->incomplete)
             status = upgrade_gap_marker(segment, position);
+        if (batch.last_offset < offset) /* a gap can be too wide to step through */
+            offset = log_end_of_segment(log, log_segment_index(log, offset)) - 1;
     }
     if (status != PST_OK)
         LOG_WARN("log.marker.outdated", "path=%s reason=\"%s\"", log->path, pst_status_text(status));

@@ -237,6 +237,11 @@ def kafka_skips_the_markers_among_the_transactions() -> None:
         assert versions() == [b"\x40\0"] * 2
     assert len(losses(broker)) == 2 and " log.damaged " not in broker.text()
     subprocess.run([os.path.join(BUILD, "penstock"), "dump", "--verify", broker.dir], check=True, capture_output=True)
+    Path(broker.dir, "replication-offset-checkpoint").write_text("0\n1\n__transaction_state 0 %d\n" % 2**60)
+    broker.start()
+    wait_for(lambda: broker.has_logged("log.end.missing"), "the gap")
+    broker.stop()
+    broker.start().kill()  # the search for markers does not step through the gap
 
 
 def an_interrupted_creation_is_no_loss() -> None:
@@ -255,7 +260,39 @@ def an_interrupted_creation_is_no_loss() -> None:
         broker.kill()
 
 
-run(a_group_inside_a_gap_stays_in_range_until_a_later_record_expires, kafka_skips_the_markers_among_the_transactions, an_interrupted_creation_is_no_loss,
+def a_lost_folder_is_reported_although_a_start_could_not_open_its_log() -> None:
+    """That start writes new checkpoints, and a partition that they omit would pass for an interrupted creation."""
+    for case in "restart", "retry", "removed-later", "recreated":
+        broker = filled(case, faults=True)
+        broker.stop()
+        folder = Path(broker.dir, "t-0")
+        if case == "removed-later":
+            broker.fail("open", "t-0/0", "ENOSPC")
+        else:
+            shutil.rmtree(folder)
+            broker.fail("mkdir", "t-0", "ENOSPC")
+        assert broker.start().client().produce("t", RECORD)[0] != 0
+        if case == "recreated":
+            broker.cli("topics", "delete", "t")
+            broker.work()
+            create(broker.client(), "t")
+            broker.restart()
+        elif case == "retry":
+            broker.work()
+        else:
+            broker.stop()
+            broker.work()
+            shutil.rmtree(folder, ignore_errors=True)
+            broker.start()
+        client = broker.client()
+        _, offset = wait_for(lambda: (result := client.produce("t", RECORD))[0] == 0 and result, "the partition")
+        expected = (0, []) if case == "recreated" else (AFTER_GAP, ["t-0 first_offset=0 end_offset=10 cause=folder_missing"])
+        assert (offset, losses(broker)) == expected, case
+        broker.kill()
+
+
+run(a_lost_folder_is_reported_although_a_start_could_not_open_its_log,
+    a_group_inside_a_gap_stays_in_range_until_a_later_record_expires, kafka_skips_the_markers_among_the_transactions, an_interrupted_creation_is_no_loss,
     a_group_gets_every_record_that_is_written_after_a_power_loss, a_checkpoint_is_enough, a_group_that_was_put_beyond_the_end_causes_no_gap,
     a_topic_does_not_inherit_the_offsets_of_a_deleted_one, a_share_group_gets_the_new_records, a_filtered_topic_has_its_source_on_record,
     a_partition_whose_folder_was_deleted_goes_on_above_its_offsets, a_folder_that_is_deleted_under_the_broker_is_created_again,

@@ -84,6 +84,26 @@ static enum pst_status add_line_for_log(const struct checkpoint_write *write, st
     return offset < 0 ? PST_OK : offset_checkpoint_add_entry(lines, line);
 }
 
+/* A log that has failed to open keeps its line, or a lost folder would pass for an interrupted creation. */
+static enum pst_status add_unopened_logs(const struct checkpoint_write *write)
+{
+    struct log_manager *manager = write->manager;
+    const struct offset_checkpoint *found;
+    enum pst_status status = PST_OK;
+    char name[LOG_NAME_BYTES_MAX];
+
+    pthread_mutex_lock(&manager->mutex);
+    found = manager->dirs[write->dir].high_watermarks;
+    for (unsigned i = 0; found != NULL && i < offset_checkpoint_count(found) && status == PST_OK; i++) {
+        struct offset_checkpoint_entry line = offset_checkpoint_entry(found, i);
+
+        if (hashmap_get(manager->unopened, log_name(line.topic, line.partition, name)) != NULL)
+            status = offset_checkpoint_add_entry(write->written->lines, line);
+    }
+    pthread_mutex_unlock(&manager->mutex);
+    return status;
+}
+
 static enum pst_status list_all_offsets(struct checkpoint_write *write)
 {
     enum pst_status status;
@@ -97,6 +117,8 @@ static enum pst_status list_all_offsets(struct checkpoint_write *write)
     for (size_t i = 0; i < write->count && status == PST_OK; i++)
         status = add_line_for_log(write, write->entries[i],
                                   offset_to_checkpoint(write->entries[i]->log, write->kind));
+    if (status == PST_OK && write->kind == CHECKPOINT_HIGH_WATERMARK)
+        status = add_unopened_logs(write);
     if (status != PST_OK) {
         offset_checkpoint_free(write->written->lines);
         write->written->lines = NULL;

@@ -321,6 +321,20 @@ static void measure_step(struct load *load, struct load_job *job)
     }
 }
 
+static void note_unopened(const struct load_job *job, const struct log_opening *opening)
+{
+    struct log_manager *manager = job->manager;
+    struct str name = str_of(strrchr(opening->path, '/') + 1);
+    uintptr_t tag = offset_checkpoint_tag_of(&opening->topic_id);
+
+    pthread_mutex_lock(&manager->mutex);
+    if (job->status == PST_OK || job->status == PST_EXISTS || opening->high_watermark_checkpoint < 0)
+        hashmap_remove(manager->unopened, name);
+    else if (!manager->env.replicated || opening->is_only_replica)
+        (void)!hashmap_put(manager->unopened, name, (void *)tag);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
 /* Nothing else would close a log that the table has no memory for. */
 static void remember_opened_log(struct load_job *job)
 {
@@ -341,6 +355,7 @@ static void open_step(struct load *load, struct load_job *job)
     opening.verified_bytes = &load->verified_bytes;
     job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
                            &job->log, &job->text);
+    note_unopened(job, &opening);
     if (job->status != PST_OK)
         return;
     if (job->name != NULL && !manager->env.replicated)
@@ -476,8 +491,10 @@ static void keep_unopened_entries(struct log_manager *manager, unsigned dir,
         return;
     }
     offset_checkpoint_sort(kept);
+    pthread_mutex_lock(&manager->mutex); /* for add_unopened_logs */
     offset_checkpoint_free(*checkpoint);
     *checkpoint = kept;
+    pthread_mutex_unlock(&manager->mutex);
 }
 
 enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver)
@@ -637,6 +654,7 @@ static void judge_missing_folder(struct log_manager *manager, struct load_job *j
 {
     const struct log_identity *id = &job->identity;
     struct checkpointed_name listed = {.highest_offset = -1};
+    uintptr_t unopened_tag;
     char name[LOG_NAME_BYTES_MAX];
     bool has_all_checkpoints =
         log_manager_had_checkpoints(manager) && (manager->env.replicated || !job->wanted->may_be_elsewhere);
@@ -648,6 +666,13 @@ static void judge_missing_folder(struct log_manager *manager, struct load_job *j
         checkpointed_name_add(&listed, dir->high_watermarks, id->topic, id->partition, &job->known.topic_id);
         checkpointed_name_add(&listed, dir->start_offsets, id->topic, id->partition, &job->known.topic_id);
     }
+    pthread_mutex_lock(&manager->mutex);
+    unopened_tag = (uintptr_t)hashmap_get(manager->unopened, log_name(id->topic, id->partition, name));
+    if (unopened_tag != 0 && unopened_tag == offset_checkpoint_tag_of(&job->known.topic_id))
+        job->if_missing = LOG_FOLDER_LOST;
+    else /* any entry is of a deleted topic */
+        hashmap_remove(manager->unopened, str_of(name));
+    pthread_mutex_unlock(&manager->mutex);
     if (job->wanted->has_existed && !was_marked)
         job->if_missing = checkpointed_name_is_new(&listed, has_all_checkpoints) &&
                                   !is_absent_dir(manager, &job->known.directory)

@@ -57,6 +57,7 @@ void log_manager_free(struct log_manager *manager)
     trash_free(manager->env.trash);
     hashmap_free(manager->logs);
     hashmap_free(manager->late_deletions);
+    hashmap_free(manager->unopened);
     pthread_mutex_destroy(&manager->mutex);
     pthread_cond_destroy(&manager->idle);
     sem_destroy(&manager->creation_news);
@@ -92,8 +93,10 @@ enum pst_status log_manager_new(const struct log_manager_settings *settings, str
     manager->env.arg = manager;
     manager->env.trash = trash_new(manager->env.clock, manager->env.files);
     manager->logs = hashmap_new();
+    manager->unopened = hashmap_new();
     manager->dirs = calloc(settings->dir_count, sizeof *manager->dirs);
-    if (manager->env.trash == NULL || manager->logs == NULL || manager->dirs == NULL)
+    if (manager->env.trash == NULL || manager->logs == NULL || manager->unopened == NULL ||
+        manager->dirs == NULL)
         goto fail;
     status = log_manager_open_dirs(manager, ret_text);
     if (status != PST_OK)

@@ -180,6 +180,9 @@ struct log_manager {
     /* The names of the folders whose deletion this start has finished. A new topic of the same name has
      * waited for that, so it has not lost a folder. May be NULL; only for the thread that opens logs. */
     struct hashmap *late_deletions;
+    /* "topic-N" -> its topic's tag, for checkpointed logs without other replicas that failed to open; mutex
+     */
+    struct hashmap *unopened;
     _Atomic unsigned table_version; /* changes when a log is added, hidden or removed */
     struct busy_logs busy_logs;
     unsigned idle_per_turn; /* see log_visits.h; constant, except in tests */
