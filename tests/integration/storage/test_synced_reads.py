@@ -1,10 +1,11 @@
 """No reader gets a record while its acknowledgement waits for a sync. The unit test test_following has the followers."""
+import contextlib
 import select
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
-from tests.harness.client import fetch_request, fetch_result, produce_request
+from tests.harness.client import Closed, fetch_request, fetch_result, produce_request
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.transactions import Producer, read_committed
@@ -14,12 +15,12 @@ SYNCED = {"flush.messages": "1"}
 LATEST = -1
 
 
-def send_while_syncs_hang(topic, value, acks=-1):
+def send_while_syncs_hang(topic, value, acks=-1, **fields):
     """Returns the producer's connection once the broker has appended the record."""
     producer = broker.client()
     if not broker.order[0]:
         broker.fail("fdatasync", "/%s-0/*.log" % topic, "HOLD")
-    producer.send_request("Produce", 3, produce_request(topic, batch([value]), acks=acks))
+    producer.send_request("Produce", 3, produce_request(topic, batch([value], **fields), acks=acks))
     wait_for(lambda: any(value in path.read_bytes() for path in Path(broker.dir, topic + "-0").glob("*.log")), "the append")
     broker.client().api_versions()  # the only loop has now finished the append
     return producer
@@ -95,7 +96,21 @@ def a_start_syncs_what_a_kill_has_left():
     assert broker.start().client().read_all("killed") == [b"waiting"]
 
 
+def a_schema_from_another_broker_needs_its_own_sync():
+    """Such a batch has its expected offset plus 1 as its base offset. It must be synced, whatever flush.messages is."""
+    create(broker.client(), "_schemas", {"cleanup.policy": "compact"})
+    producers = [send_while_syncs_hang("_schemas", b"change %d" % n, base_offset=n, keys=[b'{"keytype":"NOOP","magic":0}']) for n in (1, 2)]
+    at = broker.order.find(b"HOLD")
+    broker.order[at:at + 4] = b"EIO "  # the sync that hangs succeeds, and the next one fails
+    with contextlib.suppress(Closed):  # a broker stops when its only disk has failed
+        assert producers[1].read_produce(producers[1].receive()[1])[0] != 0
+    broker.kill()
+    broker.work()
+    broker.start()
+
+
 broker = Broker(settings=[*SMALL, "num.network.threads=1", "log.retention.ms=-1"], http=True, faults=True).start()
 run(a_consumer_is_woken_after_the_sync, queues_http_and_filtered_topics_wait_too, a_change_of_the_setting_neither_hides_nor_reveals,
-    a_transaction_ends_with_the_sync_of_its_marker, a_start_syncs_what_a_kill_has_left, a_producer_without_acks_may_leave_at_once)
+    a_transaction_ends_with_the_sync_of_its_marker, a_start_syncs_what_a_kill_has_left, a_producer_without_acks_may_leave_at_once,
+    a_schema_from_another_broker_needs_its_own_sync)
 broker.stop()

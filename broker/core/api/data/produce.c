@@ -121,9 +121,9 @@ static void settle_produced(struct produce *produce, struct partition *partition
     struct pending_ack wanted = pending_ack_of(append);
 
     /* A request with acks=0 waits for the sync too, so that the connection's next request sees the records.
-     */
+     * A checked append may ask for the sync of a batch that is readable already. */
     wanted.replicated &= produce->acks == ACKS_ALL;
-    wanted.until_readable = true;
+    wanted.until_readable = !atomic_load_explicit(&partition->has_append_check, memory_order_relaxed);
     produce_set_outcome(produce->call->arena, partition, append, response);
     free(append->bad);
     if (response->error_code == KAFKA_NONE && pending_ack_must_wait(&wanted)) {
