@@ -6,6 +6,7 @@
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/files/names.h"
 #include "broker/services/backup/bucket_note.h"
+#include "common/os/reserve.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -39,11 +40,12 @@ static bool holds_unfinished_restore(const char *path)
 static bool fits_empty_directory(const char *name)
 {
     static const char *const names[] = {".", "..", ".lock", "lost+found", (META_PROPERTIES_FILE ".tmp")};
+    static const struct reserve reserve = {NULL, NULL, NULL, DATA_DIR_RESERVE};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         if (strcmp(name, names[i]) == 0)
             return true;
-    return false;
+    return text_starts_with(name, reserve.name); /* rm with a wildcard leaves these files */
 }
 
 bool restore_dir_check(const struct restore_dir *dir)

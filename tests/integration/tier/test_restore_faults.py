@@ -3,6 +3,7 @@ import contextlib
 import os
 import shutil
 import signal
+import subprocess
 from pathlib import Path
 
 from tests.harness.admin import create
@@ -119,6 +120,9 @@ def test_an_interrupted_restore_starts_no_broker():
     assert "not empty" in broker.restore(code=1).errors
     assert broker.start().batches("orders") == ORDERS and len(broker.batches("table")) == 1
     broker.kill()
+    subprocess.run("rm -r -- *", shell=True, cwd=broker.dir, check=True)
+    assert os.path.exists(broker.dir + "/.reserve")
+    broker.restore()
 
 
 def test_an_interrupted_promotion_can_end_either_way():
