@@ -2,6 +2,7 @@
 #include "broker/core/log/append.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/write.h"
 
 /* The unprocessed part of a fetch response. */
@@ -224,7 +225,8 @@ static enum pst_status undo_unsealed_gap(struct log *log)
 }
 
 /* Shortens `rest` to the batches that the directory has room for. A leader's own batches come from a client,
- * so none of them may use the reserve. Those of a handover are markers, and may. */
+ * so none of them may use the reserve. Those of a handover are markers, and may. The marker of a gap always
+ * passes, because its log cannot free space before it. */
 static void spare_reserve(struct log *log, struct log_replicated *append, struct received_batches *rest)
 {
     bool is_from_client = append->is_own && append->writer != LOG_WRITER_HANDOVER;
@@ -235,7 +237,7 @@ static void spare_reserve(struct log *log, struct log_replicated *append, struct
         return;
     while (!is_from_client && next_received(&refused, &info) &&
            (append->is_internal || (info.attributes & RECORD_BATCH_CONTROL) != 0)) {
-        if (!log_dir_has_room(log->dir, LOG_CLAIM_INTERNAL)) {
+        if (!log_dir_has_room(log->dir, LOG_CLAIM_INTERNAL) && !log_is_gap_marker(&info)) {
             log_dir_note_no_space(log->dir);
             break;
         }

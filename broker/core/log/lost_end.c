@@ -146,7 +146,9 @@ static enum pst_status append_gap_marker(struct log *log, int64_t offset, bool r
     store_be16(marker + RECORD_BATCH_ATTRIBUTES_AT, RECORD_BATCH_CONTROL);
     store_be32(marker + offsetof(struct record_batch_header, crc), record_batch_crc(marker, sizeof marker));
     record_batch_set_offsets(marker, offset, epoch);
+    reserve_enter(log_dir_reserve(log->dir), RESERVE_FOR_CLEANUP); /* retention waits for the marker */
     log_append_replicated(log, &append);
+    reserve_leave();
     return append_outcome_status(append.outcome);
 }
 

@@ -77,6 +77,22 @@ def space_is_freed_on_ext4_and_xfs():
         list(pool.map(free_space_in_every_way, ["ext4", "xfs"]))
 
 
+def a_log_that_has_lost_its_end_frees_space():
+    disk = Disk("short", 128)
+    broker = start_on(disk)
+    client = broker.client()
+    create(client, "probe")
+    create(client, "short")
+    assert all(client.produce("short", DATA)[0] == 0 for _ in range(RECORDS))
+    broker.stop()
+    os.truncate(broker.dir + "/short-0/%020d.log" % 0, (RECORDS - 1) * len(DATA))
+    disk.fill()
+    broker.start()
+    fill_until_freed(broker, disk, lambda client: alter(client, TOPIC, "short", {"retention.ms": "1"}))
+    assert broker.has_logged("log.end.missing")
+    broker.kill()
+
+
 def commits_leave_room_and_the_status_names_the_topics():
     disk = Disk("commits", 32)
     broker = start_on(disk, "penstock.log.cleanup.paused=true", "penstock.log.append.mode=write")
@@ -130,4 +146,5 @@ def a_broker_without_inodes_starts_and_frees_some():
     broker.kill()
 
 
-run(space_is_freed_on_ext4_and_xfs, commits_leave_room_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some)
+run(space_is_freed_on_ext4_and_xfs, commits_leave_room_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some,
+    a_log_that_has_lost_its_end_frees_space)
