@@ -121,7 +121,8 @@ static void flip_version_bits(uint8_t *marker_end)
 
 static bool holds_transaction_states(const struct log *log)
 {
-    struct str name = str_of(basename(log->path));
+    const char *slash = strrchr(log->path, '/');
+    struct str name = str_of(slash != NULL ? slash + 1 : log->path);
     int64_t partition;
 
     return str_take_prefix(&name, "__transaction_state-") && str_parse_i64(name, &partition);

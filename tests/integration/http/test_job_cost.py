@@ -35,9 +35,11 @@ def thread_names() -> dict[str, str]:
 
 def can_read_without_waiting() -> bool:
     """Where the file system cannot tell whether a page is cached, as on tmpfs, the broker needs further calls."""
+    if not hasattr(os, "RWF_NOWAIT"):  # conda-forge's Python cannot find out
+        return False
     with TRACE.open("rb") as file:
         try:
-            os.preadv(file.fileno(), [bytearray(1)], 0, getattr(os, "RWF_NOWAIT", 8))  # conda-forge's Python lacks the name
+            os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
         except OSError as error:
             return error.errno == errno.EAGAIN
     return True
