@@ -17,15 +17,18 @@ if [ -e "$root" ] && [ ! -d "$state" ]; then
     exit 1
 fi
 
+# Debian 11's support has ended, and the mirrors are deleting its security updates. Only tests use that suite.
+print_sources() {
+    echo "deb [signed-by=$keyring] $mirror/debian $suite main"
+    [ "$suite" = bullseye ] || echo "deb [signed-by=$keyring] $mirror/debian-security $suite-security main"
+}
+
 # apt gets this machine's network settings, but none of its sources, hooks or installed packages.
 configure_apt() {
     mkdir -p "$state/etc/apt/apt.conf.d" "$state/etc/apt/preferences.d" "$state/var/lib/apt/lists/partial" \
         "$state/var/cache/apt/archives/partial"
     : >"$state/status"
-    cat >"$state/etc/apt/sources.list" <<END
-deb [signed-by=$keyring] $mirror/debian $suite main
-deb [signed-by=$keyring] $mirror/debian-security $suite-security main
-END
+    print_sources >"$state/etc/apt/sources.list"
     cat >"$state/apt.conf" <<END
 $(apt-config dump Acquire::http Acquire::https)
 Dir "$state";
