@@ -56,7 +56,7 @@ AREAS = {
                      """unit/broker/core/metadata unit/broker/core/peers */test_crash_metadata.c */test_metadata_damage.py */test_admin_requests.py
                      */test_new_images.py */test_extra_configs.py */test_links.py */test_settings_room.py */test_topic_settings.py
                      */test_dynamic_options.py */test_topic_config.c */test_kafka_data.py */test_dynamic_quorum.py
-                     */test_promote.py */test_repair_access.py
+                     */test_promote.py */test_repair_access.py */test_operations_picture.py
                      fuzz/fuzz_metadata_log.c fuzz/fuzz_quorum_tail.c"""),
     "options": Area("broker/core/options broker/core/reconfig conf/penstock.properties",
                     """unit/broker/core/options unit/broker/core/reconfig */test_dynamic_options.py */test_kafka_settings.py */test_listeners.py

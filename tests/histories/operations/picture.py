@@ -22,7 +22,7 @@ from tests.histories.operations.installation import PATIENCE_SECONDS, Installati
 
 Facts = Iterator[tuple[str, object]]
 PROBE = b"probe"  # the value of the records that a topic should refuse
-ABOUT_THE_MACHINE = ("disk_low", "inodes_low")
+ABOUT_THE_MACHINE = ("disk_low", "disk_filling", "inodes_low")
 
 
 class Partition(NamedTuple):
