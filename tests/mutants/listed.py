@@ -34,7 +34,7 @@ def run_chaos(tree, chaos, options):
 def run_test(tree, test, options):
     variables = {"PENSTOCK_SEED": str(options.seed), "PENSTOCK_CRASHES": str(CRASHES)} if "/sim/" in test else {}
     outcome = tree.run(command_of(test), variables, SECONDS_MAX)
-    reasons = re.findall(r"^(?:PENSTOCK_SEED=|AssertionError|\[   LINE   \]).*", outcome.output, re.M)
+    reasons = re.findall(r"^(?:PENSTOCK_SEED=|seed \d+: |AssertionError|\[   LINE   \]).*", outcome.output, re.M)
     return outcome.status == 0, outcome.status not in (0, 77) and not outcome.timed_out, "; ".join(reasons[-2:])
 
 

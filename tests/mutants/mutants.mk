@@ -1,6 +1,6 @@
 # Read after the Makefile, in the copy of the tree. MUTATED lists the source files that contain mutants.
 INCLUDERS := $(shell grep -l 'include ".*\.c"' $(UNIT_SRC) $(FUZZ_SRC))
-$(call objects,$(MUTATED) $(INCLUDERS)): private ALL_CFLAGS += -w -include tests/mutants/switch.h
+$(call objects,$(MUTATED) $(INCLUDERS)) $(BUILD)/tests/sim/broker/broker.o: private ALL_CFLAGS += -w -include tests/mutants/switch.h
 $(BASE_LIB) $(CLIENT_LIB): $(BUILD)/tests/mutants/switch.o
 $(UNIT_BIN): $(BUILD)/tests/mutants/one_case.o
-$(UNIT_BIN): private ALL_LDFLAGS += $(BUILD)/tests/mutants/one_case.o -Wl,--wrap=_cmocka_run_group_tests
+$(UNIT_BIN): private ALL_LDFLAGS += -Wl,--wrap=_cmocka_run_group_tests
