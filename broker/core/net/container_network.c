@@ -58,7 +58,7 @@ static void add_ipv4_route(struct container_network *network, char *line)
 
 static struct in6_addr ipv6_of_digits(const char digits[32])
 {
-    struct in6_addr address;
+    struct in6_addr address = {0};
 
     for (unsigned i = 0; i < sizeof address; i++)
         address.s6_addr[i] = (uint8_t)strtoul((char[]){digits[2 * i], digits[2 * i + 1], '\0'}, NULL, 16);

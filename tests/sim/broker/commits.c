@@ -103,7 +103,7 @@ static bool read_group(struct client *client, unsigned group)
                                            .topics = topics,
                                            .topics_count = TOPICS,
                                            .require_stable = true};
-    struct offset_fetch_response response;
+    struct offset_fetch_response response = {0};
     int64_t began_us = now_us();
     int32_t index = 0;
     bool has_all = true;

@@ -18,7 +18,7 @@ bool producer_session_begin(struct client *client, struct producer_session *sess
                                                .transaction_timeout_ms = TXN_TIMEOUT_MS,
                                                .producer_id = -1,
                                                .producer_epoch = -1};
-    struct init_producer_id_response response;
+    struct init_producer_id_response response = {0};
 
     if (!ASK_PATIENTLY(client, API_INIT_PRODUCER_ID, 4, request, response, response.error_code))
         return false;

@@ -62,7 +62,7 @@ static void wake(struct thread *thread)
 /* The descriptors are eventfds and socket pairs, which are ready as soon as the write has returned. */
 static void wake_polling_threads(void)
 {
-    struct pollfd fds[THREADS_MAX];
+    struct pollfd fds[THREADS_MAX] = {0};
     struct thread *owners[THREADS_MAX];
     nfds_t count = 0;
 

@@ -108,7 +108,7 @@ static bool end_txn(struct client *client, struct application *own, bool commits
                                       .producer_id = session->id,
                                       .producer_epoch = session->epoch,
                                       .committed = commits};
-    struct end_txn_response response;
+    struct end_txn_response response = {0};
 
     trace("%s transaction %td", commits ? "commit" : "abort", own->txn - ledger->txns);
     if (commits)

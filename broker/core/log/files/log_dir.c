@@ -358,8 +358,10 @@ static int64_t set_room(struct log_dir *dir, const struct reserve_space *space)
         space->free_bytes - dir->reserve_bytes - max_i64(space->wanted_bytes - space->held_bytes, 0);
 
     dir->free_inodes = space->free_inodes;
-    return dir->room_bytes =
-               dir->reserve_bytes == 0 || room_bytes > COUNTED_ROOM_BYTES ? AMPLE_ROOM : room_bytes;
+    if (dir->reserve_bytes == 0 || room_bytes > COUNTED_ROOM_BYTES)
+        room_bytes = AMPLE_ROOM;
+    dir->room_bytes = room_bytes;
+    return room_bytes;
 }
 
 static bool measure_log_dir(const struct log_dir *dir, struct reserve_space *ret)

@@ -164,10 +164,11 @@ static bool unlist_internal_loss(struct loss_list *list)
 {
     for (unsigned at = list->count; at-- > 0;) {
         const char *name = list->losses[at].partition;
+        int64_t id = list->losses[at].id;
 
         for (unsigned i = 0; i < at && text_starts_with(name, "__"); i++) {
             if (strncmp(list->losses[i].partition, name, strcspn(name, "-") + 1) == 0)
-                return remove_losses(list, &(int64_t){list->losses[at].id}, 1) > 0;
+                return remove_losses(list, &id, 1) > 0;
         }
     }
     return false;
