@@ -69,6 +69,8 @@ def await_start_checkpoint(directory):
         return os.path.exists(path) and os.stat(path).st_mtime_ns
 
     for _ in range(2):
+        if written():  # Penstock does not write an unchanged checkpoint again, but it renews an old file time
+            os.utime(path, (1, 1))
         before = written()
         poll(written, lambda now, before=before: now != before)
 

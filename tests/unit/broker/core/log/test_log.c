@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -865,6 +866,7 @@ static void a_full_disk_refuses_the_append_and_later_appends_work(void **state)
 
 static void the_reserve_is_kept_from_clients_only(void **state)
 {
+    struct statvfs disk;
     struct log_fixture fixture;
     struct log_opening opening = {.path = fixture.path, .clean = true, .log_start_checkpoint = -1};
     struct log_dir *dir;
@@ -876,7 +878,9 @@ static void the_reserve_is_kept_from_clients_only(void **state)
     log_fixture_init(&fixture);
     assert_int_equal(log_dir_open(&posix_files, fixture.root, &dir, &text), PST_OK);
     assert_int_equal(log_open(&fixture.env, dir, &opening, &fixture.config, &fixture.log, &text), PST_OK);
-    log_dir_watch_space(dir, INT64_MAX, 100); /* more than any file system has free */
+    /* Half of the reserve is free, and the broker's own records may use three quarters. */
+    assert_int_equal(statvfs(fixture.root, &disk), 0);
+    log_dir_watch_space(dir, 2 * (int64_t)(disk.f_bavail * disk.f_frsize), 100);
     assert_int_equal(log_fixture_append_bytes(&fixture, bytes, size).outcome, APPEND_NO_SPACE);
     assert_int_equal(log_fixture_end_txn(&fixture, true).outcome, APPEND_OK);
     log_dir_watch_space(dir, 0, 100);
