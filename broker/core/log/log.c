@@ -775,11 +775,14 @@ enum pst_status log_pause(struct log *log)
     wait_for_jobs(log);
     window_close(window);
     log_refresh_manifest(log);
+    /* sync_lock comes before files_lock, so settle_files must find nothing left to sync. */
+    if (!log_is_offline(log) && log->closed_end != log->end_offset)
+        status = log_flush(log);
     /* Held until log_resume or log_retire, so that no segment is deleted or replaced. */
     pthread_mutex_lock(&log->files_lock);
     if (log_is_offline(log))
         status = PST_OFFLINE;
-    else if (log->closed_end != log->end_offset)
+    else if (status == PST_OK && log->closed_end != log->end_offset)
         status = settle_files(log);
     if (status == PST_IO)
         log_fail(log, "preparing a move", status);
