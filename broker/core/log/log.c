@@ -700,6 +700,10 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
     if (offset > log_offsets(log).start && offset <= log->end_offset) {
         log_advance_start(log, offset);
         log->closed_end = -1;
+        /* As in Kafka, an emptied active segment stays until it rolls, unless the disk needs its room. */
+        if (offset == log->end_offset && log_may(log, LOG_REWRITE) && log_active(log)->size_bytes > 0 &&
+            log_dir_lacks_room(log->dir, log_active(log)->size_bytes) && log_roll_for_cleanup(log) == PST_IO)
+            status = PST_IO; /* after a lack of space, retention tries again */
         /* A paused log keeps its files, and the move passes the new start on to the copy. */
         while (log_may(log, LOG_REWRITE) && count + 1 < log->segment_count &&
                log->segments[count + 1]->base_offset <= offset)
@@ -711,7 +715,7 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
     *ret_start = log_offsets(log).start;
     pthread_mutex_unlock(&log->append_lock);
     log_discard_front(log, below, count);
-    if (must_save) /* otherwise a crash before the next checkpoint would bring back the deleted records */
+    if (must_save && status == PST_OK) /* otherwise a crash could bring back the deleted records */
         status = log_save_manifest(log);
     pthread_mutex_unlock(&log->files_lock);
     return status;

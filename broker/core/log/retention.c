@@ -164,9 +164,6 @@ static struct retention_limits total_limits(const struct log *log, const struct 
 /* Counts the oldest segments that the limits allow to be deleted. The caller holds append_lock. */
 static unsigned count_expired(const struct log *log, struct retention_limits limits)
 {
-    /* When all records have been deleted on request, the active segment stays until it rolls, as in Kafka. On
-     * a full disk it would never roll, because no append succeeds. */
-    bool needs_room = log->dir != NULL && log_dir_is_full(log->dir);
     int64_t excess = log->size_bytes - limits.size_bytes;
     unsigned count = 0;
 
@@ -177,7 +174,7 @@ static unsigned count_expired(const struct log *log, struct retention_limits lim
         bool goes = end <= limits.unexpired_from || (limits.size_bytes >= 0 && excess - size >= 0);
 
         goes &= end <= limits.floor || end <= log->start_offset;
-        goes |= (!active || needs_room) && end <= log->start_offset;
+        goes |= (!active || log_dir_lacks_room(log->dir, size)) && end <= log->start_offset;
         if (!goes || (active && size == 0) || end > limits.end)
             break;
         excess -= size; /* whatever the reason for deleting it */

@@ -228,6 +228,21 @@ def deleting_all_records_frees_the_active_segment():
     broker.stop()
 
 
+def deleting_all_records_frees_a_nearly_full_disk():
+    """A full disk regains a little room when quiet logs release their preallocated blocks."""
+    disk = Disk("nearly-full", 8)
+    broker = Broker("nearly-full/data")
+    client = broker.start().client()
+    assert client.create_topic("t")[0] == 0
+    for offset in range(100):
+        assert client.produce("t", batch([bytes(50000)])) == (0, offset)
+    assert client.delete_records("t", -1) == (0, 100) and client.produce("t", batch([b"again"])) == (0, 100)
+    assert os.path.getsize(os.path.join(disk.path, "data/t-0/%020d.log" % 100)) > 0
+    broker.kill()
+    assert broker.start().cli("consume", "t", "-o", "beginning", "-e") == "again\n"
+    broker.stop()
+
+
 def a_start_without_room_says_so():
     disk = Disk("no-room", 4)
     disk.fill()
@@ -237,4 +252,4 @@ def a_start_without_room_says_so():
 
 run(status_and_overview_report_a_full_disk, written_batches, mapped_batches, mapped_batches_on_a_device,
     a_store_into_a_shared_block_needs_space, windows_leave_the_room_to_the_records, an_abort_waits_for_room_in_the_transaction_index,
-    deleting_all_records_frees_the_active_segment, a_start_without_room_says_so)
+    deleting_all_records_frees_the_active_segment, deleting_all_records_frees_a_nearly_full_disk, a_start_without_room_says_so)

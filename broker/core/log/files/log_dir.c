@@ -448,6 +448,11 @@ bool log_dir_needs_cleanup(const struct log_dir *dir)
     return dir != NULL && (log_dir_is_full(dir) || dir->free_inodes < LOG_DIR_INODES_MIN);
 }
 
+bool log_dir_lacks_room(const struct log_dir *dir, int64_t size_bytes)
+{
+    return dir != NULL && (log_dir_is_full(dir) || log_dir_room_bytes(dir) < size_bytes);
+}
+
 bool log_dir_is_full(const struct log_dir *dir)
 {
     return atomic_load_explicit(&dir->full, memory_order_relaxed);
