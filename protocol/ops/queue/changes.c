@@ -316,9 +316,9 @@ bool queue_sets_topic_setting(struct str topic, struct str key, struct str value
     for (const struct queue_setting *setting = queue_topic_settings; setting->key != NULL; setting++)
         if (str_equal_text(key, setting->key))
             return str_equal_text(value, setting->value);
-    if (str_ends_with(topic, QUEUE_DEAD_SUFFIX) && str_equal_text(key, "max.message.bytes"))
+    if (!str_is_null(part_owner_name(PART_QUEUE_DEAD, topic)) && str_equal_text(key, "max.message.bytes"))
         return str_equal_text(value, USUAL_DEAD_LETTER_BYTES);
-    if (str_ends_with(topic, QUEUE_DELAY_SUFFIX) && str_equal_text(key, "retention.ms"))
+    if (!str_is_null(part_owner_name(PART_QUEUE_DELAYED, topic)) && str_equal_text(key, "retention.ms"))
         return str_equal_text(value, DELAYED_RETENTION_MS);
     return str_list_has(STR_LITERAL(QUEUE_TOPIC_SETTING
                                     ",retention.ms,penstock.deliver.to,errors.deadletterqueue.group.enable"),

@@ -1,11 +1,8 @@
 #include "protocol/ops/queue/names.h"
 
-#include "common/minmax.h"
 #include "common/murmur2.h"
 
 #include <ctype.h>
-
-static const char *const topic_suffixes[QUEUE_TOPIC_COUNT] = {"", QUEUE_DELAY_SUFFIX, QUEUE_DEAD_SUFFIX};
 
 const char *queue_name_fault(struct str name)
 {
@@ -17,35 +14,30 @@ const char *queue_name_fault(struct str name)
         if (c > 127 || (!isalnum(c) && (i == 0 || (c != '.' && c != '_' && c != '-'))))
             return "a queue's name begins with an ASCII letter or a digit, and may also have . _ and -";
     }
-    if (str_ends_with(name, QUEUE_DELAY_SUFFIX) || str_ends_with(name, QUEUE_DEAD_SUFFIX))
+    if (queue_name_of_topic(name).length != name.length)
         return "a queue's name cannot end with .later or .dead, because its own topics do";
     return NULL;
 }
 
 struct str queue_topic_name(struct str queue, enum queue_topic which, char room[QUEUE_TOPIC_BYTES])
 {
-    size_t length = min_size(queue.length, QUEUE_TOPIC_BYTES - 1);
-    size_t suffix_length = min_size(strlen(topic_suffixes[which]), QUEUE_TOPIC_BYTES - 1 - length);
-
-    if (length > 0)
-        memcpy(room, queue.at, length);
-    memcpy(room + length, topic_suffixes[which], suffix_length);
-    room[length + suffix_length] = '\0';
-    return str_of(room);
+    return part_name_in((enum part_id)which, queue, room, QUEUE_TOPIC_BYTES);
 }
 
 struct str queue_name_of_topic(struct str topic)
 {
-    for (enum queue_topic which = QUEUE_DELAYED; which < QUEUE_TOPIC_COUNT; which++)
-        if (str_ends_with(topic, topic_suffixes[which]))
-            return str_of_bytes(topic.at, topic.length - strlen(topic_suffixes[which]));
+    for (enum queue_topic which = QUEUE_DELAYED; which < QUEUE_TOPIC_COUNT; which++) {
+        struct str queue = part_owner_name((enum part_id)which, topic);
+
+        if (!str_is_null(queue))
+            return queue;
+    }
     return topic;
 }
 
 bool queue_topic_is_named(struct str queue, enum queue_topic which, struct str topic)
 {
-    return queue.length > 0 && topic.length == queue.length + strlen(topic_suffixes[which]) &&
-           str_has_prefix(topic, queue) && str_ends_with(topic, topic_suffixes[which]);
+    return queue.length > 0 && str_equal(part_owner_name((enum part_id)which, topic), queue);
 }
 
 int32_t queue_partition_of(struct str key, int32_t partition_count, uint32_t turn)

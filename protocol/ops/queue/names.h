@@ -2,15 +2,18 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_QUEUE_NAMES_H
 #define PENSTOCK_PROTOCOL_OPS_QUEUE_NAMES_H
 
-#include "common/str.h"
+#include "protocol/ops/part_list.h"
 
 #define QUEUE_NAME_BYTES_MAX 200
 #define QUEUE_TOPIC_BYTES    (QUEUE_NAME_BYTES_MAX + 8)
-#define QUEUE_DELAY_SUFFIX   ".later"
-#define QUEUE_DEAD_SUFFIX    ".dead"
 
-/* The share group has the queue's name, like the topic QUEUE_JOBS. */
-enum queue_topic { QUEUE_JOBS, QUEUE_DELAYED, QUEUE_DEAD, QUEUE_TOPIC_COUNT };
+/* The parts of a queue that are topics. */
+enum queue_topic {
+    QUEUE_JOBS = PART_QUEUE_JOBS,
+    QUEUE_DELAYED = PART_QUEUE_DELAYED,
+    QUEUE_DEAD = PART_QUEUE_DEAD,
+    QUEUE_TOPIC_COUNT = PART_QUEUE_WORKERS
+};
 
 /* Returns NULL, or a static text that says why no queue can have this name. */
 const char *queue_name_fault(struct str name);

@@ -2,9 +2,9 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_QUEUE_QUEUE_TYPES_H
 #define PENSTOCK_PROTOCOL_OPS_QUEUE_QUEUE_TYPES_H
 
+#include "protocol/ops/part_list.h"
 #include "protocol/ops/sender.h"
 
-#define QUEUE_TOPIC_SETTING  "penstock.queue"        /* of its three topics: the queue's name */
 #define QUEUE_GROUP_SETTING  "penstock.queue.state"  /* of its group: incomplete or ready */
 #define QUEUE_PAUSED_SETTING "penstock.queue.paused" /* of its group */
 

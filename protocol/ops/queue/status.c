@@ -6,7 +6,6 @@
 #include "protocol/groups/offset_gaps.h"
 #include "protocol/offset_times.h"
 #include "protocol/ops/queue/names.h"
-#include "protocol/ops/redrive/dead_letter.h"
 #include "protocol/ops/redrive/progress.h"
 
 #include "msg/find_coordinator.h"
@@ -95,8 +94,9 @@ static void keep_surveyed_leaders(struct arena *arena, const struct metadata_res
 
 static void find_surveyed_leaders(struct status_survey *survey, const struct str *names)
 {
-    static const char *const suffixes[STATUS_QUESTIONS] = {"", QUEUE_DELAY_SUFFIX, QUEUE_DEAD_SUFFIX,
-                                                           QUEUE_DEAD_SUFFIX};
+    static const enum queue_topic asked[STATUS_QUESTIONS] = {QUEUE_JOBS, QUEUE_DELAYED, QUEUE_DEAD,
+                                                             QUEUE_DEAD};
+    char room[QUEUE_TOPIC_BYTES];
     struct metadata_request_topic wanted[ASK_DEAD_END * QUEUES_AT_ONCE];
     struct metadata_request request = {.topics = wanted};
     struct metadata_response response;
@@ -104,7 +104,7 @@ static void find_surveyed_leaders(struct status_survey *survey, const struct str
     for (enum status_question question = 0; question < STATUS_QUESTIONS; question++) {
         for (size_t i = 0; i < survey->count; i++) {
             const char *name =
-                arena_printf(survey->arena, "%.*s%s", STR_FORMAT(names[i]), suffixes[question]);
+                arena_str_dup(survey->arena, queue_topic_name(names[i], asked[question], room));
 
             survey->topics[question][i] = (struct surveyed_topic){.name = str_of(name)};
             if (name != NULL && question != ASK_DEAD_END)
@@ -224,8 +224,8 @@ static int64_t combine_listed(const struct surveyed_topic *topic, size_t field_o
 static const struct offset_fetch_response_partition *
 fetch_redrive_progress(struct status_survey *survey, struct str queue, const struct surveyed_topic *dead)
 {
-    struct str group = str_of(arena_printf(survey->arena, REDRIVE_GROUP_PREFIX "%.*s:%.*s",
-                                           STR_FORMAT(dead->name), STR_FORMAT(queue)));
+    char room[PART_NAME_BYTES];
+    struct str group = part_name_in(PART_QUEUE_REDRIVES, queue, room, sizeof room);
     int32_t *indexes = arena_array(survey->arena, (size_t)dead->count, sizeof *indexes);
     struct offset_fetch_request_topic wanted = {dead->name, indexes, dead->count};
     struct offset_fetch_request request = {.group_id = group, .topics = &wanted, .topics_count = 1};
@@ -233,7 +233,7 @@ fetch_redrive_progress(struct status_survey *survey, struct str queue, const str
     struct find_coordinator_response found;
     struct offset_fetch_response response;
 
-    if (str_is_null(group) || indexes == NULL)
+    if (indexes == NULL)
         return NULL;
     for (int32_t i = 0; i < dead->count; i++)
         indexes[i] = i;
