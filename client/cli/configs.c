@@ -12,8 +12,8 @@ static const char usage[] =
     "usage: penstock configs describe (-t TOPIC | -G GROUP | -n BROKER) [--all] [--docs] [NAME]...\n"
     "       penstock configs set (-t TOPIC | -G GROUP | -n BROKER) KEY=VALUE...\n"
     "       penstock configs delete (-t TOPIC | -G GROUP | -n BROKER) KEY...      (restores the default)\n"
-    "       penstock configs append|subtract (-t TOPIC | -G GROUP | -n BROKER) KEY=VALUE...   (for list "
-    "settings)\n";
+    "       penstock configs append (-t TOPIC | -G GROUP | -n BROKER) KEY=VALUE...     (for list settings)\n"
+    "       penstock configs subtract (-t TOPIC | -G GROUP | -n BROKER) KEY=VALUE...   (for list settings)\n";
 
 static const char examples[] = "  penstock configs describe -t orders --all --docs\n"
                                "  penstock configs set -t orders retention.ms=12h retention.bytes=10GB\n"
@@ -28,7 +28,6 @@ struct configs {
     const char *node;
     bool all;
     bool docs;
-    bool validate_only;
 };
 
 static const struct cli_flag flags[] = {
@@ -41,8 +40,6 @@ static const struct cli_flag flags[] = {
     {'a', "all", NULL, CLI_SWITCH(struct configs, all), "describe",
      "include settings that have their default value"},
     {'d', "docs", NULL, CLI_SWITCH(struct configs, docs), "describe", "include each setting's documentation"},
-    {0, "validate-only", NULL, CLI_SWITCH(struct configs, validate_only), "set,delete,append,subtract",
-     "check the request and change nothing"},
 };
 
 static void print_value(const struct configs *configs, const struct pst_config_value *value)
@@ -202,8 +199,7 @@ static int alter(struct configs *configs, int op)
     if (code != CLI_OK)
         return code;
     all.change_count = (size_t)configs->cli.argc - 1;
-    if (pst_alter_configs(configs->cli.client, &all, 1, configs->validate_only, CLI_TIMEOUT_MS, &error) !=
-        0) {
+    if (pst_alter_configs(configs->cli.client, &all, 1, configs->cli.dry_run, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&configs->cli, "alter", &error);
         return CLI_FAILED;
     }
@@ -211,7 +207,7 @@ static int alter(struct configs *configs, int op)
         cli_report_code(&configs->cli, all.outcome.code, all.outcome.text, "%s", resource_label(configs));
         return CLI_FAILED;
     }
-    cli_print_done(&configs->cli, configs->validate_only ? "valid for" : "changed",
+    cli_print_done(&configs->cli, configs->cli.dry_run ? "valid for" : "changed",
                    configs->topic != NULL   ? "topic"
                    : configs->group != NULL ? "group"
                                             : "broker",

@@ -111,15 +111,6 @@ static bool take_from_file(void *arg, const char *value)
     return take_reset(groups, RESET_OFFSET);
 }
 
-static bool take_dry_run(void *arg, const char *value)
-{
-    struct groups *groups = arg;
-
-    (void)value;
-    groups->execute = false;
-    return true;
-}
-
 static bool take_group_topic(void *arg, const char *value)
 {
     struct groups *groups = arg;
@@ -153,8 +144,6 @@ static const struct cli_flag flags[] = {
      "to the offsets in FILE, as --export writes them"},
     {0, "share", NULL, CLI_SWITCH(struct groups, is_share), "reset-offsets",
      "create the group as a share group if it does not exist"},
-    {0, "execute", NULL, CLI_SWITCH(struct groups, execute), "reset-offsets", "commit the new offsets"},
-    {0, "dry-run", NULL, CLI_CALL(take_dry_run), "reset-offsets", "only show the new offsets (default)"},
     {0, "export", NULL, CLI_SWITCH(struct groups, export_csv), "reset-offsets",
      "print TOPIC,PARTITION,OFFSET lines for --from-file"},
 };

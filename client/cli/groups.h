@@ -41,7 +41,6 @@ struct groups {
     enum offset_reset reset;
     int64_t reset_value;    /* offset, shift, or milliseconds since 1970 */
     const char *reset_file; /* with RESET_OFFSET, the file that holds the offsets */
-    bool execute;
     bool export_csv;
     /* Receives the partitions after a reset or a deletion of offsets; may be NULL. */
     void (*on_done)(const char *group, const struct group_rows *rows);

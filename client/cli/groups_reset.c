@@ -351,14 +351,14 @@ int groups_reset(void *arg)
     done = cli_connect(&groups->cli) && inspect_group(groups, group, true) &&
            (groups->reset_file != NULL ? read_rows(&plan, groups) : choose_rows(&plan, groups, group)) &&
            group_rows_measure(&plan.rows, groups);
-    done = done && move_rows(&plan, groups) && (!groups->execute || commit_plan(&plan, groups, group));
+    done = done && move_rows(&plan, groups) && (!groups->cli.execute || commit_plan(&plan, groups, group));
     if (done && groups->is_share && has_row_of_topic(&plan.rows, group))
         warn_of_queue_reset(&groups->cli, group);
     if (done && groups->on_done != NULL)
         groups->on_done(group, &plan.rows);
     if (done && !groups->cli.quiet)
         print_plan(&plan, groups, group);
-    if (done && !groups->execute && !groups->cli.quiet && !groups->export_csv && !groups->cli.json)
+    if (done && !groups->cli.execute && !groups->cli.quiet && !groups->export_csv && !groups->cli.json)
         puts("Nothing was changed; add --execute to apply these offsets.");
     free_plan(&plan);
     return done ? CLI_OK : CLI_FAILED;

@@ -22,9 +22,9 @@ static const char perf_usage[] =
     "The reported CPU time is this program's, not the broker's.\n";
 
 static const char examples[] =
-    "  penstock perf produce -t bench -n 5000000 -s 1024 -X linger.ms=5 -X batch.size=131072\n"
+    "  penstock perf produce -t bench -c 5000000 -s 1024 -X linger.ms=5 -X batch.size=131072\n"
     "  penstock perf consume -t bench\n"
-    "  penstock perf latency -t bench -r 1000 -n 10000 -X linger.ms=0\n";
+    "  penstock perf latency -t bench -r 1000 -c 10000 -X linger.ms=0\n";
 
 enum {
     SIZE_MIN = 1,
@@ -66,8 +66,9 @@ static void on_perf_interrupt(int signal_number)
 
 static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct perf, topic), NULL, "the topic"},
-    {'n', "count", "N", CLI_NUMBER(struct perf, count, 1, INT64_MAX), NULL,
-     "number of records (default: 1000000; latency: 10000; consume: all)"},
+    {'n', "count", "N", CLI_NUMBER(struct perf, count, 1, INT64_MAX), NULL, NULL},
+    {'c', "count", "N", CLI_NUMBER(struct perf, count, 1, INT64_MAX), NULL,
+     "number of records (default: 1000000; latency: 10000; consume: all); -n is the same"},
     {'s', "size", "BYTES", CLI_SIZE(struct perf, size_bytes, SIZE_MIN, SIZE_MAX_BYTES), "produce,latency",
      "size of each value (default: 100)"},
     {'r', "rate", "N", CLI_NUMBER(struct perf, rate, 1, 100000000), "produce,latency",

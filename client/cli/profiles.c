@@ -17,7 +17,7 @@
 static const char usage[] =
     "usage: penstock profiles save NAME [-b HOST:PORT] [-F FILE] [-X KEY=VALUE]...\n"
     "       penstock profiles list\n"
-    "       penstock profiles show NAME\n"
+    "       penstock profiles describe NAME\n"
     "       penstock profiles use (NAME | none)\n"
     "       penstock profiles delete NAME\n"
     "\n"
@@ -235,7 +235,7 @@ static int delete_profile(void *arg)
 }
 
 static const struct cli_verb verbs[] = {{"save", "NAME", save_profile},     {"list", "", list_profiles},
-                                        {"show", "NAME", show_profile},     {"use", "NAME", use_profile},
+                                        {"describe", "NAME", show_profile}, {"use", "NAME", use_profile},
                                         {"delete", "NAME", delete_profile}, {NULL, NULL, NULL}};
 
 static const struct cli_syntax syntax = {.command = "profiles",

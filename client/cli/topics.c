@@ -33,7 +33,6 @@ struct topics {
     size_t setting_count;
     bool if_not_exists;
     bool if_exists;
-    bool validate_only;
 };
 
 static bool add_setting(void *arg, const char *pair)
@@ -66,8 +65,6 @@ static const struct cli_flag flags[] = {
      "succeed if the topic already exists"},
     {0, "if-exists", NULL, CLI_SWITCH(struct topics, if_exists), "delete",
      "succeed if the topic does not exist"},
-    {0, "validate-only", NULL, CLI_SWITCH(struct topics, validate_only), "create,partitions",
-     "check the request and change nothing"},
 };
 
 static int topics_list(void *arg)
@@ -169,7 +166,7 @@ static int create(void *arg)
                                            .replication_factor = (int16_t)topics->replicas,
                                            .settings = topics->settings,
                                            .setting_count = topics->setting_count};
-    if (wanted == NULL || pst_create_topics(topics->cli.client, wanted, count, topics->validate_only,
+    if (wanted == NULL || pst_create_topics(topics->cli.client, wanted, count, topics->cli.dry_run,
                                             CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&topics->cli, "create", &error);
         free(wanted);
@@ -177,9 +174,9 @@ static int create(void *arg)
     }
     for (size_t i = 0; i < count; i++) {
         code |= report_topic_outcome(
-            topics, topics->validate_only ? "valid" : "created", wanted[i].name, &wanted[i].outcome,
+            topics, topics->cli.dry_run ? "valid" : "created", wanted[i].name, &wanted[i].outcome,
             topics->if_not_exists && wanted[i].outcome.code == KAFKA_TOPIC_ALREADY_EXISTS);
-        if (wanted[i].outcome.code == 0 && !topics->validate_only)
+        if (wanted[i].outcome.code == 0 && !topics->cli.dry_run)
             warn_of_small_filtered_topic(topics, wanted[i].name);
     }
     free(wanted);
@@ -225,7 +222,7 @@ static int partitions(void *arg)
     if (!cli_connect(&topics->cli))
         return CLI_FAILED;
     more.partitions = (int32_t)count;
-    if (pst_create_partitions(topics->cli.client, &more, 1, topics->validate_only, CLI_TIMEOUT_MS, &error) !=
+    if (pst_create_partitions(topics->cli.client, &more, 1, topics->cli.dry_run, CLI_TIMEOUT_MS, &error) !=
         0) {
         cli_report_error(&topics->cli, "partitions", &error);
         return CLI_FAILED;

@@ -30,7 +30,7 @@ static const char examples[] = "  penstock transactions list\n"
 struct transactions {
     struct cli cli;
     int64_t older_than_ms;
-    bool all, execute;
+    bool all;
 };
 
 static const struct cli_flag flags[] = {
@@ -38,7 +38,6 @@ static const struct cli_flag flags[] = {
      "include the ids that have no open transaction"},
     {0, "older-than", "DURATION", CLI_DURATION(struct transactions, older_than_ms, 0, INT32_MAX), "hanging",
      "how long the producer must have been silent (default: 15m)"},
-    {0, "execute", NULL, CLI_SWITCH(struct transactions, execute), "abort,hanging", "abort the transactions"},
 };
 
 /* Includes states that this version does not know. */
@@ -161,7 +160,7 @@ static bool abort_described(const struct transactions *command, const char *id,
         cli_print_done(&command->cli, "unchanged", "transactional_id", id);
         return true;
     }
-    if (!cli_executes(&command->cli, command->execute))
+    if (!cli_executes(&command->cli, command->cli.execute))
         return true;
     if (pst_fence_producer(command->cli.client, id, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&command->cli, id, &error);
@@ -287,8 +286,8 @@ static bool handle_if_hanging(const struct transactions *command, const struct p
         verdict = ask_partition_again(cli, where, producer);
     if (verdict != IS_HANGING)
         return verdict == IS_NOT_HANGING;
-    if (command->execute && pst_abort_hanging_transaction(cli->client, where->topic, where->partition,
-                                                          producer, CLI_TIMEOUT_MS, &error) != 0) {
+    if (command->cli.execute && pst_abort_hanging_transaction(cli->client, where->topic, where->partition,
+                                                              producer, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_code(cli, error.code, error.text, "%s %d", where->topic, where->partition);
         return false;
     }
@@ -301,12 +300,12 @@ static bool handle_if_hanging(const struct transactions *command, const struct p
         json_put_number(json, "producer_id", producer->producer_id);
         json_put_number(json, "start_offset", producer->transaction_start_offset);
         json_put_known(json, "last_timestamp_ms", producer->last_timestamp_ms);
-        json_put_bool(json, "aborted", command->execute);
+        json_put_bool(json, "aborted", command->cli.execute);
         json_line_end(stdout);
     } else {
         cli_printf(stdout, "%s %d  producer %" PRId64 "  from offset %" PRId64 "  silent for %s%s\n",
                    where->topic, where->partition, producer->producer_id, producer->transaction_start_offset,
-                   format_age(producer->last_timestamp_ms, age), command->execute ? "  aborted" : "");
+                   format_age(producer->last_timestamp_ms, age), command->cli.execute ? "  aborted" : "");
     }
     return true;
 }
@@ -357,7 +356,7 @@ static int transactions_hanging(void *arg)
         }
     }
     if (count > 0)
-        (void)cli_executes(cli, command->execute);
+        (void)cli_executes(cli, command->cli.execute);
     else if (is_complete)
         cli_hint(cli, "no transaction hangs");
     layout_free(&layout);

@@ -45,7 +45,7 @@ _penstock()
     case "$command ${COMP_WORDS[2]}" in
         "produce "*) [ "$COMP_CWORD" -gt 2 ] || [[ $word == */* ]] || names=topics ;;
         "topics create" | "configs "* | "cluster "* | "perf "* | "dump "* | "recover "* | "certs "* | "restore "* | "bucket "* | \
-            "acls "* | "quotas "* | "profiles "* | "transactions "* | "undelete "* | "users add") ;;
+            "acls "* | "quotas "* | "profiles "* | "transactions "* | "undelete "* | "users add" | "users create") ;;
         "groups "*) names=groups ;;
         "users "*) names=users ;;
         "schemas import" | "schemas next-id") ;;
@@ -56,14 +56,14 @@ _penstock()
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
         names=
-        words="$("$program" --help 2>/dev/null | sed -n '/^Commands:/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p') --help --version"
+        words="$("$program" help all 2>/dev/null | sed -n '/^Commands:/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p') --help --version"
     elif [ "$before" = -t ] || [ "$before" = --topic ]; then
         names=topics
     elif [ "$before" = -G ] || [ "$before" = --group ]; then
         names=groups
     elif [[ $word == -* ]]; then
         names=
-        words="$(_penstock_options "$program" "$command") $(_penstock_options "$program")"
+        words="$(_penstock_options "$program" "$command") $(_penstock_options "$program" help all)"
     elif [[ $before == -* && $before != *=* ]]; then
         names= # the flag's value
     elif [ "$COMP_CWORD" -eq 2 ]; then # a verb, as in "topics list", if the command has verbs

@@ -16,7 +16,7 @@ literal() {
 
 usage() {
     printf '.Bd -literal\n'
-    "$build/$1" --help | literal
+    if [ "$1" = penstock ]; then "$build/$1" help all; else "$build/$1" --help; fi | literal
     echo .Ed
 }
 
@@ -31,7 +31,7 @@ options() {
 }
 
 commands() {
-    "$build/penstock" --help | sed -n '/^Commands:/,/^$/s/^  \([a-z][a-z-]*\)  *\(.*\)/\1 \2/p' | while read -r name summary; do
+    "$build/penstock" help all | sed -n '/^Commands:/,/^$/s/^  \([a-z][a-z-]*\)  *\(.*\)/\1 \2/p' | while read -r name summary; do
         printf '.Ss penstock %s: %s\n.Bd -literal\n' "$name" "$summary"
         "$build/penstock" "$name" --help | literal
         echo .Ed

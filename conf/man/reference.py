@@ -62,7 +62,7 @@ This page lists every broker option and topic setting. [Configuration](configura
 
 COMMANDS_HEAD = """# Command reference
 
-This page holds the text of `penstock --help` and of `penstock COMMAND --help` for every command.
+This page holds the text of `penstock help all` and of `penstock COMMAND --help` for every command.
 [The command line](command-line.md) is the guide.
 """
 
@@ -144,7 +144,7 @@ def options_page(build: str) -> str:
 
 
 def commands_page(build: str) -> str:
-    overview = printed(build + "/penstock", "--help")
+    overview = printed(build + "/penstock", "help", "all")
     commands = re.findall(r"^  ([a-z-]+) +(.*)$", re.search(r"^Commands:\n(.*?)\n\n", overview, re.M | re.S)[1], re.M)
     table = "| Command | Purpose |\n|---|---|\n" + "".join(f"| [{name}](#penstock-{name}) | {summary} |\n" for name, summary in commands)
     helps = {"penstock": overview} | {"penstock " + name: printed(build + "/penstock", name, "--help") for name, _ in commands}

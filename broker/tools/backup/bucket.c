@@ -17,7 +17,7 @@
 #include <stdlib.h>
 
 static const char usage[] =
-    "usage: penstock bucket show [OPTION]... URL [TOPIC]...\n"
+    "usage: penstock bucket describe [OPTION]... URL [TOPIC]...\n"
     "       penstock bucket verify [OPTION]... URL [TOPIC]...\n"
     "       penstock bucket forget [OPTION]... URL HEAD [--execute]\n"
     "       penstock bucket erase [OPTION]... URL TOPIC [--execute]\n"
@@ -25,7 +25,8 @@ static const char usage[] =
     "Works on a bucket without a broker.  URL is the brokers' penstock.tier.url: s3://BUCKET/PREFIX or\n"
     "file:///PATH.\n"
     "\n"
-    "show prints each broker's last round, which is called its head, and each partition's offsets, size,\n"
+    "describe prints each broker's last round, which is called its head, and each partition's offsets, "
+    "size,\n"
     "and up to when it is complete.  It notices missing objects.  verify also downloads all records, and\n"
     "compares their checksums.  Both only read.  They exit with 1 if anything is missing or damaged, and\n"
     "with -q they print only that.\n"
@@ -48,7 +49,6 @@ struct bucket_command {
     struct cli cli;
     struct store_flags flags;
     bool lists_rounds;
-    bool executes;
     bool waits;
     bool lacks_first_backup; /* only verify looks */
     struct bucket_contents bucket;
@@ -57,13 +57,11 @@ struct bucket_command {
 };
 
 static const struct cli_flag bucket_flags[] = {
-    {0, "rounds", NULL, CLI_SWITCH(struct bucket_command, lists_rounds), "show",
+    {0, "rounds", NULL, CLI_SWITCH(struct bucket_command, lists_rounds), "describe",
      "also list every round that can be restored"},
-    {0, "execute", NULL, CLI_SWITCH(struct bucket_command, executes), "forget,erase",
-     "make the change, instead of only showing it"},
     {0, "wait", NULL, CLI_SWITCH(struct bucket_command, waits), "erase",
      "first wait for the next round, which knows of all deletions so far"},
-    STORE_FLAGS(struct bucket_command, flags, "show,verify", "show,verify,erase"),
+    STORE_FLAGS(struct bucket_command, flags, "describe,verify", "describe,verify,erase"),
 };
 
 static bool is_examined_topic(const void *arg, const struct bucket_topic *topic)
@@ -183,7 +181,7 @@ static int verify_bucket(void *arg)
 
 static int open_bucket_for_change(struct bucket_command *command)
 {
-    command->flags.settings.is_read_only = !command->executes;
+    command->flags.settings.is_read_only = !command->cli.execute;
     return bucket_open(&command->cli, &command->flags, command->cli.argv[1], &command->bucket);
 }
 
@@ -261,7 +259,7 @@ static int forget_bucket_head(void *arg)
     if (bucket_visit_later_ends(&command->bucket, head, NULL, warn_of_later_end, &command->cli, &error) !=
         PST_OK)
         cli_error(cli, "the head cannot be compared with the others: %s", error.text);
-    if (!cli_executes(cli, command->executes))
+    if (!cli_executes(cli, command->cli.execute))
         return CLI_OK;
     if (bucket_forget(&command->bucket.index, head->last->name.id, clock_wall_ms(&real_clock), &error) !=
         PST_OK) {
@@ -306,19 +304,19 @@ static bool erase_deleted_topics(const struct bucket_command *command, const cha
                       name);
             return false;
         }
-        if (command->executes &&
+        if (command->cli.execute &&
             bucket_erase_topic(&bucket->index, str_of(name), &ids->at[i],
                                &(struct erasure_readers){read_for_erasure, bucket}, &error) != PST_OK)
             return bucket_fail(bucket, &error);
         uuid_format(&ids->at[i], id);
-        cli_print_done(bucket->cli, command->executes ? "erased" : "would erase", "topicId", id);
+        cli_print_done(bucket->cli, command->cli.execute ? "erased" : "would erase", "topicId", id);
         count++;
     }
     if (count == 0)
         cli_error(bucket->cli,
                   "the bucket has no deleted topic %s; delete the topic, and wait for the next round", name);
     else
-        cli_executes(bucket->cli, command->executes);
+        cli_executes(bucket->cli, command->cli.execute);
     if (count > 0 && is_name_in_use)
         cli_error(
             bucket->cli,
@@ -403,7 +401,7 @@ static int erase_bucket_topic(void *arg)
 }
 
 static const struct cli_verb verbs[] = {
-    {"show", "URL [TOPIC]...", show_bucket},
+    {"describe", "URL [TOPIC]...", show_bucket},
     {"verify", "URL [TOPIC]...", verify_bucket},
     {"forget", "URL HEAD", forget_bucket_head},
     {"erase", "URL TOPIC", erase_bucket_topic},

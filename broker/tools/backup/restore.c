@@ -45,7 +45,6 @@ struct restore {
     struct store_flags flags;
     struct buf topics; /* separated by commas; empty: all */
     int64_t node_id;   /* -1: not given */
-    bool dry_run;
     bool accepts_loss;
     bool takes_unknown_topics;
     struct ownership ownership;
@@ -70,8 +69,6 @@ static bool add_restored_topic_name(void *arg, const char *name)
 }
 
 static const struct cli_flag restore_flags[] = {
-    {'n', "dry-run", NULL, CLI_SWITCH(struct restore, dry_run), NULL,
-     "show what would be restored, and change nothing"},
     {0, "rehearse", NULL, CLI_SWITCH(struct restore, files.is_rehearsal), NULL,
      "make a broker that never writes to the bucket"},
     {0, "download", NULL, CLI_SWITCH(struct restore, files.downloads_all), NULL,
@@ -190,11 +187,11 @@ static void print_restore_json(const struct restore *restore)
 {
     struct buf *json = bucket_report_summary(&restore->bucket, &restore->histories);
 
-    json_put_bool(json, "restored", !restore->dry_run);
+    json_put_bool(json, "restored", !restore->cli.dry_run);
     json_put_bool(json, "isRehearsal", restore->files.is_rehearsal);
     json_put_number(json, "broker", restore->node_id);
     json_put_bool(json, "needsAuthorizer", restore->bucket.metadata.has_authorizer);
-    if (!restore->dry_run) {
+    if (!restore->cli.dry_run) {
         json_put_number(json, "committedTransactions", restore->files.committed_count);
         json_put_number(json, "abortedTransactions", restore->files.aborted_count);
         json_put_number(json, "repeatedDeliveries", restore->files.repeated_count);
@@ -274,10 +271,10 @@ static void print_restore_result(const struct restore *restore)
     if (restore->cli.json || restore->cli.quiet)
         return;
     cli_printf(stdout, "%s %zu partitions: %s on the disk, %s only in the bucket\n",
-               restore->dry_run ? "would restore" : "restored", restore->histories.count,
+               restore->cli.dry_run ? "would restore" : "restored", restore->histories.count,
                units_format_size(restore->histories.copy_bytes + downloaded_bytes, local),
                units_format_size(restore->histories.object_bytes - downloaded_bytes, remote));
-    if (!restore->dry_run)
+    if (!restore->cli.dry_run)
         print_steps_after_restore(restore);
 }
 
@@ -425,7 +422,7 @@ static int run_restore(struct restore *restore)
     image = restore->bucket.metadata.image;
     if (restore->node_id < 0)
         restore->node_id = metadata_broker_count(image) > 0 ? metadata_broker_at(image, 0)->id : 1;
-    if (!restore->dry_run && !execute_restore(restore))
+    if (!restore->cli.dry_run && !execute_restore(restore))
         return CLI_FAILED;
     print_restore_result(restore);
     return CLI_OK;

@@ -57,8 +57,6 @@ static const struct cli_flag recover_flags[] = {
      "give up the records and metadata that cannot be repaired"},
     {0, "new-metadata", NULL, CLI_SWITCH(struct recover, makes_metadata), NULL,
      "confirm that a single node has no metadata in any other directory"},
-    {'n', "dry-run", NULL, CLI_SWITCH(struct recover, dry_run), NULL,
-     "show what a start would do, or with --from what the backup would repair"},
     {0, "set-aside", NULL, CLI_SWITCH(struct recover, sets_aside), NULL,
      "rename a partition's folder, the folder controller or a file to *-stray"},
     {0, "adopt", NULL, CLI_SWITCH(struct recover, adopts), NULL,
@@ -196,7 +194,7 @@ static bool run_recover_action(struct recover *recover)
     if (recover->metadata_target != NULL)
         return each_argument(recover, add_any_dir) && recover_check_dirs(recover) &&
                recover_move_metadata(recover);
-    if (recover->dry_run && recover->backup_path_count == 0)
+    if (recover->cli.dry_run && recover->backup_path_count == 0)
         return each_argument(recover, add_any_dir) && recover_predict_start(recover) == CLI_OK;
     return examine_or_repair(recover);
 }
@@ -225,10 +223,10 @@ static int run_recover(struct recover *recover)
     int action_count =
         recover->sets_aside + recover->adopts + recover->discards + (recover->metadata_target != NULL);
 
-    if (recover->dry_run && recover->accepts_loss)
+    if (recover->cli.dry_run && recover->accepts_loss)
         return cli_usage(&recover->cli, "--dry-run and --accept-loss exclude each other; without both, the "
                                         "command shows what would be lost");
-    if (action_count + (repairs || recover->dry_run || recover->makes_metadata) > 1)
+    if (action_count + (repairs || recover->cli.dry_run || recover->makes_metadata) > 1)
         return cli_usage(
             &recover->cli,
             "--set-aside, --adopt, --discard and --move-metadata each need a command of their own");
@@ -239,7 +237,7 @@ static int run_recover(struct recover *recover)
         return cli_usage(&recover->cli, "--head needs --from with the URL of a bucket");
     if (recover->cli.argc == 0)
         return cli_usage(&recover->cli, "expected a data directory");
-    recover->execute = !recover->dry_run && (repairs || action_count > 0);
+    recover->execute = !recover->cli.dry_run && (repairs || action_count > 0);
     if (!act_as_broker_user(recover))
         return CLI_FAILED;
     recover->workers = scratch_log_start_workers(&recover->cli);

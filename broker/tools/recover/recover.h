@@ -30,7 +30,6 @@ enum recover_outcome {
 
 struct recover {
     struct cli cli;
-    bool dry_run;
     bool accepts_loss;
     bool makes_metadata;
     bool sets_aside;

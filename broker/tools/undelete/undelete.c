@@ -29,7 +29,6 @@ struct undelete {
     struct cli cli;
     struct store_flags flags;
     const char *new_name;
-    bool dry_run;
     bool accepts_loss;
     bool merges;
     const struct pst_cluster *cluster;
@@ -39,8 +38,6 @@ struct undelete {
 };
 
 static const struct cli_flag undelete_flags[] = {
-    {'n', "dry-run", NULL, CLI_SWITCH(struct undelete, dry_run), NULL,
-     "show what the backup has, and change nothing"},
     {0, "as", "TOPIC", CLI_TEXT(struct undelete, new_name), NULL, "give the topic another name"},
     {0, "merge", NULL, CLI_SWITCH(struct undelete, merges), NULL,
      "if a new topic of that name has records, put them after the old ones"},
@@ -256,7 +253,7 @@ static bool plan_import(struct undelete *command, const char *name, const char *
         jobs != NULL ||
         (strcmp(name, new_name) == 0 &&
          str_equal_text(deleted_topic_setting(import->sources, extra_config_rows[EXTRA_TOPIC_QUEUE]), name));
-    if (command->dry_run)
+    if (command->cli.dry_run)
         bucket_report_partitions(&import->sources->bucket, &import->sources->histories);
     return check_live_topic(command, import);
 }
@@ -353,7 +350,7 @@ static int run_undelete(struct undelete *command)
         return CLI_FAILED;
     }
     return cli_connect(cli) && plan_undelete(command, cli->argv[1]) &&
-                   (command->dry_run || execute_undelete(command))
+                   (command->cli.dry_run || execute_undelete(command))
                ? CLI_OK
                : CLI_FAILED;
 }

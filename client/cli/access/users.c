@@ -16,11 +16,12 @@
 #include <string.h>
 
 static const char usage[] =
-    "usage: penstock users add USER      (also changes the password of an existing user)\n"
+    "usage: penstock users create USER      (also changes the password of an existing user)\n"
     "       penstock users list [USER]...\n"
     "       penstock users delete USER...\n"
     "\n"
-    "Users authenticate with SCRAM, so the password is never sent or stored.  add prompts for the password "
+    "Users authenticate with SCRAM, so the password is never sent or stored.  create prompts for the "
+    "password "
     "at\n"
     "a terminal.  Scripts pass it on standard input, in PENSTOCK_PASSWORD or in a file.\n"
     "With -q, list prints only the names.\n"
@@ -29,7 +30,7 @@ static const char usage[] =
     "dead\n"
     "letters that the user has set up go on.  To stop them, also run: penstock acls delete USER\n";
 
-static const char examples[] = "  echo 'correct horse' | penstock users add alice\n"
+static const char examples[] = "  echo 'correct horse' | penstock users create alice\n"
                                "  penstock users list\n"
                                "  penstock users delete alice\n";
 
@@ -60,19 +61,19 @@ static bool take_mechanism(void *arg, const char *name)
 }
 
 static const struct cli_flag flags[] = {
-    {0, "password-file", "FILE", CLI_TEXT(struct users, password_file), "add",
+    {0, "password-file", "FILE", CLI_TEXT(struct users, password_file), "create",
      "read the password from the first line of FILE"},
-    {0, "client-files", "DIRECTORY", CLI_TEXT(struct users, client_files), "add",
+    {0, "client-files", "DIRECTORY", CLI_TEXT(struct users, client_files), "create",
      "generate the password, and write the user's settings for Java, kcat and Python into DIRECTORY, with a "
      "copy of the CA certificate"},
-    {'m', "mechanism", "NAME", CLI_CALL(take_mechanism), "add,delete",
+    {'m', "mechanism", "NAME", CLI_CALL(take_mechanism), "create,delete",
      "only SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)"},
     {'i', "iterations", "N", CLI_NUMBER(struct users, iterations, SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX),
-     "add", "hash iterations, 4096 (default) to 16384"},
-    {'d', "data", "DIRECTORY", CLI_TEXT(struct users, data), "add,delete",
+     "create", "hash iterations, 4096 (default) to 16384"},
+    {'d', "data", "DIRECTORY", CLI_TEXT(struct users, data), "create,delete",
      "work on a new data directory or that of a stopped broker, to create the first user or to recover "
      "access"},
-    {0, "node", "ID", CLI_NUMBER(struct users, node, 0, INT32_MAX), "add,delete",
+    {0, "node-id", "ID", CLI_NUMBER(struct users, node, 0, INT32_MAX), "create,delete",
      "the node.id for a new --data directory (default: 1)"},
 };
 
@@ -393,12 +394,12 @@ static int list_users(void *arg)
         code = CLI_FAILED;
     }
     if (found->count == 0)
-        cli_hint(&users->cli, "there are no users; create one with penstock users add USER");
+        cli_hint(&users->cli, "there are no users; create one with penstock users create USER");
     pst_result_free(found);
     return code;
 }
 
-static const struct cli_verb verbs[] = {{"add", "USER", add_user},
+static const struct cli_verb verbs[] = {{"create", "USER", add_user},
                                         {"list", "[USER]...", list_users},
                                         {"delete", "USER...", delete_users},
                                         {NULL, NULL, NULL}};

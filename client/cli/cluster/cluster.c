@@ -179,7 +179,6 @@ struct cluster_command {
     const char *directory_id;
     const char *dismissed_digest;
     int64_t throttle_bytes;
-    bool execute;
     bool alone;
     bool undo;
 };
@@ -197,8 +196,6 @@ static bool take_join_setting(void *arg, const char *pair)
 }
 
 static const struct cli_flag flags[] = {
-    {0, "execute", NULL, CLI_SWITCH(struct cluster_command, execute),
-     "add-voter,remove-voter,drain,remove,defaults,upgrade", "carry out the plan"},
     {0, "throttle", "SIZE", CLI_SIZE(struct cluster_command, throttle_bytes, 1000, INT64_MAX),
      "drain,promote", "the most that a broker copies per second, such as 50MB"},
     {0, "undo", NULL, CLI_SWITCH(struct cluster_command, undo), "drain",
@@ -207,8 +204,6 @@ static const struct cli_flag flags[] = {
      "dismiss the losses that were listed with this digest"},
     {0, "directory-id", "UUID", CLI_TEXT(struct cluster_command, directory_id), "add-voter",
      "chooses among observers with the same ID"},
-    {'n', "dry-run", NULL, CLI_SWITCH(struct cluster_command, promote.dry_run), "promote,recover-quorum",
-     "show what would be done and change nothing"},
     {0, "alone", NULL, CLI_SWITCH(struct cluster_command, alone), "recover-quorum",
      "do not wait for the other controllers, because their machines are gone"},
     {'c', "config", "FILE", CLI_TEXT(struct cluster_command, promote.file), "promote,join",
@@ -228,6 +223,7 @@ static int promote(void *arg)
     struct cluster_command *command = arg;
     const char *directory = command->cli.argc > 1 ? command->cli.argv[1] : NULL;
 
+    command->promote.dry_run = command->cli.dry_run;
     command->promote.throttle_bytes = command->throttle_bytes;
     if (command->promote.file != NULL)
         return promote_node(&command->cli, directory, &command->promote);
@@ -250,7 +246,7 @@ static int run_recover_quorum(void *arg)
 {
     const struct cluster_command *command = arg;
 
-    return recover_quorum(&command->cli, command->alone, command->promote.dry_run);
+    return recover_quorum(&command->cli, command->alone, command->cli.dry_run);
 }
 
 static int run_losses(void *arg)
@@ -269,42 +265,42 @@ static int run_add_voter(void *arg)
 {
     struct cluster_command *command = arg;
 
-    return cluster_add_voter(&command->cli, command->directory_id, command->execute);
+    return cluster_add_voter(&command->cli, command->directory_id, command->cli.execute);
 }
 
 static int run_remove_voter(void *arg)
 {
     struct cluster_command *command = arg;
 
-    return cluster_remove_voter(&command->cli, command->execute);
+    return cluster_remove_voter(&command->cli, command->cli.execute);
 }
 
 static int run_drain(void *arg)
 {
     struct cluster_command *command = arg;
 
-    return cluster_drain(&command->cli, command->throttle_bytes, command->undo, command->execute);
+    return cluster_drain(&command->cli, command->throttle_bytes, command->undo, command->cli.execute);
 }
 
 static int run_remove_node(void *arg)
 {
     struct cluster_command *command = arg;
 
-    return cluster_remove_node(&command->cli, command->execute);
+    return cluster_remove_node(&command->cli, command->cli.execute);
 }
 
 static int run_defaults(void *arg)
 {
     struct cluster_command *command = arg;
 
-    return cluster_defaults(&command->cli, command->execute);
+    return cluster_defaults(&command->cli, command->cli.execute);
 }
 
 static int run_upgrade(void *arg)
 {
     struct cluster_command *command = arg;
 
-    return cluster_upgrade(&command->cli, command->execute);
+    return cluster_upgrade(&command->cli, command->cli.execute);
 }
 
 static const struct cli_verb verbs[] = {{"ping", "", ping},

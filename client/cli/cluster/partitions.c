@@ -38,7 +38,7 @@ struct partitions_command {
     int32_t ids[IDS_MAX];
     int64_t factor;
     int64_t throttle_bytes;
-    bool execute, all, unclean;
+    bool all, unclean;
 };
 
 static bool take_broker_ids(struct partitions_command *command, const char *value, struct broker_ids *ret)
@@ -74,8 +74,6 @@ static bool take_exact_replicas(void *arg, const char *value)
 }
 
 static const struct cli_flag flags[] = {
-    {0, "execute", NULL, CLI_SWITCH(struct partitions_command, execute),
-     "rebalance,replicate,move,elect,cancel", "carry out the plan"},
     {0, "throttle", "SIZE", CLI_SIZE(struct partitions_command, throttle_bytes, 1000, INT64_MAX),
      "rebalance,replicate,move,wait", "the most that a broker copies per second, such as 50MB"},
     {'r', "replication-factor", "N", CLI_NUMBER(struct partitions_command, factor, 1, IDS_MAX), "replicate",
@@ -93,7 +91,7 @@ static const struct cli_flag flags[] = {
 static struct move_request move_request_of(struct partitions_command *command)
 {
     return (struct move_request){&command->cli, command->cli.argv + 1, command->cli.argc - 1,
-                                 command->execute, command->throttle_bytes};
+                                 command->cli.execute, command->throttle_bytes};
 }
 
 static int run_move_goal(struct partitions_command *command)

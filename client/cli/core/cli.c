@@ -34,7 +34,7 @@ bool cli_confirm(const struct cli *cli, const char *prompt)
 {
     char reply[16];
 
-    if (isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1)
+    if (cli->dry_run || isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1)
         return true;
     cli_printf(stderr, "penstock %s: %s [y/N] ", cli->command, prompt);
     if (fgets(reply, sizeof reply, stdin) != NULL && (reply[0] == 'y' || reply[0] == 'Y'))
@@ -46,7 +46,8 @@ bool cli_confirm(const struct cli *cli, const char *prompt)
 bool cli_executes(const struct cli *cli, bool execute)
 {
     if (!execute && !cli->quiet && !cli->json)
-        puts("Nothing was changed.  Add --execute to carry out this plan.");
+        puts(cli->dry_run ? "Nothing was changed.  Use --execute without --dry-run to carry out this plan."
+                          : "Nothing was changed.  Add --execute to carry out this plan.");
     return execute;
 }
 
@@ -174,6 +175,31 @@ void cli_print_done(const struct cli *cli, const char *done, const char *kind, c
         json_line_end(stdout);
     } else {
         cli_printf(stdout, "%s %s\n", done, name);
+    }
+}
+
+void cli_print_preview(const struct cli *cli, const char *verb, const char *kind, const char *name,
+                       int64_t count, const char *unit)
+{
+    char outcome[64];
+
+    snprintf(outcome, sizeof outcome, "would %s", verb);
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, kind, str_of(name));
+        json_put_text(json, "outcome", str_of(outcome));
+        if (unit != NULL)
+            json_put_known(json, unit, count);
+        json_put_bool(json, "dry_run", true);
+        json_line_end(stdout);
+    } else if (unit == NULL) {
+        cli_printf(stdout, "%s %s\n", outcome, name);
+    } else if (count < 0) {
+        cli_printf(stdout, "%s %s: an unknown number of %s\n", outcome, name, unit);
+    } else {
+        cli_printf(stdout, "%s %s: %lld %.*s\n", outcome, name, (long long)count,
+                   (int)strlen(unit) - (count == 1), unit);
     }
 }
 

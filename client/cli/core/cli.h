@@ -40,7 +40,7 @@ struct cli_syntax {
     const char *usage;    /* the help above the flags */
     const char *examples; /* the help below the flags */
     const struct cli_flag *flags;
-    size_t flag_count;   /* at most 64 */
+    size_t flag_count;   /* at most CLI_FLAGS_MAX */
     const char *without; /* letters of the common flags that the command rejects (P: --profile); NULL: none */
     const struct cli_verb *verbs; /* ends with a NULL name; NULL if the command has no verbs */
     bool is_kafka_tool;           /* the common flags have Kafka's names, and no flag has a letter */
@@ -59,6 +59,9 @@ struct cli {
     bool quiet;                /* -q */
     int verbosity;             /* how often -v was given */
     bool help;                 /* -h */
+    bool dry_run;              /* --dry-run or --validate-only: the action must change nothing */
+    bool validate_only;        /* that spelling, with which some actions print "valid" */
+    bool execute;              /* --execute without --dry-run */
     bool broker_named;         /* -b */
     bool uses_group;           /* the command line asks to read as the group; see cli_commits */
     char address_source[256];  /* the flag, variable or file that gave bootstrap.servers */
@@ -78,15 +81,17 @@ struct cli_command {
     const char *name;
     const char *summary;
     int (*run)(int argc, char **argv); /* argv[0] is the command's name */
+    const char *task;                  /* begins a group in the help; NULL continues the group */
 };
 
-extern const struct cli_command cli_commands[]; /* ends with a NULL name */
-
-/* Parses the common flags (-b, -F, --profile, -X, -J, -q, -v, -t, -h) into `cli`, and the command's own flags
+/* Parses the common flags (such as -b, -J and --dry-run) into `cli`, and the command's own flags
  * into `arg`. Other arguments, and everything after "--", are collected in cli->argv. Returns CLI_OK if the
  * command should run; otherwise an error or the help has been printed. cli->config must be NULL or an
  * existing configuration, whose settings are kept. */
 int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg);
+/* Turns the program's arguments "-b HOST topics list" into "topics -b HOST list", and returns how many words
+ * the command has passed.  Call it once, before cli_read. */
+int cli_move_command_first(int argc, char **argv);
 /* Runs the verb that the first argument names, after checking its arguments and flags. */
 int cli_run_verb(struct cli *cli, void *arg);
 /* Returns the name that the user probably meant, or NULL if none is similar. */
@@ -161,7 +166,7 @@ void cli_report_code(const struct cli *cli, pst_err_t code, const char *text, co
 /* The same for a failed library call. */
 void cli_report_error(const struct cli *cli, const char *what, const struct pst_error *error);
 /* Asks at a terminal before a risky step.  True if the reply is yes, or if standard input or standard error
- * is not a terminal. */
+ * is not a terminal.  A dry run does not ask. */
 bool cli_confirm(const struct cli *cli, const char *prompt);
 /* Returns `execute`.  If it is false, tells the user that the command has only shown its plan. */
 bool cli_executes(const struct cli *cli, bool execute);
@@ -182,6 +187,12 @@ bool cli_is_secret_key(const char *key);
 /* Reports a completed action as "created orders" or {"topic":"orders","outcome":"created"}. Prints nothing
  * with -q. */
 void cli_print_done(const struct cli *cli, const char *done, const char *kind, const char *name);
+
+/* Reports what a dry run has left undone, also with -q: "would delete orders: 12 records", or
+ * {"topic":"orders","outcome":"would delete","records":12,"dry_run":true}.  `unit` is a plural with an s, or
+ * NULL if nothing is counted.  A negative count is unknown. */
+void cli_print_preview(const struct cli *cli, const char *verb, const char *kind, const char *name,
+                       int64_t count, const char *unit);
 
 /* A progress bar, shown only on a terminal and without -q. */
 struct cli_progress {

@@ -1,6 +1,8 @@
 /* Parses a command line into flags, a verb and arguments. */
 #include "client/cli/core/cli.h"
 
+#include "client/cli/core/actions.h"
+#include "client/cli/core/help.h"
 #include "client/cli/core/kafka_advice.h"
 #include "client/cli/core/profile.h"
 #include "client/core/config.h"
@@ -74,6 +76,24 @@ static bool take_verbose(void *arg, const char *value)
     return true;
 }
 
+static bool take_dry_run(void *arg, const char *value)
+{
+    struct cli *cli = arg;
+
+    (void)value;
+    cli->dry_run = true;
+    cli->execute = false;
+    return true;
+}
+
+static bool take_validate_only(void *arg, const char *value)
+{
+    struct cli *cli = arg;
+
+    cli->validate_only = true;
+    return take_dry_run(cli, value);
+}
+
 static const struct cli_flag common_flags[] = {
     {'b', "bootstrap-server", "HOST:PORT", CLI_CALL(take_broker), NULL,
      "the broker (default: from -F or --profile, else $PENSTOCK_BROKER, else the current profile, "
@@ -92,6 +112,11 @@ static const struct cli_flag common_flags[] = {
      "trace connections, refusals and rebalances on standard error; -vv adds every request"},
     {'t', "topic", "TOPIC", CLI_CALL(take_topic_word), NULL,
      "the same as a TOPIC argument, for commands that take topics"},
+    {0, "dry-run", NULL, CLI_CALL(take_dry_run), NULL,
+     "show what would change in a cluster, a data directory or a bucket, and change nothing"},
+    {0, "validate-only", NULL, CLI_CALL(take_validate_only), NULL, "the same as --dry-run"},
+    {0, "execute", NULL, CLI_SWITCH(struct cli, execute), NULL,
+     "make the change, for the actions that otherwise only show their plan"},
     {'h', "help", NULL, CLI_SWITCH(struct cli, help), NULL, "show the command's help, with examples"},
 };
 #define COMMON_FLAG_COUNT (sizeof common_flags / sizeof common_flags[0])
@@ -119,58 +144,66 @@ void cli_print_common_flags(FILE *out)
     cli_flags_print(common_flags, COMMON_FLAG_COUNT, out);
 }
 
-/* Lists of common flags write P for --profile, which has no letter because acls uses -P. */
+/* Lists of common flags write P for --profile, which has no letter because acls uses -P.  They write n for
+ * --dry-run and its relatives. */
 static char letter_of(const struct cli_flag *flag)
 {
-    return flag->letter != '\0' ? flag->letter : 'P';
-}
-
-static bool accepts_common(const struct cli_syntax *syntax, char letter)
-{
-    if ((letter == 'P' || letter == 'v') && !accepts_common(syntax, 'F'))
-        return false;
-    return syntax->without == NULL || strchr(syntax->without, letter) == NULL;
-}
-
-static void print_command_help(const struct cli_syntax *syntax)
-{
-    printf("%s\n", syntax->usage);
-    cli_flags_print(syntax->flags, syntax->flag_count, stdout);
-    if (syntax->is_kafka_tool) {
-        printf("      --command-config FILE and --command-property KEY=VALUE give client settings.\n\n"
-               "This is Penstock's version of Kafka's tool.  It has no other options.\n\nExamples:\n%s",
-               syntax->examples);
-        return;
-    }
-    fputs("  ", stdout);
-    for (const char *letter = "bFXJqv"; *letter != '\0'; letter++)
-        if (accepts_common(syntax, *letter))
-            printf("-%c, ", *letter);
-    printf("%s-h   see penstock --help\n\nExamples:\n%s", accepts_common(syntax, 'P') ? "--profile, " : "",
-           syntax->examples);
-}
-
-/* Finds a flag by its letter, or by its long name if the letter is 0. */
-static const struct cli_flag *find_flag(const struct cli_flag *options, size_t count, char letter,
-                                        struct str name)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (letter != '\0' ? options[i].letter == letter
-                           : options[i].name != NULL && str_equal(str_of(options[i].name), name))
-            return &options[i];
-    }
-    return NULL;
+    if (flag->letter != '\0')
+        return flag->letter;
+    return flag->target.call == take_profile ? 'P' : 'n';
 }
 
 /* Returns CLI_OK, CLI_USAGE or CLI_HELP. */
 static int take_common(struct cli *cli, const struct cli_flag *flag, const char *value)
 {
-    if (!accepts_common(cli->syntax, letter_of(flag)))
+    if (!syntax_accepts_common(cli->syntax, letter_of(flag)))
         return flag->letter == '\0' ? cli_usage(cli, "--%s does not apply to this command", flag->name)
                                     : cli_usage(cli, "-%c does not apply to this command", flag->letter);
     if (!cli_flag_apply(cli, flag, value, cli))
         return CLI_USAGE;
     return cli->help ? CLI_HELP : CLI_OK;
+}
+
+/* How many words stood before the command.  They are common flags even if the command has its own --config or
+ * --set. */
+static int leading_word_count;
+
+/* Returns how many words the flags in `word` occupy with their value, or 0 if they cannot precede the
+ * command. */
+static int count_leading_words(const char *word)
+{
+    bool is_long = word[1] == '-';
+
+    for (const char *at = word + 1; *at != '\0'; at++) {
+        size_t length = is_long ? strcspn(at + 1, "=") : 0;
+        const struct cli_flag *flag = cli_flag_find(common_flags, COMMON_FLAG_COUNT, is_long ? '\0' : *at,
+                                                    str_of_bytes(at + 1, length));
+        bool ends = at[1 + length] == '\0';
+
+        if (flag == NULL || flag->letter == 't' || flag->letter == 'h')
+            return 0;
+        if (flag->value != NULL)
+            return ends ? 2 : 1;
+        if (is_long || ends)
+            return 1;
+    }
+    return 0;
+}
+
+int cli_move_command_first(int argc, char **argv)
+{
+    int at = 1;
+    char *command;
+
+    while (at < argc && argv[at][0] == '-' && count_leading_words(argv[at]) > 0)
+        at += count_leading_words(argv[at]);
+    if (at >= argc)
+        return 0;
+    command = argv[at];
+    leading_word_count = at - 1;
+    memmove(argv + 2, argv + 1, (size_t)leading_word_count * sizeof *argv);
+    argv[1] = command;
+    return leading_word_count;
 }
 
 /* The state of one pass over the command line. */
@@ -187,7 +220,7 @@ struct flag_parser {
 /* The command line is parsed in several passes, so that -v is known before files are read, and so that flags
  * override files, and files a profile, wherever they appear. The last pass also takes the arguments and the
  * command's own flags. */
-static const char *const rounds[] = {"qv", "P", "F", "bXJth"};
+static const char *const rounds[] = {"qv", "P", "F", "bXJthn"};
 #define LAST_ROUND (rounds[3])
 
 static bool sets_bootstrap_servers(const char *pair)
@@ -212,7 +245,7 @@ static void note_given_flag(struct cli *cli, const struct cli_flag *flag)
 static int refuse_unknown_flag(const struct flag_parser *parser, struct str name)
 {
     const struct cli_syntax *syntax = parser->cli->syntax;
-    const char *advice = kafka_advice_find(syntax->command, accepts_common(syntax, 'b'), name);
+    const char *advice = kafka_advice_find(syntax->command, syntax_accepts_common(syntax, 'b'), name);
 
     if (advice != NULL)
         return cli_usage(parser->cli, "unknown option '--%.*s'; %s", STR_FORMAT(name), advice);
@@ -223,19 +256,37 @@ static int refuse_unknown_flag(const struct flag_parser *parser, struct str name
     return cli_usage(parser->cli, "unknown option '%s'", parser->argv[parser->at]);
 }
 
+static const struct cli_flag *find_own_flag(const struct flag_parser *parser, char letter, struct str name)
+{
+    const struct cli_syntax *syntax = parser->cli->syntax;
+
+    if (parser->at <= leading_word_count)
+        return NULL;
+    return letter == '\0' ? syntax_find_flag(syntax, name)
+                          : cli_flag_find(syntax->flags, syntax->flag_count, letter, name);
+}
+
+static const struct cli_flag *find_common_flag(const struct cli_syntax *syntax, char letter, struct str name)
+{
+    if (syntax->is_kafka_tool)
+        return cli_flag_find(kafka_flags, KAFKA_FLAG_COUNT, letter, name);
+    if (letter == 'n' && action_has_short_dry_run(syntax->command))
+        return find_common_flag(syntax, '\0', STR_LITERAL("dry-run"));
+    return cli_flag_find(common_flags, COMMON_FLAG_COUNT, letter, name);
+}
+
 /* Parses one flag. `rest` is the remainder of its argument, or NULL or "" if there is none. Sets *ret_used
  * if the flag takes a value. Returns the same codes as take_common. */
 static int read_option(struct flag_parser *parser, char letter, struct str name, const char *rest,
                        bool *ret_used)
 {
     const struct cli_syntax *syntax = parser->cli->syntax;
-    const struct cli_flag *option = find_flag(syntax->flags, syntax->flag_count, letter, name);
+    const struct cli_flag *option = find_own_flag(parser, letter, name);
     bool is_common = option == NULL;
     const char *value = rest;
 
     if (is_common)
-        option = syntax->is_kafka_tool ? find_flag(kafka_flags, KAFKA_FLAG_COUNT, letter, name)
-                                       : find_flag(common_flags, COMMON_FLAG_COUNT, letter, name);
+        option = find_common_flag(syntax, letter, name);
     if (option == NULL && syntax->is_kafka_tool)
         return cli_usage(parser->cli, "Penstock's version of this tool does not support --%.*s%s",
                          STR_FORMAT(name),
@@ -307,10 +358,30 @@ static int load_default_profile(const struct flag_parser *parser)
     char current[PROFILE_NAME_BYTES];
     const char *name;
 
-    if (parser->skips_profile || !accepts_common(parser->cli->syntax, 'P'))
+    if (parser->skips_profile || !syntax_accepts_common(parser->cli->syntax, 'P'))
         return CLI_OK;
     name = profile_in_effect(current);
     return name == NULL || cli_load_profile(parser->cli, name) ? CLI_OK : CLI_USAGE;
+}
+
+/* `verb` is NULL for a command without verbs. */
+static int check_preview_flags(struct cli *cli, const char *verb)
+{
+    const struct cli_action *action = action_find(cli->command, verb);
+
+    if (cli->syntax->is_kafka_tool || (!cli->dry_run && !cli->execute))
+        return CLI_OK;
+    if (action == NULL || action->effect == ACTION_NO_CHANGE)
+        return cli_usage(cli, "--%s does not apply to %s, which changes no cluster, data directory or bucket",
+                         cli->dry_run ? "dry-run" : "execute", verb != NULL ? verb : cli->command);
+    /* Scripts may rely on the later flag winning in reset-offsets, which has always taken both. */
+    if (cli->dry_run && cli->execute && !cli->validate_only &&
+        str_equal_text(str_of(verb), "reset-offsets") && leading_word_count == 0) {
+        cli_error(cli, "warning: --execute overrides the --dry-run before it; give only one of them");
+        cli->dry_run = false;
+    }
+    cli->execute = cli->execute && !cli->dry_run;
+    return CLI_OK;
 }
 
 int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg)
@@ -325,8 +396,9 @@ int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **
                         .argv = argv};
     if (cli->config == NULL)
         return CLI_FAILED;
-    if (accepts_common(syntax, 'b') && !set_broker(cli, broker != NULL ? "PENSTOCK_BROKER" : "the default",
-                                                   broker != NULL ? broker : DEFAULT_BROKER))
+    if (syntax_accepts_common(syntax, 'b') &&
+        !set_broker(cli, broker != NULL ? "PENSTOCK_BROKER" : "the default",
+                    broker != NULL ? broker : DEFAULT_BROKER))
         return CLI_USAGE;
     for (size_t i = 0; i < sizeof rounds / sizeof rounds[0] && result == CLI_OK; i++) {
         result = read_words(&parser, rounds[i]);
@@ -334,25 +406,20 @@ int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **
             result = load_default_profile(&parser);
     }
     if (result == CLI_HELP)
-        print_command_help(syntax);
-    return result;
+        cli_print_help(syntax, cli->argc > 0 ? cli->argv[0] : NULL);
+    return result == CLI_OK && syntax->verbs == NULL ? check_preview_flags(cli, NULL) : result;
 }
 
 /* ---- verbs ---- */
 
 /* Verbs that other tools use, each with its equivalent here. */
 static const char *const synonyms[][2] = {
-    {"ls", "list"},          {"show", "describe"},
-    {"info", "describe"},    {"get", "describe"},
-    {"new", "create"},       {"add", "create"},
-    {"rm", "delete"},        {"remove", "delete"},
-    {"unset", "delete"},     {"alter", "set"},
-    {"alter", "partitions"}, {"reset", "reset-offsets"},
-    {"create", "add"},       {"new", "add"},
-    {"passwd", "add"},       {"show", "list"},
-    {"describe", "list"},    {"grant", "allow"},
-    {"revoke", "delete"},    {"test", "check"},
-    {"status", "ping"},      {"versions", "api-versions"},
+    {"ls", "list"},       {"info", "describe"},    {"get", "describe"},
+    {"new", "create"},    {"rm", "delete"},        {"unset", "delete"},
+    {"alter", "set"},     {"alter", "partitions"}, {"reset", "reset-offsets"},
+    {"create", "allow"},  {"passwd", "create"},    {"show", "list"},
+    {"describe", "list"}, {"grant", "allow"},      {"revoke", "delete"},
+    {"test", "check"},    {"status", "ping"},      {"versions", "api-versions"},
     {"add", "allow"},
 };
 
@@ -431,26 +498,19 @@ static bool word_count_fits(const char *words, int count)
     return count >= least && (count <= most || strstr(words, "...") != NULL);
 }
 
-static bool has_verb(const char *verbs, const char *name)
-{
-    return verbs == NULL || str_list_has(str_of(verbs), str_of(name));
-}
-
 int cli_run_verb(struct cli *cli, void *arg)
 {
     const struct cli_syntax *syntax = cli->syntax;
-    const struct cli_verb *verb = syntax->verbs;
+    const struct cli_verb *verb = cli->argc == 0 ? NULL : syntax_find_verb(syntax, cli->argv[0]);
 
-    while (verb->name != NULL && (cli->argc == 0 || strcmp(cli->argv[0], verb->name) != 0))
-        verb++;
-    if (verb->name == NULL)
+    if (verb == NULL)
         return unknown_verb(cli);
     for (size_t i = 0; i < syntax->flag_count; i++)
-        if ((cli->given >> i & 1) != 0 && !has_verb(syntax->flags[i].verbs, verb->name))
+        if ((cli->given >> i & 1) != 0 && !cli_flag_applies(&syntax->flags[i], verb->name))
             return cli_usage(cli, "--%s does not apply to %s, only to %s", syntax->flags[i].name, verb->name,
                              syntax->flags[i].verbs);
     if (!word_count_fits(verb->words, cli->argc - 1))
         return cli_usage(cli, "expected: %s%s%s", verb->name,
                          verb->words[0] == '\0' ? " without arguments" : " ", verb->words);
-    return verb->run(arg);
+    return check_preview_flags(cli, verb->name) == CLI_OK ? verb->run(arg) : CLI_USAGE;
 }

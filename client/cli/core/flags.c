@@ -8,6 +8,20 @@
 #define HELP_COLUMNS 100
 #define LABEL_BYTES  64
 
+const struct cli_flag *cli_flag_find(const struct cli_flag *flags, size_t count, char letter, struct str name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (letter != '\0' ? flags[i].letter == letter
+                           : flags[i].name != NULL && str_equal_text(name, flags[i].name))
+            return &flags[i];
+    return NULL;
+}
+
+bool cli_flag_applies(const struct cli_flag *flag, const char *verb)
+{
+    return flag->verbs == NULL || str_list_has(str_of(flag->verbs), str_of(verb));
+}
+
 static bool take_flag_duration(const struct cli *cli, const struct cli_flag *flag, const char *value,
                                int64_t *ret_ms)
 {

@@ -7,6 +7,8 @@
 #ifndef PENSTOCK_CLIENT_CLI_CORE_FLAGS_H
 #define PENSTOCK_CLIENT_CLI_CORE_FLAGS_H
 
+#include "common/str.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -63,7 +65,14 @@ struct cli_flag {
 /* For a struct cli_syntax. */
 #define CLI_FLAGS(table) .flags = (table), .flag_count = sizeof(table) / sizeof((table)[0])
 
+#define CLI_FLAGS_MAX    64 /* of one command */
+
 struct cli;
+
+/* Finds a flag by its letter, or by its long name if the letter is 0.  Returns NULL if there is none. */
+const struct cli_flag *cli_flag_find(const struct cli_flag *flags, size_t count, char letter,
+                                     struct str name);
+bool cli_flag_applies(const struct cli_flag *flag, const char *verb);
 
 /* Stores a flag's value in `arg`. Returns false after printing an error if the value is invalid. */
 bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const char *value, void *arg);

@@ -59,6 +59,7 @@ static const struct cli_flag own_flags[] = {
      "print the state; list only these"},
     {0, "type", "[TYPES]", CLI_TEXT(struct group_tool, types), "list", "print the type; list only these"},
     {0, "timeout", "MS", CLI_CALL(take_group_timeout), NULL, "how long to wait for the broker"},
+    {0, "execute", SWITCH(groups.cli.execute), "reset-offsets", "commit the new offsets"},
     {0, "dry-run", SWITCH(dry_run), "reset-offsets", "only show the new offsets (default)"},
 };
 
@@ -72,7 +73,7 @@ static size_t collect_group_flags(struct cli_flag flags[FLAGS_MAX])
         const struct cli_flag *flag = &groups_syntax.flags[i];
 
         if (flag->verbs == NULL || !text_starts_with(flag->verbs, "reset-offsets") ||
-            str_list_has(STR_LITERAL("share,dry-run"), str_of(flag->name)))
+            strcmp(flag->name, "share") == 0)
             continue;
         flags[count] = *flag;
         flags[count++].letter = '\0';
@@ -278,13 +279,13 @@ static int change_group_offsets(void *arg)
     struct groups *groups = &tool->groups;
     int code = CLI_OK;
 
-    if (tool->dry_run && groups->execute)
+    if (tool->dry_run && groups->cli.execute)
         return cli_usage(&groups->cli, "give either --dry-run or --execute");
     if ((groups->export_csv || groups->reset_file != NULL) && tool->names.count != 1)
         return cli_usage(&groups->cli, "--export and --from-file need exactly one --group");
     if (!choose_groups(tool))
         return CLI_FAILED;
-    if (tool->reset && !tool->dry_run && !groups->execute)
+    if (tool->reset && !tool->dry_run && !groups->cli.execute)
         cli_error(&groups->cli, "nothing is changed without --execute");
     if (!groups->export_csv) {
         groups->cli.quiet = true;

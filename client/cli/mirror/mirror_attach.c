@@ -95,7 +95,7 @@ static int attach_viewed_topics(const struct mirror_command *command, struct mir
         puts("There is no topic to attach.");
     if (count == 0)
         return CLI_OK;
-    outcome = mirror_view_set_stage(cli, view, MIRROR_STAGE_COPYING, !command->execute);
+    outcome = mirror_view_set_stage(cli, view, MIRROR_STAGE_COPYING, !command->cli.execute);
     if (outcome == VIEW_RETRY)
         cli_error(cli, "%s; run the command again", view->problem);
     if (outcome != VIEW_DONE)
@@ -105,14 +105,14 @@ static int attach_viewed_topics(const struct mirror_command *command, struct mir
 
         snprintf(name, sizeof name, "%.*s", STR_FORMAT(view->topics[i].name));
         if (view->topics[i].is_chosen)
-            cli_print_done(cli, command->execute ? "attached" : "would attach", "topic", name);
+            cli_print_done(cli, command->cli.execute ? "attached" : "would attach", "topic", name);
     }
     if (!cli->quiet && !cli->json)
-        puts(command->execute
+        puts(command->cli.execute
                  ? "Run penstock mirror status to see whether the copies continue the source's logs."
                  : "An attached topic refuses producers, and gets the source's retention and "
                    "compaction, which may delete records.");
-    cli_executes(cli, command->execute);
+    cli_executes(cli, command->cli.execute);
     return CLI_OK;
 }
 

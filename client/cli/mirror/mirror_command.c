@@ -45,7 +45,6 @@ static const struct cli_flag flags[] = {
      "go on if the source shows no groups, although the mirror's user may only lack the permission"},
     {0, "timeout", "DURATION", CLI_DURATION(struct mirror_command, timeout_ms, 0, INT32_MAX), "promote",
      "fail if the command still waits after this time (default: no limit)"},
-    {0, "execute", NULL, CLI_SWITCH(struct mirror_command, execute), "promote,attach", "carry out the plan"},
 };
 
 static const struct cli_verb verbs[] = {

@@ -13,7 +13,6 @@ struct mirror_command {
     int64_t idle_ms;         /* promote: -1 if not given */
     bool allows_no_groups;   /* promote */
     bool force;              /* promote and attach */
-    bool execute;            /* promote and attach */
 };
 
 /* Each takes the struct mirror_command, connects, and returns the exit status. */

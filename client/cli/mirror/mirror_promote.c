@@ -417,7 +417,7 @@ static int take_promotion_turn(struct promotion *promotion)
             are_groups_pending(view, promotion->began_us))
             return -1;
         if (choose_stage(view, MIRROR_STAGE_COPYING) + choose_stage(view, MIRROR_STAGE_PROMOTING) > 0 &&
-            !promotion->command->execute)
+            !promotion->command->cli.execute)
             return preview_promotion(promotion);
         if (choose_stage(view, MIRROR_STAGE_PROMOTING) > 0) {
             outcome = open_copies(promotion);
@@ -444,7 +444,7 @@ static int fail_waiting_promotion(const struct promotion *promotion)
     for (enum wait_cause cause = 0; cause < WAIT_CAUSES; cause++)
         if (promotion->waits.by_cause[cause].count > 0)
             cli_error(promotion->cli, "%s", promotion->waits.by_cause[cause].text);
-    if (promotion->command->execute)
+    if (promotion->command->cli.execute)
         cli_error(promotion->cli, "the time is over; run the command again to go on");
     return CLI_FAILED;
 }
@@ -464,7 +464,7 @@ int mirror_run_promote(void *arg)
         bool is_late =
             command->timeout_ms > 0 && (cli_now_us() - promotion.began_us) / 1000 >= command->timeout_ms;
 
-        if (promotion.waits.total > 0 && (is_late || !command->execute)) {
+        if (promotion.waits.total > 0 && (is_late || !command->cli.execute)) {
             code = fail_waiting_promotion(&promotion);
             break;
         }

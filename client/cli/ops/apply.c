@@ -33,7 +33,7 @@ static const char export_examples[] = "  penstock export > cluster.yaml\n"
 
 struct apply_command {
     struct cli cli;
-    bool execute, check;
+    bool check;
     unsigned deleted_kinds;
     struct cli_sender sender;
     struct apply_target target;
@@ -71,7 +71,6 @@ static bool take_deleted_kinds(void *arg, const char *list)
 }
 
 static const struct cli_flag flags[] = {
-    {0, "execute", NULL, CLI_SWITCH(struct apply_command, execute), NULL, "make the changes"},
     {0, "check", NULL, CLI_SWITCH(struct apply_command, check), NULL, "exit with 1 if the plan has a change"},
     {0, "delete", "KIND,...", CLI_CALL(take_deleted_kinds), NULL,
      "also delete what the file omits: topics (with their records), queues (with their jobs), settings (of "
@@ -113,7 +112,7 @@ static bool may_stay_unchecked(const struct apply_command *command, const struct
     if (error != KAFKA_TOPIC_AUTHORIZATION_FAILED && error != KAFKA_GROUP_AUTHORIZATION_FAILED &&
         error != KAFKA_CLUSTER_AUTHORIZATION_FAILED)
         return false;
-    return !command->execute ||
+    return !command->cli.execute ||
            (change != first && first->item->kind == APPLY_ACL && first->action == APPLY_CREATE);
 }
 
@@ -170,7 +169,7 @@ static bool validate_plan(struct apply_command *command)
         cli_error(cli, "warning: ignoring _schemas with one replica, because the schema registry creates its "
                        "own topic; remove it from the file");
     apply_target_validate(&command->target, &command->plan);
-    if (command->unchecked_count > 0 && !command->execute)
+    if (command->unchecked_count > 0 && !command->cli.execute)
         cli_error(cli,
                   "warning: the plan was not fully validated, because you may not make some of its changes");
     if (command->refused_count > 0)
@@ -202,7 +201,7 @@ static int show_or_execute_plan(struct apply_command *command)
             puts("The cluster matches the file.");
         return CLI_OK;
     }
-    if (command->execute && plan->conflict_count == 0) {
+    if (command->cli.execute && plan->conflict_count == 0) {
         if (apply_target_change(&command->target, plan))
             return CLI_OK;
         cli_error(cli, "the plan was not completed; the same command without --execute shows what is left");
@@ -224,7 +223,7 @@ static int run_apply(struct apply_command *command)
 
     if (cli->argc != 1)
         return cli_usage(cli, "expected one FILE");
-    if (command->check && command->execute)
+    if (command->check && command->cli.execute)
         return cli_usage(cli, "give only one of --check and --execute");
     if (!read_wanted_items(command, cli->argv[0]) || command->wanted.skipped > 0)
         return report_apply_problem(command, cli->argv[0]);

@@ -73,7 +73,7 @@ static const struct cli_flag flags[] = {
      "how long a dead letter is kept (default: 30d)"},
     {'p', "partitions", "N", RULE_FLAG(QUEUE_PARTITIONS),
      "spreads the queue over brokers (default: the broker's)"},
-    {'r', "replicas", "N", CLI_TEXT(struct queues_command, rules[QUEUE_REPLICAS]), "create",
+    {'r', "replication-factor", "N", CLI_TEXT(struct queues_command, rules[QUEUE_REPLICAS]), "create",
      "how many brokers store each job (default: the broker's)"},
     {0, "id", "ID", CLI_TEXT(struct queues_command, id), "send",
      "names the job, which replaces a delayed job of that name"},

@@ -45,8 +45,6 @@ struct redrive_command {
 };
 
 static const struct cli_flag redrive_flags[] = {
-    {0, "dry-run", NULL, CLI_SWITCH(struct redrive_command, options.is_dry_run), NULL,
-     "list and count the dead letters that would be sent, and change nothing"},
     {0, "share", "GROUP", CLI_TEXT(struct redrive_command, share_group), NULL,
      "send only the dead letters of this share group; the others stay for a later run"},
     {'c', "count", "N", CLI_NUMBER(struct redrive_command, options.count_max, 1, INT64_MAX), NULL,
@@ -57,8 +55,10 @@ static const struct cli_flag redrive_flags[] = {
      "pass over dead letters whose original is no longer in TOPIC, instead of stopping there"},
     {0, "in-doubt", "ACTION", CLI_TEXT(struct redrive_command, doubt), NULL,
      "stop (default), send or skip, if TOPIC no longer shows whether an interrupted batch has arrived"},
-    {'g', "group", "GROUP", CLI_TEXT(struct redrive_command, progress_group), NULL,
-     "the consumer group that keeps the progress (default: penstock-redrive:DEAD_LETTER_TOPIC:TOPIC)"},
+    {'g', "group", "GROUP", CLI_TEXT(struct redrive_command, progress_group), NULL, NULL},
+    {'G', "group", "GROUP", CLI_TEXT(struct redrive_command, progress_group), NULL,
+     "the consumer group that keeps the progress (default: penstock-redrive:DEAD_LETTER_TOPIC:TOPIC); -g is "
+     "the same"},
 };
 
 static atomic_bool is_redrive_interrupted;
@@ -229,6 +229,7 @@ static int run_redrive(struct redrive_command *command)
     if (command->doubt != NULL && !redrive_doubt_parse(str_of(command->doubt), &options->doubt))
         return cli_usage(cli, "--in-doubt takes stop, send or skip");
     options->dead_letter_topic = str_of(cli->argv[0]);
+    options->is_dry_run = cli->dry_run;
     options->topic = str_of(cli->argv[1]);
     options->share_group = str_of(command->share_group);
     options->progress_group = str_of(command->progress_group);

@@ -16,13 +16,13 @@
 
 static const char schemas_usage[] =
     "usage: penstock schemas list [SUBJECT] [--deleted]\n"
-    "       penstock schemas show SCHEMA\n"
+    "       penstock schemas describe SCHEMA\n"
     "       penstock schemas compare SCHEMA [SCHEMA]\n"
     "       penstock schemas check SUBJECT FILE\n"
     "       penstock schemas register SUBJECT FILE\n"
     "       penstock schemas delete SUBJECT[@VERSION] [--permanent]\n"
     "       penstock schemas compatibility [SUBJECT] [--set LEVEL]\n"
-    "       penstock schemas import URL [--source-config FILE] [--dry-run]\n"
+    "       penstock schemas import URL [--source FILE] [--dry-run]\n"
     "       penstock schemas next-id [N] [--scan]\n"
     "\n"
     "SCHEMA is an id, SUBJECT or SUBJECT@VERSION, and the FILE - is standard input. list shows the\n"
@@ -47,7 +47,7 @@ struct schemas_command {
     const char *url, *type, *level, *source_config, *topic;
     const char *references[GIVEN_REFERENCES_MAX];
     size_t reference_count;
-    bool with_deleted, is_permanent, is_dry_run, scans;
+    bool with_deleted, is_permanent, scans;
 };
 
 /* Reads SUBJECT or SUBJECT@VERSION. The version is 0 if there is none, and may be SCHEMA_LATEST. */
@@ -92,10 +92,8 @@ static const struct cli_flag schemas_flags[] = {
      "remove what is softly deleted; its records can then no longer be decoded"},
     {0, "set", "LEVEL", CLI_TEXT(struct schemas_command, level), "compatibility",
      "BACKWARD, FORWARD or FULL, each also with _TRANSITIVE; NONE; or default"},
-    {0, "source-config", "FILE", CLI_TEXT(struct schemas_command, source_config), "import",
+    {0, "source", "FILE", CLI_TEXT(struct schemas_command, source_config), "import",
      "the login and TLS settings for URL, which gets none from -X, -F or a profile"},
-    {0, "dry-run", NULL, CLI_SWITCH(struct schemas_command, is_dry_run), "import",
-     "count what would be copied, report conflicts, and change nothing"},
     {0, "scan", NULL, CLI_SWITCH(struct schemas_command, scans), "next-id",
      "read all records, and raise the next id to 1000 above their highest"},
     {'t', "topic", "TOPIC", CLI_TEXT(struct schemas_command, topic), "next-id", "scan only this topic"},
@@ -457,7 +455,7 @@ static int run_schemas_import(void *arg)
     if (command->source_config != NULL && !cli_load_settings(&command->cli, command->source_config))
         return CLI_USAGE;
     code = registry_client_open(&source, command->cli.argv[1]);
-    return code == CLI_OK ? schema_import_run(&source, &command->registry, command->is_dry_run) : code;
+    return code == CLI_OK ? schema_import_run(&source, &command->registry, command->cli.dry_run) : code;
 }
 
 static void print_next_schema_id(const struct schemas_command *command, int64_t next, int64_t highest)
@@ -503,7 +501,7 @@ int cli_schemas(int argc, char **argv)
 {
     static const struct cli_verb verbs[] = {
         {"list", "[SUBJECT]", run_schemas_list},
-        {"show", "SCHEMA", run_schemas_show},
+        {"describe", "SCHEMA", run_schemas_show},
         {"compare", "SCHEMA [SCHEMA]", run_schemas_compare},
         {"check", "SUBJECT FILE", run_schemas_check},
         {"register", "SUBJECT FILE", run_schemas_register},

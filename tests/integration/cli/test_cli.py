@@ -504,7 +504,7 @@ def files_of_the_daemon_are_dumped():
 # ---- help and mistakes ----
 
 def every_command_has_help_with_examples():
-    summary = penstock("--help").decode()
+    summary = penstock("help", "all").decode()
     commands = re.findall(r"^  ([a-z]+) {2,}\S", summary.split("Commands:")[1].split("Options")[0], re.M)
     assert {"produce", "consume", "topics", "configs", "offsets", "records", "perf", "dump", "cluster"} <= set(commands)
     for command in commands:
@@ -528,7 +528,7 @@ def a_wrong_command_line_ends_with_2_and_a_hint():
 
 
 def an_inapplicable_flag_is_rejected():
-    for arguments in (["groups", "describe", "-t", "x"], ["groups", "delete-offsets", "g", "-t", "x", "--dry-run"],
+    for arguments in (["groups", "describe", "-t", "x"], ["groups", "describe", "g", "--dry-run"],
                       ["topics", "list", "-p", "3"], ["topics", "delete", "x", "--if-not-exists"], ["topics", "list", "-t", "x"],
                       ["cluster", "ping", "-t", "x"], ["cluster", "ping", "x"], ["perf", "consume", "-t", "x", "-z", "lz4"],
                       ["configs", "set", "-t", "x", "--all", "a=b"], ["records", "delete", "x", "y", "-p", "0", "-o", "0"],

@@ -39,7 +39,7 @@ def here(line):
         line = line.replace("value=avro", "value=avro -r " + own)
     if "penstock schemas " in line:
         line = line.replace("https://registry.example.com", own) + " -r " + own
-    return re.sub(r" -n \d+", " -n 50", line)
+    return re.sub(r" -c \d{4,}", " -c 50", line)
 
 
 def examples(text):
@@ -98,7 +98,7 @@ def topics():
 
 
 def everything_with_a_broker():
-    commands = re.findall(r"^  ([a-z]+) ", output("penstock --help").split("Commands:")[1].split("\n\n")[0], re.M)
+    commands = re.findall(r"^  ([a-z]+) ", output("penstock help all").split("Commands:")[1].split("\n\n")[0], re.M)
     assert len(commands) > 10
     for command in commands:
         if command in ("topics", "recover", "restore", "undelete", "bucket", "mirror"):  # mirror/test_status.py runs the last

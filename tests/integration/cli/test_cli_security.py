@@ -173,7 +173,7 @@ def unusable_credentials_are_rejected():
     assert "missing" in penstock("users", "add", "dave", "-F", ADMIN, "--password-file", "missing", status=1)
     assert "SCRAM-SHA-256 or" in penstock("users", "add", "dave", "-m", "PLAIN", status=2)
     assert "4096" in penstock("users", "add", "dave", "-i", "100", status=2)
-    assert "did you mean add" in penstock("users", "create", "dave", status=2)
+    assert "did you mean create" in penstock("users", "new", "dave", status=2)
 
 
 def a_data_directory_gets_users_before_its_first_start():

@@ -166,7 +166,7 @@ def flags_of_kafka_name_our_equivalent():
     assert "'--from-beginning'; use -o beginning" in penstock("consume", "--topic", "t", "--from-beginning", status=2)[1]
     assert "use penstock topics create TOPIC..." in penstock("topics", "--create", "--topic", "t", status=2)[1]
     assert "hush" not in penstock("produce", "t", "--producer-property=sasl.password=hush", status=2)[1]
-    assert "the command comes first" in penstock("--bootstrap-server", "127.0.0.1:1", "topics", "list", status=2)[1]
+    assert "the command comes first" in penstock("--partitions", "3", "topics", "create", status=2)[1]
     assert "use --set" in check("", "--override", "a=b", status=2) and "with -c FILE" in check("", "server.properties", status=2)
     without_equivalent = {"--exclude-internal", "--exclude-internal-topics", "--type", "--timeout"}
     for tool, command in (("topics", "topics"), ("console-producer", "produce"), ("console-consumer", "consume"), ("consumer-groups", "groups"),

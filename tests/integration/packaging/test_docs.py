@@ -53,14 +53,14 @@ def printed(program, *arguments):
 
 def unknown_words(program, words):
     """Yields the command, subcommand and flags of a command line that --help does not mention."""
-    text = printed(program, "--help")
+    text = printed(program, "help", "all") if program == "penstock" else printed(program, "--help")
     if program == "penstock" and words and re.fullmatch("[a-z-]+", words[0]) and words[0][0] != "-":
         own = printed(program, words[0], "--help")
         if not own:
             yield words[0]
         second = re.findall(r"penstock %s +(\S+)" % words[0], own.split("\n\n")[0])
         if second and all(word[0].islower() for word in second) and words[1:] and re.fullmatch("[a-z][a-z-]*", words[1]):
-            if words[1] not in "|".join(second).split("|"):
+            if words[1] not in second + re.findall(r"(\S+) for ", "".join(re.findall("^Aliases:.*", own, re.M))):
                 yield words[1]
         text += own
     for flag in (re.match(r"--[a-z][a-z-]*|-[A-Za-z]", word) for word in words):

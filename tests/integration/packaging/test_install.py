@@ -142,7 +142,7 @@ def manuals_list_every_option_and_command():
     assert sorted(re.findall(r"^\.It Cm (\S+)$", daemon.split(".Ss Topic settings")[0], re.M)) == sorted(keys)
     assert ".It Cm retention.ms\n" in daemon and "--check-config" in daemon.split(".Sh OPTIONS")[0]
     commands = re.findall(r"^\.Ss penstock (\w+):", read(TREE, "usr/share/man/man1/penstock.1"), re.M)
-    assert commands == re.findall(r"^  (\w+) ", output(PROGRAM, "--help").split("\n\n")[2], re.M), commands
+    assert commands == re.findall(r"^  (\w+) ", output(PROGRAM, "help", "all").split("\n\n")[2], re.M), commands
     promised = re.findall(r"\bpst_\w+(?=\()", "".join(read(TREE, name) for name in FILES if name.endswith(".h")))
     named = re.findall(r"\.Fn (pst_\w+)", read(TREE, "usr/share/man/man3/libpenstock.3"))
     assert named and set(named) <= set(promised), set(named) - set(promised)
