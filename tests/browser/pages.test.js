@@ -223,5 +223,7 @@ test('a group that has missed records says so, and only a consumer group gets th
     await shows(page, /Up to 3 records were deleted.* and run penstock groups reset-offsets late --all-topics --shift-by 0 --execute$/);
     await page.goto(`${daemon.console}?poll=0#/groups/late-workers`);
     await shows(page, /Up to 3 records were deleted.* to prevent that\.$/);
+    await page.goto(daemon.console);
+    await page.locator('.numbers > div', { hasText: /^Missed records2 groups/ }).waitFor({ timeout: 60_000 });
   });
 });

@@ -26,6 +26,33 @@ after(async () => {
   await daemon?.stop();
 });
 
+test('the overview counts dead letters, and names the address for clients', () =>
+  browser.inPage('', async (page) => {
+    for (const text of ['Dead letters1in 1 queue', 'Last backupnone']) await tile(page, text);
+    const address = await page.locator('.facts code').innerText();
+    assert.ok(daemon.command(['cluster', 'describe']).includes(address.match(/^127\.0\.0\.1:(\d+)$/)[1]));
+  }));
+
+test('a queue lists only the jobs that wait, and says when it has no worker', async () => {
+  const listed = async (page, last) => {
+    await page.locator('tr.record', { hasText: last }).waitFor();
+    return page.locator('tr.record .most').allInnerTexts();
+  };
+  daemon.command(['queues', 'create', 'print']);
+  await daemon.post('queues/print/jobs', { jobs: ['retried', 'finished', 'running', 'new'].map((body) => ({ body, key: 'k' })) });
+  await browser.inPage('queues/print', async (page) => {
+    await page.getByText('This queue has no worker').waitFor();
+    assert.deepEqual(await listed(page, 'new'), ['retried', 'finished', 'running', 'new']);
+    const receipts = (await daemon.post('queues/print/receive', { limit: 3, wait_ms: 60_000 })).jobs.map((job) => job.receipt);
+    await daemon.post('queues/print/extend', { receipts, lock_ms: 600_000 });
+    await daemon.post('queues/print/release', { receipts: [receipts[0]] });
+    await daemon.post('queues/print/accept', { receipts: [receipts[1]] });
+    await page.reload();
+    assert.deepEqual(await listed(page, 'new'), ['retried', 'new']);
+    assert.equal(await page.getByText('This queue has no worker').count(), 0);
+  });
+});
+
 test("a queue's status, the reason of a dead letter, and a redrive", () =>
   browser.inPage('groups/mail', async (page) => {
     await tile(page, 'Dead letters1');

@@ -43,6 +43,15 @@ test('a tiered topic shows where its records are', () =>
     assert.deepEqual(await findBarriers(page), []);
   }));
 
+test('the overview and the disk page show the last backup with its active segments', () => {
+  daemon.command(['produce', '-t', 'plain'], `${'x'.repeat(300_000)}\n`);
+  return browser.inPage('', async (page) => {
+    await reloadUntil(page, page.locator('.numbers > div', { hasText: /^Last backup.*[23]\d\d\s[kK]i?B, up to date/ }));
+    await page.getByRole('link', { name: 'Last backup' }).click();
+    await page.locator('.facts > div', { hasText: /^Size of the backup[23]\d\d\s[kK]i?B/ }).waitFor();
+  });
+});
+
 test('the overview leads to the error of the store', () =>
   browser.inPage('', async (page) => {
     renameSync(bucket, `${bucket}.away`);

@@ -9,7 +9,8 @@ from tests.harness.penstock import run
 
 COMPOSE = "docker compose -f %s/conf/compose/cluster.yaml -f shell.yaml " % ROOT
 API = "http://127.0.0.1:9090/api/v1/"
-PANELS = {panel["title"]: [target["expr"] for target in panel["targets"]] for panel in json.loads(read("conf/grafana/penstock.json"))["panels"]}
+PANELS = {panel["title"]: [target["expr"] for target in panel.get("targets", [])]
+          for panel in json.loads(read("conf/grafana/penstock.json"))["panels"]}
 
 
 def query(expression):

@@ -29,6 +29,8 @@ struct store_health {
     int64_t backlog_ms; /* how long the oldest segment of the backlog has waited */
     int64_t
         backup_age_ms; /* of the oldest record that is not in the bucket; 0 without a backup; -1: not known */
+    int64_t backup_round_ms; /* the time of the newest backup; 0: there was none since the start */
+    int64_t backup_bytes;    /* its size */
     int64_t cache_bytes;
     int64_t requests; /* these four count since the start */
     int64_t errors;

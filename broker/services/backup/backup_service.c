@@ -8,6 +8,7 @@
 #include "broker/services/tier/metrics_store.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_service.h"
+#include "common/text/prometheus.h"
 #include "protocol/access/topic_name.h"
 
 #include <inttypes.h>
@@ -95,6 +96,8 @@ static void check_backup_health(const struct api_env *api, struct store_health *
         return;
     health->has_backup = true;
     health->backup_age_ms = backup.age_ms;
+    health->backup_round_ms = backup.round_ms;
+    health->backup_bytes = backup.round_bytes;
     if (backup.error[0] != '\0' && (backup.age_ms < 0 || backup.age_ms > limit_ms))
         store_health_fail(health, CHECK_BACKUP_BEHIND, "the backup fails: %s", backup.error);
     else if (backup.age_ms > limit_ms)
@@ -114,6 +117,12 @@ static void write_backup_metrics(const struct api_env *api, struct buf *to)
         backup_status(backup_of(api), &status);
     metrics_write_store_age(to, "penstock_backup_age_seconds", status.is_on ? status.age_ms : -1,
                             "Age of the oldest record that is not in the bucket; 0 if there is none.");
+    metric_family(to, "penstock_backup_bytes", "gauge",
+                  "Size of this broker's partitions in its newest backup.");
+    if (status.is_on && status.round_ms > 0) {
+        metric_name(to, "penstock_backup_bytes");
+        metric_value(to, status.round_bytes);
+    }
 }
 
 const struct service backup_service = {

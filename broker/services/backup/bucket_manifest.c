@@ -295,6 +295,21 @@ bool bucket_manifest_has_topic(const struct bucket_manifest *manifest, const str
                                                 sizeof *topic_id, compare_manifest_topics) != NULL;
 }
 
+int64_t bucket_manifest_bytes(const struct bucket_manifest *manifest)
+{
+    int64_t bytes = 0;
+
+    for (size_t i = 0; i < manifest->log_count; i++) {
+        const struct manifest_log *log = &manifest->logs[i];
+
+        for (size_t k = 0; k < log->object_count; k++)
+            bytes += log->objects[k].size_bytes;
+        for (size_t k = 0; k < log->copy.part_count; k++)
+            bytes += log->copy.parts[k].object.size_bytes;
+    }
+    return bytes;
+}
+
 int64_t manifest_log_saved_end(const struct manifest_log *log)
 {
     int64_t end = log->has_copy ? log->copy.end_offset : log->start_offset;

@@ -146,6 +146,8 @@ void bucket_manifest_sort(struct bucket_manifest *manifest);
 struct manifest_log *bucket_manifest_find(const struct bucket_manifest *manifest, const struct uuid *topic_id,
                                           int32_t partition); /* or NULL */
 bool bucket_manifest_has_topic(const struct bucket_manifest *manifest, const struct uuid *topic_id);
+/* Returns the size of all objects and parts that the manifest names. */
+int64_t bucket_manifest_bytes(const struct bucket_manifest *manifest);
 /* Returns the offset at which the copy or the objects end, whichever is later. */
 int64_t manifest_log_saved_end(const struct manifest_log *log);
 int64_t manifest_log_saved_epoch(const struct manifest_log *log); /* likewise; -1: none */

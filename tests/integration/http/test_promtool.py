@@ -29,9 +29,12 @@ def rules_and_alerts_do_what_they_say():
 
 def the_dashboard_is_valid():
     board = dashboard()
-    assert len(board["panels"]) == 43
+    assert (board["panels"][0]["type"], board["panels"][0]["title"]) == ("row", "Health and memory")
+    places = [panel["gridPos"] for panel in board["panels"]]
+    cells = [(at["x"] + x, at["y"] + y) for at in places for x in range(at["w"]) for y in range(at["h"])]
+    assert len(cells) == len(set(cells)), "panels overlap"
     rules = [{"record": "panel:%d:%s" % (panel["id"], target["refId"]), "expr": target["expr"].replace("$__rate_interval", "1m")}
-             for panel in board["panels"] for target in panel["targets"]]
+             for panel in board["panels"] for target in panel.get("targets", [])]
     path = os.path.join(os.environ["PENSTOCK_TMP"], "panels.yml")
     with open(path, "w", encoding="utf-8") as file:
         json.dump({"groups": [{"name": "panels", "rules": rules}]}, file)  # JSON is YAML
@@ -58,7 +61,7 @@ def families_are_there_and_well_named():
     for name in ("rules.yml", "alerts.yml"):
         with open(os.path.join(CONF, "prometheus", name), encoding="utf-8") as file:
             texts += re.findall(r"^ +expr: (?:>-\n)?((?:.|\n)*?)(?=\n +(?:for|labels|- record|- alert):|\Z)", file.read(), re.M)
-    texts += [target["expr"] for panel in dashboard()["panels"] for target in panel["targets"]]
+    texts += [target["expr"] for panel in dashboard()["panels"] for target in panel.get("targets", [])]
     used = {name for text in texts for name in re.findall(r"\b(?:penstock|process)_[a-z_]+", text)}
     assert len(used) > 20 and used <= known, used - known
     broker.stop()

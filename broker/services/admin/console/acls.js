@@ -91,8 +91,8 @@ const columns = (open) => [
   open && { title: 'Actions', buttons: true, cell: (acl) => html`<button type="button" onClick=${() => open({ acl })}>Delete…</button>` },
 ];
 
-const NoAuthorizer = () => html`<${Empty} command="authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer">
-  This broker has no authorizer, so every client may do everything. To use ACLs, name an administrator in <code>super.users</code>, add this setting, and restart the broker:<//>`;
+const NoAuthorizer = () => html`<${Empty} command="penstock certs --help">
+  This broker has no authorizer, so every client may do everything. ACLs need logins. The guide "Secure a broker" turns on TLS, logins and ACLs with one command:<//>`;
 
 export function Acls({ values }) {
   const daemon = useDaemon();

@@ -3,7 +3,7 @@ import { html } from './preact.js';
 import { useDaemon, usePolled } from './api.js';
 import { Losses } from './losses.js';
 import { Badge, Heading, Loaded, OneBroker, Table, link } from './parts.js';
-import { NONE, byteRate, bytes, roughSpan, seconds, span } from './text.js';
+import { NONE, ago, byteRate, bytes, roughSpan, seconds, span } from './text.js';
 
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>` },
@@ -49,11 +49,14 @@ function backupAge(ms) {
   return ms > 0 ? `${span(ms)} old` : 'none';
 }
 
-const Store = ({ store }) => html`<section>
+const Store = ({ store, backup, now }) => html`<section>
   <h2 class="wide">Object store ${store.url} <${Badge} kind=${store.problems.length ? 'warn' : 'ok'}>${store.problems.length ? 'needs attention' : 'working'}<//></h2>
   ${store.problems.map(({ text, detail }) => html`<p class="note bad wide">${text}.<br />Details: ${detail}</p>`)}
   <dl class="facts">
-    <div><dt>In the bucket</dt><dd>${bytes(store.remote_bytes)}</dd></div>
+    ${backup
+      ? html`<div><dt>Last backup</dt><dd>${backup.time_ms == null ? NONE : ago(backup.time_ms, now)}</dd></div>
+        <div><dt>Size of the backup</dt><dd>${bytes(backup.bytes)}</dd></div>`
+      : html`<div><dt>In the bucket</dt><dd>${bytes(store.remote_bytes)}</dd></div>`}
     <div><dt>To upload</dt><dd>${bytes(store.backlog_bytes)}</dd></div>
     <div><dt>Longest wait</dt><dd>${store.backlog_ms > 0 ? span(store.backlog_ms) : NONE}</dd></div>
     <div><dt>Download cache</dt><dd>${bytes(store.cache_bytes)}</dd></div>
@@ -63,14 +66,14 @@ const Store = ({ store }) => html`<section>
 
 export function Disk() {
   const polled = usePolled('dirs');
-  const { disk } = useDaemon();
+  const { disk, backup, now_ms } = useDaemon();
   return html`
     <${Heading}>Disk<//>
     ${polled.data && html`<${Losses} />`}
     <${OneBroker}>These log directories<//>
     <${Loaded} from=${polled}>${({ dirs, store }) => html`
       ${disk && html`<${Forecast} disk=${disk} />`}
-      ${store && html`<${Store} store=${store} />`}
+      ${store && html`<${Store} store=${store} backup=${backup} now=${now_ms} />`}
       ${dirs.map((dir) => html`<${Directory} key=${dir.path} dir=${dir} />`)}
     `}<//>
   `;

@@ -2,7 +2,7 @@
 import { html, useContext, useState } from './preact.js';
 import { Daemon, seesCluster, usePolled } from './api.js';
 import { Badge, Chart, Copy, Heading, Loaded, OneBroker, Tile, link } from './parts.js';
-import { byteRate, bytes, count, describeOpenListeners, percent, plural, rate, roughSpan, seconds, span, zoneName } from './text.js';
+import { ago, byteRate, bytes, count, describeOpenListeners, percent, plural, rate, roughSpan, seconds, span, zoneName } from './text.js';
 
 const WORDS = { ok: 'OK', warn: 'Warning', bad: 'Problem' };
 const WORST = ['bad', 'warn', 'ok'];
@@ -19,6 +19,28 @@ function FirstSteps({ commands }) {
 function LoginNotice({ now }) {
   const open = describeOpenListeners(now);
   return open && html`<li><${Badge} kind=${open.isRemote ? 'warn' : ''}>${open.isRemote ? 'Warning' : 'Note'}<//> <a href="#/security">${open.fact}</a>. ${open.reach}.</li>`;
+}
+
+const addressOf = ({ host, port }) => (host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
+
+const Addresses = ({ addresses }) => html`<dl class="facts">${addresses.map((one) => html`<div>
+  <dt>${addresses.length > 1 ? `Clients of ${one.listener} connect to` : 'Clients connect to'}</dt>
+  <dd class="wide"><code>${addressOf(one)}</code> with ${one.protocol}</dd>
+</div>`)}</dl>`;
+
+function LastBackup({ backup, now_ms }) {
+  if (!backup) return html`<${Tile} name="Last backup" hint="penstock.tier.backup is off">none<//>`;
+  const hint = backup.time_ms != null && `${bytes(backup.bytes)}${backup.is_current ? ', up to date' : ''}`;
+  return html`<${Tile} name="Last backup" to="#/disk" hint=${hint}>${backup.time_ms == null ? 'none since the start' : ago(backup.time_ms, now_ms)}<//>`;
+}
+
+function DeadLetters({ queues }) {
+  const { data } = usePolled(queues > 0 ? 'queues?limit=1000' : null);
+  if (!queues) return html`<${Tile} name="Dead letters" hint="there are no queues">0<//>`;
+  const counts = data?.queues.map((queue) => queue.status.dead);
+  const isPartial = data?.next != null || counts?.includes(null);
+  const affected = counts?.filter((dead) => dead > 0).length;
+  return html`<${Tile} name="Dead letters" to="#/queues" hint=${affected > 0 && `in ${plural(affected, 'queue')}`}>${isPartial && '≥ '}${count(counts?.reduce((sum, dead) => sum + dead, 0))}<//>`;
 }
 
 const forecastHint = ({ full_in_days: days, filled_by }) => days != null && `full in about ${roughSpan(days * 86400e3)}${filled_by === 'other_files' ? ', mostly from other files' : ''}`;
@@ -61,6 +83,13 @@ export function Overview() {
       </ul>
       ${!seesCluster(now) && html`<p class="outcome dim">You see the topics and groups that you have permissions for. Health and traffic need DESCRIBE on the cluster.</p>`}
       ${now.first_steps?.length > 0 && now.can_create_topics !== false && html`<${FirstSteps} commands=${now.first_steps} />`}
+      ${now.addresses?.length > 0 && html`<${Addresses} addresses=${now.addresses} />`}
+      <dl class="numbers">
+        ${seesCluster(now) && html`<${LastBackup} ...${now} />`}
+        <${DeadLetters} queues=${now.queues} />
+        ${seesCluster(now) && html`<${Tile} name="Missed records" to="#/groups" hint=${now.groups_with_missed_records > 0 && 'deleted before they were read'}>${
+          now.groups_with_missed_records > 0 ? plural(now.groups_with_missed_records, 'group') : count(now.groups_with_missed_records)}<//>`}
+      </dl>
       <dl class="numbers">
         ${seesCluster(now) && html`
           <${Tile} name="Bytes in" hint=${now.records_per_s != null && rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
@@ -72,7 +101,7 @@ export function Overview() {
         ${seesCluster(now) && html`<${Tile} name="Connections" to="#/connections">${count(now.connections)}<//>`}
         <${Tile} name="Log size" hint=${!now.alone && 'on this broker'}>${bytes(now.bytes)}<//>
       </dl>
-      ${seesCluster(now) && html`<${OneBroker}>Traffic, errors, disk, connections and charts<//><${Charts} />`}
+      ${seesCluster(now) && html`<${OneBroker}>The backup, missed records, traffic, errors, disk, connections and charts<//><${Charts} />`}
       <p class="dim">Penstock ${now.version}, broker ${now.node_id} of cluster ${now.cluster_id}. Uptime ${span(now.now_ms - now.started_ms)}. Times are in ${zoneName}.</p>
     `}<//>
   `;

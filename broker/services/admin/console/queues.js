@@ -4,6 +4,7 @@ import { api, send, useDaemon, usePolled, useTopicRights } from './api.js';
 import { Badge, Confirm, Heading, Listing, Loaded, Refused, Tile, go, link, listed, useAction, useDialog } from './parts.js';
 import { Unsent } from './dead_letters.js';
 import { Purge, SendJob } from './queue_actions.js';
+import { NoWorker, WaitingJobs } from './queue_jobs.js';
 import { QueueForm, Rules } from './queue_rules.js';
 import { count, span } from './text.js';
 
@@ -45,18 +46,20 @@ export function Queues({ values }) {
   `;
 }
 
-/** @param {Api['Queue'] & {reload: () => void}} props */
-function QueueBody({ name, complete, blocked, paused, status, rules, reload }) {
+/** @param {Api['Queue'] & {reload: () => void, mayRead: boolean}} props */
+function QueueBody({ name, complete, blocked, paused, status, rules, reload, mayRead }) {
   const mayDead = useTopicRights(`${name}.dead`);
   const { shows_records } = useDaemon();
   return html`
     ${!complete && html`<p class="note">A part of this queue is missing. Save its rules to complete it, or delete it.</p>`}
     ${blocked && html`<p class="note">Delayed jobs or dead letters wait, because the queue's creator has lost a permission. Save its rules to take it over.</p>`}
     ${paused && html`<p class="note">This queue is paused. It takes new jobs, but its workers get none.</p>`}
+    ${complete && html`<${NoWorker} name=${name} running=${status.running} />`}
     <dl class="numbers">${FIGURES.map(({ title, hint, of }) => html`<${Tile} name=${title} hint=${hint}>${of(status)}<//>`)}</dl>
     ${complete && Object.values(status).includes(null) && html`<p class="note">A figure is unknown while a broker is starting or down, or if you may not describe all parts of the queue.</p>`}
     <p class="intro">See also the queue's <a href=${link(['topics', `${name}.later`, 'waiting'])}>delayed jobs</a>, its <a href=${link(['groups', name])}>workers</a>, and${' '}
       <a href=${link(['topics', name])}>its topic</a>, which holds ready, running and finished jobs alike.</p>
+    ${complete && shows_records && mayRead && html`<${WaitingJobs} name=${name} ready=${status.ready} />`}
     <h2>Rules</h2>
     <${Rules} rules=${rules} />
     ${complete && shows_records && mayDead('READ') && html`<h2>Dead letters</h2>
@@ -85,7 +88,7 @@ export function Queue({ names: [name] }) {
   return html`
     <${Heading} path=${[['Queues', '#/queues']]} actions=${actions}>${name}<//>
     <${Refused} problem=${pause.problem} />
-    <${Loaded} from=${polled}>${(/** @type {Api['Queue']} */ queue) => html`<${QueueBody} ...${queue} reload=${polled.load} />`}<//>
+    <${Loaded} from=${polled}>${(/** @type {Api['Queue']} */ queue) => html`<${QueueBody} ...${queue} reload=${polled.load} mayRead=${may('READ')} />`}<//>
     ${dialog === 'send' && html`<${SendJob} queue=${name} ...${closing} />`}
     ${dialog === 'purge' && html`<${Purge} queue=${name} ...${closing} />`}
     ${dialog === 'rules' && html`<${QueueForm} queue=${polled.data} ...${closing} />`}

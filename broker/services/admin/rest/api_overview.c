@@ -2,12 +2,15 @@
 
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/group_snapshot.h"
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/options/listeners.h"
 #include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/health.h"
 #include "broker/core/security/authorizer.h"
 #include "broker/core/server/socket_server.h"
+#include "broker/core/service/store_health.h"
 #include "broker/services/admin/access/api_listeners.h"
 #include "broker/services/admin/access/api_session.h"
 #include "broker/services/admin/stats/disks.h"
@@ -28,7 +31,9 @@
 /* Totals over the topics that the user may describe. */
 struct topic_sums {
     const struct http_call *call;
+    const struct metadata_image *image;
     int64_t topics;
+    int64_t queues;
     int64_t partitions;
     int64_t offline;
     int64_t bytes;
@@ -44,6 +49,7 @@ static bool add_topic(void *arg, const struct metadata_topic *topic)
     facts = topic_facts(sums->call->admin->api->partition_table, topic);
     sums->topics += !topic->internal;
     sums->partitions += topic->internal ? 0 : topic->partition_count;
+    sums->queues += !str_is_null(queue_listed_by_topic(sums->image, metadata_topic_name(topic)));
     sums->offline += facts.offline;
     sums->bytes += facts.bytes;
     return true;
@@ -148,8 +154,42 @@ static void put_first_steps(struct http_call *call)
     json_close(&call->response_body, ']');
 }
 
+/* Writes this broker's advertised listeners. */
+static void put_addresses(struct buf *to, const struct metadata_broker *broker)
+{
+    json_open(to, "addresses", '[');
+    for (unsigned i = 0; broker != NULL && i < broker->endpoint_count; i++) {
+        const struct metadata_endpoint *endpoint = &broker->endpoints[i];
+
+        json_open(to, NULL, '{');
+        json_put_text(to, "listener", endpoint->name);
+        json_put_text(to, "host", endpoint->host);
+        json_put_number(to, "port", endpoint->port);
+        json_put_text(to, "protocol",
+                      str_of(listener_protocol_name((enum listener_protocol)endpoint->security_protocol)));
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+}
+
+static void put_last_backup(struct buf *to, const struct api_env *env)
+{
+    struct store_health store;
+
+    store_health_read(env, &store);
+    if (!store.has_backup) {
+        json_put_null(to, "backup");
+        return;
+    }
+    json_open(to, "backup", '{');
+    json_put_known(to, "time_ms", store.backup_round_ms > 0 ? store.backup_round_ms : -1);
+    json_put_known(to, "bytes", store.backup_round_ms > 0 ? store.backup_bytes : -1);
+    json_put_bool(to, "is_current", store.backup_age_ms == 0);
+    json_close(to, '}');
+}
+
 /* Writes the broker-wide fields, which need DESCRIBE on the cluster. */
-static void put_cluster(struct http_call *call)
+static void put_cluster(struct http_call *call, const struct metadata_image *image)
 {
     struct disks disks = disks_of(call->admin->api->logs);
     struct disk_forecast forecast = series_disk_forecast(call->series);
@@ -157,6 +197,8 @@ static void put_cluster(struct http_call *call)
 
     put_health(call, &forecast);
     api_put_listeners(call);
+    put_addresses(to, metadata_broker_find(image, call->admin->api->node_id));
+    put_last_backup(to, call->admin->api);
     json_put_number(to, "connections", socket_server_connections(call->admin->network));
     put_rate(call, "written_bytes_per_s", SERIES_WRITTEN_BYTES);
     put_rate(call, "read_bytes_per_s", SERIES_READ_BYTES);
@@ -175,9 +217,17 @@ static void put_cluster(struct http_call *call)
 
 static void put_no_cluster(struct buf *to)
 {
-    static const char *const hidden[] = {"connections",   "written_bytes_per_s", "read_bytes_per_s",
-                                         "records_per_s", "errors_per_s",        "broker_errors_per_s",
-                                         "disk",          "listeners",           "http_is_open"};
+    static const char *const hidden[] = {"connections",
+                                         "written_bytes_per_s",
+                                         "read_bytes_per_s",
+                                         "records_per_s",
+                                         "errors_per_s",
+                                         "broker_errors_per_s",
+                                         "disk",
+                                         "listeners",
+                                         "http_is_open",
+                                         "addresses",
+                                         "backup"};
 
     json_open(to, "health", '[');
     json_close(to, ']');
@@ -191,7 +241,7 @@ void handle_get_overview(struct http_call *call)
     const struct metadata_image *image = api_image(call);
     struct str user = call->principal->name;
     struct lag_series *lags = api_may_cluster(call, ACL_DESCRIBE) ? series_lags(call->series) : NULL;
-    struct topic_sums sums = {.call = call};
+    struct topic_sums sums = {.call = call, .image = image};
     struct buf *to = &call->response_body;
 
     if (image == NULL)
@@ -205,13 +255,15 @@ void handle_get_overview(struct http_call *call)
     json_put_number(to, "now_ms", clock_wall_ms(env->clock));
     json_put_bool(to, "alone", metadata_is_standalone(env->metadata));
     json_put_number(to, "topics", sums.topics);
+    json_put_number(to, "queues", sums.queues);
     json_put_number(to, "partitions", sums.partitions);
     json_put_number(to, "offline_partitions", sums.offline);
     json_put_number(to, "bytes", sums.bytes);
     json_put_known(to, "groups", count_listed_groups(call));
     json_put_known(to, "groups_behind", lags == NULL ? -1 : lag_series_count_behind(lags));
+    json_put_known(to, "groups_with_missed_records", lags == NULL ? -1 : lag_series_count_missed(lags));
     if (api_may_cluster(call, ACL_DESCRIBE))
-        put_cluster(call);
+        put_cluster(call, image);
     else
         put_no_cluster(to);
     json_put_text(to, "user", str_equal_text(user, "ANONYMOUS") ? str_null() : user);

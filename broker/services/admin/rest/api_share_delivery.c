@@ -46,6 +46,11 @@ static void put_delivered_partition(struct buf *to, const struct share_partition
     json_put_number(to, "start_offset", partition->start_offset);
     json_put_number(to, "acquired", partition->acquired);
     json_put_number(to, "in_backoff", partition->delayed);
+    json_put_number(to, "undelivered_from", partition->undelivered_from);
+    json_open(to, "waiting_offsets", '[');
+    for (unsigned i = 0; i < partition->waiting_count; i++)
+        json_put_number(to, NULL, partition->waiting_offsets[i]);
+    json_close(to, ']');
     json_put_number(to, "dead_letters_waiting", partition->archiving);
     json_put_text(to, "dead_letter_error",
                   error == KAFKA_NONE ? str_null() : str_of(kafka_error_name(error)));

@@ -22,6 +22,7 @@ struct lag_series {
     pthread_mutex_t lock;
     struct hashmap *groups; /* maps a group id to struct charted_group */
     uint64_t samples;
+    int64_t missed_groups; /* -1: not known */
 };
 
 struct lag_series *lag_series_new(void)
@@ -35,6 +36,7 @@ struct lag_series *lag_series_new(void)
         free(history);
         return NULL;
     }
+    history->missed_groups = -1;
     pthread_mutex_init(&history->lock, NULL);
     return history;
 }
@@ -117,15 +119,27 @@ static void forget_groups(struct lag_series *history)
     }
 }
 
+static bool has_missed_records(const struct seen_group *seen)
+{
+    for (uint32_t i = 0; i < seen->topic_count; i++) {
+        if (seen->topics[i].lags.total.missed > 0)
+            return true;
+    }
+    return false;
+}
+
 void lag_series_sample(struct lag_series *history, const struct api_env *env)
 {
     struct lag_snapshot *snapshot = lag_snapshot_new(env);
 
     pthread_mutex_lock(&history->lock);
     history->samples++;
+    history->missed_groups = snapshot == NULL ? -1 : 0;
     for (const struct seen_group *seen = snapshot == NULL ? NULL : snapshot->first; seen != NULL;
-         seen = seen->next)
+         seen = seen->next) {
         sample_group(history, seen);
+        history->missed_groups += has_missed_records(seen);
+    }
     forget_groups(history);
     pthread_mutex_unlock(&history->lock);
     lag_snapshot_free(snapshot);
@@ -183,6 +197,16 @@ static bool is_behind(const struct charted_group *group)
             return false;
     }
     return group->history[group->seen % SERIES_STEPS] >= before;
+}
+
+int64_t lag_series_count_missed(struct lag_series *history)
+{
+    int64_t count;
+
+    pthread_mutex_lock(&history->lock);
+    count = history->missed_groups;
+    pthread_mutex_unlock(&history->lock);
+    return count;
 }
 
 int64_t lag_series_count_behind(struct lag_series *history)

@@ -30,5 +30,7 @@ struct lag_trend lag_series_trend(struct lag_series *lags, struct str group);
 /* Counts the groups that have had lag for a whole minute without reducing it. Returns -1 during the first
  * minute. Thread: any. */
 int64_t lag_series_count_behind(struct lag_series *lags);
+/* Counts the groups that had missed records at the last sample. Returns -1 before the first. Thread: any. */
+int64_t lag_series_count_missed(struct lag_series *lags);
 
 #endif
