@@ -11,14 +11,35 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ACKS_OF_ALL (-1)
-
 static void end_local_produce(struct pending_ack *ack, enum kafka_error error)
 {
-    struct internal_produce *produce = CONTAINER_OF(ack, struct internal_produce, ack);
+    struct local_produce *local = CONTAINER_OF(ack, struct local_produce, ack);
 
-    partition_unref(produce->local);
-    produce->done(produce, error);
+    partition_unref(local->partition);
+    local->done(local, error);
+}
+
+void produce_locally(const struct clock *clock, struct local_produce *local, uint8_t *batch,
+                     uint32_t batch_bytes)
+{
+    struct log_append append = {.bytes = batch,
+                                .size_bytes = batch_bytes,
+                                .origin = APPEND_FROM_CLIENT,
+                                .leader_epoch = PARTITION_ANY_EPOCH};
+    enum kafka_error error = partition_check_write(local->partition, !local->skips_replicas);
+
+    if (error == KAFKA_NONE)
+        error = local->append(local, &append);
+    free(append.bad);
+    if (error != KAFKA_NONE) {
+        end_local_produce(&local->ack, error);
+        return;
+    }
+    local->ack = pending_ack_of(&append);
+    local->ack.replicated &= !local->skips_replicas;
+    local->ack.deadline_us = clock_monotonic_us(clock) + local->timeout_ms * INT64_C(1000);
+    local->ack.done = end_local_produce;
+    partition_await_ack(local->partition, &local->ack);
 }
 
 /* Undoes what an append changes in the header, so that a retry passes as a client's batch again. */
@@ -33,44 +54,33 @@ static void unpatch_batch(struct internal_produce *produce)
         record_batch_set_max_timestamp(produce->batch, produce->batch_bytes, info.max_timestamp_ms);
 }
 
-static void produce_locally(const struct internal_producer *producer, struct internal_produce *produce)
+static enum kafka_error append_internal_batch(struct local_produce *local, struct log_append *append)
 {
-    struct log_append append = {.bytes = produce->batch,
-                                .size_bytes = produce->batch_bytes,
-                                .origin = APPEND_FROM_CLIENT,
-                                .leader_epoch = PARTITION_ANY_EPOCH};
-    enum kafka_error error = partition_check_write(produce->local, true);
+    partition_append_blocking(local->partition, append);
+    unpatch_batch(CONTAINER_OF(local, struct internal_produce, local));
+    return error_of_append(append->outcome);
+}
 
-    if (error == KAFKA_NONE) {
-        partition_append_blocking(produce->local, &append);
-        free(append.bad);
-        error = error_of_append(append.outcome);
-    }
-    unpatch_batch(produce);
-    if (error != KAFKA_NONE) {
-        end_local_produce(&produce->ack, error);
-        return;
-    }
-    produce->ack = pending_ack_of(&append);
-    produce->ack.deadline_us = clock_monotonic_us(producer->clock) + INTERNAL_PRODUCE_TIMEOUT_MS * 1000;
-    produce->ack.done = end_local_produce;
-    partition_await_ack(produce->local, &produce->ack);
+static void end_internal_append(struct local_produce *local, enum kafka_error error)
+{
+    struct internal_produce *produce = CONTAINER_OF(local, struct internal_produce, local);
+
+    produce->done(produce, error);
 }
 
 static void end_remote_produce(struct peer_request *request, link_err_t error, const char *text,
                                const void *message)
 {
     struct internal_produce *produce = CONTAINER_OF(request, struct internal_produce, request);
-    const struct produce_response *response = message;
+    const produce_result *result = error == LINK_ERR_NONE ? single_produce_result(message) : NULL;
 
     (void)text;
-    if (error != LINK_ERR_NONE || response->responses_count != 1 ||
-        response->responses[0].partition_responses_count != 1)
+    if (result == NULL)
         produce->done(produce, KAFKA_NETWORK_EXCEPTION);
-    else if (response->responses[0].partition_responses[0].error_code == KAFKA_UNKNOWN_TOPIC_ID)
+    else if (result->error_code == KAFKA_UNKNOWN_TOPIC_ID)
         produce->done(produce, KAFKA_NOT_LEADER_OR_FOLLOWER); /* that broker's image may be behind */
     else
-        produce->done(produce, response->responses[0].partition_responses[0].error_code);
+        produce->done(produce, result->error_code);
 }
 
 /* Version 13 names the topic by its id, so the batch cannot end up in another topic of the same name. */
@@ -79,21 +89,13 @@ static void produce_remotely(struct peers *peers, int32_t leader, struct interna
     uint64_t owner = produce->owner != 0 ? produce->owner : peers_owner_of(str_of(produce->topic));
 
     record_batch_set_offsets(produce->batch, 0, INTERNAL_PRODUCE_EPOCH);
-    produce->partition_data = (struct produce_request_partition_produce_data){
-        .index = produce->partition, .records = {.at = produce->batch, .length = produce->batch_bytes}};
-    produce->topic_data =
-        (struct produce_request_topic_produce_data){.name = str_of(produce->topic),
-                                                    .topic_id = produce->topic_id,
-                                                    .partition_data = &produce->partition_data,
-                                                    .partition_data_count = 1};
-    produce->body = (struct produce_request){.acks = ACKS_OF_ALL,
-                                             .timeout_ms = INTERNAL_PRODUCE_TIMEOUT_MS,
-                                             .topic_data = &produce->topic_data,
-                                             .topic_data_count = 1};
+    single_produce_init(&produce->remote, str_of(produce->topic), produce->partition,
+                        str_of_bytes(produce->batch, produce->batch_bytes), INTERNAL_PRODUCE_TIMEOUT_MS);
+    produce->remote.topic.topic_id = produce->topic_id;
     produce->request = (struct peer_request){.api_key = API_PRODUCE,
                                              .version_min = 9,
                                              .version_max = 13,
-                                             .body = &produce->body,
+                                             .body = &produce->remote.body,
                                              .timeout_ms = 3 * INTERNAL_PRODUCE_TIMEOUT_MS,
                                              .owner = owner,
                                              .on_response = end_remote_produce};
@@ -110,6 +112,9 @@ void internal_produce(const struct internal_producer *producer, struct internal_
     if (exists)
         snprintf(produce->topic, sizeof produce->topic, "%s", topic->name);
     metadata_release(image);
+    produce->local = (struct local_produce){.timeout_ms = INTERNAL_PRODUCE_TIMEOUT_MS,
+                                            .append = append_internal_batch,
+                                            .done = end_internal_append};
     if (!exists)
         produce->done(produce, KAFKA_UNKNOWN_TOPIC_ID);
     else if (in_cluster(producer->peers) && leader == METADATA_NO_LEADER)
@@ -117,8 +122,8 @@ void internal_produce(const struct internal_producer *producer, struct internal_
     else if (in_cluster(producer->peers) && leader != producer->node_id)
         produce_remotely(producer->peers, leader, produce);
     else if (partition_table_find_by_id(producer->partition_table, &produce->topic_id, produce->partition,
-                                        &produce->local) == PST_OK)
-        produce_locally(producer, produce);
+                                        &produce->local.partition) == PST_OK)
+        produce_locally(producer->clock, &produce->local, produce->batch, produce->batch_bytes);
     else
         produce->done(produce, KAFKA_NOT_LEADER_OR_FOLLOWER);
 }

@@ -9,9 +9,8 @@
 
 #include "broker/core/partition/partition.h"
 #include "broker/core/peers/peers.h"
-
-#include "msg/produce.h"
 #include "protocol/error_codes.h"
+#include "protocol/single_produce.h"
 
 struct metadata;
 struct partition_table;
@@ -29,6 +28,23 @@ struct internal_producer {
 /* The leader epoch in a batch for another broker. That broker then validates no schema ids, as this one would
  * not. Every leader overwrites the field. */
 #define INTERNAL_PRODUCE_EPOCH      (-0x5053)
+
+/* An append to a partition of this broker, with the wait for its sync and its replicas. The caller embeds it,
+ * and keeps it until `done`. */
+struct local_produce {
+    struct partition *partition; /* a reference, which is released before `done` */
+    int32_t timeout_ms;          /* for the replicas */
+    bool skips_replicas;         /* as with acks=1 */
+    /* Appends, and takes from the result what the caller needs. Not called if the partition takes no writes.
+     */
+    enum kafka_error (*append)(struct local_produce *local, struct log_append *append);
+    void (*done)(struct local_produce *local, enum kafka_error error); /* as in struct internal_produce */
+    struct pending_ack ack;                                            /* private */
+};
+
+/* Blocks as internal_produce does. */
+void produce_locally(const struct clock *clock, struct local_produce *local, uint8_t *batch,
+                     uint32_t batch_bytes);
 
 /* The caller embeds it, and keeps it and the batch until `done`. */
 struct internal_produce {
@@ -48,12 +64,9 @@ struct internal_produce {
     void (*done)(struct internal_produce *produce, enum kafka_error error);
 
     /* private */
-    struct partition *local;
-    struct pending_ack ack;
+    struct local_produce local;
     struct peer_request request;
-    struct produce_request body;
-    struct produce_request_topic_produce_data topic_data;
-    struct produce_request_partition_produce_data partition_data;
+    struct single_produce remote;
     char topic[250];
 };
 

@@ -11,8 +11,6 @@
 #include "broker/services/queue/queue_state.h"
 #include "protocol/api.h"
 
-#include <stdlib.h>
-
 #define ATTEMPT_PRODUCE_VERSION 9
 
 int32_t leader_of_partition(const struct metadata_image *image, struct str topic, int32_t partition)
@@ -190,55 +188,45 @@ static void route_attempted_batches(struct produce_attempt *attempt)
 
 /* ---- this broker's partitions ---- */
 
-static void local_batch_is_durable(struct pending_ack *ack, enum kafka_error error)
+static void end_local_batch(struct local_produce *local, enum kafka_error error)
 {
-    struct attempted_batch *batch = CONTAINER_OF(ack, struct attempted_batch, ack);
+    struct attempted_batch *batch = CONTAINER_OF(local, struct attempted_batch, local);
 
     batch->error = error;
-    partition_unref(batch->local);
     close_attempt_step(batch->attempt);
 }
 
-static enum kafka_error find_writable_partition(const struct produce_attempt *attempt,
-                                                struct attempted_batch *batch)
+static enum kafka_error append_as_user(struct local_produce *local, struct log_append *append)
 {
-    const struct api_env *api = attempt->api;
+    struct attempted_batch *batch = CONTAINER_OF(local, struct attempted_batch, local);
+    const struct produce_attempt *attempt = batch->attempt;
+    partition_produce_response result = {0};
 
-    if (!authorize(api->authorizer, attempt->user, ACL_WRITE, ACL_TOPIC, batch->topic))
-        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    if (partition_table_find(api->partition_table, batch->topic, batch->partition, &batch->local) != PST_OK)
-        return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    return partition_check_write(batch->local, true);
+    if (local->partition->has_append_check)
+        attempt->api->hooks.checked_append(attempt->api, attempt->user, local->partition, append);
+    else
+        partition_append_blocking(local->partition, append);
+    produce_set_outcome(attempt->arena, local->partition, append, &result);
+    take_produce_result(batch, &result);
+    batch->may_be_stored = batch->error == KAFKA_NONE;
+    return batch->error;
 }
 
 static void append_local_batch(struct produce_attempt *attempt, struct attempted_batch *batch)
 {
     const struct api_env *api = attempt->api;
-    struct log_append append = {.bytes = batch->bytes,
-                                .size_bytes = batch->size_bytes,
-                                .origin = APPEND_FROM_CLIENT,
-                                .leader_epoch = PARTITION_ANY_EPOCH};
-    partition_produce_response result = {.error_code = find_writable_partition(attempt, batch)};
+    struct local_produce *local = &batch->local;
 
-    if (result.error_code == KAFKA_NONE) {
-        if (batch->local->has_append_check)
-            api->hooks.checked_append(api, attempt->user, batch->local, &append);
-        else
-            partition_append_blocking(batch->local, &append);
-        produce_set_outcome(attempt->arena, batch->local, &append, &result);
-        free(append.bad);
-    }
-    take_produce_result(batch, &result);
-    if (batch->error != KAFKA_NONE) {
-        partition_unref(batch->local);
-        return;
-    }
-    batch->may_be_stored = true;
-    batch->ack = pending_ack_of(&append);
-    batch->ack.deadline_us = clock_monotonic_us(api->clock) + INTERNAL_PRODUCE_TIMEOUT_MS * INT64_C(1000);
-    batch->ack.done = local_batch_is_durable;
+    *local = (struct local_produce){
+        .timeout_ms = INTERNAL_PRODUCE_TIMEOUT_MS, .append = append_as_user, .done = end_local_batch};
     attempt->open_count++;
-    partition_await_ack(batch->local, &batch->ack);
+    if (!authorize(api->authorizer, attempt->user, ACL_WRITE, ACL_TOPIC, batch->topic))
+        end_local_batch(local, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    else if (partition_table_find(api->partition_table, batch->topic, batch->partition, &local->partition) !=
+             PST_OK)
+        end_local_batch(local, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    else
+        produce_locally(api->clock, local, batch->bytes, batch->size_bytes);
 }
 
 /* Validating schemas or compressing can take long, so the time counts against the user's quota. */

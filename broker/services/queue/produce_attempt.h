@@ -26,8 +26,7 @@ struct attempted_batch {
     /* private */
     struct produce_attempt *attempt;
     int32_t leader;
-    struct partition *local;
-    struct pending_ack ack;
+    struct local_produce local;
     struct produce_request_partition_produce_data data;
 };
 

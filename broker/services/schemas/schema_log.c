@@ -5,6 +5,8 @@
 #include "broker/core/partition/append_error.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
+#include "broker/core/replication/internal_producer.h"
 #include "broker/core/request/leader_fetch.h"
 #include "broker/core/request/leader_offsets.h"
 #include "broker/core/server/broker_client.h"
@@ -13,9 +15,6 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-
-#include "broker/core/peers/in_cluster.h"
-#include "msg/produce.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -103,39 +102,34 @@ struct local_commit {
     enum kafka_error error;
     struct worker_job job;
     struct schema_log *log;
-    struct partition *partition; /* a reference */
-    bool is_replicated;
-    struct log_append append;
-    struct pending_ack ack;
+    struct local_produce local;
+    int64_t found_end;
+    uint32_t size_bytes;
     uint8_t bytes[];
 };
 
-static void end_local_commit(struct pending_ack *ack, enum kafka_error error)
+static void end_local_commit(struct local_produce *local, enum kafka_error error)
 {
-    struct local_commit *commit = CONTAINER_OF(ack, struct local_commit, ack);
+    struct local_commit *commit = CONTAINER_OF(local, struct local_commit, local);
 
-    partition_unref(commit->partition);
     commit->error = error;
     completion_signal(&commit->ended);
+}
+
+static enum kafka_error append_local_commit(struct local_produce *local, struct log_append *append)
+{
+    struct local_commit *commit = CONTAINER_OF(local, struct local_commit, local);
+
+    schema_log_accept(commit->log, local->partition, append);
+    commit->found_end = append->base_offset;
+    return error_of_append(append->outcome);
 }
 
 static void run_local_commit(struct worker_job *job)
 {
     struct local_commit *commit = CONTAINER_OF(job, struct local_commit, job);
-    enum kafka_error error;
 
-    schema_log_accept(commit->log, commit->partition, &commit->append);
-    free(commit->append.bad);
-    error = error_of_append(commit->append.outcome);
-    if (error != KAFKA_NONE) {
-        end_local_commit(&commit->ack, error);
-        return;
-    }
-    commit->ack = pending_ack_of(&commit->append);
-    commit->ack.replicated &= commit->is_replicated;
-    commit->ack.deadline_us = clock_monotonic_us(commit->log->api->clock) + COMMIT_MS * 1000;
-    commit->ack.done = end_local_commit;
-    partition_await_ack(commit->partition, &commit->ack);
+    produce_locally(commit->log->api->clock, &commit->local, commit->bytes, commit->size_bytes);
 }
 
 static enum kafka_error commit_to_partition(struct schema_log *log, struct partition *partition,
@@ -150,15 +144,17 @@ static enum kafka_error commit_to_partition(struct schema_log *log, struct parti
     memcpy(commit->bytes, batch->bytes, batch->size_bytes);
     commit->job = (struct worker_job){.run = run_local_commit, .ordering_key = (uintptr_t)log};
     commit->log = log;
-    commit->partition = partition_ref(partition);
-    commit->is_replicated = batch->is_replicated;
-    commit->append = (struct log_append){
-        .bytes = commit->bytes, .size_bytes = batch->size_bytes, .origin = APPEND_FROM_CLIENT};
+    commit->size_bytes = batch->size_bytes;
+    commit->local = (struct local_produce){.partition = partition_ref(partition),
+                                           .timeout_ms = COMMIT_MS,
+                                           .skips_replicas = !batch->is_replicated,
+                                           .append = append_local_commit,
+                                           .done = end_local_commit};
     workers_submit(log->api->workers, &commit->job);
     if (!completion_wait_or_abandon(&commit->ended, schema_stall_deadline_us(log->api), commit))
         return KAFKA_REQUEST_TIMED_OUT;
     error = commit->error;
-    batch->found_end = commit->append.base_offset;
+    batch->found_end = commit->found_end;
     free(commit);
     return error;
 }
@@ -182,16 +178,8 @@ static enum kafka_error commit_schemas_here(struct schema_log *log, struct condi
 
 static enum kafka_error commit_schemas_elsewhere(const struct api_env *api, struct conditional_batch *batch)
 {
-    struct produce_request_partition_produce_data data = {
-        .records = {.at = batch->bytes, .length = batch->size_bytes}};
-    struct produce_request_topic_produce_data topic = {.name = STR_LITERAL(SCHEMAS_TOPIC),
-                                                       .topic_id = batch->leader->topic_id,
-                                                       .partition_data = &data,
-                                                       .partition_data_count = 1};
-    struct produce_request request = {.acks = batch->is_replicated ? -1 : 1,
-                                      .timeout_ms = COMMIT_MS,
-                                      .topic_data = &topic,
-                                      .topic_data_count = 1};
+    struct single_produce request;
+    const produce_result *result;
     struct produce_response response = {0};
     struct arena *arena = arena_new(SLICE_BYTES);
     const struct broker_client node = {.api = api, .arena = arena, .timeout_ms = COMMIT_MS + PEER_CALL_MS};
@@ -199,11 +187,16 @@ static enum kafka_error commit_schemas_elsewhere(const struct api_env *api, stru
 
     if (arena == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    if (send_to_broker(&node, batch->leader->broker_id, API_PRODUCE, PRODUCE_VERSION, &request, &response) ==
-            PST_OK &&
-        response.responses_count == 1 && response.responses[0].partition_responses_count == 1) {
-        error = response.responses[0].partition_responses[0].error_code;
-        batch->found_end = response.responses[0].partition_responses[0].base_offset;
+    single_produce_init(&request, STR_LITERAL(SCHEMAS_TOPIC), 0,
+                        str_of_bytes(batch->bytes, batch->size_bytes), COMMIT_MS);
+    request.topic.topic_id = batch->leader->topic_id;
+    if (!batch->is_replicated)
+        request.body.acks = 1;
+    if (send_to_broker(&node, batch->leader->broker_id, API_PRODUCE, PRODUCE_VERSION, &request.body,
+                       &response) == PST_OK &&
+        (result = single_produce_result(&response)) != NULL) {
+        error = result->error_code;
+        batch->found_end = result->base_offset;
     }
     arena_free(arena);
     return error;

@@ -19,7 +19,6 @@
 #include "protocol/record_batch_builder.h"
 
 #include "msg/delete_records.h"
-#include "msg/produce.h"
 
 #define TIMEOUT_MS      30000
 /* A forwarded request shares its connection with the broker's own writes, and must not outlast theirs. */
@@ -181,13 +180,12 @@ static bool make_batch(struct http_call *call, const struct new_record *record,
 static bool read_produce_result(struct http_call *call, const struct produce_response *response,
                                 struct new_record *record, int64_t *ret_offset)
 {
-    const struct produce_response_partition_produce_response *part;
+    const produce_result *part = single_produce_result(response);
 
-    if (response->responses_count != 1 || response->responses[0].partition_responses_count != 1) {
+    if (part == NULL) {
         http_problem(call, 500, NULL, NULL, "the broker's response has no result for the record");
         return false;
     }
-    part = &response->responses[0].partition_responses[0];
     if (part->error_code != KAFKA_NONE) {
         http_kafka_problem(call, part->error_code, part->error_message, NULL);
         return false;
@@ -201,25 +199,13 @@ static bool read_produce_result(struct http_call *call, const struct produce_res
 static bool send_batch(struct http_call *call, int32_t leader, int32_t partition, struct str batch,
                        struct produce_response *ret)
 {
-    struct produce_request_partition_produce_data data;
-    struct produce_request_topic_produce_data topic;
-    struct produce_request request;
+    struct single_produce request;
 
-    message_init(&produce_request_partition_produce_data_schema, &data);
-    data.index = partition;
-    data.records = (struct wire_records){.at = (const uint8_t *)batch.at, .length = batch.length};
-    message_init(&produce_request_topic_produce_data_schema, &topic);
-    topic.name = call->values[0];
-    topic.partition_data = &data;
-    topic.partition_data_count = 1;
-    message_init(&produce_request_schema, &request);
-    request.acks = -1;
-    request.timeout_ms = leader < 0 ? TIMEOUT_MS : LEADER_WAIT_MS;
-    request.topic_data = &topic;
-    request.topic_data_count = 1;
+    single_produce_init(&request, call->values[0], partition, batch,
+                        leader < 0 ? TIMEOUT_MS : LEADER_WAIT_MS);
     if (leader >= 0)
         http_quota_write(call, (int64_t)batch.length);
-    return change_at_leader(call, leader, API_PRODUCE, 9, &request, ret);
+    return change_at_leader(call, leader, API_PRODUCE, 9, &request.body, ret);
 }
 
 bool api_produce_record(struct http_call *call, const struct metadata_topic *topic, struct new_record *record,
