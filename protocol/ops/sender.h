@@ -19,6 +19,7 @@ struct outgoing_request {
     void *request;       /* a struct of the API's request schema */
     void *response;      /* room for a struct of the API's response schema */
     struct arena *arena; /* the response's data lives until this is cleared */
+    int16_t version_min; /* unless 0, the sender may go down to this version for an old broker */
 };
 
 struct request_sender {

@@ -1,17 +1,8 @@
 #include "client/cli/mirror/side_reader.h"
 
-#include "client/cli/core/cli.h"
-#include "protocol/api.h"
-#include "protocol/error_codes.h"
-
-#include "msg/fetch.h"
-
 #include <inttypes.h>
 
-#define READER_VERSION_MIN 4
-#define READER_VERSION_MAX 12 /* the last with topic names */
 #define READER_FETCH_BYTES (4 << 20)
-#define READER_WAIT_MS     500
 
 bool side_reader_find_bounds(struct side_reader *reader)
 {
@@ -21,8 +12,7 @@ bool side_reader_find_bounds(struct side_reader *reader)
 
 void side_reader_close(struct side_reader *reader)
 {
-    reply_free(&reader->reply);
-    reader->rest = str_null();
+    blocking_client_free(&reader->requests);
 }
 
 static pst_err_t fail_reader(struct side_reader *reader, pst_err_t code, int64_t offset)
@@ -33,88 +23,38 @@ static pst_err_t fail_reader(struct side_reader *reader, pst_err_t code, int64_t
     return code;
 }
 
-static void find_reader_leader(struct side_reader *reader)
+/* Returns false if out of memory. */
+static bool open_reader_route(struct side_reader *reader)
 {
-    const struct pst_topics *topics;
+    struct routed_topic *route = &reader->route;
 
-    reader->leader = -1;
-    if (pst_describe_topics(reader->client, &reader->topic, 1, CLI_TIMEOUT_MS, &topics, NULL) != 0)
-        return;
-    if (topics->count == 1 && (size_t)reader->partition < topics->topics[0].partition_count)
-        reader->leader = topics->topics[0].partitions[reader->partition].leader;
-    pst_result_free(topics);
+    reader->sender = cli_sender_of(NULL, CLI_TIMEOUT_MS);
+    reader->sender.client = reader->client;
+    if (!blocking_client_init(&reader->requests, &reader->sender.base, &real_clock))
+        return false;
+    reader->requests.uses_names = true;
+    *route = (struct routed_topic){.name = str_of(reader->topic), .partition_count = reader->partition + 1};
+    route->leaders =
+        arena_array(reader->requests.arena, (size_t)route->partition_count, sizeof *route->leaders);
+    if (route->leaders != NULL)
+        route->leaders[reader->partition] = reader->leader;
+    return route->leaders != NULL;
 }
 
 /* Succeeds without records if the broker throttles the client. */
-static pst_err_t fetch_from_leader(struct side_reader *reader, int64_t offset, int64_t deadline_us)
-{
-    struct fetch_request_partition part;
-    struct fetch_request_topic topic = {
-        .topic = str_of(reader->topic), .partitions = &part, .partitions_count = 1};
-    struct fetch_request request;
-    const struct client_call call = {.target = CALL_BROKER,
-                                     .broker = reader->leader,
-                                     .api_key = API_FETCH,
-                                     .version_min = READER_VERSION_MIN,
-                                     .version_max = READER_VERSION_MAX,
-                                     .request_schema = &fetch_request_schema,
-                                     .request = &request,
-                                     .response_schema = &fetch_response_schema,
-                                     .deadline_us = deadline_us,
-                                     .is_sent_once = true};
-    const struct fetch_response_partition_data *data;
-    const struct fetch_response *response;
-    struct reply reply;
-
-    message_init(&fetch_request_partition_schema, &part);
-    part.partition = reader->partition;
-    part.fetch_offset = offset;
-    part.partition_max_bytes = READER_FETCH_BYTES;
-    message_init(&fetch_request_schema, &request);
-    request.max_wait_ms = READER_WAIT_MS;
-    request.min_bytes = 1;
-    request.topics = &topic;
-    request.topics_count = 1;
-    side_reader_close(reader);
-    if (reader->leader < 0)
-        return fail_reader(reader, KAFKA_LEADER_NOT_AVAILABLE, offset);
-    if (call_send(reader->client, &call, &reply, &reader->error) != 0)
-        return reader->error.code;
-    reader->reply = reply;
-    response = reply.message;
-    if (response->error_code != KAFKA_NONE)
-        return fail_reader(reader, response->error_code, offset);
-    if (response->responses_count != 1 || response->responses->partitions_count != 1)
-        return response->throttle_time_ms > 0 ? 0 : fail_reader(reader, KAFKA_UNKNOWN_SERVER_ERROR, offset);
-    data = response->responses->partitions;
-    if (data->error_code != KAFKA_NONE)
-        return fail_reader(reader, data->error_code, offset);
-    reader->rest = str_of_bytes(data->records.at, data->records.length);
-    /* A new leader's high watermark may be behind, so an empty response does not mean that the log ends. */
-    if (reader->rest.length == 0 && response->throttle_time_ms <= 0)
-        return fail_reader(reader, KAFKA_OFFSET_NOT_AVAILABLE, offset);
-    return 0;
-}
-
-static bool is_worth_another_fetch(pst_err_t code)
-{
-    return code == PST_ERR_TRANSPORT || (code > 0 && kafka_error_is_retriable(code));
-}
-
 static pst_err_t refill_reader(struct side_reader *reader, int64_t offset)
 {
-    int64_t deadline_us = call_deadline_us(reader->client, CLI_TIMEOUT_MS);
-    pst_err_t code;
+    struct blocking_fetch fetch = {.offset = offset, .bytes_max = READER_FETCH_BYTES};
+    enum kafka_error error;
 
-    for (unsigned attempt = 0;; attempt++) {
-        struct pst_error unused;
-
-        code = fetch_from_leader(reader, offset, deadline_us);
-        if (!is_worth_another_fetch(code) ||
-            call_pause(reader->client, attempt, deadline_us, "fetch", &unused) != 0)
-            return code;
-        find_reader_leader(reader);
-    }
+    if (reader->route.leaders == NULL && !open_reader_route(reader))
+        return fail_reader(reader, PST_ERR_NO_MEMORY, offset);
+    error = blocking_fetch(&reader->requests, &reader->route, reader->partition, &fetch);
+    reader->rest = fetch.batches;
+    if (reader->sender.base.problem == NULL)
+        return error == KAFKA_NONE ? 0 : fail_reader(reader, error, offset);
+    reader->error = reader->sender.error;
+    return reader->error.code != 0 ? reader->error.code : fail_reader(reader, error, offset);
 }
 
 /* Drops the batches that end below the offset. Returns PST_TRUNCATED if no whole batch is left. */

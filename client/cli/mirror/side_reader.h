@@ -1,11 +1,12 @@
 /* Reads the batches of one partition as they are stored, with markers and aborted records.
  *
- * Thread: the command's; the functions block. */
+ * Thread: the command's; the functions block. The struct must not move. */
 #ifndef PENSTOCK_CLIENT_CLI_MIRROR_SIDE_READER_H
 #define PENSTOCK_CLIENT_CLI_MIRROR_SIDE_READER_H
 
 #include "client/cli/mirror/comparison.h"
-#include "client/core/call.h"
+#include "client/cli/ops/cli_sender.h"
+#include "protocol/ops/blocking_client.h"
 
 struct side_reader {
     /* in; all other fields begin as zero */
@@ -21,8 +22,10 @@ struct side_reader {
     struct pst_error error;    /* after a failure */
 
     /* private */
-    struct reply reply;
-    struct str rest; /* of the response, from `batch` on */
+    struct cli_sender sender;
+    struct blocking_client requests;
+    struct routed_topic route; /* without `leaders` until the first fetch */
+    struct str rest;           /* of the response, from `batch` on */
 };
 
 enum batch_read {

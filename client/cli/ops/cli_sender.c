@@ -22,19 +22,19 @@ static enum kafka_error send_through_library(struct request_sender *base,
                                              const struct outgoing_request *outgoing)
 {
     struct cli_sender *sender = CONTAINER_OF(base, struct cli_sender, base);
-    struct pst_client *client = sender->cli->client;
+    struct pst_client *client = sender->client != NULL ? sender->client : sender->cli->client;
     const struct api *api = api_find(outgoing->api_key);
-    const struct client_call call = {.target = call_target_of(outgoing->broker),
-                                     .broker = outgoing->broker,
-                                     .api_key = api->key,
-                                     .version_min = outgoing->version,
-                                     .version_max = outgoing->version,
-                                     .request_schema = api->request,
-                                     .request = outgoing->request,
-                                     .response_schema = api->response,
-                                     .deadline_us = call_deadline_us(client, sender->timeout_ms),
-                                     .is_sent_once = outgoing->broker != TO_CONTROLLER &&
-                                                     api->key != API_DESCRIBE_LOG_DIRS};
+    const struct client_call call = {
+        .target = call_target_of(outgoing->broker),
+        .broker = outgoing->broker,
+        .api_key = api->key,
+        .version_min = outgoing->version_min != 0 ? outgoing->version_min : outgoing->version,
+        .version_max = outgoing->version,
+        .request_schema = api->request,
+        .request = outgoing->request,
+        .response_schema = api->response,
+        .deadline_us = call_deadline_us(client, sender->timeout_ms),
+        .is_sent_once = outgoing->broker != TO_CONTROLLER && api->key != API_DESCRIBE_LOG_DIRS};
     struct reply *reply = arena_alloc_zero(outgoing->arena, sizeof *reply);
     struct pst_error error;
 

@@ -7,9 +7,10 @@
 
 struct cli_sender {
     struct request_sender base;
-    const struct cli *cli;  /* must be connected before the first request */
-    int64_t timeout_ms;     /* for one request */
-    struct pst_error error; /* of the last request without a response */
+    const struct cli *cli;     /* must be connected before the first request */
+    struct pst_client *client; /* unless NULL, it takes the place of the command's client */
+    int64_t timeout_ms;        /* for one request */
+    struct pst_error error;    /* of the last request without a response */
 };
 
 struct cli_sender cli_sender_of(const struct cli *cli, int64_t timeout_ms);

@@ -1,17 +1,12 @@
 #include "protocol/ops/redrive/fetch_cursor.h"
 
 #include "common/minmax.h"
-#include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/redrive/progress_group.h"
 
-#include "msg/fetch.h"
-
 #include <inttypes.h>
 
-#define FETCH_VERSION 13 /* the first with topic ids */
-#define FETCH_WAIT_MS 500
-#define BUSY_US       20000
+#define BUSY_US 20000
 
 static void close_cursor_batch(struct fetch_cursor *cursor)
 {
@@ -48,53 +43,6 @@ static bool fail_cursor(struct fetch_cursor *cursor, enum kafka_error error)
                         STR_FORMAT(cursor->topic->name), cursor->partition);
 }
 
-/* An empty response never means that the records are gone: a new leader's high watermark may be behind. */
-static enum kafka_error error_of_cursor_fetch(const void *message)
-{
-    const struct fetch_response *response = message;
-    const struct fetch_response_partition_data *data;
-
-    if (response->error_code != KAFKA_NONE ||
-        (response->responses_count == 0 && response->throttle_time_ms > 0))
-        return response->error_code;
-    if (response->responses_count != 1 || response->responses->partitions_count != 1)
-        return MALFORMED_RESPONSE;
-    data = response->responses->partitions;
-    if (data->error_code == KAFKA_NONE && data->records.length == 0 && response->throttle_time_ms <= 0)
-        return KAFKA_OFFSET_NOT_AVAILABLE;
-    return data->error_code;
-}
-
-static enum kafka_error send_cursor_fetch(struct fetch_cursor *cursor, struct fetch_response *ret)
-{
-    struct fetch_request_partition part;
-    struct fetch_request_topic topic = {.topic = cursor->topic->name,
-                                        .topic_id = cursor->topic->id,
-                                        .partitions = &part,
-                                        .partitions_count = 1};
-    struct fetch_request body;
-    struct redrive_request request = {{.api_key = API_FETCH,
-                                       .version = FETCH_VERSION,
-                                       .request = &body,
-                                       .response = ret,
-                                       .arena = cursor->arena},
-                                      error_of_cursor_fetch,
-                                      .topic = cursor->topic,
-                                      .partition = cursor->partition};
-
-    message_init(&fetch_request_partition_schema, &part);
-    part.partition = cursor->partition;
-    part.fetch_offset = cursor->offset;
-    part.partition_max_bytes = cursor->fetch_bytes;
-    message_init(&fetch_request_schema, &body);
-    body.max_wait_ms = FETCH_WAIT_MS;
-    body.min_bytes = 1;
-    body.isolation_level = cursor->reads_committed;
-    body.topics = &topic;
-    body.topics_count = 1;
-    return redrive_request(cursor->client, &request);
-}
-
 static bool move_cursor_to_start(struct fetch_cursor *cursor)
 {
     int64_t start;
@@ -115,25 +63,24 @@ static bool has_whole_batch(struct str bytes, struct record_batch_info *ret)
 
 static bool refill_cursor(struct fetch_cursor *cursor)
 {
-    struct fetch_response response;
+    struct blocking_fetch fetch = {.offset = cursor->offset,
+                                   .bytes_max = cursor->fetch_bytes,
+                                   .reads_committed = cursor->reads_committed};
     enum kafka_error error;
 
     drop_cursor_response(cursor);
-    if (cursor->arena == NULL && (cursor->arena = arena_new(REDRIVE_ARENA_BYTES)) == NULL)
+    if (cursor->arena == NULL && (cursor->arena = arena_new(BLOCKING_ARENA_BYTES)) == NULL)
         return redrive_out_of_memory(cursor->client);
-    error = send_cursor_fetch(cursor, &response);
+    fetch.arena = cursor->arena;
+    error = blocking_fetch(&cursor->client->base, cursor->topic, cursor->partition, &fetch);
     if (error != KAFKA_NONE)
         return error == KAFKA_OFFSET_OUT_OF_RANGE ? move_cursor_to_start(cursor) : fail_cursor(cursor, error);
-    if (response.responses_count > 0) {
-        const struct fetch_response_partition_data *data = response.responses->partitions;
-
-        if (!aborted_filter_read(&cursor->aborted, data))
-            return redrive_out_of_memory(cursor->client);
-        cursor->rest = str_of_bytes(data->records.at, data->records.length);
-    }
+    if (fetch.data != NULL && !aborted_filter_read(&cursor->aborted, fetch.data))
+        return redrive_out_of_memory(cursor->client);
+    cursor->rest = fetch.batches;
     if (cursor->rest.length > 0 && !has_whole_batch(cursor->rest, &cursor->batch))
         return fail_cursor(cursor, KAFKA_CORRUPT_MESSAGE);
-    return progress_group_wait(cursor->client, max_i64(response.throttle_time_ms, 0) * 1000);
+    return progress_group_wait(cursor->client, max_i64(fetch.throttle_ms, 0) * 1000);
 }
 
 /* Opens the next batch of the response, or fetches more. */

@@ -12,7 +12,7 @@
 struct fetch_cursor {
     /* in; all other fields begin as zero */
     struct redrive_client *client;
-    struct redrive_topic *topic;
+    struct routed_topic *topic;
     bool reads_committed;
     int32_t fetch_bytes;
 

@@ -47,12 +47,12 @@ static bool check_progress_group(struct redrive_client *client, enum kafka_error
 static bool call_progress_group(struct redrive_client *client, int16_t api_key, int16_t version, void *body,
                                 void *response, enum kafka_error (*error_of)(const void *response))
 {
-    struct redrive_request request = {
+    struct routed_request request = {
         {.api_key = api_key, .version = version, .request = body, .response = response},
         error_of,
-        .is_for_coordinator = true};
+        .group = client->group};
 
-    return check_progress_group(client, redrive_request(client, &request));
+    return check_progress_group(client, blocking_request(&client->base, &request));
 }
 
 /* ---- membership ---- */
@@ -91,7 +91,7 @@ bool progress_group_join(struct redrive_client *client)
     struct join_group_request_protocol protocol = {.name = MEMBER_NAME, .metadata = NO_TOPICS};
     struct join_group_request request = {.group_id = client->group,
                                          .session_timeout_ms = SESSION_MS,
-                                         .rebalance_timeout_ms = REDRIVE_TIMEOUT_MS,
+                                         .rebalance_timeout_ms = BLOCKING_TIMEOUT_MS,
                                          .member_id = STR_LITERAL(""),
                                          .group_instance_id = MEMBER_NAME,
                                          .protocol_type = STR_LITERAL("consumer"),
@@ -101,7 +101,7 @@ bool progress_group_join(struct redrive_client *client)
 
     if (!call_progress_group(client, API_JOIN_GROUP, 5, &request, &response, error_of_joining))
         return false;
-    client->member_id = str_of(arena_str_dup(client->arena, response.member_id));
+    client->member_id = str_of(arena_str_dup(client->base.arena, response.member_id));
     client->generation = response.generation_id;
     client->heartbeat_us = redrive_now_us(client) + HEARTBEAT_US;
     if (str_is_null(client->member_id))
@@ -118,8 +118,8 @@ void progress_group_leave(struct redrive_client *client)
     struct leave_group_request request = {
         .group_id = client->group, .member_id = STR_LITERAL(""), .members = &member, .members_count = 1};
     struct leave_group_response response;
-    const struct outgoing_request exchange = {client->coordinator, API_LEAVE_GROUP, 3, &request,
-                                              &response,           client->scratch};
+    const struct outgoing_request exchange = {
+        client->base.coordinator, API_LEAVE_GROUP, 3, &request, &response, client->base.scratch};
 
     if (!str_is_null(client->member_id))
         client->host->sender->send(client->host->sender, &exchange);
@@ -166,7 +166,7 @@ static enum kafka_error error_of_loading(const void *message)
     return response->topics->partitions->error_code;
 }
 
-bool progress_load(struct redrive_client *client, const struct redrive_topic *topic, int32_t partition,
+bool progress_load(struct redrive_client *client, const struct routed_topic *topic, int32_t partition,
                    struct redrive_progress *ret)
 {
     struct offset_fetch_request_topic wanted = {

@@ -20,7 +20,7 @@ struct redrive {
     const struct redrive_options *options;
     struct redrive_result *result;
     struct redrive_client client;
-    struct redrive_topic source; /* the dead letter topic */
+    struct routed_topic source; /* the dead letter topic */
     struct redrive_target target;
     struct selection selection;
     int64_t group;
@@ -415,7 +415,7 @@ static bool check_chosen_positions(struct redrive *run, const int64_t *ends)
 static bool redrive_partitions(struct redrive *run)
 {
     int32_t count = run->source.partition_count;
-    int64_t *ends = arena_array(run->client.arena, (size_t)count, sizeof *ends);
+    int64_t *ends = arena_array(run->client.base.arena, (size_t)count, sizeof *ends);
 
     if (ends == NULL)
         return redrive_out_of_memory(&run->client);
@@ -442,15 +442,14 @@ static bool open_redrive(struct redrive *run)
     const struct redrive_options *options = run->options;
     struct redrive_client *client = &run->client;
 
-    client->arena = arena_new(REDRIVE_ARENA_BYTES);
-    client->scratch = arena_new(REDRIVE_ARENA_BYTES);
     run->builder = record_batch_builder_new();
-    if (client->arena == NULL || client->scratch == NULL || run->builder == NULL)
+    if (!blocking_client_init(&client->base, client->host->sender, client->host->clock) ||
+        run->builder == NULL)
         return redrive_out_of_memory(client);
     client->group = options->progress_group;
     if (str_is_null(client->group))
         client->group =
-            str_of(arena_printf(client->arena, REDRIVE_GROUP_PREFIX "%.*s:%.*s",
+            str_of(arena_printf(client->base.arena, REDRIVE_GROUP_PREFIX "%.*s:%.*s",
                                 STR_FORMAT(options->dead_letter_topic), STR_FORMAT(options->topic)));
     if (str_is_null(client->group))
         return redrive_out_of_memory(client);
@@ -469,7 +468,7 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
 {
     struct redrive run = {.options = options,
                           .result = ret,
-                          .client = {.host = host, .result = ret, .coordinator = -1},
+                          .client = {.host = host, .result = ret},
                           .batch_records_max = BATCH_RECORDS};
     bool is_complete;
 
@@ -480,8 +479,7 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
     fetch_cursor_free(&run.target.cursor);
     record_batch_builder_free(run.builder);
     memory_claim_drop(&run.claim, &run.claimed_bytes);
-    arena_free(run.client.scratch);
-    arena_free(run.client.arena);
+    blocking_client_free(&run.client.base);
     return is_complete || ret->has_more;
 }
 

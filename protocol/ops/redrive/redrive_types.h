@@ -9,8 +9,7 @@
 #include "protocol/ops/redrive/dead_letter.h"
 #include "protocol/ops/sender.h"
 
-#define REDRIVE_TIMEOUT_MS 30000 /* for one request, with its retries */
-#define REDRIVE_RATE_MAX   1000000
+#define REDRIVE_RATE_MAX 1000000
 
 /* What to do with an interrupted batch if its topic no longer shows whether it has arrived. */
 enum redrive_doubt { REDRIVE_DOUBT_STOP, REDRIVE_DOUBT_SEND, REDRIVE_DOUBT_SKIP };

@@ -5,7 +5,6 @@
 #include "protocol/error_codes.h"
 
 #include "msg/init_producer_id.h"
-#include "msg/produce.h"
 
 #define FETCH_BYTES     (128 << 10) /* originals may lie far apart */
 #define PRODUCE_WAIT_MS 5000
@@ -18,7 +17,7 @@ bool target_open(struct redrive_target *target, struct redrive_client *client, s
     if (!redrive_topic_open(client, name, &target->topic))
         return false;
     target->partitions =
-        arena_array(client->arena, (size_t)target->topic.partition_count, sizeof *target->partitions);
+        arena_array(client->base.arena, (size_t)target->topic.partition_count, sizeof *target->partitions);
     return target->partitions != NULL || redrive_out_of_memory(client);
 }
 
@@ -64,10 +63,10 @@ static bool start_target_producer(struct redrive_target *target)
     struct init_producer_id_request body = {
         .transaction_timeout_ms = INT32_MAX, .producer_id = NO_PRODUCER_ID, .producer_epoch = -1};
     struct init_producer_id_response response;
-    struct redrive_request request = {
+    struct routed_request request = {
         {.api_key = API_INIT_PRODUCER_ID, .version = 2, .request = &body, .response = &response},
         .error_of = error_of_producer_id};
-    enum kafka_error error = redrive_request(target->client, &request);
+    enum kafka_error error = blocking_request(&target->client->base, &request);
 
     if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) /* the user may write to no topic at all */
         error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
@@ -98,17 +97,6 @@ bool target_identify_batch(struct redrive_target *target, int32_t count, struct 
     return true;
 }
 
-static enum kafka_error error_of_target_append(const void *message)
-{
-    const struct produce_response *response = message;
-
-    if (response->responses_count != 1 || response->responses->partition_responses_count != 1)
-        return MALFORMED_RESPONSE;
-    if (response->responses->partition_responses->error_code == KAFKA_DUPLICATE_SEQUENCE_NUMBER)
-        return KAFKA_NONE;
-    return response->responses->partition_responses->error_code;
-}
-
 static bool is_append_refusal(enum kafka_error error)
 {
     switch (error) {
@@ -129,31 +117,19 @@ static bool is_append_refusal(enum kafka_error error)
 struct append_outcome target_append(struct redrive_target *target, const struct pending_batch *batch,
                                     struct record_batch_builder *builder)
 {
-    struct produce_request_partition_produce_data data = {.index = (int32_t)batch->partition};
-    struct produce_request_topic_produce_data topic = {
-        .name = target->topic.name, .partition_data = &data, .partition_data_count = 1};
-    struct produce_request body = {
-        .acks = -1, .timeout_ms = PRODUCE_WAIT_MS, .topic_data = &topic, .topic_data_count = 1};
-    struct produce_response response;
-    struct redrive_request request = {
-        {.api_key = API_PRODUCE, .version = 9, .request = &body, .response = &response},
-        error_of_target_append,
-        .topic = &target->topic,
-        .partition = data.index};
-    struct str bytes;
+    struct blocking_produce produce = {.wait_ms = PRODUCE_WAIT_MS};
     enum kafka_error error;
 
     record_batch_builder_set_producer(builder, batch->producer_id, (int16_t)batch->producer_epoch,
                                       (int32_t)batch->sequence);
-    if (record_batch_builder_finish(builder, &bytes) != PST_OK)
+    if (record_batch_builder_finish(builder, &produce.batch) != PST_OK)
         return (struct append_outcome){.error = KAFKA_UNKNOWN_SERVER_ERROR};
-    data.records = (struct wire_records){.at = (const uint8_t *)bytes.at, .length = bytes.length};
-    error = redrive_request(target->client, &request);
-    if (error == KAFKA_NONE)
-        return (struct append_outcome){.throttle_ms = response.throttle_time_ms};
+    error = blocking_produce(&target->client->base, &target->topic, (int32_t)batch->partition, &produce);
+    if (error == KAFKA_NONE || error == KAFKA_DUPLICATE_SEQUENCE_NUMBER)
+        return (struct append_outcome){.throttle_ms = produce.throttle_ms};
     target->producer_id = NO_PRODUCER_ID; /* no other batch may get the same identity */
     return (struct append_outcome){
-        .error = error, .is_refused = is_append_refusal(error), .was_retried = request.was_retried};
+        .error = error, .is_refused = is_append_refusal(error), .was_retried = produce.was_retried};
 }
 
 /* ---- after an interruption ---- */

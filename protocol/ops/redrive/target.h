@@ -10,7 +10,7 @@
 
 struct redrive_target {
     struct redrive_client *client;
-    struct redrive_topic topic;
+    struct routed_topic topic;
     struct fetch_cursor cursor;
     struct target_partition {
         int64_t start;    /* the offsets below it are known to be deleted */
