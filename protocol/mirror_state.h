@@ -16,6 +16,13 @@ enum mirror_partition_state {
     MIRROR_PARTITION_WAITING = 5,   /* something that may pass is in the way, and the leader tries again */
 };
 
+/* Why a topic of the source is not being copied. The numbers are part of the protocol. */
+enum mirror_refusal {
+    MIRROR_REFUSAL_PROBLEM = 0,  /* the operator can correct it */
+    MIRROR_REFUSAL_LEFT_OUT = 1, /* a topic of this kind never has a copy, which is no fault of the mirror */
+    MIRROR_REFUSAL_GROWN = 2,    /* the topic is promoted, and the source has got records since */
+};
+
 /* For the status and the health check. It takes the broker's id. */
 #define UNPROTECTED_COPY_FORMAT                                                                              \
     "broker %" PRId32 " has a replica, but runs Apache Kafka or a release without mirroring, so as the "     \

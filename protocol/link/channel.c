@@ -588,8 +588,11 @@ static bool received(struct channel *channel, size_t count)
         return parse_staging(channel);
     }
     channel->frame_have += count;
-    if (channel->frame_have < frame->length)
+    if (channel->frame_have < frame->length) {
+        if (channel->env->on_progress != NULL && !list_is_empty(&channel->awaiting))
+            channel->env->on_progress(CONTAINER_OF(channel->awaiting.next, struct exchange, link));
         return true;
+    }
     channel->frame = NULL;
     alive = take_response(channel, frame);
     frame_ref_drop(frame);

@@ -69,6 +69,9 @@ struct channel_env {
     /* Called before an exchange gets its response; may be NULL. */
     void (*on_response)(struct channel_env *env, const struct exchange *exchange,
                         const struct exchange_result *result);
+    /* Called when more of a large response has arrived, but not all; may be NULL.  It may postpone the
+     * exchange. */
+    void (*on_progress)(struct exchange *exchange);
     struct link_stats stats; /* starts at zero */
 };
 

@@ -9,6 +9,7 @@ message DescribeLogDirsRequest request 35 0-5 flexible 2+ {
     WantsSourceAccess bool 2+ tag 1002 ignorable # with WantsMirror: asks for the source's ACLs and users
     OnlyMirrorPartitions bool 2+ tag 1003 ignorable # with WantsMirror: asks only for the states and offsets of MirrorPartitions
     WantsAttachable bool 2+ tag 1004 ignorable # with WantsMirror: asks for MirrorAttachable
+    WantsSettings bool 2+ tag 1005 ignorable # with WantsMirror: asks for MirrorSettings
 }
 
 message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
@@ -90,10 +91,15 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
             ProducerId int64 2+
             FirstOffset int64 2+
         }
+        # The last range of offsets that the source had deleted before this leader could copy it.
+        SkippedFirstOffset int64 2+ tag 0 ignorable
+        SkippedEndOffset int64 2+ tag 1 ignorable # the last such offset + 1; 0: there is no such range
+        NeedsReset bool 2+ tag 2 ignorable # a promotion may append the record that makes the log forget its producers
     }
     MirrorRefusedTopics []DescribeLogDirsMirrorRefusedTopic 2+ tag 1024 ignorable { # they match the pattern, but are not copied
         Name string 2+
         Reason string 2+
+        Kind int8 2+ tag 0 ignorable # enum mirror_refusal of protocol/mirror_state.h
     }
     # Each broker copies the offsets of the groups that it coordinates.
     MirrorGroupsAgeMs int64 2+ tag 1025 default -1 ignorable # of the last round in which nothing failed
@@ -112,7 +118,16 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
     MirrorAttachable []DescribeLogDirsMirrorAttachable 2+ tag 1035 ignorable { # topics of both clusters that are no copies; one broker lists them
         Name string 2+
         Setting string 2+ # the value of penstock.mirror that makes it a copy
-        IsRelated bool 2+ # one of the two topics was promoted as a copy of the other
+        IsRelated bool 2+ # one of the two topics was promoted as a copy of the other, and there is no objection
+        Objection string 2+ tag 0 ignorable # why the topic here may have records that the source lacks
+        IsMissing bool 2+ tag 1 ignorable # the topic was deleted here, and must be created first
+    }
+    MirrorSettings []DescribeLogDirsMirrorSetting 2+ tag 1037 ignorable { # the source's that differ here; those of one resource are adjacent
+        ResourceType int8 2+
+        ResourceName string 2+ # empty: all groups
+        Name string 2+
+        Value string 2+ null 2+ # null: the source has removed the setting
+        Problem string 2+ # why a promotion does not carry it over; empty: it does
     }
     MirrorTopicsAgeMs int64 2+ tag 1036 default -1 ignorable # of the last list of the source's topics that was worked through; one broker has it
     # For WantsSourceAccess. The codes are the source's.

@@ -115,7 +115,7 @@ enum append_outcome partition_install(struct partition *partition, uint8_t *byte
     return append.outcome;
 }
 
-enum pst_status partition_move_empty_log(struct partition *partition, int64_t offset)
+enum pst_status partition_restart_leader(struct partition *partition, int64_t offset)
 {
     enum pst_status status = PST_OFFLINE;
     struct log *log;
@@ -128,7 +128,7 @@ enum pst_status partition_move_empty_log(struct partition *partition, int64_t of
 
         if (!partition_is_led(partition))
             status = PST_AGAIN;
-        else if (offsets.start < offsets.end || offset < offsets.end)
+        else if (offset < offsets.end)
             status = PST_INVALID;
         else
             status = offset == offsets.end ? PST_OK : log_restart(log, offset);

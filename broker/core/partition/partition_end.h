@@ -34,10 +34,11 @@ void partition_install_batches(struct partition *partition, struct log_replicate
 /* For partition_leading.c, before the new leader serves: appends the reset record to a promoted log that may
  * end before its promotion, and puts its open transactions in doubt. Does nothing for other logs. Blocks. */
 void partition_repeat_reset(const struct partition *partition, struct log *log, int32_t leader_epoch);
-/* Lets the leader's empty log begin at a higher offset. The followers then find theirs out of range, and do
- * the same. Returns PST_INVALID if the log has records or ends higher, and PST_AGAIN on a follower. Blocks.
+/* Empties the leader's log, and lets it begin at an offset above its end. The end itself changes nothing. The
+ * followers then find theirs out of range, and do the same. Returns PST_INVALID if the log ends higher, and
+ * PST_AGAIN on a follower. Blocks.
  */
-MUST_CHECK enum pst_status partition_move_empty_log(struct partition *partition, int64_t offset);
+MUST_CHECK enum pst_status partition_restart_leader(struct partition *partition, int64_t offset);
 /* Empties the log, which then begins at start_offset. With a tail, it has the store's objects up to that one.
  * Fails as log_restart_from_tail does. Blocks. */
 MUST_CHECK enum pst_status partition_restart(struct partition *partition, int64_t start_offset,

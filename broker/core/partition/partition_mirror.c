@@ -84,7 +84,7 @@ enum append_outcome partition_begin_mirrored(struct partition *partition, int32_
 {
     enum append_outcome outcome = check_copying(partition, leader_epoch);
 
-    return outcome == APPEND_OK ? outcome_of_status(partition_move_empty_log(partition, offset)) : outcome;
+    return outcome == APPEND_OK ? outcome_of_status(partition_restart_leader(partition, offset)) : outcome;
 }
 
 /* ---- promoting ---- */

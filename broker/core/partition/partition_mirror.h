@@ -28,9 +28,9 @@ struct mirrored_batches {
  * overlaps the log's end or the batch before it. */
 MUST_CHECK enum append_outcome partition_append_mirrored(struct partition *partition,
                                                          struct mirrored_batches *batches);
-/* In MIRROR_STAGE_COPYING: lets an empty log begin and end at `offset`, where the source's empty log does. A
- * source with records needs partition_append_mirrored and partition_raise_start instead, because its start
- * may be inside a batch. The outcome is APPEND_INVALID_RECORD if the log has records or ends higher. */
+/* In MIRROR_STAGE_COPYING: if the source's first batch, or its empty log, begins at an `offset` above the
+ * log's end, drops all records and producers, and goes on there. A start inside that batch needs
+ * partition_raise_start too. The outcome is APPEND_INVALID_RECORD if the log ends higher. */
 MUST_CHECK enum append_outcome partition_begin_mirrored(struct partition *partition, int32_t leader_epoch,
                                                         int64_t offset);
 

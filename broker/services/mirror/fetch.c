@@ -374,6 +374,17 @@ static void take_mirror_list(struct mirror_fetcher *fetcher, const struct list_o
     }
 }
 
+static void expect_mirror_response(struct source_request *request)
+{
+    struct mirror_fetcher *fetcher = CONTAINER_OF(request, struct mirror_fetcher, request);
+    int64_t now_us = reactor_now_us(&fetcher->mirror->reactor);
+
+    LIST_FOR_EACH (link, &fetcher->tasks) {
+        if (task_at(link)->is_asked)
+            mirror_task_expect_fetched(task_at(link), fetcher->sent_us, now_us);
+    }
+}
+
 static void take_mirror_response(struct source_request *request, link_err_t error, const char *text,
                                  const void *response)
 {
@@ -419,6 +430,7 @@ static struct mirror_fetcher *find_mirror_fetcher(struct mirror *mirror, int32_t
         .jobs = {.mirror = mirror, .on_done = resume_fetcher},
         .request = {.lane = SOURCE_LANE_FETCH,
                     .prepare = prepare_mirror_request,
+                    .on_progress = expect_mirror_response,
                     .on_response = take_mirror_response},
         .arena = arena_new(REQUEST_BYTES_MAX),
     };

@@ -19,13 +19,13 @@ struct mirror_plan;
 struct mirror_source;
 struct mirror_topics;
 
-#define MIRROR_REASON_BYTES 256
+#define MIRROR_REASON_BYTES 320
 
 /* Why a task has stopped. */
 enum mirror_stop {
     MIRROR_STOP_NONE,
     MIRROR_STOP_DIVERGED,       /* the source has another last batch, or ends below the copy */
-    MIRROR_STOP_DELETED,        /* the source has deleted records before they were copied */
+    MIRROR_STOP_DELETED,        /* only in the notes of 0.6.0, whose stopped copies keep their records */
     MIRROR_STOP_SOURCE_CHANGED, /* the source's topic is gone, or has another id */
     MIRROR_STOP_TOO_FAR_BEHIND, /* compaction at the source may have removed tombstones or markers */
     MIRROR_STOP_OLD_FORMAT,     /* the source has messages in format 0 or 1 */

@@ -44,6 +44,8 @@ static bool fill_partition_row(struct arena *arena, const struct mirror_progress
         .stop_cause = str_of(mirror_stop_name(progress->stop)),
         .is_at_risk = progress->is_at_risk,
         .source_partition_count = -1,
+        .skipped_first_offset = progress->skipped_first_offset,
+        .skipped_end_offset = progress->skipped_end_offset,
         .cut_offset = progress->cut_offset,
         .aborted_count = progress->aborted_count};
     return !str_is_null(ret->topic) && !str_is_null(ret->problem);

@@ -42,7 +42,8 @@ static void describe_promotion(const struct mirror_task *task, struct mirror_pro
 
 static void describe_copying(const struct mirror_task *task, int64_t now_us, struct mirror_progress *to)
 {
-    bool is_silent = task->latest.offset >= 0 && now_us - task->latest.received_us > SILENCE_MAX_US;
+    bool is_silent = task->latest.offset >= 0 &&
+                     now_us - max_i64(task->latest.received_us, task->arriving_us) > SILENCE_MAX_US;
 
     if (!task->needs_check && !is_silent && task->reason[0] == '\0' && to->high_watermark >= 0) {
         to->lag_records = max_i64(task->latest.offset - to->high_watermark, 0);
@@ -85,6 +86,8 @@ static void describe_task(struct mirror_task *task, struct mirror_progress *to)
         .lag_records = -1,
         .lag_ms = -1,
         .copied_bytes = task->copied_bytes,
+        .skipped_first_offset = task->skipped.first_offset,
+        .skipped_end_offset = task->skipped.end_offset,
         .cut_offset = task->cut_offset,
         .aborted_count = task->aborted_count,
     };

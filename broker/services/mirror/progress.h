@@ -41,7 +41,9 @@ struct mirror_progress {
     int64_t lag_records; /* source_high_watermark less high_watermark */
     int64_t lag_ms;      /* 0 without lag; otherwise the age of the newest state of the source that is here */
 
-    uint64_t copied_bytes; /* by this task */
+    uint64_t copied_bytes;        /* by this task */
+    int64_t skipped_first_offset; /* the last range that the source had deleted before it was copied */
+    int64_t skipped_end_offset;   /* 0: there is none */
 
     int64_t cut_offset;    /* the copy's end before this task's step of the promotion */
     int32_t aborted_count; /* of the transactions that the step has aborted */

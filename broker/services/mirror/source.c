@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define SOURCE_OPTION        "penstock.mirror.source"
+#define PROGRESS_INTERVAL_US 1000000
 #define RESPONSE_ARENA_BYTES ((size_t)256 << 20)
 
 /* A request in a channel. It has its own memory, which the channel may need after the request has ended. */
@@ -23,6 +24,8 @@ struct source_call {
     struct source_link *via;
     struct source_request *request; /* NULL once it has ended */
     bool is_in_channel;
+    int64_t arrived_us;  /* when the last part of the response arrived; 0: none has */
+    int64_t reported_us; /* when the first part arrived, or on_progress was last called */
     link_err_t error;
     char text[SOURCE_TEXT_BYTES];
     bool finds_coordinator; /* the exchange is a FindCoordinator for `group_id`, and the request follows it */
@@ -125,6 +128,26 @@ static void accept_source_throttle(struct channel_env *env, const char *address,
     (void)env, (void)address, (void)throttle_ms;
 }
 
+/* A request times out only if the source is silent for that long. */
+static void note_source_progress(struct exchange *exchange)
+{
+    struct source_call *call;
+    int64_t now_us;
+
+    if (exchange->setup || exchange->settled)
+        return;
+    call = CONTAINER_OF(exchange, struct source_call, exchange);
+    now_us = reactor_now_us(call->source->reactor);
+    exchange_postpone(exchange, now_us - (call->arrived_us != 0 ? call->arrived_us : exchange->sent_us));
+    if (call->arrived_us == 0)
+        call->reported_us = now_us;
+    call->arrived_us = now_us;
+    if (call->request->on_progress != NULL && now_us - call->reported_us >= PROGRESS_INTERVAL_US) {
+        call->reported_us = now_us;
+        call->request->on_progress(call->request);
+    }
+}
+
 /* Returns false if memory runs out. */
 static bool open_source_link(struct mirror_source *source, const struct source_broker *broker,
                              struct source_link *link)
@@ -139,6 +162,7 @@ static bool open_source_link(struct mirror_source *source, const struct source_b
                                      .random = (uint64_t)reactor_now_us(source->reactor) | 1,
                                      .on_error = ignore_source_error,
                                      .on_up = number_source_connection,
+                                     .on_progress = note_source_progress,
                                      .on_throttle = accept_source_throttle};
     link->channel = channel_new(&link->env, broker->host, broker->port);
     return link->channel != NULL;

@@ -97,6 +97,9 @@ struct source_request {
      * call; a reference to `frame` keeps its strings and records alive. Otherwise `text` gives the reason. */
     void (*on_response)(struct source_request *request, link_err_t error, const char *text,
                         const void *response);
+    /* May be NULL. Called about once a second while a slow response arrives. That time is added to the
+     * timeout. */
+    void (*on_progress)(struct source_request *request);
 
     int16_t version;         /* out */
     uint64_t connection;     /* out: a number above 0 that differs for each new connection */

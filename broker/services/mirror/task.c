@@ -21,9 +21,11 @@
 #define FAILURES_TO_LOG   8 /* about three seconds, so that an election is not logged */
 #define SETTINGS_VALID_US 10000000
 
-#define STOP_REMEDY       "Delete the topic here to copy it again, or promote it with --force"
-#define FULL_DISK_TEXT    "the disk of the copy is full; free some space"
-#define OFFLINE_TEXT      "the copy's log cannot be used; see penstock cluster status"
+#define STOP_REMEDY                                                                                          \
+    "To keep the copy, promote it with --force. Delete the topic here only after saving the records that "   \
+    "the source lacks"
+#define FULL_DISK_TEXT "the disk of the copy is full; free some space"
+#define OFFLINE_TEXT   "the copy's log cannot be used; see penstock cluster status"
 
 struct mirror_task *mirror_task_new(struct mirror *mirror, const struct metadata_topic *topic, int32_t index,
                                     const struct mirror_setting *setting)
@@ -287,14 +289,10 @@ static void take_task_settings(struct source_request *request, link_err_t error,
     }
 }
 
-/* The task pauses, and then fetches the same records again. */
 static void ask_task_settings(struct mirror_task *task)
 {
     struct mirror_settings_query *query = &task->settings;
 
-    wait_quietly(
-        task,
-        "the source does not report the topic's settings; the mirror's user needs DESCRIBE_CONFIGS on it");
     if (query->is_pending)
         return;
     *query = (struct mirror_settings_query){
@@ -312,11 +310,25 @@ static void ask_task_settings(struct mirror_task *task)
 
 /* ---- responses ---- */
 
+/* A slow link has no room to fetch records twice, so the settings are read while the records arrive. */
+void mirror_task_expect_fetched(struct mirror_task *task, int64_t sent_us, int64_t now_us)
+{
+    task->arriving_us = now_us;
+    if (task->compaction.is_on && task->latest.offset != task->offsets.end &&
+        sent_us >= task->settings.valid_until_us)
+        ask_task_settings(task);
+}
+
+static bool begins_anew(const struct mirror_task *task)
+{
+    return task->is_unused || task->listed_start > task->offsets.end;
+}
+
 int64_t mirror_task_fetch_offset(const struct mirror_task *task)
 {
     int64_t end = task->offsets.end;
 
-    if (task->is_unused)
+    if (begins_anew(task))
         return max_i64(end, task->listed_start);
     return task->needs_check && end > task->offsets.start && end > task->listed_start ? end - 1 : end;
 }
@@ -329,7 +341,7 @@ static void begin_copying(struct mirror_task *task, const struct wire_records *r
         .clock = task->mirror->api->clock,
         .leader_epoch = task->leader_epoch,
         .checks = task->needs_check,
-        .is_unused = task->is_unused,
+        .begins_anew = begins_anew(task),
         .records = (uint8_t *)(uintptr_t)records->at, /* only this task has these bytes of the response */
         .records_bytes = records->length,
         .source_start_offset = max_i64(task->source_start_offset, task->listed_start),
@@ -345,7 +357,7 @@ static void begin_copying(struct mirror_task *task, const struct wire_records *r
 
 static bool lags_source_start(const struct mirror_task *task)
 {
-    if (task->is_unused)
+    if (begins_anew(task))
         return max_i64(task->source_start_offset, task->listed_start) > task->offsets.end;
     return min_i64(task->source_start_offset, task->offsets.high_watermark) > task->offsets.start;
 }
@@ -375,10 +387,10 @@ bool mirror_task_take_fetched(struct mirror_task *task, const struct fetch_respo
     }
     if (task->needs_check && task->asked_offset >= task->offsets.end) { /* there is no batch to compare */
         task->needs_check = false;
-        task->is_unchecked = !task->is_unused && (task->offsets.start < task->offsets.end ||
-                                                  task->source_start_offset < task->offsets.end);
+        task->is_unchecked = !begins_anew(task) && (task->offsets.start < task->offsets.end ||
+                                                    task->source_start_offset < task->offsets.end);
     }
-    if (task->is_unused) {
+    if (begins_anew(task)) {
         task->complete_us = sent_us;
         task->complete_offset = 0;
     }
@@ -397,13 +409,6 @@ bool mirror_task_take_fetched(struct mirror_task *task, const struct fetch_respo
 
 static void take_source_start(struct mirror_task *task, int64_t start)
 {
-    int64_t end = task->offsets.end;
-
-    if (start > end && !task->is_unused)
-        mirror_task_stop(task, MIRROR_STOP_DELETED,
-                         "%" PRId64 " records were deleted before they were copied: the copy ends at offset "
-                         "%" PRId64 ", and the source starts at %" PRId64,
-                         start - end, end, start);
     task->listed_start = start;
     task->question = start > task->asked_offset ? MIRROR_ASK_RECORDS : MIRROR_ASK_END;
 }
@@ -492,6 +497,15 @@ static void take_work_failure(struct mirror_task *task, enum append_outcome outc
     }
 }
 
+static void report_skipped(struct mirror_task *task, struct mirror_range range)
+{
+    task->skipped = range;
+    LOG_WARN("mirror.skipped",
+             "topic=%s partition=%d first_offset=%" PRId64 " last_offset=%" PRId64
+             " reason=\"the source has deleted these records before they were copied\"",
+             task->topic, task->index, range.first_offset, range.end_offset - 1);
+}
+
 void mirror_task_end_work(struct mirror_task *task)
 {
     const struct mirror_work *work = &task->work;
@@ -502,6 +516,8 @@ void mirror_task_end_work(struct mirror_task *task)
     task->aborted_count += (int32_t)work->promotion.aborted_count;
     if (work->promotes && task->cut_offset < 0)
         task->cut_offset = work->promotion.copied_end_offset;
+    if (work->skipped.end_offset > 0 && !task->is_unused)
+        report_skipped(task, work->skipped);
     task->is_unused &= work->copied_bytes == 0;
     if (work->check != MIRROR_CHECK_UNDECIDED && !task->is_doubted_again) {
         task->needs_check = false;
@@ -515,7 +531,9 @@ void mirror_task_end_work(struct mirror_task *task)
     } else if (work->outcome != APPEND_OK) {
         take_work_failure(task, work->outcome);
     } else if (work->needs_settings) {
-        ask_task_settings(task);
+        wait_quietly(task, "the source does not report the topic's settings; the mirror's user needs "
+                           "DESCRIBE_CONFIGS on it");
+        ask_task_settings(task); /* the same records are fetched again after the pause */
     } else {
         end_waiting(task);
         if (work->promotes)

@@ -69,6 +69,7 @@ struct mirror_task {
     bool is_in_session; /* the source's fetch session has it, at asked_offset */
     bool is_described;  /* the session has given its offsets, so a response without it repeats them */
     int64_t asked_offset;
+    int64_t arriving_us; /* when a part of a slow response last arrived; 0: never */
 
     /* the copy */
     struct partition *partition; /* NULL until the broker has it */
@@ -80,7 +81,8 @@ struct mirror_task {
     int64_t cut_offset;         /* this and the next two are as in struct mirror_progress */
     int32_t aborted_count;
     uint64_t copied_bytes;
-    int64_t newest_ms; /* as in struct mirror_work */
+    struct mirror_range skipped; /* the last such range */
+    int64_t newest_ms;           /* as in struct mirror_work */
 
     /* the source */
     enum mirror_question question;
@@ -139,6 +141,8 @@ int64_t mirror_task_fetch_offset(const struct mirror_task *task);
  * Returns true if `work` must run. */
 bool mirror_task_take_fetched(struct mirror_task *task, const struct fetch_response_partition_data *data,
                               int64_t sent_us, int64_t now_us);
+/* Tells the task that a slow response is still arriving. */
+void mirror_task_expect_fetched(struct mirror_task *task, int64_t sent_us, int64_t now_us);
 /* Takes the response of ListOffsets to its question. */
 void mirror_task_take_listed(struct mirror_task *task, int16_t error, int64_t offset);
 /* Returns true if `work` must run, for the leader's step of a promotion. */

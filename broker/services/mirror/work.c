@@ -163,7 +163,7 @@ static bool may_have_missed_removal(const struct mirror_work *work)
     const struct mirror_compaction *compaction = &work->compaction;
     int64_t newest_ms;
 
-    if (work->is_unused ||
+    if (work->begins_anew ||
         (work->complete_us != MIRROR_NEVER_US &&
          (clock_monotonic_us(work->clock) - work->complete_us) / 1000 < compaction->delete_retention_ms))
         return false;
@@ -204,7 +204,7 @@ static void append_fetched(struct mirror_work *work, int64_t end_offset)
                                        .leader_epoch = work->leader_epoch};
     struct record_batch_info batch;
     bool has_hole = false;
-    bool has_old_settings = work->has_old_settings && !work->is_unused;
+    bool has_old_settings = work->has_old_settings && !work->begins_anew;
 
     if (has_old_settings || may_have_missed_removal(work))
         batches.size_bytes = measure_until_hole(work, end_offset, &has_hole);
@@ -219,19 +219,29 @@ static void append_fetched(struct mirror_work *work, int64_t end_offset)
         work->copied_bytes += batch.size_bytes;
 }
 
-/* The source's start may be inside a batch. The log then begins with that batch, and its start is raised. */
+/* The source's start may be inside a batch. The log then begins with that batch, and its start is raised. A
+ * source that begins with the marker of a gap has lost its records, so the copy must keep its own. */
 static void begin_at_source_start(struct mirror_work *work, int64_t *end_offset)
 {
     struct record_batch_info first;
     int64_t offset = work->source_start_offset;
+    bool has_batch = fetched_batch_at(work, 0, &first);
+    struct log_offsets ours;
 
-    if (fetched_batch_at(work, 0, &first))
+    if (has_batch && log_is_gap_marker(&first) && partition_offsets(work->partition, &ours) &&
+        ours.start < ours.end) {
+        stop_work(work, MIRROR_STOP_DIVERGED, ours.start);
+        return;
+    }
+    if (has_batch)
         offset = min_i64(offset, first.base_offset);
     else if (offset != work->source_high_watermark)
         return;
     if (offset <= *end_offset)
         return;
     work->outcome = partition_begin_mirrored(work->partition, work->leader_epoch, offset);
+    if (work->outcome == APPEND_OK)
+        work->skipped = (struct mirror_range){*end_offset, work->source_start_offset};
     *end_offset = offset;
 }
 
@@ -278,14 +288,14 @@ static void copy_fetched(struct mirror_work *work, int64_t end_offset)
         stop_work(work, MIRROR_STOP_OLD_FORMAT, end_offset);
     else if (work->checks)
         check_position(work, end_offset);
-    else if (work->is_unused)
+    else if (work->begins_anew)
         begin_at_source_start(work, &end_offset);
     if (is_work_going_on(work) && fetched_batch_at(work, 0, &first) && first.base_offset < end_offset &&
         record_batch_crc_matches(work->records, first.size_bytes))
         stop_work(work, MIRROR_STOP_DIVERGED, first.base_offset);
     if (is_work_going_on(work) && work->records_bytes > 0)
         append_fetched(work, end_offset);
-    if (is_work_going_on(work))
+    if (is_work_going_on(work) && (!work->begins_anew || work->copied_bytes > 0))
         follow_source_start(work);
 }
 

@@ -19,14 +19,20 @@ enum mirror_check {
     MIRROR_CHECK_IMPOSSIBLE, /* one side no longer has the batch */
 };
 
+/* Offsets that the source had deleted before they were copied. Zeroed, it is empty. */
+struct mirror_range {
+    int64_t first_offset;
+    int64_t end_offset;
+};
+
 struct mirror_work {
     /* in */
     struct partition *partition;
     const struct clock *clock;
     int32_t leader_epoch;
-    bool promotes;         /* the leader's step of a promotion, which needs no further input */
-    bool checks;           /* the records were fetched from the copy's last offset */
-    bool is_unused;        /* the log has never had a record, so it may begin where the source does */
+    bool promotes;    /* the leader's step of a promotion, which needs no further input */
+    bool checks;      /* the records were fetched from the copy's last offset */
+    bool begins_anew; /* the source has none of the log's records, so the log begins where the source does */
     bool has_old_settings; /* the source's settings must be read before a missing record is accepted */
     uint8_t *records;      /* in the source's response */
     size_t records_bytes;
@@ -44,6 +50,7 @@ struct mirror_work {
     int64_t end_offset; /* of the log afterwards; -1 if it is unusable */
     int64_t newest_ms;  /* its newest timestamp if it is behind the source, or -1 */
     size_t copied_bytes;
+    struct mirror_range skipped;
     struct partition_promotion promotion;
 };
 

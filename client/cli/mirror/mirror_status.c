@@ -239,6 +239,12 @@ static void print_copy_notes(const struct copy_status *copy)
                    "%.*s: the copy is behind by half of delete.retention.ms or more, and stops if it falls "
                    "behind by the whole time; raise the setting at the source\n",
                    STR_FORMAT(copy->topic));
+    if (copy->skipped != NULL)
+        cli_printf(stdout,
+                   "%.*s-%" PRId32 ": the source deleted offsets %" PRId64 " to %" PRId64
+                   " before they were copied; the brokers log each such range as mirror.skipped\n",
+                   STR_FORMAT(copy->topic), copy->skipped->partition_index,
+                   copy->skipped->skipped_first_offset, copy->skipped->skipped_end_offset - 1);
     if (copy->unchecked_count > 0)
         cli_printf(stdout,
                    "%.*s: in %" PRId32 " of its partitions the source no longer had the copy's last batch, "

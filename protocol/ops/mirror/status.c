@@ -162,6 +162,8 @@ static void add_partition_to_copy(struct copy_status *copy,
     raise_copy_state(copy, state_of_partition(facts), facts->partition_index, facts->problem);
     if (copy->stop_cause.length == 0 && facts->stop_cause.length > 0)
         copy->stop_cause = facts->stop_cause;
+    if (copy->skipped == NULL && facts->skipped_end_offset > 0)
+        copy->skipped = facts;
     copy->is_at_risk |= facts->is_at_risk;
     copy->unchecked_count += facts->is_unchecked;
     if (lag < 0 || copy->lag_records < 0 ||

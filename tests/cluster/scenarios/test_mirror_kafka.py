@@ -476,21 +476,18 @@ def an_unclean_election_stops_the_copy(case: Case) -> None:
         await_stop(target, topic, "diverged", batches)
 
 
-def deleted_records_stop_the_copy(case: Case) -> None:
-    """A source that starts exactly at the copy's end has lost nothing. The operator begins again by deleting the copy."""
+def the_copy_goes_on_after_deleted_records(case: Case) -> None:
+    """A source that starts exactly at the copy's end has lost nothing."""
     source, missed, met = case.source, case.topic("missed"), case.topic("met")
     target = case.target()
     for topic in missed, met:
         case.write(topic, b"copied")
-    kept = await_copy(source, target, met, missed)[0].batches
+    await_copy(source, target, met, missed)
     target.stop()
     for topic, start in (missed, 3), (met, 1):
         case.write(topic, b"one", b"two", b"three")
         assert source.to(1).delete_records(topic, start) == (0, start)
-    await_stop(target.start(), missed, "deleted before", kept)
-    await_copy(source, target, met)
-    assert target.client().delete_topic(missed) == 0
-    await_copy(source, target, missed)
+    await_copy(source, target.start(), met, missed)
 
 
 def another_topic_stops_the_copy(case: Case) -> None:
@@ -688,7 +685,7 @@ def run_cases(source: Source, *cases: Callable[[Case], None]) -> None:
 
 
 CASES = (the_source_stays_unchanged, every_codec_and_a_large_batch, old_records_settings_and_partitions_follow, a_compacted_topic_with_gaps,
-         batches_that_kafka_has_emptied, a_quota_only_slows_the_copy, interleaved_transactions, deleted_records_stop_the_copy,
+         batches_that_kafka_has_emptied, a_quota_only_slows_the_copy, interleaved_transactions, the_copy_goes_on_after_deleted_records,
          another_topic_stops_the_copy, another_cluster_stops_the_copy, a_lost_tombstone_stops_the_copy, new_producers_write_after_a_promotion,
          a_forced_promotion_aborts_what_is_open, an_open_transaction_outlives_restarts_and_a_restore, kills_and_elections_at_the_source,
          an_unclean_election_stops_the_copy, withdrawn_permissions_only_pause_the_copy)

@@ -9,14 +9,17 @@ import threading
 import time
 from pathlib import Path
 
+from tests.harness.admin import create
 from tests.harness.batches import CONTROL, batch, raw_batches, record
 from tests.harness.messages import MESSAGES, ask, decode, encode, uuid_text
-from tests.harness.mirroring import Target, read_log, when_available
+from tests.harness.mirroring import EARLIEST, Target, end_offsets, read_log, when_available
 from tests.harness.penstock import run, wait_for
+from tests.harness.transactions import TRANSACTIONAL
 
 COPYING, STOPPED = 1, 2
 OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_ALLOWED, NO_SESSION = 1, 3, 29, 70
 TOPIC_NUMBERS = itertools.count()
+PART_BYTES = 4096
 HOUR_MS = 3600000
 LONG_AGO_MS = 1600000000000
 COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": str(24 * HOUR_MS)}
@@ -60,12 +63,16 @@ class Connection(socketserver.StreamRequestHandler):
                         return
                     body = encode(api + "Response", version, getattr(self.server, api)(request))
                 response = frame[4:8] + (b"" if api == "ApiVersions" else tags) + body
-                self.wfile.write(struct.pack(">i", len(response)) + response)
+                self.wfile.write(struct.pack(">i", len(response)) + response[:PART_BYTES])
+                for position in range(PART_BYTES, len(response), PART_BYTES):
+                    time.sleep(self.server.part_seconds)
+                    self.wfile.write(response[position:position + PART_BYTES])
 
 
 class Source(socketserver.ThreadingTCPServer):
     """A broker that responds at once. It repeats all partitions of its one fetch session in each response."""
     daemon_threads = True
+    part_seconds = 0.0  # the pause between the parts of a response
 
     def __init__(self, fetch_version: int = 17, **topics: Topic) -> None:
         super().__init__(("127.0.0.1", 0), Connection)
@@ -136,8 +143,8 @@ class Source(socketserver.ThreadingTCPServer):
 
 
 class Copy(Target):
-    def __init__(self, source: Source, name: str, **more) -> None:
-        super().__init__(source, name, properties=("metadata.max.age.ms=100",), **more)
+    def __init__(self, source: Source, name: str, properties: tuple[str, ...] = (), **more) -> None:
+        super().__init__(source, name, properties=("metadata.max.age.ms=100", *properties), **more)
         self.source = source
 
     def row(self, topic: str) -> dict:
@@ -223,16 +230,35 @@ def a_source_that_has_lost_records_stops_only_their_copies():
     copy.stop()
 
 
-def records_that_were_deleted_before_they_were_copied_stop_the_copy():
-    source = Source(late=Topic(at(0, b"a")), just=Topic(at(0, b"a")))
-    copy = Copy(source, "deleted").start()
-    copy.await_equal("late", "just")
+def the_source_alone_decides_where_a_copy_starts():
+    open_transaction = at(0, b"a", producer=(7, 0, 0), attributes=TRANSACTIONAL)
+    after = {"late": ([at(4, b"e")], 4), "inside": ([at(3, b"d", b"e")], 4), "purged": ([], 9), "just": ([at(1, b"b")], 1),
+             "lost": ([GAP_MARKER], 1999999)}
+    source = Source(**{name: Topic(open_transaction) for name in after}, paused=Topic(at(0, b"a"), settings={"retention.ms": "1"}))
+    copy = Copy(source, "deleted", settings=["log.retention.check.interval.ms=50", "log.initial.task.delay.ms=0"]).start()
+    copy.await_equal(*source.topics)
     with source.restarted():
-        source.topics["late"].batches, source.topics["late"].start = [at(4, b"e")], 4
-        source.topics["just"].batches, source.topics["just"].start = [at(1, b"b")], 1
-    copy.await_stop("late", "3 records were deleted before they were copied", 1)
-    assert copy.client().read_all("late") == [b"a"]
+        for name, (batches, start) in after.items():
+            source.topics[name].batches, source.topics[name].start = batches, start
+    copy.await_equal("late", "inside", "purged")
     copy.await_equal("just", unchecked=True)
+    copy.await_stop("lost", "diverged at offset 0", 1)
+    assert read_log(copy, "late").stable == 5 and read_log(copy, "lost").start == 0
+    assert "late-0: the source deleted offsets 1 to 3" in copy.mirror("status", "late", status=None).stdout
+    copy.wait_for_event(" mirror.skipped topic=purged partition=0 first_offset=1 last_offset=8 ")
+    copy.kill()
+    create(copy.start().client(), "own", {"retention.ms": "1"})
+    assert copy.client().produce("own", at(0, b"a"))[0] == 0
+    wait_for(lambda: end_offsets(copy, "own", EARLIEST) == {0: 1}, "a pass of retention", 60)
+    copy.await_equal("late", "inside", "purged", "paused")
+    copy.stop()
+
+
+def a_response_may_take_longer_than_the_timeout_while_its_bytes_arrive():
+    source = Source(t=Topic(at(0, bytes(40 * PART_BYTES))))
+    source.part_seconds = 0.05
+    copy = Copy(source, "slow", ("request.timeout.ms=1000",)).start()
+    copy.await_equal("t")
     copy.stop()
 
 
@@ -431,7 +457,8 @@ def the_status_exits_with_3_if_a_copy_is_only_behind():
 
 run(the_status_exits_with_3_if_a_copy_is_only_behind,
     a_copy_begins_where_the_source_does_and_follows_its_start, a_source_that_has_lost_records_stops_only_their_copies,
-    records_that_were_deleted_before_they_were_copied_stop_the_copy, another_topic_or_cluster_stops_the_copy_until_the_original_is_back,
+    a_response_may_take_longer_than_the_timeout_while_its_bytes_arrive,
+    the_source_alone_decides_where_a_copy_starts, another_topic_or_cluster_stops_the_copy_until_the_original_is_back,
     an_old_message_format_stops_the_copy_after_the_batches_before_it, a_compacted_copy_stops_only_if_it_may_have_missed_a_tombstone,
     a_rewritten_last_batch_is_compared_by_its_remaining_records, the_status_warns_at_half_of_the_tombstones_retention,
     a_failing_partition_waits_and_delays_no_other, a_note_is_hidden_and_goes_with_its_topic, a_copy_maps_no_segment,

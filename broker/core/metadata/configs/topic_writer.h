@@ -5,13 +5,16 @@
 #include "broker/core/log/log.h"
 #include "protocol/mirror_setting.h"
 
-/* Sets `writer`, had_source and `refusal`. The caller has set is_closed. */
+/* Sets `writer`, had_source and `refusal`, and turns off a copy's retention, because its start follows the
+ * source's. The caller has set is_closed. */
 static inline void topic_writer_resolve(enum mirror_stage stage, struct log_config *config)
 {
     config->writer = stage == MIRROR_STAGE_COPYING     ? LOG_WRITER_SOURCE
                      : stage == MIRROR_STAGE_PROMOTING ? LOG_WRITER_HANDOVER
                                                        : LOG_WRITER_CLIENTS;
     config->had_source = stage == MIRROR_STAGE_PROMOTED;
+    if (mirror_stage_is_copy(stage))
+        config->retention_ms = config->retention_bytes = -1;
     if (mirror_stage_is_copy(stage))
         config->refusal = "the topic is a copy of another cluster's topic: write to that cluster, or run "
                           "penstock mirror promote";

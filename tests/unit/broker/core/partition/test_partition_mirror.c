@@ -284,12 +284,21 @@ static void an_empty_copy_begins_where_its_source_does(void **state)
     replicate();
     assert_int_equal(offsets_of(1).start, 100);
     assert_int_equal(mirror(100, 0, 0, false), APPEND_OK);
-    assert_int_equal(partition_begin_mirrored(leader(), assigned.leader_epoch, 200), APPEND_INVALID_RECORD);
     replicate();
     elect(1);
     assert_int_equal(mirror(101, 0, 0, false), APPEND_OK);
     replicate();
     assert_int_equal(offsets_of(0).end, 102);
+
+    /* The source has deleted an open transaction together with its marker. */
+    assert_int_equal(mirror(102, 0, 1, true), APPEND_OK);
+    replicate();
+    assert_int_equal(partition_begin_mirrored(leader(), assigned.leader_epoch, 200), APPEND_OK);
+    assert_int_equal(mirror(200, 0, 9, false), APPEND_OK);
+    replicate();
+    assert_int_equal(offsets_of(0).start, 200);
+    assert_int_equal(offsets_of(0).end, 201);
+    assert_int_equal(offsets_of(1).last_stable, 201);
 }
 
 /* The commit marker is not replicated yet, so a new leader could still abort that transaction. */
