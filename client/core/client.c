@@ -1,5 +1,6 @@
 #include "client/core/client.h"
 
+#include "common/os/fork_guard.h"
 #include "protocol/api.h"
 #include "protocol/settings/security.h"
 
@@ -26,6 +27,7 @@ static void count_fork(void)
 static void watch_forks(void)
 {
     pthread_atfork(NULL, NULL, count_fork);
+    fork_guard_install();
 }
 
 pst_err_t client_check(const struct pst_client *client, struct pst_error *error)

@@ -4,6 +4,7 @@
 #include "common/http/http_proxy.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
+#include "common/os/fork_guard.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -154,9 +155,12 @@ static enum pst_status connect_to_any(struct http_client_connection *connection,
                                       int *ret_fd)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV}, *addresses;
-    int error = getaddrinfo(url->host, url->port, &hints, &addresses);
     enum pst_status status = PST_IO;
+    int error;
 
+    fork_guard_enter();
+    error = getaddrinfo(url->host, url->port, &hints, &addresses);
+    fork_guard_leave();
     if (error != 0) {
         buf_append_text(connection->reason, gai_strerror(error));
         return status;

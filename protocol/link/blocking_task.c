@@ -1,5 +1,6 @@
 #include "protocol/link/blocking_task.h"
 
+#include "common/os/fork_guard.h"
 #include "common/os/thread.h"
 
 #include "common/list.h"
@@ -93,7 +94,13 @@ static void *run_blocking_task(void *arg)
     bool closed;
 
     pthread_setname_np(pthread_self(), task->thread_name);
-    task->work(task);
+    if (task->delays_fork) {
+        fork_guard_enter();
+        task->work(task);
+        fork_guard_leave();
+    } else {
+        task->work(task);
+    }
     pthread_mutex_lock(&tasks->lock);
     closed = tasks->box == NULL;
     if (!closed)
@@ -101,7 +108,9 @@ static void *run_blocking_task(void *arg)
     pthread_mutex_unlock(&tasks->lock);
     if (closed)
         drop_blocking_task(task);
+    fork_guard_enter();
     OPENSSL_thread_stop(); /* otherwise OpenSSL cleans up at thread exit, which is not waited for */
+    fork_guard_leave();
     pthread_mutex_lock(&tasks->lock);
     tasks->brief -= brief;
     pthread_cond_signal(&tasks->ended);

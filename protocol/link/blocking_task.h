@@ -13,6 +13,7 @@ struct blocking_task {
     void (*work)(struct blocking_task *task);    /* runs on the task's thread */
     void (*done)(struct blocking_task *task);    /* runs on the reactor's thread when the result is ready */
     void (*release)(struct blocking_task *task); /* frees the task after its last use, on any thread */
+    bool delays_fork;                            /* the work runs inside common/os/fork_guard.h */
     bool brief;                                  /* the work ends soon after the task is cancelled */
 
     struct mail mail;

@@ -59,6 +59,7 @@ enum pst_status resolver_start(struct blocking_tasks *tasks, const char *host, u
     if (resolution == NULL)
         return PST_NOMEM;
     resolution->task = (struct blocking_task){.thread_name = "pst-name",
+                                              .delays_fork = true,
                                               .work = run_resolution,
                                               .done = resolution_done,
                                               .release = resolution_free};

@@ -34,6 +34,7 @@ struct sasl_client *sasl_client_new(struct sasl_credentials *credentials, const 
     sasl->password = credentials->password;
     sasl->task =
         (struct blocking_task){.thread_name = "pst-sasl",
+                               .delays_fork = credentials->tokens == NULL,
                                .brief = credentials->tokens == NULL || credentials->tokens->is_awaited,
                                .work = prepare_message,
                                .done = message_prepared,

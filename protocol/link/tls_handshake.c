@@ -71,6 +71,7 @@ enum pst_status tls_handshake_start(struct blocking_tasks *tasks, const struct t
         return PST_NOMEM;
     }
     *handshake = (struct tls_handshake){.task = {.thread_name = "pst-tls",
+                                                 .delays_fork = true,
                                                  .brief = true,
                                                  .work = run_tls_handshake,
                                                  .done = tls_handshake_done,

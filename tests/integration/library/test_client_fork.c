@@ -1,8 +1,13 @@
 /* libpenstock in a process that was forked after a client was created. */
 #include "tests/harness/c/stage.h"
 
+#include <dlfcn.h>
+#include <netdb.h>
+#include <semaphore.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -104,10 +109,62 @@ static void a_forked_process_is_refused_what_its_parent_made_and_makes_its_own(v
     pst_client_free(it.client);
 }
 
+#define HELD_HOST "held.invalid"
+
+static sem_t lookup_began, fork_began;
+static atomic_bool is_in_lookup, has_looked_up;
+
+/* Replaces the C library's function.  The first lookup of HELD_HOST lasts until some time after a fork has
+ * begun. */
+int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **ret)
+{
+    int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
+
+    if (host == NULL || strcmp(host, HELD_HOST) != 0) {
+        *(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
+        return real(host, port, hints, ret);
+    }
+    if ((hints->ai_flags & AI_NUMERICHOST) == 0 && !atomic_exchange(&has_looked_up, true)) {
+        is_in_lookup = true;
+        sem_post(&lookup_began);
+        sem_wait(&fork_began);
+        usleep(200000); /* a fork that does not wait gets ahead */
+        is_in_lookup = false;
+    }
+    return EAI_NONAME;
+}
+
+static void a_fork_waits_for_a_lookup(void **state)
+{
+    const struct pst_cluster *cluster;
+    struct pst_config *config = pst_config_new();
+    struct pst_client *client;
+    struct pst_error error;
+    int status;
+    pid_t child;
+
+    (void)state;
+    sem_init(&lookup_began, 0, 0);
+    sem_init(&fork_began, 0, 0);
+    MUST(pst_config_set(config, "bootstrap.servers", HELD_HOST ":1", &error));
+    MUST(pst_client_new(config, &client, &error));
+    while (sem_trywait(&lookup_began) != 0)
+        assert_int_not_equal(pst_describe_cluster(client, 50, &cluster, NULL), 0);
+    sem_post(&fork_began);
+    child = fork();
+    if (child == 0)
+        _exit(is_in_lookup);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    pst_client_free(client);
+    pst_config_free(config);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_forked_process_is_refused_what_its_parent_made_and_makes_its_own),
+        cmocka_unit_test(a_fork_waits_for_a_lookup),
     };
 
     if (argc > 1)
