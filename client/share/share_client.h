@@ -61,6 +61,7 @@ struct pst_share_consumer {
     struct pst_error failure;     /* for the next poll */
     struct pst_error ack_failure; /* the first since the last commit */
     struct buf reason;            /* for the acknowledgements that were queued last */
+    bool undoes_delivery;         /* likewise */
 
     /* the application's */
     struct list taken; /* struct share_delivery whose records polls return, oldest first */

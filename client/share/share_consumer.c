@@ -98,9 +98,10 @@ enum visit_purpose { VISIT_POLL, VISIT_COMMIT, VISIT_CLOSE };
 struct share_visit {
     struct pst_share_consumer *consumer;
     enum visit_purpose purpose;
-    bool has_acks;     /* the application may have acknowledged records since the last visit */
-    int32_t room;      /* of a poll */
-    struct str reason; /* of a commit; may be null */
+    bool has_acks;        /* the application may have acknowledged records since the last visit */
+    int32_t room;         /* of a poll */
+    struct str reason;    /* of a commit; may be null */
+    bool undoes_delivery; /* of a commit */
 
     bool is_done;
     uint64_t change_count;
@@ -165,6 +166,7 @@ static void run_share_visit(void *arg)
 
     if (visit->has_acks) {
         hand_over_share_acks(consumer, visit->purpose);
+        consumer->undoes_delivery = visit->undoes_delivery;
         buf_reset(&consumer->reason);
         if (visit->reason.length > 0)
             buf_append_str(&consumer->reason, visit->reason);
@@ -335,6 +337,38 @@ pst_err_t pst_share_subscribe(struct pst_share_consumer *consumer, const char *c
     return PST_ERR_NONE;
 }
 
+/* Returns the record if a poll has returned it and it has no final acknowledgement, or else NULL. */
+static struct share_held_record *find_held_record(struct pst_share_consumer *consumer,
+                                                  const struct pst_message *wanted)
+{
+    LIST_FOR_EACH (link, &consumer->taken) {
+        struct share_delivery *delivery = DELIVERY(link);
+        struct share_held_record *record =
+            delivery->topic == wanted->topic && delivery->partition == wanted->partition
+                ? share_delivery_find(delivery, wanted->offset)
+                : NULL;
+
+        if (record != NULL && !record->is_settled)
+            return record;
+    }
+    return NULL;
+}
+
+/* A worker may still hold an earlier delivery of the record, whose lock has expired.  This one replaces it.
+ */
+static struct pst_share_message return_share_record(struct pst_share_consumer *consumer,
+                                                    struct share_delivery *delivery)
+{
+    const struct pst_share_message *message = &delivery->records[delivery->returned].message;
+    struct share_held_record *earlier =
+        consumer->keeps_records ? find_held_record(consumer, &message->record) : NULL;
+
+    if (earlier != NULL)
+        earlier->is_settled = true;
+    delivery->returned++;
+    return *message;
+}
+
 /* Reading a delivery decompresses it, so that happens here and not on the reactor. */
 static pst_err_t return_share_records(struct pst_share_consumer *consumer, struct pst_share_message *messages,
                                       size_t room, size_t *ret_count, struct pst_error *error)
@@ -353,7 +387,7 @@ static pst_err_t return_share_records(struct pst_share_consumer *consumer, struc
         struct share_delivery *delivery = DELIVERY(next);
 
         while (*ret_count < room && delivery->returned < delivery->count)
-            messages[(*ret_count)++] = delivery->records[delivery->returned++].message;
+            messages[(*ret_count)++] = return_share_record(consumer, delivery);
     }
     return PST_ERR_NONE;
 }
@@ -420,23 +454,17 @@ pst_err_t share_worker_poll(struct pst_share_consumer *consumer, int64_t timeout
 pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer, const struct pst_share_message *message,
                                 enum pst_acknowledgement type, struct pst_error *error)
 {
+    struct share_held_record *record;
     pst_err_t code = check_share_consumer(consumer, error);
 
     if (code != PST_ERR_NONE)
         return code;
     if (message == NULL || type < PST_ACK_ACCEPT || type > PST_ACK_RENEW)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "give a message and one of PST_ACK_*");
-    LIST_FOR_EACH (link, &consumer->taken) {
-        struct share_delivery *delivery = DELIVERY(link);
-        struct share_held_record *record =
-            delivery->topic == message->record.topic && delivery->partition == message->record.partition
-                ? share_delivery_find(delivery, message->record.offset)
-                : NULL;
-
-        if (record != NULL && !record->is_settled) {
-            record->ack = (int8_t)type;
-            return PST_ERR_NONE;
-        }
+    record = find_held_record(consumer, &message->record);
+    if (record != NULL) {
+        record->ack = (int8_t)type;
+        return PST_ERR_NONE;
     }
     return error_set(error, PST_ERR_INVALID_ARGUMENT,
                      "offset %lld is not from the last poll, or its acknowledgement has been sent",
@@ -455,18 +483,39 @@ pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_
 }
 
 /* A request has one reason, so all other acknowledgements are sent first. */
+static pst_err_t release_share_record(struct share_visit visit, const struct pst_share_message *message,
+                                      int64_t timeout_ms, struct pst_error *error)
+{
+    int64_t deadline_us = call_deadline_us(visit.consumer->client, timeout_ms);
+    pst_err_t code;
+
+    pst_share_commit(visit.consumer, timeout_ms, NULL);
+    code = pst_share_acknowledge(visit.consumer, message, PST_ACK_RELEASE, error);
+    return code != PST_ERR_NONE ? code : visit_share_reactor(visit, deadline_us, error);
+}
+
 pst_err_t share_worker_release(struct pst_share_consumer *consumer, const struct pst_share_message *message,
                                struct str reason, int64_t timeout_ms, struct pst_error *error)
 {
-    int64_t deadline_us = call_deadline_us(consumer->client, timeout_ms);
-    pst_err_t code;
+    return release_share_record((struct share_visit){consumer, VISIT_COMMIT, .reason = reason}, message,
+                                timeout_ms, error);
+}
 
-    pst_share_commit(consumer, timeout_ms, NULL);
-    code = pst_share_acknowledge(consumer, message, PST_ACK_RELEASE, error);
-    if (code != PST_ERR_NONE)
-        return code;
-    return visit_share_reactor((struct share_visit){consumer, VISIT_COMMIT, .reason = reason}, deadline_us,
-                               error);
+void share_worker_undo(struct pst_share_consumer *consumer, const struct pst_share_message *message,
+                       int64_t timeout_ms)
+{
+    release_share_record((struct share_visit){consumer, VISIT_COMMIT, .undoes_delivery = true}, message,
+                         timeout_ms, NULL);
+}
+
+bool share_worker_holds(struct pst_share_consumer *consumer, const struct pst_share_message *message)
+{
+    return find_held_record(consumer, &message->record) != NULL;
+}
+
+bool share_worker_has_fetched(const struct pst_share_consumer *consumer)
+{
+    return consumer->lock_ms > 0;
 }
 
 int32_t share_worker_renewal_ms(const struct pst_share_consumer *consumer)

@@ -158,6 +158,7 @@ static bool fill_share_acknowledge(struct request *request, int16_t version, str
     it->share_session_epoch = sent->epoch;
     if (sent->consumer->reason.length > 0)
         it->reason = buf_view(&sent->consumer->reason);
+    it->undoes_delivery = sent->consumer->undoes_delivery;
     return share_acknowledge_fill(it, &sent->acks, arena);
 }
 

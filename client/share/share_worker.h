@@ -17,6 +17,14 @@ pst_err_t share_worker_poll(struct pst_share_consumer *consumer, int64_t timeout
  * letter. Apache Kafka ignores the reason. */
 pst_err_t share_worker_release(struct pst_share_consumer *consumer, const struct pst_share_message *message,
                                struct str reason, int64_t timeout_ms, struct pst_error *error);
+/* Releases a record that the application has not begun, and commits.  Penstock does not count that delivery,
+ * but Apache Kafka does. */
+void share_worker_undo(struct pst_share_consumer *consumer, const struct pst_share_message *message,
+                       int64_t timeout_ms);
+/* Returns false if the record has a final acknowledgement, or a poll has found that its session is lost. */
+bool share_worker_holds(struct pst_share_consumer *consumer, const struct pst_share_message *message);
+/* Returns whether any fetch has succeeded. */
+bool share_worker_has_fetched(const struct pst_share_consumer *consumer);
 /* Returns how many milliseconds may pass between two renewals of a lock. */
 int32_t share_worker_renewal_ms(const struct pst_share_consumer *consumer);
 

@@ -20,6 +20,8 @@ message ShareAcknowledgeRequest request 79 1-2 flexible 0+ {
     ReleaseDelayMs int32 2+ tag 1001 ignorable
     LockMs int32 2+ tag 1002 ignorable
     Reason string 2+ null 2+ tag 1003 default null ignorable
+    # A member has not begun the records that it releases, so their delivery does not count.
+    UndoesDelivery bool 2+ tag 1004 ignorable
 }
 
 message ShareAcknowledgeResponse response 79 1-2 flexible 0+ {

@@ -118,11 +118,24 @@ static enum kafka_error apply_receipt_ack(struct share_part *part, const struct 
     return KAFKA_NONE;
 }
 
-/* A member may give a reason if it releases or rejects one range of the partition. */
-static bool has_reasoned_ack(const struct share_part *part)
+/* A member that releases or rejects one range of the partition may give a reason, or undo the delivery.
+ * Returns whether that has happened. */
+static bool apply_extended_ack(const struct share_part *part)
 {
-    return part->request->options.reason.length > 0 && part->ack_count == 1 && part->acks->type_count == 1 &&
-           (part->acks->types[0] == ACK_RELEASE || part->acks->types[0] == ACK_REJECT);
+    static const int8_t undo = ACK_UNDO;
+    const struct share_request *request = part->request;
+    struct ack_batch batch;
+
+    if (part->ack_count != 1 || part->acks->type_count != 1)
+        return false;
+    batch = *part->acks;
+    if (request->undoes_delivery && batch.types[0] == ACK_RELEASE)
+        batch.types = &undo;
+    else if (request->options.reason.length == 0 ||
+             (batch.types[0] != ACK_RELEASE && batch.types[0] != ACK_REJECT))
+        return false;
+    return in_flight_acknowledge_held(&part->share->flight, request->lock_owner, &batch, &request->options,
+                                      shares_time_ms(request->shares));
 }
 
 static enum kafka_error apply_session_acks(struct share_part *part, const struct served_group *group)
@@ -134,9 +147,7 @@ static enum kafka_error apply_session_acks(struct share_part *part, const struct
         return KAFKA_INVALID_REQUEST;
     if (share == NULL || share->phase != SHARE_READY || (!group->config.renew_enabled && has_renewal(part)))
         return KAFKA_INVALID_RECORD_STATE;
-    if (has_reasoned_ack(part) &&
-        in_flight_acknowledge_held(&share->flight, part->request->lock_owner, part->acks,
-                                   &part->request->options, shares_time_ms(part->request->shares)))
+    if (apply_extended_ack(part))
         return KAFKA_NONE;
     return in_flight_acknowledge(&share->flight, part->request->lock_owner, part->acks, part->ack_count,
                                  shares_time_ms(part->request->shares));

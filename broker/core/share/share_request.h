@@ -46,6 +46,7 @@ struct share_request {
     bool by_receipt;
     uint64_t lock_owner;        /* with by_receipt: who gets the fetched records; private otherwise */
     struct ack_options options; /* without by_receipt, only a reason */
+    bool undoes_delivery; /* without by_receipt: the release of a partition's only range is an ACK_UNDO */
     struct str group_id;
     struct str member_id;
     int32_t session_epoch;

@@ -297,6 +297,7 @@ void api_handle_share_acknowledge(struct call *call)
         read_receipt_acks(body, &share->request);
     else if (!str_is_null(body->reason))
         share->request.options = (struct ack_options){.delay_ms = GROUP_BACKOFF, .reason = body->reason};
+    share->request.undoes_delivery = body->undoes_delivery;
     share_request_submit(call->env->shares, &share->request);
 }
 
