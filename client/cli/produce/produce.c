@@ -101,12 +101,18 @@ static bool add_header(void *arg, const char *pair)
     struct produce *produce = arg;
     const char *equals = strchr(pair, '=');
 
-    if (equals == NULL || produce->header_count == HEADERS_MAX) {
-        cli_error(&produce->cli, "-H %s: expected NAME=VALUE, at most %d", pair, HEADERS_MAX);
+    if (produce->header_count == HEADERS_MAX) {
+        cli_error(&produce->cli, "-H %s: at most %d headers can be given", pair, HEADERS_MAX);
+        return false;
+    }
+    if (equals == NULL &&
+        (pair[0] == '\0' || strchr(pair, ':') != NULL)) { /* as curl and rpk write a value */
+        cli_error(&produce->cli, "-H %s: expected NAME=VALUE", pair);
         return false;
     }
     produce->headers[produce->header_count++] =
-        (struct pst_header){pair, (size_t)(equals - pair), equals + 1, strlen(equals + 1)};
+        equals == NULL ? (struct pst_header){pair, strlen(pair), NULL, 0}
+                       : (struct pst_header){pair, (size_t)(equals - pair), equals + 1, strlen(equals + 1)};
     return true;
 }
 
@@ -184,6 +190,14 @@ static bool take_serializer(void *arg, const char *value)
     return true;
 }
 
+/* Scripts for kcat give -e, although a producer always exits at the end of its input. */
+static bool take_kcat_exit(void *arg, const char *value)
+{
+    (void)arg;
+    (void)value;
+    return true;
+}
+
 static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct produce, topic), NULL,
      "the topic to send to; all arguments are then FILEs"},
@@ -200,7 +214,8 @@ static const struct cli_flag flags[] = {
      "read records as consume -f prints them, such as '%k %s{base64}\\n' or '%R%s'; %o skips a field"},
     {'O', "offsets", NULL, CLI_SWITCH(struct produce, prints_offsets), NULL,
      "print the topic, partition and offset of each delivered record, and its number in the input"},
-    {'H', "header", "NAME=VALUE", CLI_CALL(add_header), NULL, "a header for every record; may be repeated"},
+    {'H', "header", "NAME=VALUE", CLI_CALL(add_header), NULL,
+     "a header for every record, which is null without =VALUE; may be repeated"},
     {0, "delay", "DURATION", CLI_CALL(take_produce_delay), NULL,
      "deliver each record this much later to the topic that TOPIC's penstock.deliver.to names"},
     {0, "deliver-at", "TIME", CLI_CALL(take_delivery_time), NULL,
@@ -223,6 +238,7 @@ static const struct cli_flag flags[] = {
     {'Z', "null", NULL, CLI_SWITCH(struct produce, null_empty), NULL, "send an empty key or value as null"},
     {'l', "lines", NULL, CLI_SWITCH(struct produce, lines), NULL, "send each line of the FILEs as a record"},
     {'a', "acks", "N", CLI_CALL(cli_set_acks), NULL, "all (default), 1 or 0"},
+    {'e', "exit", NULL, CLI_CALL(take_kcat_exit), NULL, NULL},
 };
 
 static void advise_on_permission(pst_err_t code, const char *topic)

@@ -5,6 +5,7 @@
 #include "client/cli/schemas/next_id.h"
 #include "client/cli/schemas/schema_import.h"
 #include "client/cli/schemas/schema_lines.h"
+#include "common/text/extension.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -255,10 +256,10 @@ static const char *type_of_schema_file(const char *given, const char *path)
 {
     static const char *const types[] = {"AVRO", "PROTOBUF", "JSON"};
 
-    if (given == NULL && text_ends_with(path, ".avsc"))
+    if (given == NULL && path_has_extension(path, ".avsc"))
         return "AVRO";
     if (given == NULL)
-        return text_ends_with(path, ".proto") ? "PROTOBUF" : NULL;
+        return path_has_extension(path, ".proto") ? "PROTOBUF" : NULL;
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         if (strcasecmp(given, types[i]) == 0)
             return types[i];

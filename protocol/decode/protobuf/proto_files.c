@@ -2,6 +2,7 @@
 #include "protocol/decode/protobuf/proto_internal.h"
 
 #include "common/os/file_ops.h"
+#include "common/text/extension.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -75,7 +76,7 @@ static void add_proto_directory(struct proto_builder *builder, char path[PATH_MA
             refuse_proto_path(builder, entries[i]->d_name, "its path is too long");
         else if (is_wanted && stat(path, &about) == 0 && S_ISDIR(about.st_mode))
             add_proto_directory(builder, path, root_length, depth + 1);
-        else if (is_wanted && text_ends_with(path, ".proto"))
+        else if (is_wanted && path_has_extension(path, ".proto"))
             add_file_at_path(builder, path, str_of(path + root_length + 1));
         free(entries[i]);
     }
@@ -110,7 +111,7 @@ static void add_proto_path(struct proto_builder *builder, const char *given)
         refuse_proto_path(builder, given, strerror(errno));
     } else if (S_ISDIR(about.st_mode)) {
         add_proto_directory(builder, path, strlen(path), 0);
-    } else if (!text_ends_with(given, ".proto")) {
+    } else if (!path_has_extension(given, ".proto")) {
         add_file_at_path(builder, given, str_null());
     } else {
         add_file_at_path(builder, given, str_of(given));
