@@ -68,6 +68,7 @@ struct decoded {
     const char *problem;
     enum decode_format format; /* of `json` */
     bool is_guess;             /* only the length or the first byte suggested the format */
+    bool is_registry_problem;  /* the registry has failed to supply the schema, so the data may be good */
     bool has_schema;
     struct schema_id schema;
     struct str type_name; /* of the Avro or Protobuf type; may be null */

@@ -280,6 +280,8 @@ def apache_kafka(suite: Any) -> None:
             suite.test("Penstock continues Kafka's share groups", penstock_continues)
     finally:
         kafka.stop()
+    variables = ["PYTHONPATH=%s" % ROOT, "PENSTOCK_BUILD=" + penstock.BUILD, "PENSTOCK_TMP=" + suite.scratch]
+    suite.test("--exec runs its histories on Kafka", suite.run, ["env", *variables, "python3", "-m", "tests.integration.cli.exec_on_kafka"])
 
 
 SUITES = {"queues": java_and_guide, "queues-franz-go": franz_go}

@@ -134,6 +134,15 @@ static bool take_deserializer(void *arg, const char *value)
     return deserializers_choose(&consume->deserializers, &consume->cli, value);
 }
 
+static bool take_exec_command(void *arg, const char *value)
+{
+    struct consume *consume = arg;
+
+    consume->exec = value;
+    consume->words_before_exec = consume->cli.argc;
+    return true;
+}
+
 static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_CALL(take_consumed_topic), NULL, "the same as a TOPIC argument"},
     {'G', "group", "GROUP", CLI_TEXT(struct consume, group), NULL, "join this consumer group"},
@@ -141,14 +150,14 @@ static const struct cli_flag flags[] = {
      "join this share group, in which each record goes to one member; -e exits when the group has no lag"},
     {0, "ack", "HOW", CLI_TEXT(struct consume, ack), NULL,
      "with --share: accept (default), release or reject each record once the reader has taken it"},
-    {0, "exec", "COMMAND", CLI_TEXT(struct consume, exec), NULL,
+    {0, "exec", "COMMAND", CLI_CALL(take_exec_command), NULL,
      "with -G or --share: run this shell command for each record, with the value on its standard input and "
      "the rest in "
      "$PENSTOCK_RECORD_KEY, _OFFSET, _HEADER_NAME and so on. Only exit status 0 finishes a record. After a "
      "failure, -G "
      "stops at the record, and --share retries it"},
     {'j', "jobs", "N", CLI_NUMBER(struct consume, jobs, 1, EXEC_JOBS_MAX), NULL,
-     "with --exec: run up to N commands at a time, which may end in any order (default: 1)"},
+     "with --exec: run up to N commands at a time; records with the same key run in order (default: 1)"},
     {'p', "partition", "LIST", CLI_CALL(take_consumed_partitions), NULL,
      "read only these partitions, such as 0,2,4-7 (default: all, also those that are added later)"},
     {'o', "offset", "WHERE", CLI_CALL(consume_take_offset), NULL,
@@ -178,7 +187,8 @@ static const struct cli_flag flags[] = {
      "print NULL for a null key or value"},
     {'s', "decode", "FORMAT", CLI_CALL(take_deserializer), NULL,
      "decode keys and values, or with key=FORMAT or value=FORMAT one of them: " DECODE_FORMATS
-     ", or a pack string of kcat. What cannot be decoded is printed as it is, and the exit status is 1"},
+     ", or a pack string of kcat. What cannot be decoded is printed as it is, and the exit status is 1. With "
+     "--exec, such a record fails"},
     {'r', "registry", "URL", CLI_TEXT(struct consume, deserializers.registry), NULL,
      "the schema registry (default: the setting schema.registry.url); without -s, it implies -s auto"},
     {0, "proto", "PATHS", CLI_TEXT(struct consume, deserializers.proto), NULL,
@@ -203,6 +213,8 @@ static int configure_consume(struct consume *consume)
     cli->uses_group =
         consume->group != NULL || (consume->from == FROM_OFFSET && consume->from_value == PST_OFFSET_STORED);
     consume->commits = cli_commits(cli);
+    if (consume->commits && consume->pool == NULL)
+        consume->deserializers.refuses = REFUSES_REGISTRY_PROBLEMS;
     if (consume->group == NULL)
         cli_warn_of_unused_settings(cli, CLI_MEMBER_SETTINGS, "without -G");
     if (!cli->uses_group && !consume->commits &&
@@ -221,6 +233,17 @@ static int configure_consume(struct consume *consume)
                : CLI_FAILED;
 }
 
+static void explain_empty_output(const struct consume *consume)
+{
+    if (!consume->exit_at_end || !consume->began_at_end || consume->printed > 0 || consume->cli.quiet ||
+        !isatty(STDERR_FILENO))
+        return;
+    cli_error(
+        &consume->cli,
+        "no records, because the command began at the end; to read the existing ones, give -o beginning%s",
+        consume->group != NULL ? " and a new group" : "");
+}
+
 static int run_consume(struct consume *consume)
 {
     struct pst_error error = {PST_ERR_NO_MEMORY, "out of memory"};
@@ -230,6 +253,8 @@ static int run_consume(struct consume *consume)
         return code;
     if (!cli_connect(&consume->cli))
         return CLI_FAILED;
+    if (consume_exec_check_quotes(consume) != CLI_OK)
+        return CLI_USAGE;
     consume->parts = hashmap_new();
     if (consume->parts == NULL || pst_consumer_new(consume->cli.client, &consume->consumer, &error) != 0) {
         cli_report_error(&consume->cli, "consumer", &error);
@@ -244,6 +269,8 @@ static int run_consume(struct consume *consume)
         cli_progress_start(&consume->progress, &consume->cli);
     code = consume->pool != NULL ? consume_exec_group(consume) : consume_read(consume);
     cli_progress_end(&consume->progress);
+    if (code == CLI_OK)
+        explain_empty_output(consume);
     return !consume->commits || consume_close(consume) ? code : CLI_FAILED;
 }
 

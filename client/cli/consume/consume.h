@@ -40,6 +40,10 @@ struct consumed_partition {
     int64_t unread; /* the first offset that was committed but that a dead reader did not take; -1: none */
     int64_t unread_end; /* the offset after the last of those records */
 
+    /* only with --exec */
+    int64_t job_count; /* the jobs that it has had */
+    bool is_held;      /* paused, because a job waits for its key or is far behind the others */
+
     char topic[];
 };
 
@@ -55,13 +59,14 @@ struct consume {
         int64_t first, last;
     } * ranges; /* of -p; none: all partitions */
     size_t range_count, range_capacity;
-    const char *group;    /* NULL: none */
-    const char *share;    /* the share group; NULL: none */
-    const char *ack;      /* NULL: not given */
-    const char *exec;     /* the command for each record; NULL: none */
-    int64_t jobs;         /* how many of them run at a time */
-    const char *start;    /* NULL: not given */
-    char range_start[32]; /* the START of -o START:END */
+    const char *group;     /* NULL: none */
+    const char *share;     /* the share group; NULL: none */
+    const char *ack;       /* NULL: not given */
+    const char *exec;      /* the command for each record; NULL: none */
+    int words_before_exec; /* how many of cli.argv precede --exec */
+    int64_t jobs;          /* how many of them run at a time */
+    const char *start;     /* NULL: not given */
+    char range_start[32];  /* the START of -o START:END */
     enum { FROM_OFFSET, FROM_BEFORE_END, FROM_TIME } from;
     int64_t from_value; /* an offset (or PST_OFFSET_*), a record count, or milliseconds since 1970 */
     enum { UNTIL_STOPPED, UNTIL_OFFSET, UNTIL_TIME } until;
@@ -80,8 +85,10 @@ struct consume {
     bool has_rewound;                       /* the reader died before the consumer was closed */
     bool is_paused;                         /* all partitions are; see consume_pause */
     bool knows_topics;                      /* the partitions that existed at the start */
+    bool began_at_end;                      /* in at least one partition */
     bool has_failed;                        /* the error has been printed */
     int64_t topic_check_us, spare_check_us; /* when each is due */
+    int64_t fetching_since_us;              /* of a share consumer with -e; 0: not yet */
     int64_t started_us;
     int64_t silent_since_us; /* the brokers have not responded since then; 0: they respond */
     size_t partition_total;  /* of the topics, at the last check */
@@ -118,6 +125,9 @@ void consume_note_response(struct consume *consume, pst_err_t code, const struct
 /* consume_read.c: polling and printing. */
 
 int consume_read(struct consume *consume);
+/* Appends the record to the output.  Fails if the command would finish a record for which the registry has
+ * not supplied the schema. */
+bool consume_print(struct consume *consume, const struct pst_message *record);
 /* Polls once, and prints up to `room` records or starts their commands. */
 bool consume_poll(struct consume *consume, int64_t timeout_ms, size_t room);
 /* Returns whether a signal has come, or the command has read all that it should. */
@@ -152,6 +162,8 @@ bool consume_subscribe(struct consume *consume);
 /* Pauses or resumes all partitions of a member, also those that it gets later.  A paused member can poll, and
  * so takes part in rebalances and stays in its group while it has no room for records. */
 void consume_pause(struct consume *consume, bool is_paused);
+/* Applies a change of is_held. */
+void consume_pause_part(const struct consume *consume, const struct consumed_partition *part);
 /* Returns the group's offset for the partition, or with -1 for any partition of the topic.  Returns -1 if it
  * has none. */
 int64_t consume_find_committed(const struct pst_group_offsets *found, const char *topic, int32_t partition);
@@ -195,7 +207,7 @@ void consume_rewind_later(struct consume *consume);
 
 int consume_share(struct consume *consume);
 /* Returns true if the group has finished every record of the topics. */
-bool consume_is_share_group_done(struct consume *consume);
+bool consume_is_share_group_done(struct consume *consume, const struct pst_share_consumer *consumer);
 /* Reports the error of a poll, and returns whether the command goes on. */
 bool consume_outlasts_share_error(const struct consume *consume, const struct pst_error *error);
 
@@ -203,11 +215,21 @@ bool consume_outlasts_share_error(const struct consume *consume, const struct ps
 
 /* Checks the flags, and with --exec creates `pool`.  The printer must be open. */
 int consume_exec_open(struct consume *consume);
+/* Refuses the arguments of a command without quotes, which would count as topics.  The client must be
+ * connected. */
+int consume_exec_check_quotes(const struct consume *consume);
+/* Returns how many more commands may start now. */
+size_t consume_exec_free_slots(struct consume *consume);
+/* Returns the job that it has started, or NULL if none may start now. */
+struct exec_job *consume_exec_start_job(struct consume *consume);
+
+/* consume_exec_group.c and consume_exec_share.c */
+
 /* These two return when the command has to end, and no other command runs any more. */
 int consume_exec_group(struct consume *consume);
 int consume_exec_share(struct consume *consume, struct pst_share_consumer *consumer);
-/* Starts the command for a record that consume_exec_group has polled. */
-void consume_exec_record(struct consume *consume, const struct consumed_partition *part,
+/* Takes a record that consume_exec_group has polled. */
+void consume_exec_record(struct consume *consume, struct consumed_partition *part,
                          const struct pst_message *record);
 /* Waits for the commands of the partitions that are no longer `assigned`, so that their new owner does not
  * run them again. */

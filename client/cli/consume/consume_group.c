@@ -23,9 +23,9 @@ static void report_rebalance(const struct consume *consume, const char *event,
     fputs(count == 0 ? " nothing\n" : "\n", stderr);
 }
 
-static void pause_part(const struct consume *consume, const struct consumed_partition *part)
+void consume_pause_part(const struct consume *consume, const struct consumed_partition *part)
 {
-    if (consume->is_paused)
+    if (consume->is_paused || part->is_held)
         pst_consumer_pause(consume->consumer, part->topic, part->partition, NULL);
     else
         pst_consumer_resume(consume->consumer, part->topic, part->partition, NULL);
@@ -40,7 +40,7 @@ void consume_pause(struct consume *consume, bool is_paused)
     consume->is_paused = is_paused;
     for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
         if (part->assigned)
-            pause_part(consume, part);
+            consume_pause_part(consume, part);
 }
 
 int64_t consume_find_committed(const struct pst_group_offsets *found, const char *topic, int32_t partition)
@@ -78,6 +78,7 @@ static void start_added_partitions(struct consume *consume, const struct pst_par
 
         if (consume_find_committed(found, it->topic, it->partition) >= 0)
             continue;
+        consume->began_at_end = true;
         if (!consume_part(consume, it->topic, it->partition)->existed && consume->commits)
             pst_consumer_seek(consume->consumer, it->topic, it->partition, PST_OFFSET_BEGINNING, NULL);
         else if (consume_find_committed(found, it->topic, -1) >= 0 &&
@@ -107,10 +108,11 @@ static void take_consumed_parts(struct consume *consume, const struct pst_partit
             return;
         }
         part->resumed_at = -1;
+        part->is_held = false;
         if (!part->resumes)
             consume_forget_printed(part);
         consume_set_part(consume, part, true, false);
-        pause_part(consume, part);
+        consume_pause_part(consume, part);
     }
     start_added_partitions(consume, partitions, count);
 }

@@ -67,6 +67,20 @@ static void reach_partition_end(struct consume *consume, struct consumed_partiti
         consume_set_part(consume, part, true, true);
 }
 
+bool consume_print(struct consume *consume, const struct pst_message *record)
+{
+    size_t before = consume->tracker.out.length;
+
+    printer_write(&consume->printer, record, &consume->tracker.out);
+    if (consume->deserializers.problem == NULL)
+        return true;
+    consume->tracker.out.length = before;
+    consume->has_failed = true;
+    cli_error(&consume->cli, "%s %d offset %lld: stopping, so that the next run gets this record: %s",
+              record->topic, record->partition, (long long)record->offset, consume->deserializers.problem);
+    return false;
+}
+
 static void print_consumed(struct consume *consume, struct consumed_partition *part,
                            const struct pst_message *messages, size_t count)
 {
@@ -76,7 +90,10 @@ static void print_consumed(struct consume *consume, struct consumed_partition *p
     for (size_t i = 0; i < count && messages[i].offset < part->stop; i++) {
         if (messages[i].offset < start)
             continue;
-        printer_write(&consume->printer, &messages[i], &consume->tracker.out);
+        if (!consume_print(consume, &messages[i])) {
+            part->own_end = min_i64(part->own_end, messages[i].offset);
+            return;
+        }
         if (consume->commits)
             consume_track(consume, part, &messages[i]);
         else if (consume->tracker.out.length >= WRITE_BYTES)

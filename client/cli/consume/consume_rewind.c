@@ -1,6 +1,7 @@
 /* penstock consume: sets the group back if the reader dies before it has taken records that are committed.
  * consume_delivery.c explains why there are such records. */
 #include "client/cli/consume/consume.h"
+#include "client/cli/consume/exec_process.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
@@ -9,11 +10,9 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
-#define MEMBERS_RETRY_MS  200
-#define INHERITED_FDS_MAX 1024 /* for a kernel without close_range */
+#define MEMBERS_RETRY_MS 200
 
 /* Sets `unread` and `unread_end` in the partitions.  Returns whether any has such records. */
 static bool find_unread_records(struct consume *consume)
@@ -126,9 +125,7 @@ static void keep_only_output(void)
         if (fstat(STDERR_FILENO, &info) != 0 || S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode))
             dup2(null, STDERR_FILENO);
     }
-    if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0u, 0) != 0)
-        for (int fd = STDERR_FILENO + 1; fd < INHERITED_FDS_MAX; fd++)
-            close(fd);
+    close_descriptors_from(STDERR_FILENO + 1);
 }
 
 /* The signal that ends a whole pipeline must not end this process first.  It ends when its reader does. */

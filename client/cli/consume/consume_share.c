@@ -10,6 +10,7 @@
 #include <string.h>
 
 #define SHARE_RECORDS_MAX 512
+#define UNKNOWN_LAG_US    2000000 /* a new group gets this time to take its position in an empty partition */
 #define STOP_CHECK_MS     1000
 #define SLOW_READER_US    5000000 /* then a command with an end says that it waits for its reader */
 /* It takes more records at a time while the reader needs less than this for them, and otherwise fewer. So a
@@ -64,7 +65,20 @@ static int configure_share_reader(struct share_reader *reader)
                : CLI_USAGE;
 }
 
-bool consume_is_share_group_done(struct consume *consume)
+/* Apache Kafka knows no lag in a partition from which the group has never had a record. */
+static bool is_share_partition_done(const struct consume *consume, const struct pst_share_offset *found)
+{
+    int64_t low, high;
+
+    if (found->lag >= 0)
+        return found->lag == 0;
+    return consume->fetching_since_us != 0 && cli_now_us() - consume->fetching_since_us >= UNKNOWN_LAG_US &&
+           pst_watermarks(consume->cli.client, found->topic, found->partition, CLI_CONNECT_MS, &low, &high,
+                          NULL) == 0 &&
+           max_i64(low, found->start_offset) >= high;
+}
+
+bool consume_is_share_group_done(struct consume *consume, const struct pst_share_consumer *consumer)
 {
     const struct pst_share_offsets *found;
     bool has_any = false, is_empty = true;
@@ -72,6 +86,8 @@ bool consume_is_share_group_done(struct consume *consume)
     pst_err_t code =
         pst_share_group_offsets(consume->cli.client, consume->share, CLI_CONNECT_MS, &found, &error);
 
+    if (consume->fetching_since_us == 0 && share_worker_has_fetched(consumer))
+        consume->fetching_since_us = cli_now_us();
     consume_note_response(consume, code, &error);
     if (code != 0)
         return false;
@@ -80,7 +96,7 @@ bool consume_is_share_group_done(struct consume *consume)
             if (strcmp(found->offsets[i].topic, consume->texts[k]) != 0)
                 continue;
             has_any = true;
-            is_empty &= found->offsets[i].lag == 0;
+            is_empty = is_empty && is_share_partition_done(consume, &found->offsets[i]);
         }
     }
     pst_result_free(found);
@@ -133,7 +149,11 @@ static bool pass_share_records(struct share_reader *reader)
     reader->acknowledged = 0;
     reader->may_renew = true;
     for (size_t i = 0; i < reader->count; i++) {
-        printer_write(&consume->printer, &reader->messages[i].record, &tracker->out);
+        if (!consume_print(consume, &reader->messages[i].record)) {
+            while (reader->count > i)
+                share_worker_undo(reader->consumer, &reader->messages[--reader->count], CLI_CONNECT_MS);
+            break;
+        }
         output_tracker_note(tracker, (struct output_tracker_record){0});
         consume->printed++;
     }
@@ -170,7 +190,8 @@ static int read_share_records(struct share_reader *reader)
             room = (size_t)(consume->count - consume->printed);
         code =
             pst_share_poll(reader->consumer, CONSUME_POLL_MS, reader->messages, room, &reader->count, &error);
-        if (code == PST_ERR_TIMED_OUT && consume->exit_at_end && consume_is_share_group_done(consume))
+        if (code == PST_ERR_TIMED_OUT && consume->exit_at_end &&
+            consume_is_share_group_done(consume, reader->consumer))
             break;
         if (code == PST_ERR_TIMED_OUT)
             continue;
@@ -198,7 +219,13 @@ int consume_share(struct consume *consume)
 
     if (code != CLI_OK)
         return code;
-    if (!cli_connect(&consume->cli) || !consume_check_topics(consume))
+    if (consume->pool == NULL)
+        consume->deserializers.refuses = REFUSES_REGISTRY_PROBLEMS;
+    if (!cli_connect(&consume->cli))
+        return CLI_FAILED;
+    if (consume_exec_check_quotes(consume) != CLI_OK)
+        return CLI_USAGE;
+    if (!consume_check_topics(consume))
         return CLI_FAILED;
     if (pst_share_consumer_new(consume->cli.client, &reader.consumer, &error) != 0 ||
         pst_share_subscribe(reader.consumer, consume->texts, consume->name_count, &error) != 0) {

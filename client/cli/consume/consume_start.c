@@ -99,6 +99,7 @@ int consume_read_start(struct consume *consume)
     if (consume->from == FROM_OFFSET && consume->until == UNTIL_OFFSET &&
         consume->from_value > consume->until_value)
         return cli_usage(&consume->cli, "-o: the start is after the end");
+    consume->began_at_end = consume->from == FROM_OFFSET && consume->from_value == PST_OFFSET_END;
     explain_stop_time(consume);
     consume->exit_at_end |= consume->until == UNTIL_TIME;
     return CLI_OK;

@@ -1,7 +1,9 @@
 #include "client/cli/consume/exec_pool.h"
 
+#include "client/cli/consume/exec_process.h"
 #include "client/cli/consume/exec_variables.h"
 #include "client/cli/core/json_line.h"
+#include "client/cli/records/deserializers.h"
 #include "common/minmax.h"
 
 #include <ctype.h>
@@ -13,12 +15,10 @@
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SHELL_CANNOT_RUN 126
-#define SHELL_NOT_FOUND  127
+#define FINISHED_JOBS_MAX 4096
 
 static int exits_fd = -1; /* readable after SIGCHLD; it stays open, because the handler may still run */
 
@@ -29,6 +29,27 @@ static void note_child_exit(int number)
     (void)number;
     eventfd_write(exits_fd, 1);
     errno = saved;
+}
+
+/* A syntax error gives an ordinary exit status, so every record would fail. */
+static bool check_shell_command(const struct cli *cli, const char *command)
+{
+    int status;
+    pid_t pid;
+
+    if (access(EXEC_SHELL, X_OK) != 0) {
+        cli_error(cli, "--exec needs " EXEC_SHELL ": %s; in a container, use an image that has a shell",
+                  strerror(errno));
+        return false;
+    }
+    pid = exec_process_start("-nc", command, environ, (const int[]){-1, -1, -1});
+    if (pid < 0 || waitpid(pid, &status, 0) != pid) {
+        cli_error(cli, "the command cannot be started: %s", strerror(errno));
+        return false;
+    }
+    if (status != 0)
+        cli_error(cli, "--exec: " EXEC_SHELL " cannot parse the command; correct it, or run it with bash -c");
+    return status == 0;
 }
 
 struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool captures)
@@ -47,6 +68,11 @@ struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
     pthread_sigmask(SIG_UNBLOCK, &child, NULL);
+    if (!check_shell_command(cli, command)) {
+        free(pool);
+        return NULL;
+    }
+    list_init(&pool->finished);
     list_init(&pool->jobs);
     pool->cli = cli;
     pool->command = command;
@@ -54,14 +80,35 @@ struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool
     return pool;
 }
 
-void exec_pool_remove(struct exec_pool *pool, struct exec_job *job)
+static void free_job_input(struct exec_job *job)
 {
-    pool->count--;
-    pool->running -= job->pid != 0;
-    list_remove(&job->link);
     buf_free(&job->input);
     buf_free(&job->variables);
+}
+
+void exec_pool_remove(struct exec_pool *pool, struct exec_job *job)
+{
+    pool->count -= job->state != EXEC_FINISHED;
+    pool->running -= job->state == EXEC_STARTED;
+    pool->finished_count -= job->state == EXEC_FINISHED;
+    if (job->state == EXEC_WAITING)
+        free_job_input(job);
+    list_remove(&job->link);
     free(job);
+}
+
+void exec_pool_remember(struct exec_pool *pool, struct exec_job *job)
+{
+    if (job->state == EXEC_FINISHED)
+        return;
+    if (pool->finished_count == FINISHED_JOBS_MAX)
+        exec_pool_remove(pool, EXEC_JOB(pool->finished.next));
+    job->state = EXEC_FINISHED;
+    pool->count--;
+    pool->running--;
+    pool->finished_count++;
+    list_remove(&job->link);
+    list_push_back(&pool->finished, &job->link);
 }
 
 void exec_pool_free(struct exec_pool *pool)
@@ -70,39 +117,88 @@ void exec_pool_free(struct exec_pool *pool)
         return;
     LIST_FOR_EACH (link, &pool->jobs)
         exec_pool_remove(pool, EXEC_JOB(link));
+    LIST_FOR_EACH (finished, &pool->finished)
+        exec_pool_remove(pool, EXEC_JOB(finished));
     free(pool);
 }
 
-void exec_pool_add(struct exec_pool *pool, const struct printer *printer,
-                   const struct pst_share_message *message)
+/* ---- adding ---- */
+
+/* After a truncation, or in a new topic of the same name, an offset has another record. */
+static struct exec_job *find_same_job(struct list *jobs, const struct exec_job *wanted)
+{
+    const struct pst_message *record = &wanted->message.record;
+
+    LIST_FOR_EACH (link, jobs) {
+        struct exec_job *job = EXEC_JOB(link);
+        const struct pst_message *own = &job->message.record;
+
+        if (own->offset == record->offset && own->partition == record->partition &&
+            own->timestamp_ms == record->timestamp_ms && job->key_hash == wanted->key_hash &&
+            job->value_hash == wanted->value_hash && strcmp(own->topic, record->topic) == 0)
+            return job;
+    }
+    return NULL;
+}
+
+/* Returns false if memory runs out. */
+static bool write_job_input(const struct exec_pool *pool, struct exec_job *job, const struct printer *printer,
+                            const struct pst_share_message *message)
+{
+    const struct deserializers *decoding = printer->deserializers;
+    const struct pst_message *record = &message->record;
+
+    buf_init(&job->input, SIZE_MAX / 4);
+    buf_init(&job->variables, SIZE_MAX / 4);
+    printer_write(printer, record, &job->input);
+    if (pool->ends_lines && !str_ends_with(buf_view(&job->input), "\n"))
+        buf_put_u8(&job->input, '\n');
+    if (decoding != NULL && decoding->problem != NULL) {
+        job->is_undecoded = true;
+        job->is_blameless = decoding->is_registry_problem;
+        job->streams[1].tail_bytes = strnlen(decoding->problem, EXEC_TAIL_BYTES);
+        memcpy(job->streams[1].tail, decoding->problem, job->streams[1].tail_bytes);
+    }
+    if (!exec_variables_write(message, &job->variables))
+        cli_error(pool->cli,
+                  "%s %d offset %lld: the key or a header is too large for the environment, and is left out",
+                  record->topic, record->partition, (long long)record->offset);
+    return job->input.status == PST_OK && job->variables.status == PST_OK;
+}
+
+struct exec_job *exec_pool_add(struct exec_pool *pool, const struct printer *printer,
+                               const struct pst_share_message *message)
 {
     const struct pst_message *record = &message->record;
-    struct exec_job *job = calloc(1, sizeof *job);
+    const struct exec_job delivered = {
+        .message = {{.topic = record->topic,
+                     .partition = record->partition,
+                     .leader_epoch = record->leader_epoch,
+                     .offset = record->offset,
+                     .timestamp_ms = record->timestamp_ms,
+                     .generation = record->generation},
+                    message->delivery_count},
+        .key_hash = record->key == NULL ? 0 : str_hash(str_of_bytes(record->key, record->key_bytes)) | 1,
+        .value_hash = record->value == NULL ? 0 : str_hash(str_of_bytes(record->value, record->value_bytes)),
+        .streams = {{.fd = -1}, {.fd = -1}}};
+    struct exec_job *job = find_same_job(&pool->jobs, &delivered);
 
+    if (job != NULL || (job = find_same_job(&pool->finished, &delivered)) != NULL) {
+        job->message = delivered.message;
+        return job;
+    }
+    job = malloc(sizeof *job);
     if (job != NULL) {
-        job->message = (struct pst_share_message){{.topic = record->topic,
-                                                   .partition = record->partition,
-                                                   .leader_epoch = record->leader_epoch,
-                                                   .offset = record->offset,
-                                                   .generation = record->generation},
-                                                  message->delivery_count};
-        job->streams[0].fd = job->streams[1].fd = -1;
-        buf_init(&job->input, SIZE_MAX / 4);
-        buf_init(&job->variables, SIZE_MAX / 4);
+        *job = delivered;
         list_push_back(&pool->jobs, &job->link);
         pool->count++;
-        printer_write(printer, record, &job->input);
-        if (!exec_variables_write(message, &job->variables))
-            cli_error(
-                pool->cli,
-                "%s %d offset %lld: the key or a header is too large for the environment, and is left out",
-                record->topic, record->partition, (long long)record->offset);
-        if (job->input.status == PST_OK && job->variables.status == PST_OK)
-            return;
+        if (write_job_input(pool, job, printer, message))
+            return job;
         exec_pool_remove(pool, job);
     }
     cli_error(pool->cli, "out of memory");
     pool->is_broken = true;
+    return NULL;
 }
 
 /* ---- starting ---- */
@@ -142,21 +238,6 @@ static bool open_job_files(const struct exec_pool *pool, struct exec_job *job, i
     return true;
 }
 
-/* Runs in the child of a process with threads, so it makes only system calls. */
-static _Noreturn void become_shell(const char *command, char **environment, const int standard[3],
-                                   pid_t parent)
-{
-    signal(SIGPIPE, SIG_DFL);
-    signal(SIGTERM, SIG_DFL);
-    prctl(PR_SET_PDEATHSIG, SIGTERM);
-    for (int fd = 0; fd < 3; fd++)
-        if (standard[fd] >= 0 && dup2(standard[fd], fd) < 0)
-            _exit(SHELL_CANNOT_RUN);
-    if (getppid() == parent)
-        execle("/bin/sh", "sh", "-c", command, (char *)NULL, environment);
-    _exit(SHELL_NOT_FOUND);
-}
-
 static void close_job_stream(struct exec_stream *stream)
 {
     if (stream->fd >= 0)
@@ -168,10 +249,10 @@ static bool start_job(struct exec_pool *pool, struct exec_job *job)
 {
     char **environment = exec_variables_join(&job->variables);
     int standard[3] = {-1, -1, -1};
-    pid_t parent = getpid(), pid = environment != NULL && open_job_files(pool, job, standard) ? fork() : -1;
+    pid_t pid = environment != NULL && open_job_files(pool, job, standard)
+                    ? exec_process_start("-c", pool->command, environment, standard)
+                    : -1;
 
-    if (pid == 0)
-        become_shell(pool->command, environment, standard, parent);
     if (pid < 0)
         cli_error(pool->cli, "the command cannot be started: %s", strerror(errno));
     for (int fd = 0; fd < 3; fd++)
@@ -184,18 +265,40 @@ static bool start_job(struct exec_pool *pool, struct exec_job *job)
         pool->is_broken = true;
         return false;
     }
-    buf_free(&job->input);
     job->pid = pid;
-    pool->running++;
     return true;
 }
 
-bool exec_pool_start(struct exec_pool *pool)
+static struct exec_job *find_startable_job(struct exec_pool *pool)
 {
-    LIST_FOR_EACH (link, &pool->jobs)
-        if (EXEC_JOB(link)->pid == 0)
-            return start_job(pool, EXEC_JOB(link));
-    return false;
+    uint64_t busy_keys[EXEC_JOBS_MAX];
+    size_t busy_count = 0;
+
+    LIST_FOR_EACH (started, &pool->jobs)
+        if (EXEC_JOB(started)->state == EXEC_STARTED && EXEC_JOB(started)->key_hash != 0)
+            busy_keys[busy_count++] = EXEC_JOB(started)->key_hash;
+    LIST_FOR_EACH (link, &pool->jobs) {
+        bool may_start = EXEC_JOB(link)->state == EXEC_WAITING;
+
+        for (size_t i = 0; i < busy_count && may_start; i++)
+            may_start = busy_keys[i] != EXEC_JOB(link)->key_hash;
+        if (may_start)
+            return EXEC_JOB(link);
+    }
+    return NULL;
+}
+
+struct exec_job *exec_pool_start(struct exec_pool *pool)
+{
+    struct exec_job *job = find_startable_job(pool);
+
+    if (job == NULL || (!job->is_undecoded && !start_job(pool, job)))
+        return NULL;
+    free_job_input(job);
+    job->has_exited = job->is_undecoded;
+    job->state = EXEC_STARTED;
+    pool->running++;
+    return job;
 }
 
 /* ---- waiting ---- */
@@ -232,7 +335,7 @@ static void pass_job_output(struct exec_pool *pool, struct exec_job *job, int to
     if (count > 0 && !write_job_bytes(to, bytes, (size_t)count) && to == STDOUT_FILENO) {
         if (!pool->is_broken)
             cli_error(pool->cli, "standard output could not be written: %s", strerror(errno));
-        pool->is_broken = job->has_lost_output = true;
+        pool->is_broken = job->is_blameless = job->has_lost_output = true;
         count = 0;
     }
     if (count <= 0 || (job->has_exited && (stream->left_bytes -= (int)count) <= 0))
@@ -278,6 +381,8 @@ static bool serve_jobs(struct exec_pool *pool, int fd, int timeout_ms)
 
 static int describe_job_end(const struct exec_job *job, char room[EXEC_REASON_BYTES])
 {
+    if (job->is_undecoded)
+        return snprintf(room, EXEC_REASON_BYTES, "the record cannot be decoded");
     if (job->has_lost_output)
         return snprintf(room, EXEC_REASON_BYTES, "its output could not be written");
     return WIFSIGNALED(job->status)
@@ -286,17 +391,25 @@ static int describe_job_end(const struct exec_job *job, char room[EXEC_REASON_BY
 }
 
 /* A misspelled command would otherwise turn a whole queue into dead letters. */
-static void report_failed_job(struct exec_pool *pool, const struct exec_job *job)
+static void report_failed_job(struct exec_pool *pool, struct exec_job *job)
 {
     int code = WIFEXITED(job->status) ? WEXITSTATUS(job->status) : 0;
     bool is_missing = code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND;
     const struct pst_message *record = &job->message.record;
     char end[EXEC_REASON_BYTES];
 
+    job->is_blameless |= is_missing;
+    pool->is_broken |= job->is_blameless;
+    if (job->is_undecoded) {
+        struct str reason = exec_job_reason(job, end);
+
+        cli_error(pool->cli, "%s %d offset %lld: %.*s%s", record->topic, record->partition,
+                  (long long)record->offset, STR_FORMAT(reason), job->is_blameless ? "; stopping" : "");
+        return;
+    }
     describe_job_end(job, end);
     cli_error(pool->cli, "%s %d offset %lld: the command has failed: %s%s", record->topic, record->partition,
               (long long)record->offset, end, is_missing ? ", so the shell cannot run it; stopping" : "");
-    pool->is_broken |= is_missing;
 }
 
 struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms)
@@ -325,7 +438,8 @@ struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms)
 
 bool exec_job_has_succeeded(const struct exec_job *job)
 {
-    return WIFEXITED(job->status) && WEXITSTATUS(job->status) == 0 && !job->has_lost_output;
+    return WIFEXITED(job->status) && WEXITSTATUS(job->status) == 0 && !job->has_lost_output &&
+           !job->is_undecoded;
 }
 
 /* The tail may begin within a character. */

@@ -1,8 +1,7 @@
 /* Runs the shell command of --exec once for each record, several at a time.  Main thread.  A process has at
  * most one pool, because the pool handles SIGCHLD.
  *
- * The commands are in the caller's process group, so Ctrl-C reaches them.  If the caller dies, their shells
- * get SIGTERM. */
+ * A record has at most one job, and the jobs of one key run in the order of their arrival. */
 #ifndef PENSTOCK_CLIENT_CLI_CONSUME_EXEC_POOL_H
 #define PENSTOCK_CLIENT_CLI_CONSUME_EXEC_POOL_H
 
@@ -30,11 +29,16 @@ struct exec_job {
     struct pst_share_message
         message;        /* without the record's bytes; delivery_count is 0 in a consumer group */
     bool has_lost_lock; /* the caller's */
-    pid_t pid;          /* 0: not started */
+    int64_t sequence;   /* the caller's */
+    enum { EXEC_WAITING, EXEC_STARTED, EXEC_FINISHED } state;
+    bool is_blameless; /* it has failed, but the record is not the cause; the pool is broken */
 
     /* private */
+    pid_t pid;
+    uint64_t key_hash; /* 0: no key */
+    uint64_t value_hash;
     struct buf input, variables;
-    bool has_exited, has_lost_output;
+    bool has_exited, has_lost_output, is_undecoded;
     int status; /* of waitpid */
     struct exec_stream streams[2];
 };
@@ -42,9 +46,12 @@ struct exec_job {
 struct exec_pool {
     struct list jobs; /* oldest first */
     size_t count, running;
-    bool is_broken; /* further commands would fail too; an error was printed */
+    struct list finished; /* see exec_pool_remember; oldest first */
+    bool ends_lines;      /* an input without a final newline gets one */
+    bool is_broken;       /* further commands would fail too; an error was printed */
 
     /* private */
+    size_t finished_count;
     const struct cli *cli;
     const char *command;
     bool captures;
@@ -54,20 +61,24 @@ struct exec_pool {
 #define EXEC_JOB(at) CONTAINER_OF(at, struct exec_job, link)
 
 /* With `captures`, the commands' output passes through this process, so that exec_job_reason can quote it.
- * Returns NULL after printing an error. */
+ * Returns NULL after printing an error, also if there is no shell or the command's syntax is wrong. */
 struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool captures);
 /* No command may be running.  Accepts NULL. */
 void exec_pool_free(struct exec_pool *pool);
-/* Adds a job with a copy of the record, as `printer` prints it.  Only the name of its topic is borrowed. Sets
- * is_broken if memory runs out. */
-void exec_pool_add(struct exec_pool *pool, const struct printer *printer,
-                   const struct pst_share_message *message);
-/* Starts the oldest job that waits, and returns whether it did.  Fewer than EXEC_JOBS_MAX must be running.
- * Sets is_broken if it cannot. */
-bool exec_pool_start(struct exec_pool *pool);
+/* Returns the job of a delivered record.  If the record has one, even a finished one, that job adopts the
+ * delivery.  A new job has a copy of the record, as `printer` prints it, and borrows only the name of its
+ * topic. Returns NULL and sets is_broken if memory runs out. */
+struct exec_job *exec_pool_add(struct exec_pool *pool, const struct printer *printer,
+                               const struct pst_share_message *message);
+/* Starts the oldest waiting job whose key is free, and returns it or NULL.  Fewer than EXEC_JOBS_MAX must
+ * be running.  Sets is_broken if it cannot.  A job whose record was not decoded fails without a command. */
+struct exec_job *exec_pool_start(struct exec_pool *pool);
 /* Returns a job whose command has ended, after reporting it if it has failed.  Returns NULL after timeout_ms,
- * or when `fd` (-1: none) is readable.  Remove the job before the next call. */
+ * or when `fd` (-1: none) is readable.  Remove or remember the job before the next call. */
 struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms);
+/* Moves a successful job to `finished`, because the broker may not know of the success yet.  That list keeps
+ * only the newest jobs. */
+void exec_pool_remember(struct exec_pool *pool, struct exec_job *job);
 /* Frees a job that waits or has ended. */
 void exec_pool_remove(struct exec_pool *pool, struct exec_job *job);
 

@@ -50,6 +50,13 @@ static const char *const rule_labels[QUEUE_RULE_COUNT] = {"max-attempts", "backo
                                                           "partitions",   "replicas",  "finished-retention",
                                                           "max-running"};
 
+static bool take_job_deserializer(void *arg, const char *value)
+{
+    struct queues_command *command = arg;
+
+    return deserializers_choose(&command->deserializers, &command->cli, value);
+}
+
 #define RULE_FLAG(rule) CLI_TEXT(struct queues_command, rules[rule]), "create,set"
 
 static const struct cli_flag flags[] = {
@@ -92,7 +99,17 @@ static const struct cli_flag flags[] = {
      "last output "
      "becomes the dead letter's reason"},
     {'j', "jobs", "N", CLI_NUMBER(struct queues_command, jobs, 1, EXEC_JOBS_MAX), "receive",
-     "with --exec: run up to N commands at a time (default: 1)"},
+     "with --exec: run up to N commands at a time, but one for each key (default: 1)"},
+    {'f', "format", "FORMAT", CLI_TEXT(struct queues_command, printer.format), "receive",
+     "print each job in a format of consume -f, such as '%k %s\\n'"},
+    {'K', "key-delimiter", "S", CLI_TEXT(struct queues_command, printer.key_delimiter), "receive",
+     "print the key and S before the body"},
+    {'D', "delimiter", "S", CLI_TEXT(struct queues_command, printer.delimiter), "receive",
+     "print S after each job (default: newline, or nothing with --exec)"},
+    {'s', "decode", "FORMAT", CLI_CALL(take_job_deserializer), "receive",
+     "decode keys and bodies as consume -s does, such as value=avro"},
+    {0, "registry", "URL", CLI_TEXT(struct queues_command, deserializers.registry), "receive",
+     "the schema registry (default: the setting schema.registry.url)"},
     {0, "timeout", "DURATION", CLI_DURATION(struct queues_command, timeout_ms, 1, INT64_MAX / 2000),
      "receive", "stop after this time; the exit status is 1 if -e or -c was not reached by then"},
     {'e', "exit", NULL, CLI_SWITCH(struct queues_command, exits_at_end), "receive",

@@ -3,6 +3,8 @@
 #define PENSTOCK_CLIENT_CLI_OPS_QUEUES_H
 
 #include "client/cli/ops/cli_sender.h"
+#include "client/cli/records/deserializers.h"
+#include "client/cli/records/printer.h"
 #include "protocol/ops/queue/queue.h"
 
 struct queues_command {
@@ -12,6 +14,8 @@ struct queues_command {
     const char *id, *idempotency_key, *key, *ack, *exec, *doubt, *after;
     int64_t delay_ms, count, rate, jobs, timeout_ms;
     bool exits_at_end, skips_missing, takes_all;
+    struct printer printer; /* only the flags of these two are set */
+    struct deserializers deserializers;
 
     struct cli_sender sender;
     struct queue_client client;

@@ -214,6 +214,8 @@ int queues_receive(void *arg)
 {
     struct queues_command *command = arg;
     struct consume consume = {.share = command->cli.argv[1],
+                              .printer = command->printer,
+                              .deserializers = command->deserializers,
                               .ack = command->ack,
                               .exec = command->exec,
                               .jobs = command->jobs,

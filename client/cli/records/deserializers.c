@@ -227,15 +227,24 @@ void deserializers_run(struct deserializers *it, const struct pst_message *messa
                                   .raw_headers =
                                       str_of_bytes(message->raw_headers, message->raw_headers_bytes)};
 
+    it->problem = NULL;
+    it->is_registry_problem = false;
     decoder_set_topic(&it->decoder, str_of(message->topic));
     if (!decoder_is_ready(&it->decoder, &record))
         decoder_fetch(&it->decoder);
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
         deserialize_part(it, &record, part, &ret[part]);
         report_first_guess(it, message, part, &ret[part].decoded);
-        if (ret[part].decoded.problem != NULL && ++it->failures <= FAILURES_SHOWN)
+        if (ret[part].decoded.problem == NULL)
+            continue;
+        if (it->refuses == REFUSES_ALL_PROBLEMS ||
+            (it->refuses == REFUSES_REGISTRY_PROBLEMS && ret[part].decoded.is_registry_problem)) {
+            it->problem = ret[part].decoded.problem;
+            it->is_registry_problem |= ret[part].decoded.is_registry_problem;
+        } else if (++it->failures <= FAILURES_SHOWN) {
             cli_error(it->cli, "%s %d offset %lld: the %s is printed as it is: %s", message->topic,
                       message->partition, (long long)message->offset, part == RECORD_KEY ? "key" : "value",
                       ret[part].decoded.problem);
+        }
     }
 }

@@ -13,6 +13,11 @@ struct deserializers {
     const char *proto;       /* --proto */
     const char *messages[2]; /* --key-message and --message */
     uint64_t failures;       /* keys and values that could not be decoded */
+    /* The failures for which the caller drops the record's output and reports `problem`.  They do not count
+     * in `failures`. */
+    enum { REFUSES_NOTHING, REFUSES_REGISTRY_PROBLEMS, REFUSES_ALL_PROBLEMS } refuses;
+    const char *problem; /* such a failure of the last record, or NULL; valid until the next record */
+    bool is_registry_problem;
 
     /* private */
     const char *packs[2];

@@ -1,13 +1,15 @@
 """--exec on `consume -G`, `consume --share` and `queues receive`: only exit status 0 finishes a record."""
-import base64, contextlib, fcntl, json, os, pathlib, shlex, signal
+import base64, contextlib, fcntl, json, os, pathlib, pty, shlex, signal, subprocess
 
 from tests.harness.batches import batch
-from tests.harness.penstock import TMP, Broker, run, wait_for
-from tests.integration.cli.pipelines import (ASSIGNORS, QUICK, QUICK_BROKER, SECONDS, await_message, committed, content, fill, members,
+from tests.harness.mock_registry import PATIENT, MockRegistry, avro_text, framed
+from tests.harness.penstock import TMP, Broker, reserve_port, run, wait_for, write_executable
+from tests.integration.cli.pipelines import (ASSIGNORS, QUICK, QUICK_BROKER, SECONDS, await_message, command, committed, content, fill, members,
                                              next_line, numbers, penstock, running, unread)
 
 PRINT = 'echo "$(cat)"'
-broker = Broker("exec", QUICK_BROKER).start()
+holder = reserve_port()
+broker = Broker("exec", QUICK_BROKER).start(holder.getsockname()[1])
 os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
 
 
@@ -217,10 +219,136 @@ def a_process_that_a_command_leaves_behind_holds_up_nothing():
 
 
 def a_worker_that_cannot_work_stops():
-    queue("unworkable", 3, "--backoff 1ms")
-    penstock("queues receive unworkable" + executing("./missing"), status=1, says="stopping")
+    queue("unworkable", 3, "--max-attempts 2 --backoff 1ms")
+    for flags in "", " -j 2", " -j 8", " -j 8":
+        penstock("queues receive unworkable" + flags + executing("./missing"), status=1, says="stopping")
+    penstock("queues receive unworkable -e" + executing("if true"), status=1, says="cannot parse")
     penstock("queues receive unworkable > /dev/full" + executing(PRINT), status=1, says="No space left")
-    assert sorted(penstock("queues receive unworkable -e").split()) == [b"0", b"1", b"2"]
+    attempts = penstock("queues receive unworkable -e" + executing('echo "$(cat):$PENSTOCK_RECORD_ATTEMPT"'))
+    assert sorted(attempts.split()) == [b"0:1", b"1:1", b"2:1"]
+
+
+def is_locked(name):
+    return subprocess.run(["flock", "-n", name, "true"], cwd=TMP).returncode != 0
+
+
+def a_whole_process_tree_ends():
+    """The process has lost its parent and left the process group. In the second case it also ignores SIGTERM."""
+    queue("tree", 1, "--backoff 1ms")
+    with gate("tree") as wait:
+        orphan = "(flock 9; setsid %s &) 9> tree.alive; echo began; " % wait
+        penstock("queues receive tree -c 1" + executing(orphan + "exit 3"), status=1, says="exit status 3")
+        assert not is_locked("tree.alive")
+        with running("queues receive tree" + executing("trap '' TERM; " + orphan + wait)) as process:
+            assert next_line(process.stdout) == b"began\n" and is_locked("tree.alive")
+            process.kill()
+            wait_for(lambda: not is_locked("tree.alive"), "the end of the orphan", SECONDS)
+    assert penstock("queues receive tree" + executing("kill $PPID; " + PRINT)) == b"0\n"
+
+
+def a_read_loop_gets_a_whole_line():
+    loop = 'while read -r job; do echo "$job"; done'
+    for line in workers("looped", 2):
+        assert penstock(line + " -e" + executing(loop)) == numbers(2)
+    write_executable(os.path.join(TMP, "loop.sh"), "#!/bin/sh\n# It's a handler.\nset -e\n%s\n" % loop)
+    queue("habits", 7)
+    line = "queues receive habits -c 1"
+    for number, script in enumerate(("./loop.sh", "timeout 10m bash loop.sh")):
+        assert penstock(line + executing(script)) == b"%d\n" % number
+    assert penstock(line + executing("wc -c | " + loop), says="-D") == b"1\n"
+    assert penstock(line + " -D ''" + executing("wc -c | " + loop)) == b"1\n"
+    assert penstock(line + " -K = -D ." + executing("cat")) == b"=4."
+    assert penstock(line + " -f '%o:%s'" + executing(loop)) == b"5:5\n"
+    assert penstock(line + " -s value=B") == b"54\n"
+
+
+def a_command_without_quotes_is_refused():
+    fill("unquoted", 1)
+    fill("second")
+    for flag in "-G", "--share":
+        penstock("consume %s unquoted unquoted -e --exec bash handler.sh" % flag, status=2, says="--exec 'bash handler.sh'")
+    fill("handler.sh")
+    pathlib.Path(TMP, "handler.sh").touch()
+    penstock("consume -G unquoted unquoted -e --exec bash handler.sh", status=2, says="quotes")
+    assert penstock("consume -G unquoted -o beginning -e --exec cat unquoted second") == b"0"
+
+
+def an_undecoded_record_is_not_finished():
+    registry, away = MockRegistry(), MockRegistry()
+    away.stop()
+    good = framed(registry.add('"string"')["id"], avro_text("good"))
+    queue("coded", 0, "--max-attempts 2 --backoff 1ms")
+    assert broker.client().produce("coded", batch([good, good[:-1], good]))[0] == 0
+    for line, handled in ("consume -G decoding coded -o beginning", 1), ("queues receive coded", 2):
+        line += " -e -s value=avro -X %s --registry " % PATIENT
+        for reader in (executing(PRINT), "") * 2:
+            assert penstock(line + away.url + reader, status=1, says="cannot be reached") == b""
+        assert penstock(line + registry.url + executing(PRINT), status=1, says="offset 1: the record cannot be decoded") == b'"good"\n' * handled
+    assert committed("decoding") == [1] and "does not match" in dead_letters("coded", 1).popitem()[1]
+    registry.stop()
+
+
+def a_slow_record_limits_the_lead():
+    fill("lead", 40)
+    with contextlib.ExitStack() as closed:
+        script = 'n=$(cat); if [ $n = 0 ]; then %s; exit 1; fi; echo $n' % closed.enter_context(gate("lead"))
+        with running("consume -G lead lead -o beginning -e -j 2" + executing(script)) as process:
+            assert b"".join(next_line(process.stdout) for _ in range(31)) == numbers(1, 32)
+            assert members("lead") == [1]
+            closed.close()
+            assert process.communicate(timeout=SECONDS)[0] == b"" and process.returncode == 1
+
+
+def an_expelled_member_does_not_repeat_its_record():
+    fill("expelled", 2)
+    line = "consume -G expelled expelled -o beginning -X max.poll.interval.ms=2000 " + QUICK
+    with contextlib.ExitStack() as closed:
+        with running(line + executing("%s; %s" % (PRINT, closed.enter_context(gate("expelled"))))) as process:
+            assert next_line(process.stdout) == b"0\n"
+            penstock(line + executing("false"), status=1, says="offset 0")
+            closed.close()
+            assert next_line(process.stdout) == b"1\n"
+            wait_for(lambda: committed("expelled") == [2], "the commit", SECONDS)
+
+
+def a_running_command_adopts_a_new_delivery():
+    def count_running(name):
+        return json.loads(broker.cli("queues", "describe", "-J", name))["status"]["running"]
+
+    with contextlib.ExitStack() as closed, contextlib.ExitStack() as processes:
+        script, started = "%s; %s" % (PRINT, closed.enter_context(gate("adopted"))), {}
+        for name, jobs in ("full", 1), ("roomy", 4):
+            penstock("queues create %s --ordered --lock 8s --backoff 1ms" % name)
+            penstock("queues send %s -k ann confirm ship" % name)
+            started[name] = processes.enter_context(running("queues receive %s -e -j %d" % (name, jobs) + executing(script)))
+            assert next_line(started[name].stdout) == b"confirm\n"
+        broker.kill()
+        broker.start(broker.port)
+        wait_for(lambda: all(count_running(name) == 1 for name in started), "the new deliveries", SECONDS)
+        closed.close()
+        for process in started.values():
+            assert process.communicate(timeout=SECONDS)[0] == b"ship\n" and process.returncode == 0
+
+
+def an_empty_output_is_explained_at_a_terminal():
+    fill("early", 1)
+    for flags, is_explained in ("", True), ("-G early", True), ("-G early", False), ("-o beginning", False):
+        screen, terminal = pty.openpty()
+        subprocess.run(command("consume early -e " + flags), stdout=terminal, stderr=terminal, timeout=SECONDS, check=True)
+        os.write(terminal, b"$")
+        shown = b""
+        while not shown.endswith(b"$"):
+            shown += os.read(screen, 4096)
+        os.close(screen)
+        os.close(terminal)
+        assert (b"-o beginning" in shown) == is_explained, flags
+
+
+def produce_takes_the_flags_of_kcat():
+    fill("kcat")
+    penstock("produce -t kcat -e -H null -H empty=", b"a\n")
+    assert json.loads(content("kcat", "-J"))["headers"] == ["null", None, "empty", ""]
+    penstock("produce -t kcat -H name:value", status=2, says="NAME=VALUE")
 
 
 def mistakes_are_explained():
@@ -235,7 +363,10 @@ try:
         a_command_need_not_read_its_input, a_slow_command_holds_up_no_other, a_signal_lets_the_running_commands_finish,
         a_killed_worker_ends_its_command_and_loses_nothing, a_rebalance_waits_for_the_running_commands, a_long_command_keeps_its_partition,
         a_lock_is_extended_even_while_the_output_is_full, an_expired_lock_is_reported, the_last_output_is_the_reason_of_a_dead_letter,
-        a_process_that_a_command_leaves_behind_holds_up_nothing, a_worker_that_cannot_work_stops, mistakes_are_explained)
+        a_process_that_a_command_leaves_behind_holds_up_nothing, a_worker_that_cannot_work_stops, a_whole_process_tree_ends,
+        a_read_loop_gets_a_whole_line, a_command_without_quotes_is_refused, an_undecoded_record_is_not_finished, a_slow_record_limits_the_lead,
+        an_expelled_member_does_not_repeat_its_record, an_empty_output_is_explained_at_a_terminal, produce_takes_the_flags_of_kcat,
+        mistakes_are_explained, a_running_command_adopts_a_new_delivery)
     broker.stop()
 finally:
     broker.kill()
