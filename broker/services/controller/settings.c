@@ -12,13 +12,16 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define VALUE_BYTES_MAX (8u << 20)
+#define VALUE_BYTES_MAX    (8u << 20)
+/* Kafka does not start unless the delay is below its connections.max.idle.ms. */
+#define LOGIN_DELAY_MS_MAX 599999
 
 /* The options that a controller obeys too, or that it needs to validate and describe the settings of topics
  * and groups. The first match applies, and "!" excludes. */
 static const char *const shared_options[] = {
     "!log.dir*",
     "!log.cleaner.backoff.ms",
+    "!log.cleaner.dedupe.buffer.size", /* Kafka refuses our smallest value */
     "!log.cleaner.enable",
     "!log.cleaner.threads", /* the controller divides by it */
     "!log.local.*",
@@ -29,13 +32,13 @@ static const char *const shared_options[] = {
     "!*ssl.*store.location", /* put_controller_store writes it */
     "allow.everyone.if.no.acl.found",
     "compression.*",
-    "connection.failed.authentication.delay.ms",
     "connections.max.reauth.ms",
     "controller.quorum.*.timeout.ms",
     "controller.quota.*",
     "default.replication.factor",
     "delete.topic.enable",
     "group.consumer.*",
+    "!group.share.max.share.sessions", /* Kafka refuses less than group.share.max.size */
     "group.share.*",
     "listener.name.*",
     "log.*",
@@ -304,6 +307,10 @@ enum pst_status controller_settings_write(const struct broker_options *options, 
     put_quorum_properties(&writer, &controllers, &listeners);
     put_property(&writer, "controller.quorum.auto.join.enable", may_join ? "true" : "false");
     put_shared_options(&writer, &listeners.bound);
+    buf_printf(out, "connection.failed.authentication.delay.ms=%" PRId64 "\n",
+               options->connection_failed_authentication_delay_ms < LOGIN_DELAY_MS_MAX
+                   ? options->connection_failed_authentication_delay_ms
+                   : LOGIN_DELAY_MS_MAX);
     put_tiering_properties(options, out);
     for (const struct listener_address *listener = listeners.bound.at;
          listener < listeners.bound.at + listeners.bound.count; listener++) {

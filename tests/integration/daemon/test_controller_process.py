@@ -321,17 +321,19 @@ def settings_reach_the_controller_in_a_private_file() -> None:
                 "sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN", "listener.name.controller.plain.sasl.jaas.config=" + jaas,
                 "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:node", "min.insync.replicas=2",
                 "default.replication.factor=3", "auto.leader.rebalance.enable=false", "num.io.threads=9", "broker.heartbeat.interval.ms=2000",
+                "log.cleaner.dedupe.buffer.size=1048576", "group.share.max.share.sessions=1", "connection.failed.authentication.delay.ms=600000",
                 "log.cleaner.threads=0", 'penstock.scram.initial.users=admin="hunter2"').launch()
     node.logs("its cause")
     lines = read(node.home, "controller.properties").splitlines()
     for line in ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node", "min.insync.replicas=2",
                  "default.replication.factor=3", "auto.leader.rebalance.enable=false", "listener.name.controller.sasl.enabled.mechanisms=PLAIN",
-                 "broker.session.timeout.ms=9000", "broker.heartbeat.interval.ms=4500",
+                 "broker.session.timeout.ms=9000", "broker.heartbeat.interval.ms=4500", "connection.failed.authentication.delay.ms=599999",
                  "advertised.listeners=CONTROLLER://127.0.0.1:%d" % ports[1],
                  "listener.name.controller.plain.sasl.jaas.config=" + jaas.replace("\\", "\\\\").replace("é", "\\u00e9").replace(
                      "😀", "\\ud83d\\ude00")):
         assert line in lines, (line, lines)
     assert not {"num.io.threads=9", "log.cleaner.threads=0"} & set(lines) and "has no effect" not in node.text(), node.text()
+    assert not [line for line in lines if re.search("dedupe|share.sessions", line)], "Kafka would not start with these values"
     bootstrap = read(node.home, "bootstrap.checkpoint")
     assert "admin" in bootstrap and "hunter2" not in bootstrap and not re.search("hunter2|cret", read("/proc/%d/cmdline" % node.pid()))
     for name, mode in (("", 0o700), ("controller.properties", 0o600), ("bootstrap.checkpoint", 0o600)):
