@@ -3,6 +3,7 @@
 
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/reconfig/option_rules.h"
+#include "broker/core/security/node_certificate.h"
 #include "broker/core/service/missing_services.h"
 #include "broker/services/admin/admin_service.h"
 #include "broker/services/apply/apply_service.h"
@@ -81,6 +82,7 @@ enum pst_status services_start_node(const struct broker_options *options, const 
 {
     enum pst_status status = PST_OK;
 
+    node_certificates_log_refusal(options); /* the controller's service may wait for the other nodes */
     FOR_EACH_SERVICE (row, service_table) {
         if (status == PST_OK && row->service->start_node != NULL)
             status = row->service->start_node(options, default_dir, messages);

@@ -58,6 +58,9 @@ class Machine(Broker):
     def promote(self, nodes: str, *flags: str) -> "Command":
         return Command(self, "promote", "-c", str(self.file), "--nodes", nodes, *flags)
 
+    def replace(self, node: str, *flags: str) -> "Command":
+        return Command(self, "replace", "-c", str(self.file), node, *flags)
+
     def join(self, file: Path, *flags: str) -> "Command":
         """The machines share one file system, so each names its own paths."""
         return Command(self, "join", "-", "-c", str(self.file), "--set", "log.dirs=" + self.dir, *flags, stdin=file)

@@ -5,6 +5,7 @@
 #include "broker/core/options/listener_options.h"
 #include "broker/core/security/principal_rules.h"
 #include "common/auth/tls_name.h"
+#include "common/os/logger.h"
 
 #include <openssl/x509v3.h>
 #include <stdio.h>
@@ -299,4 +300,19 @@ enum pst_status node_certificates_check(const struct broker_options *options, st
     enum pst_status status = check_node_listener(options, true, messages);
 
     return status == PST_OK ? check_node_listener(options, false, messages) : status;
+}
+
+void node_certificates_log_refusal(const struct broker_options *options)
+{
+    struct buf messages;
+    struct str line;
+
+    buf_init(&messages, 4 * TEXT_BYTES_MAX);
+    if (options_join_cluster(options) && node_certificates_check(options, &messages) == PST_INVALID) {
+        for (struct str rest = buf_view(&messages); str_next_part(&rest, '\n', &line);)
+            if (str_take_prefix(&line, "error: "))
+                LOG_WARN("tls.certificate", "text=\"%.*s\" help=\"give this node a new certificate\"",
+                         STR_FORMAT(line));
+    }
+    buf_free(&messages);
 }

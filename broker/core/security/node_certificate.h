@@ -40,5 +40,8 @@ MUST_CHECK enum pst_status node_certificate_check_renewal(const struct node_cert
  */
 MUST_CHECK enum pst_status node_certificates_check(const struct broker_options *options,
                                                    struct buf *messages);
+/* Logs the errors of that check as a node starts. The node still starts, because the other nodes may have
+ * laxer settings than its own. */
+void node_certificates_log_refusal(const struct broker_options *options);
 
 #endif

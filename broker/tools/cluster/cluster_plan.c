@@ -1,5 +1,6 @@
 #include "broker/tools/cluster/cluster_plan.h"
 
+#include "broker/tools/cluster/node_address.h"
 #include "broker/tools/cluster/node_settings.h"
 #include "broker/tools/file_tree.h"
 #include "client/cli/core/node_files.h"
@@ -14,59 +15,25 @@
     "broker.id,controller.listener.names,controller.quorum.bootstrap.servers,inter.broker.listener.name,"    \
     "listener.security.protocol.map,penstock.scram.initial.users"
 
-/* [NAME://]HOST:PORT */
-struct plan_listener {
-    char name[32], host[256];
-    int64_t port;
-};
-
-static bool parse_plan_listener(struct str text, struct plan_listener *ret)
-{
-    const char *scheme_end = memmem(text.at, text.length, "://", 3),
-               *colon = memrchr(text.at, ':', text.length);
-    const char *host = scheme_end != NULL ? scheme_end + 3 : text.at;
-
-    if (colon == NULL || colon < host)
-        return false;
-    snprintf(ret->name, sizeof ret->name, "%.*s", scheme_end != NULL ? (int)(scheme_end - text.at) : 0,
-             text.at);
-    snprintf(ret->host, sizeof ret->host, "%.*s", (int)(colon - host), host);
-    return str_parse_i64(str_of_bytes(colon + 1, text.length - (size_t)(colon + 1 - text.at)), &ret->port) &&
-           ret->port >= 0 && ret->port <= UINT16_MAX;
-}
-
-static bool is_loopback_host(const char *host)
-{
-    return strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 || text_starts_with(host, "127.");
-}
-
-static bool is_address_of_machine(const char *host)
-{
-    return host[0] != '\0' && strcmp(host, "0.0.0.0") != 0 && strcmp(host, "[::]") != 0 &&
-           !is_loopback_host(host);
-}
-
 /* ---- checking ---- */
 
 /* Returns the number of listeners for clients in the list, and the last of them.  One that is malformed
  * counts twice. */
 static unsigned find_client_listeners(const struct cluster_plan *plan, const char *list,
-                                      struct plan_listener *ret)
+                                      struct node_listener *ret)
 {
-    char controllers[PATH_MAX], voters[PATH_MAX];
+    char voters[PATH_MAX];
     bool is_promoted =
         strchr(node_settings_get(&plan->settings, "controller.quorum.voters", voters), ',') != NULL;
     struct str rest = str_of(list), item;
     unsigned count = 0;
 
-    if (node_settings_get(&plan->settings, "controller.listener.names", controllers)[0] == '\0')
-        strcpy(controllers, "CONTROLLER");
     while (list[0] != '\0' && str_next_item(&rest, &item)) {
-        struct plan_listener listener;
+        struct node_listener listener;
 
-        if (!parse_plan_listener(item, &listener)) {
+        if (!node_listener_parse(item, &listener)) {
             count += 2;
-        } else if (!str_list_has(str_of(controllers), str_of(listener.name)) &&
+        } else if (!node_listener_is_for_controllers(&plan->settings, &listener) &&
                    !(is_promoted && strcmp(listener.name, "NODES") == 0)) {
             *ret = listener;
             count++;
@@ -88,9 +55,9 @@ static bool is_named_after_protocol(const struct cluster_plan *plan, const char 
     return str_list_has(STR_LITERAL("PLAINTEXT,SSL,SASL_SSL"), str_of(name));
 }
 
-static bool plan_client_listener(struct cluster_plan *plan, struct plan_listener *ret)
+static bool plan_client_listener(struct cluster_plan *plan, struct node_listener *ret)
 {
-    struct plan_listener advertised = {0};
+    struct node_listener advertised = {0};
     char list[PATH_MAX];
     unsigned count;
 
@@ -107,7 +74,7 @@ static bool plan_client_listener(struct cluster_plan *plan, struct plan_listener
         return false;
     }
     memcpy(plan->protocol, ret->name, sizeof plan->protocol);
-    if (is_address_of_machine(ret->host))
+    if (node_listener_names_machine(ret))
         memcpy(plan->bound_host, ret->host, sizeof plan->bound_host);
     return true;
 }
@@ -153,7 +120,7 @@ static bool plan_certificates(struct cluster_plan *plan, const char *given)
 
 bool cluster_plan_make(struct cluster_plan *plan, const struct promote_request *request)
 {
-    struct plan_listener listener = {0};
+    struct node_listener listener = {0};
 
     if (!plan_client_listener(plan, &listener) ||
         !node_list_parse(plan->cli, request->nodes, plan->meta.node_id, (int)listener.port, &plan->nodes))
@@ -169,18 +136,11 @@ bool cluster_plan_make(struct cluster_plan *plan, const struct promote_request *
 
 void cluster_plan_warn(const struct cluster_plan *plan)
 {
-    char value[PATH_MAX];
-
     if (plan->certs[0] == '\0')
         cli_error(plan->cli,
                   "warning: the nodes will accept connections from other machines without a login; keep them "
                   "on a trusted network");
-    if ((text_starts_with(node_settings_get(&plan->settings, "penstock.tier.url", value), "s3://") &&
-         node_settings_get(&plan->settings, "penstock.tier.access.key.id", value)[0] == '\0') ||
-        memmem(plan->settings.at, plan->settings.length, "${env:", 6) != NULL)
-        cli_error(plan->cli,
-                  "warning: the node takes settings or credentials from its environment; give the other "
-                  "machines the same variables or instance role");
+    node_settings_warn_of_environment(plan->cli, &plan->settings);
 }
 
 /* ---- the settings ---- */
@@ -197,39 +157,14 @@ static void bind_to_own_address(const struct cluster_plan *plan, unsigned index,
     node_settings_set(text, "listeners", index == 0 ? listeners : advertised);
 }
 
-/* The first node's address does not exist on another machine, and its port is taken on the same one. */
-static void move_http_listener(const struct cluster_plan *plan, unsigned index, const char *key,
-                               struct buf *text)
+/* Those nodes have taken the first HTTP ports of the machine. */
+static int count_earlier_nodes_on_host(const struct node_list *nodes, unsigned index)
 {
-    const struct listed_node *node = &plan->nodes.at[index];
-    struct plan_listener old;
-    char value[PATH_MAX];
-    int64_t port;
+    int count = 0;
 
-    if (!parse_plan_listener(str_of(node_settings_get(text, key, value)), &old))
-        return;
-    port = old.port;
-    for (unsigned i = 0; i < index && old.port != 0; i++)
-        port += strcmp(plan->nodes.at[i].host, node->host) == 0;
-    if (is_address_of_machine(old.host))
-        snprintf(old.host, sizeof old.host, strchr(node->host, ':') != NULL ? "[%.250s]" : "%.250s",
-                 node->host);
-    else if (port == old.port)
-        return;
-    snprintf(value, sizeof value, "%s%s%s:%d", old.name, old.name[0] != '\0' ? "://" : "", old.host,
-             (int)port);
-    node_settings_set(text, key, value);
-}
-
-static void allow_own_http_host(const struct listed_node *node, struct buf *text)
-{
-    char hosts[PATH_MAX], longer[2 * PATH_MAX];
-
-    if (node_settings_get(text, "penstock.http.hosts", hosts)[0] == '\0' || strcmp(hosts, "*") == 0 ||
-        str_list_has(str_of(hosts), str_of(node->host)))
-        return;
-    snprintf(longer, sizeof longer, "%s,%s", hosts, node->host);
-    node_settings_set(text, "penstock.http.hosts", longer);
+    for (unsigned i = 0; i < index; i++)
+        count += strcmp(nodes->at[i].host, nodes->at[index].host) == 0;
+    return count;
 }
 
 void cluster_plan_format(const struct cluster_plan *plan, unsigned index, struct buf *ret)
@@ -262,9 +197,6 @@ void cluster_plan_format(const struct cluster_plan *plan, unsigned index, struct
     buf_free(&base.text);
     if (ret->status == PST_OK && plan->bound_host[0] != '\0')
         bind_to_own_address(plan, index, ret);
-    if (index != 0) {
-        move_http_listener(plan, index, "penstock.http.listener", ret);
-        move_http_listener(plan, index, "penstock.registry.listener", ret);
-        allow_own_http_host(&plan->nodes.at[index], ret);
-    }
+    if (index != 0)
+        node_address_move_http(ret, &plan->nodes.at[index], count_earlier_nodes_on_host(&plan->nodes, index));
 }

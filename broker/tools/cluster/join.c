@@ -1,5 +1,4 @@
-/* penstock cluster join: makes this machine a node of the cluster that penstock cluster promote is founding.
- */
+/* penstock cluster join: makes this machine a node, with a file of penstock cluster promote or replace. */
 #include "broker/tools/cluster/join_file.h"
 #include "broker/tools/cluster/node_process.h"
 #include "broker/tools/cluster/node_settings.h"
@@ -57,7 +56,7 @@ static bool read_joining(struct joining *joining, const char *source, const stru
         return false;
     if (!join_file_parse(buf_view(&joining->text), path, &joining->settings) ||
         !str_parse_i64(str_of(node_settings_get(&joining->settings, "node.id", id)), &joining->node_id)) {
-        cli_error(joining->cli, "%s is not a whole file of penstock cluster promote; copy nodeID.join again",
+        cli_error(joining->cli, "%s is not a whole file for penstock cluster join; copy nodeID.join again",
                   source);
         return false;
     }
@@ -303,9 +302,8 @@ static bool run_joining(struct joining *joining)
         return false;
     if (joining->is_service && !node_service_run(joining->cli, "start"))
         return false;
-    promote_report(joining->cli, "joined",
-                   "this machine is node %d of cluster %s; penstock cluster promote does the rest",
-                   (int)joining->node_id, joining->cluster_id);
+    promote_report(joining->cli, "joined", "this machine is node %d of cluster %s", (int)joining->node_id,
+                   joining->cluster_id);
     if (!joining->is_service && !joining->is_running)
         node_print_start_command(joining->cli, joining->file);
     return true;

@@ -1,7 +1,9 @@
 #include "broker/tools/cluster/join_file.h"
 
 #include "broker/tools/cluster/node_settings.h"
+#include "broker/tools/cluster/promote_steps.h"
 #include "broker/tools/file_tree.h"
+#include "client/cli/cluster/promote_finish.h"
 #include "client/cli/core/client_files.h"
 #include "client/cli/core/ownership.h"
 #include "common/base64.h"
@@ -10,6 +12,7 @@
 
 #include <dirent.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define DIR_DEPTH_MAX  8u
 /* The settings that name what the node reads, besides those that end in ".location" and ".file". */
@@ -21,8 +24,9 @@ struct join_packer {
     const struct cli *cli;
     const struct buf *settings;
     struct buf *to;
-    struct buf packed; /* the paths, each between two NULs */
-    const char *key;   /* of the current setting */
+    struct buf packed;         /* the paths, each between two NULs */
+    const char *key;           /* of the current setting */
+    char client_dir[PATH_MAX]; /* the directory of the mirror's file */
     bool has_reported;
 };
 
@@ -158,6 +162,55 @@ static bool pack_files_of_value(struct join_packer *packer, const char *key, con
     return is_packed;
 }
 
+static void warn_of_unpacked_path(const struct join_packer *packer, const char *path)
+{
+    cli_error(packer->cli, "warning: the join file lacks %s, which the mirror needs; copy it yourself", path);
+}
+
+/* A store may be given relative to the client's file.  A directory has the system's CAs, and stays here. */
+static enum pst_status pack_file_of_client(void *arg, const char *key, const char *value, unsigned line)
+{
+    struct join_packer *packer = arg;
+    char name[PATH_MAX], beside[PATH_MAX];
+    const char *path = name;
+    struct stat info;
+
+    (void)line;
+    snprintf(name, sizeof name, "%.*s", STR_FORMAT(properties_trim(str_of(value))));
+    if (strstr(name, "${") != NULL || !(text_ends_with(key, ".location") || text_ends_with(key, ".keytab")))
+        return pack_files_of_value(packer, "", name) ? PST_OK : PST_INVALID;
+    if (name[0] != '/')
+        path = tree_path(packer->client_dir, name, beside);
+    if (stat(path, &info) != 0)
+        warn_of_unpacked_path(packer, name);
+    else if (S_ISREG(info.st_mode) && !pack_file_or_dir(packer, path, 0))
+        return PST_INVALID;
+    return PST_OK;
+}
+
+/* The mirror's file has a client's settings, which name further files.  Root reads those as the file's owner,
+ * who could otherwise have root hand out any file. */
+static bool pack_mirror_source(struct join_packer *packer, const char *path)
+{
+    struct ownership ownership;
+    struct buf text;
+    bool is_packed;
+
+    if (path[0] != '/') {
+        warn_of_unpacked_path(packer, path);
+        return true;
+    }
+    if (!pack_file_or_dir(packer, path, 0) || !ownership_begin(packer->cli, path, &ownership))
+        return false;
+    tree_parent(path, packer->client_dir);
+    buf_init(&text, NODE_SETTINGS_BYTES_MAX);
+    is_packed = node_settings_read(packer->cli, path, &text) &&
+                (text.length == 0 || properties_each(buf_view(&text), pack_file_of_client, packer) == PST_OK);
+    ownership_end(&ownership);
+    buf_free(&text);
+    return is_packed;
+}
+
 static enum pst_status pack_files_of_setting(void *arg, const char *key, const char *value, unsigned line)
 {
     struct join_packer *packer = arg;
@@ -165,8 +218,11 @@ static enum pst_status pack_files_of_setting(void *arg, const char *key, const c
 
     (void)value, (void)line;
     packer->key = key;
-    return pack_files_of_value(packer, key, node_settings_get(packer->settings, key, last)) ? PST_OK
-                                                                                            : PST_INVALID;
+    if (!pack_files_of_value(packer, key, node_settings_get(packer->settings, key, last)))
+        return PST_INVALID;
+    return strcmp(key, "penstock.mirror.source") != 0 || last[0] == '\0' || pack_mirror_source(packer, last)
+               ? PST_OK
+               : PST_INVALID;
 }
 
 bool join_file_format(const struct cli *cli, const char *path, const struct buf *settings, struct buf *to)
@@ -189,6 +245,50 @@ bool join_file_format(const struct cli *cli, const char *path, const struct buf 
         cli_error(cli, "the files that the settings name are too large, or memory has run out");
     buf_free(&packer.packed);
     return is_packed;
+}
+
+const char *join_file_path(const char *file, int32_t node_id, char ret[PATH_MAX])
+{
+    char dir[PATH_MAX], name[32];
+
+    snprintf(name, sizeof name, "node%d.join", node_id);
+    return tree_path(tree_parent(file, dir), name, ret);
+}
+
+/* The files that the settings name are read as the node's user, who could otherwise have root hand out any
+ * file. */
+bool join_file_save(const struct cli *cli, const char *file, const char *directory, int32_t node_id,
+                    const struct buf *settings)
+{
+    struct ownership ownership = {0};
+    char path[PATH_MAX];
+    struct stat owner;
+    struct buf text;
+    bool is_written;
+
+    buf_init(&text, JOIN_FILE_BYTES_MAX);
+    is_written = ownership_find(cli, file, &owner) &&
+                 (owner.st_uid == 0 || ownership_begin(cli, directory, &ownership)) &&
+                 join_file_format(cli, file, settings, &text);
+    ownership_end(&ownership);
+    (void)unlink(join_file_path(file, node_id, path)); /* its mode may have been changed for a copy */
+    is_written = is_written && node_file_install(cli, path, NULL, &text);
+    buf_free(&text);
+    return is_written;
+}
+
+void join_file_print_command(const struct cli *cli, const char *file, const struct listed_node *node)
+{
+    char path[PATH_MAX];
+
+    join_file_path(file, node->id, path);
+    if (cli->json) {
+        promote_report(cli, "join_file", "%s", path);
+    } else if (!cli->quiet) {
+        printf("  sudo cat");
+        promote_steps_print_word(path);
+        printf(" | ssh %s sudo penstock cluster join -\n", node->host);
+    }
 }
 
 /* ---- reading ---- */

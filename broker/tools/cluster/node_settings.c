@@ -3,6 +3,8 @@
 #include "broker/tools/file_tree.h"
 #include "client/cli/core/broker_file.h"
 #include "client/cli/core/client_files.h"
+#include "client/cli/core/offline.h"
+#include "client/cli/core/ownership.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
 
@@ -119,6 +121,17 @@ void node_settings_list_dirs(const struct buf *text, struct buf *to)
     buf_printf(to, "%s%c", value, 0);
 }
 
+void node_settings_warn_of_environment(const struct cli *cli, const struct buf *text)
+{
+    char value[PATH_MAX];
+
+    if ((text_starts_with(node_settings_get(text, "penstock.tier.url", value), "s3://") &&
+         node_settings_get(text, "penstock.tier.access.key.id", value)[0] == '\0') ||
+        memmem(text->at, text->length, "${env:", 6) != NULL)
+        cli_error(cli, "warning: the node takes settings or credentials from its environment; give the other "
+                       "machines the same variables or instance role");
+}
+
 /* ---- files ---- */
 
 bool node_path_resolve(const struct cli *cli, const char *path, char ret[PATH_MAX])
@@ -143,6 +156,33 @@ const char *node_path_with(const char *path, const char *suffix, char to[PATH_MA
     if (snprintf(to, PATH_MAX, "%s%s", path, suffix) >= PATH_MAX)
         to[0] = '\0';
     return to;
+}
+
+bool node_data_find(const struct cli *cli, const char *file, const struct buf *text, const char *given,
+                    char ret[PATH_MAX], struct stat *ret_owner, struct meta_properties *ret_meta)
+{
+    char found[PATH_MAX] = NODE_ROOT_DATA_DIR;
+    struct buf dirs;
+    const char *reason;
+    bool has_dirs;
+
+    buf_init(&dirs, NODE_SETTINGS_BYTES_MAX);
+    node_settings_list_dirs(text, &dirs);
+    has_dirs = dirs.status == PST_OK && dirs.length > 1;
+    if (has_dirs)
+        offline_find_metadata((const char *)dirs.at, found);
+    buf_free(&dirs);
+    if (given == NULL && (found[0] != '/' || (!has_dirs && geteuid() != 0))) {
+        cli_error(cli, "%s has no absolute log.dirs; give the node's data directory as an argument", file);
+        return false;
+    }
+    if (!ownership_find(cli, given != NULL ? given : found, ret_owner) ||
+        !node_path_resolve(cli, given != NULL ? given : found, ret))
+        return false;
+    if (meta_properties_load(ret, ret_meta, &reason) == PST_OK)
+        return true;
+    cli_error(cli, "%s is not a broker's data directory, or this user cannot read it", ret);
+    return false;
 }
 
 static bool open_parent_dir(const struct cli *cli, const char *path, struct out_dir *ret)

@@ -3,9 +3,11 @@
 #ifndef PENSTOCK_BROKER_TOOLS_CLUSTER_NODE_SETTINGS_H
 #define PENSTOCK_BROKER_TOOLS_CLUSTER_NODE_SETTINGS_H
 
+#include "broker/core/log/files/meta_properties.h"
 #include "client/cli/core/out_dir.h"
 
 #define NODE_SETTINGS_BYTES_MAX (1u << 20)
+#define NODE_ROOT_DATA_DIR      "/var/lib/penstock"
 /* The suffix of the settings file that a machine had as a single node. */
 #define NODE_SINGLE_SUFFIX      ".single"
 
@@ -22,11 +24,18 @@ void node_settings_remove(struct buf *text, const char *keys);
 bool node_settings_set_pair(struct buf *text, const char *pair);
 /* Appends metadata.log.dir and log.dirs as one comma-separated list, and a NUL. */
 void node_settings_list_dirs(const struct buf *text, struct buf *to);
+/* Prints a warning if the settings need something that no file can bring to another machine. */
+void node_settings_warn_of_environment(const struct cli *cli, const struct buf *text);
 
 /* Makes `path` absolute, and resolves its links if it exists.  Returns false after printing an error. */
 bool node_path_resolve(const struct cli *cli, const char *path, char ret[PATH_MAX]);
 /* Joins the two in `to`, and returns that.  A path that is too long becomes "". */
 const char *node_path_with(const char *path, const char *suffix, char to[PATH_MAX]);
+
+/* Finds the data directory with the metadata of the node whose `file` has `text`.  `given` is the directory
+ * that the user has named, or NULL.  Returns false after printing an error. */
+bool node_data_find(const struct cli *cli, const char *file, const struct buf *text, const char *given,
+                    char ret[PATH_MAX], struct stat *ret_owner, struct meta_properties *ret_meta);
 
 /* Replaces the absolute `path` atomically and durably, and creates its directories.  Only the node's user,
  * the owner of `reader`, can read a new file.  If `reader` is NULL, only the caller can.  An existing file

@@ -159,10 +159,9 @@ static bool plan_promotion_steps(struct promotion *promotion)
     steps->controllers = request->controllers;
     steps->certs = request->certs;
     steps->settings_files = settings_files_load(log_dir_path(promotion->dir));
-    steps->has_transactions =
-        metadata_topic_find(promotion->image, STR_LITERAL("__transaction_state")) != NULL;
-    steps->has_share_state =
-        metadata_topic_find(promotion->image, STR_LITERAL("__share_group_state")) != NULL;
+    for (unsigned i = 0; i < PROMOTE_OWN_MINIMUM_COUNT; i++)
+        steps->has_topic[i] =
+            metadata_topic_find(promotion->image, str_of(promote_own_minimum_topics[i])) != NULL;
     for (unsigned i = 0; i < broker->endpoint_count; i++)
         steps->is_secured |= broker->endpoints[i].security_protocol != 0; /* Kafka's id of PLAINTEXT */
     if (!node_list_parse(promotion->cli, request->nodes != NULL ? request->nodes : "host1,host2,host3",

@@ -5,13 +5,11 @@
 #include "broker/tools/cluster/node_process.h"
 #include "broker/tools/cluster/node_settings.h"
 #include "broker/tools/cluster/promote.h"
-#include "broker/tools/cluster/promote_steps.h"
 #include "broker/tools/file_tree.h"
 #include "client/cli/access/certs.h"
 #include "client/cli/cluster/promote_finish.h"
 #include "client/cli/core/client_files.h"
 #include "client/cli/core/node_files.h"
-#include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
 
 #include "broker/core/metadata/metadata.h"
@@ -22,7 +20,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ROOT_DATA_DIR   "/var/lib/penstock"
 #define PENDING_SUFFIX  ".promoting"
 #define POLL_US         500000
 #define CONNECT_SECONDS 2
@@ -43,34 +40,6 @@ struct growth {
 
 /* ---- finding the node ---- */
 
-static bool find_growing_directory(struct growth *growth, const char *given)
-{
-    char found[PATH_MAX] = ROOT_DATA_DIR;
-    struct buf dirs;
-    const char *reason;
-    bool has_dirs;
-
-    buf_init(&dirs, NODE_SETTINGS_BYTES_MAX);
-    node_settings_list_dirs(&growth->original, &dirs);
-    has_dirs = dirs.status == PST_OK && dirs.length > 1;
-    if (has_dirs)
-        offline_find_metadata((const char *)dirs.at, found);
-    buf_free(&dirs);
-    if (given == NULL && (found[0] != '/' || (!has_dirs && geteuid() != 0))) {
-        cli_error(growth->cli, "%s has no absolute log.dirs; give the node's data directory as an argument",
-                  growth->file);
-        return false;
-    }
-    if (!ownership_find(growth->cli, given != NULL ? given : found, &growth->owner) ||
-        !node_path_resolve(growth->cli, given != NULL ? given : found, growth->directory))
-        return false;
-    if (meta_properties_load(growth->directory, &growth->plan.meta, &reason) == PST_OK)
-        return true;
-    cli_error(growth->cli, "%s is not a broker's data directory, or this user cannot read it",
-              growth->directory);
-    return false;
-}
-
 /* The other nodes get their directories from the settings, so these must have the first node's. */
 static bool name_growing_directory(struct growth *growth)
 {
@@ -84,7 +53,7 @@ static bool name_growing_directory(struct growth *growth)
         node_settings_set(&growth->plan.settings, "log.dirs",
                           node_settings_get(&growth->plan.settings, "metadata.log.dir", dir)[0] == '\0'
                               ? growth->directory
-                              : ROOT_DATA_DIR);
+                              : NODE_ROOT_DATA_DIR);
     buf_init(&dirs, NODE_SETTINGS_BYTES_MAX);
     node_settings_list_dirs(&growth->plan.settings, &dirs);
     rest = str_of(dirs.status == PST_OK ? (const char *)dirs.at : "");
@@ -108,7 +77,8 @@ static bool read_growing_node(struct growth *growth, const char *directory)
 
     if (!node_path_resolve(cli, growth->request->file, growth->file) ||
         !node_settings_read(cli, growth->file, &growth->original) ||
-        !find_growing_directory(growth, directory))
+        !node_data_find(cli, growth->file, &growth->original, directory, growth->directory, &growth->owner,
+                        &growth->plan.meta))
         return false;
     node_path_with(growth->file, PENDING_SUFFIX, growth->pending);
     growth->is_service = node_service_uses(growth->file);
@@ -154,35 +124,6 @@ static bool load_super_user(const struct growth *growth)
 
 /* ---- the files ---- */
 
-static const char *join_file_path(const struct growth *growth, unsigned index, char ret[PATH_MAX])
-{
-    char dir[PATH_MAX], name[32];
-
-    snprintf(name, sizeof name, "node%d.join", growth->plan.nodes.at[index].id);
-    return tree_path(tree_parent(growth->file, dir), name, ret);
-}
-
-/* The files that the settings name are read as the node's user, who could otherwise have root hand out any
- * file. */
-static bool write_join_file(const struct growth *growth, unsigned index, const struct buf *settings)
-{
-    struct ownership ownership = {0};
-    char path[PATH_MAX];
-    struct stat file;
-    struct buf text;
-    bool is_written;
-
-    buf_init(&text, JOIN_FILE_BYTES_MAX);
-    is_written = ownership_find(growth->cli, growth->file, &file) &&
-                 (file.st_uid == 0 || ownership_begin(growth->cli, growth->directory, &ownership)) &&
-                 join_file_format(growth->cli, growth->file, settings, &text);
-    ownership_end(&ownership);
-    (void)unlink(join_file_path(growth, index, path)); /* its mode may have been changed for a copy */
-    is_written = is_written && node_file_install(growth->cli, path, NULL, &text);
-    buf_free(&text);
-    return is_written;
-}
-
 /* penstock certs --nodes later adds and renews nodes from the copies in its directory. */
 static bool write_files_of_node(const struct growth *growth, unsigned index)
 {
@@ -197,7 +138,8 @@ static bool write_files_of_node(const struct growth *growth, unsigned index)
                      node_file_install(growth->cli, path, &growth->owner, &settings);
     }
     is_written = is_written && (index == 0 ? node_check_settings(growth->cli, growth->file, &settings)
-                                           : write_join_file(growth, index, &settings));
+                                           : join_file_save(growth->cli, growth->file, growth->directory,
+                                                            growth->plan.nodes.at[index].id, &settings));
     buf_free(&settings);
     return is_written;
 }
@@ -220,20 +162,10 @@ static bool write_cluster_files(const struct growth *growth)
 
 static void print_join_commands(const struct growth *growth, const char *intro)
 {
-    char path[PATH_MAX];
-
     if (!growth->cli->json && !growth->cli->quiet)
         puts(intro);
-    for (unsigned i = 1; i < growth->plan.nodes.count; i++) {
-        join_file_path(growth, i, path);
-        if (growth->cli->json) {
-            promote_report(growth->cli, "join_file", "%s", path);
-        } else if (!growth->cli->quiet) {
-            printf("  sudo cat");
-            promote_steps_print_word(path);
-            printf(" | ssh %s sudo penstock cluster join -\n", growth->plan.nodes.at[i].host);
-        }
-    }
+    for (unsigned i = 1; i < growth->plan.nodes.count; i++)
+        join_file_print_command(growth->cli, growth->file, &growth->plan.nodes.at[i]);
     fflush(stdout);
 }
 
@@ -428,11 +360,12 @@ static bool finish_growth(const struct growth *growth)
     is_done =
         servers.status == PST_OK && cli_set(growth->cli, "bootstrap.servers", (const char *)servers.at) &&
         (plan->certs[0] == '\0' ||
-         client_files_set_servers(growth->cli, plan->certs, (const char *)servers.at)) &&
+         client_files_set_servers(growth->cli, plan->certs, (const char *)servers.at,
+                                  node_settings_get(&plan->settings, "penstock.mirror.source", path))) &&
         promote_finish(growth->cli, &plan->nodes, plan->meta.cluster_id, growth->request->throttle_bytes);
     if (is_done) {
         for (unsigned i = 1; i < plan->nodes.count; i++)
-            (void)unlink(join_file_path(growth, i, path));
+            (void)unlink(join_file_path(growth->file, plan->nodes.at[i].id, path));
         (void)unlink(growth->pending);
         promote_report(growth->cli, "done", "the cluster is complete; give your clients bootstrap.servers=%s",
                        (const char *)servers.at);

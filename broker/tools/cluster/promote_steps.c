@@ -132,8 +132,7 @@ void promote_steps_print(const struct promote_steps *steps)
            "     penstock partitions rebalance --execute\n"
            "     penstock cluster defaults min.insync.replicas=2 --execute\n",
            steps->is_secured ? "add a super user's -F FILE to these commands, which " : "");
-    if (steps->has_transactions)
-        puts("     penstock configs set -t __transaction_state min.insync.replicas=2");
-    if (steps->has_share_state)
-        puts("     penstock configs set -t __share_group_state min.insync.replicas=2");
+    for (unsigned i = 0; i < PROMOTE_OWN_MINIMUM_COUNT; i++)
+        if (steps->has_topic[i])
+            printf("     penstock configs set -t %s min.insync.replicas=2\n", promote_own_minimum_topics[i]);
 }

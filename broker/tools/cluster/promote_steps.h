@@ -3,6 +3,7 @@
 #ifndef PENSTOCK_BROKER_TOOLS_CLUSTER_PROMOTE_STEPS_H
 #define PENSTOCK_BROKER_TOOLS_CLUSTER_PROMOTE_STEPS_H
 
+#include "client/cli/cluster/promote_finish.h"
 #include "client/cli/core/node_list.h"
 
 struct promote_steps {
@@ -13,8 +14,7 @@ struct promote_steps {
     char *settings_files; /* the paths that the node last ran with, one on each line; NULL if they are unknown
                            */
     bool is_secured;      /* a listener has TLS or SASL */
-    bool has_transactions; /* __transaction_state exists */
-    bool has_share_state;  /* __share_group_state exists */
+    bool has_topic[PROMOTE_OWN_MINIMUM_COUNT]; /* for each of promote_own_minimum_topics */
 };
 
 void promote_steps_print(const struct promote_steps *steps);

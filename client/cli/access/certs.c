@@ -50,6 +50,7 @@ static const char usage[] =
     "the controllers.  A node uses its port and the next two.  Copy its files and ca.pem to the same "
     "directory\n"
     "on its machine.  An existing broker.properties is the template, and a longer list adds nodes.\n"
+    "A node whose host has changed gets a new certificate, and the files get its new address.\n"
     "Among themselves the nodes use an internal CA, which signs nothing for clients.\n"
     "\n"
     "Later runs add certificates signed by the same CA.\n";
@@ -782,6 +783,27 @@ static bool read_known_hosts(struct certs *certs, FILE *file, const char *host)
     return has_host;
 }
 
+/* Closes the file, which may be NULL.  The caller frees the result, which may be NULL too. */
+static X509 *read_first_certificate(FILE *file)
+{
+    X509 *certificate = file == NULL ? NULL : PEM_read_X509(file, NULL, NULL, NULL);
+
+    if (file != NULL)
+        fclose(file);
+    return certificate;
+}
+
+static bool is_signed_by_own_ca(const struct certs *certs, FILE *file)
+{
+    X509 *certificate = read_first_certificate(file),
+         *ca = read_first_certificate(out_dir_read(&certs->dir, "ca", ".pem"));
+    bool is_signed = certificate != NULL && ca != NULL && X509_verify(certificate, X509_get0_pubkey(ca)) == 1;
+
+    X509_free(certificate);
+    X509_free(ca);
+    return is_signed;
+}
+
 /* Signs a node's certificate for `host` and for certs->known_hosts. */
 static bool make_node_identity(struct certs *certs, const char *name, const char *host)
 {
@@ -792,6 +814,27 @@ static bool make_node_identity(struct certs *certs, const char *name, const char
     buf_put_u8(hosts, 0);
     certs->hosts = hosts->status == PST_OK ? (const char *)hosts->at : host;
     return make_identity(certs, IDENTITY_BROKER, name);
+}
+
+/* The certificate comes last, because it tells a run after an interruption that the node has moved. */
+static bool move_listed_nodes(struct certs *certs, const struct node_list *nodes)
+{
+    char name[NODE_FILES_NAME_BYTES];
+    bool is_moved = true;
+
+    certs->dir.replace = true;
+    for (const struct listed_node *node = nodes->at; node < nodes->at + nodes->count && is_moved; node++) {
+        if (read_known_hosts(certs, out_dir_read(&certs->dir, node_files_name(node, name), ".pem"),
+                             node->host) ||
+            !is_signed_by_own_ca(certs, out_dir_read(&certs->dir, name, ".pem")))
+            continue;
+        buf_reset(&certs->known_hosts);
+        is_moved = offline_move_node(&certs->dir, nodes, node) &&
+                   (certs->replace || make_node_identity(certs, name, node->host));
+    }
+    certs->dir.replace = certs->replace;
+    buf_free(&certs->old.text);
+    return broker_file_read(&certs->dir, node_files_name(nodes->at, name), &certs->old) && is_moved;
 }
 
 /* Writes what each node lacks, and with --replace new certificates.  Returns false after printing an error.
@@ -836,7 +879,8 @@ static int run_cluster_certs(struct certs *certs)
         (certs->cluster_id[0] == '\0' || !cli_is_printable(str_of(certs->cluster_id))))
         return cli_usage(&certs->cli,
                          "--cluster-id: expected the id that penstock cluster promote has printed");
-    if (!read_node_template(certs, &nodes, &is_node) || !load_or_create_ca(certs))
+    if (!read_node_template(certs, &nodes, &is_node) || !load_or_create_ca(certs) ||
+        (is_node && !move_listed_nodes(certs, &nodes)))
         return CLI_FAILED;
     uuid_format(&id, new_id);
     files.cluster_id = is_node ? NULL : certs->cluster_id != NULL ? certs->cluster_id : new_id;
@@ -850,38 +894,40 @@ static int run_cluster_certs(struct certs *certs)
     return is_made ? CLI_OK : CLI_FAILED;
 }
 
-static bool is_signed_by_own_ca(const struct certs *certs, FILE *file)
+/* ---- for penstock cluster ---- */
+
+static bool has_fitting_identity(struct certs *certs, const char *name, const char *host)
 {
-    X509 *certificate = file == NULL ? NULL : PEM_read_X509(file, NULL, NULL, NULL);
-    bool is_signed = certificate != NULL && X509_verify(certificate, certs->ca.key) == 1;
+    X509 *certificate = read_first_certificate(out_dir_read(&certs->dir, name, ".pem"));
+    bool is_current =
+        certificate != NULL && ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL)) > 0;
 
     X509_free(certificate);
-    if (file != NULL)
-        fclose(file);
-    return is_signed;
+    return is_current && read_known_hosts(certs, out_dir_read(&certs->dir, name, ".pem"), host) &&
+           has_internal_key(certs, name) &&
+           is_signed_by_own_ca(certs, out_dir_read(&certs->dir, name, ".pem"));
+}
+
+/* `advice` is for an operator who has another CA.  Returns false after printing an error. */
+static bool load_ca_of_node(struct certs *certs, const char *current, const char *advice)
+{
+    if (out_dir_has(&certs->dir, "ca-key", ".pem") && is_signed_by_own_ca(certs, fopen(current, "re")))
+        return load_or_create_ca(certs);
+    cli_error(&certs->cli,
+              "%s has no ca-key.pem that has signed %s; put the key there, or name its directory with "
+              "--certs.  With another CA, %s",
+              certs->dir.path, current, advice);
+    return false;
 }
 
 static bool issue_promoted_nodes(struct certs *certs, const struct node_list *nodes, const char *current)
 {
-    bool is_made = out_dir_has(&certs->dir, "ca-key", ".pem");
+    bool is_made = load_ca_of_node(certs, current, "promote the node without -c");
 
-    if (is_made && !load_or_create_ca(certs))
-        return false;
-    if (!is_made || !is_signed_by_own_ca(certs, fopen(current, "re"))) {
-        cli_error(&certs->cli,
-                  "%s has no ca-key.pem that has signed %s; put the key there, or name its directory with "
-                  "--certs.  "
-                  "With another CA, promote the node without -c",
-                  certs->dir.path, current);
-        return false;
-    }
     for (unsigned i = 0; i < nodes->count && is_made; i++) {
         char name[NODE_FILES_NAME_BYTES];
 
-        node_files_name(&nodes->at[i], name);
-        if (read_known_hosts(certs, out_dir_read(&certs->dir, name, ".pem"), nodes->at[i].host) &&
-            has_internal_key(certs, name) &&
-            is_signed_by_own_ca(certs, out_dir_read(&certs->dir, name, ".pem")))
+        if (has_fitting_identity(certs, node_files_name(&nodes->at[i], name), nodes->at[i].host))
             continue;
         (void)read_known_hosts(certs, i == 0 ? fopen(current, "re") : NULL, "");
         is_made = make_node_identity(certs, name, nodes->at[i].host);
@@ -889,20 +935,59 @@ static bool issue_promoted_nodes(struct certs *certs, const struct node_list *no
     return is_made;
 }
 
+static bool issue_replacing_node(struct certs *certs, const struct listed_node *node, const char *current)
+{
+    char name[NODE_FILES_NAME_BYTES];
+
+    if (has_fitting_identity(certs, node_files_name(node, name), node->host) &&
+        is_signed_by_own_ca(certs, fopen(current, "re")))
+        return true;
+    buf_reset(&certs->known_hosts);
+    return load_ca_of_node(certs, current, "follow \"Replace a node by hand\" in cluster-operations.md") &&
+           make_node_identity(certs, name, node->host);
+}
+
+/* The caller calls close_certs whatever the result. */
+static bool open_certs_of_nodes(struct certs *certs, const struct cli *cli, const char *directory,
+                                const struct stat *reader)
+{
+    *certs = (struct certs){
+        .cli = *cli, .days = CERTIFICATE_DAYS, .dir.fd = -1, .node_text = "", .data_owner = *reader};
+    buf_init(&certs->known_hosts, PEM_BYTES_MAX);
+    return out_dir_open(&certs->dir, cli, directory, true);
+}
+
+static void close_certs(struct certs *certs)
+{
+    out_dir_close(&certs->dir);
+    identity_free(&certs->ca);
+    buf_free(&certs->known_hosts);
+}
+
 bool certs_issue_for_promotion(const struct cli *cli, const char *directory, const struct node_list *nodes,
                                const char *current, const struct stat *reader)
 {
-    struct certs certs = {
-        .cli = *cli, .days = CERTIFICATE_DAYS, .dir.fd = -1, .node_text = "", .data_owner = *reader};
-    bool is_made;
+    struct certs certs;
+    bool is_made =
+        open_certs_of_nodes(&certs, cli, directory, reader) && issue_promoted_nodes(&certs, nodes, current);
 
-    buf_init(&certs.known_hosts, PEM_BYTES_MAX);
-    is_made = out_dir_open(&certs.dir, cli, directory, true) && issue_promoted_nodes(&certs, nodes, current);
-    out_dir_close(&certs.dir);
-    identity_free(&certs.ca);
-    buf_free(&certs.known_hosts);
+    close_certs(&certs);
     return is_made;
 }
+
+bool certs_issue_for_replacement(const struct cli *cli, const char *directory, const struct node_list *nodes,
+                                 const struct listed_node *node, const char *current,
+                                 const struct stat *reader)
+{
+    struct certs certs;
+    bool is_made = open_certs_of_nodes(&certs, cli, directory, reader) &&
+                   issue_replacing_node(&certs, node, current) && offline_move_node(&certs.dir, nodes, node);
+
+    close_certs(&certs);
+    return is_made;
+}
+
+/* ---- the command ---- */
 
 static int run_certs(struct certs *certs)
 {
@@ -956,9 +1041,7 @@ int cli_certs(int argc, char **argv)
     if (code == CLI_OK)
         code = run_certs(&certs);
     buf_free(&certs.old.text);
-    out_dir_close(&certs.dir);
-    identity_free(&certs.ca);
-    buf_free(&certs.known_hosts);
+    close_certs(&certs);
     cli_end(&certs.cli);
     return code;
 }

@@ -1,4 +1,4 @@
-/* The part of penstock certs that penstock cluster promote uses.  Main thread. */
+/* The part of penstock certs that penstock cluster promote and replace use.  Main thread. */
 #ifndef PENSTOCK_CLIENT_CLI_ACCESS_CERTS_H
 #define PENSTOCK_CLIENT_CLI_ACCESS_CERTS_H
 
@@ -11,5 +11,10 @@
  * nodes' user.  Returns false after printing an error. */
 bool certs_issue_for_promotion(const struct cli *cli, const char *directory, const struct node_list *nodes,
                                const char *current, const struct stat *reader);
+/* Does the same for one `node`, and puts its address into the files of `nodes` and of the clients there.  The
+ * CA's key is needed only if the node has no fitting certificate. */
+bool certs_issue_for_replacement(const struct cli *cli, const char *directory, const struct node_list *nodes,
+                                 const struct listed_node *node, const char *current,
+                                 const struct stat *reader);
 
 #endif

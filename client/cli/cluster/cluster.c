@@ -26,6 +26,7 @@ static const char usage[] =
     "       penstock cluster upgrade\n"
     "       penstock cluster promote -c FILE --nodes HOST,... [OPTION]... [DIRECTORY]\n"
     "       penstock cluster promote [OPTION]... DIRECTORY\n"
+    "       penstock cluster replace -c FILE [OPTION]... ID@HOST[:PORT] [DIRECTORY]\n"
     "       penstock cluster join [-c FILE] [--set KEY=VALUE]... JOIN_FILE\n"
     "       penstock cluster recover-quorum [-n] [--alone] DIRECTORY...\n"
     "       penstock cluster node-label NODE LABEL FILE\n"
@@ -54,6 +55,9 @@ static const char usage[] =
     "Once they have joined, promote restarts this node and gives every partition three replicas.  After an\n"
     "interruption, run it again.  Without -c, it only prepares a stopped node's data, and prints the next "
     "steps.\n"
+    "\n"
+    "replace runs on a remaining node.  It writes a JOIN_FILE with this node's settings and a certificate\n"
+    "for the machine that takes the place of node ID, and puts the new address into FILE.\n"
     "\n"
     "recover-quorum rebuilds the quorum after most controllers have lost their logs, or after all nodes "
     "were\n"
@@ -179,6 +183,7 @@ struct cluster_command {
     const char *directory_id;
     const char *dismissed_digest;
     int64_t throttle_bytes;
+    bool address_only;
     bool alone;
     bool undo;
 };
@@ -206,14 +211,16 @@ static const struct cli_flag flags[] = {
      "chooses among observers with the same ID"},
     {0, "alone", NULL, CLI_SWITCH(struct cluster_command, alone), "recover-quorum",
      "do not wait for the other controllers, because their machines are gone"},
-    {'c', "config", "FILE", CLI_TEXT(struct cluster_command, promote.file), "promote,join",
+    {'c', "config", "FILE", CLI_TEXT(struct cluster_command, promote.file), "promote,replace,join",
      "the settings file that the node runs with (default for join: the same path as on the first node)"},
     {0, "set", "KEY=VALUE", CLI_CALL(take_join_setting), "join",
      "a setting in which this machine differs, such as broker.rack; may be repeated"},
     {0, "nodes", "HOST,...", CLI_TEXT(struct cluster_command, promote.nodes), "promote",
      "the cluster's machines, this one first; each is [ID@]HOST[:PORT]"},
-    {0, "certs", "DIRECTORY", CLI_TEXT(struct cluster_command, promote.certs), "promote",
+    {0, "certs", "DIRECTORY", CLI_TEXT(struct cluster_command, promote.certs), "promote,replace",
      "where penstock certs has written a secured node's files"},
+    {0, "address-only", NULL, CLI_SWITCH(struct cluster_command, address_only), "replace",
+     "record the new address on this node, and write no join file"},
     {0, "controllers", "LIST", CLI_TEXT(struct cluster_command, promote.controllers), "promote",
      "print the steps for external controllers at these addresses (HOST:PORT,...)"},
 };
@@ -232,6 +239,18 @@ static int promote(void *arg)
             &command->cli,
             "expected: promote -c FILE --nodes HOST,..., or promote DIRECTORY without --throttle");
     return promote_directory(&command->cli, directory, &command->promote);
+}
+
+static int run_replace(void *arg)
+{
+    const struct cluster_command *command = arg;
+    const struct replace_request request = {.node = command->cli.argv[1],
+                                            .file = command->promote.file,
+                                            .certs = command->promote.certs,
+                                            .directory = command->cli.argc > 2 ? command->cli.argv[2] : NULL,
+                                            .is_address_only = command->address_only};
+
+    return replace_node(&command->cli, &request);
 }
 
 static int run_join(void *arg)
@@ -316,6 +335,7 @@ static const struct cli_verb verbs[] = {{"ping", "", ping},
                                         {"defaults", "[KEY=VALUE]...", run_defaults},
                                         {"upgrade", "", run_upgrade},
                                         {"promote", "[DIRECTORY]", promote},
+                                        {"replace", "ID@HOST [DIRECTORY]", run_replace},
                                         {"join", "JOIN_FILE", run_join},
                                         {"recover-quorum", "DIRECTORY...", run_recover_quorum},
                                         {"node-label", "NODE LABEL FILE", node_label_save},

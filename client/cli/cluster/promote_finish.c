@@ -4,6 +4,7 @@
 #include "client/cli/cluster/moves.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/error_codes.h"
 
 #include <limits.h>
@@ -15,6 +16,9 @@
 #define CLUSTER_START "the cluster to start; the nodes' logs say what they wait for"
 #define POLL_US       500000
 #define ATTEMPTS      3 /* a node that has just started may still refuse a step */
+
+const char *const promote_own_minimum_topics[PROMOTE_OWN_MINIMUM_COUNT] = {
+    "__transaction_state", "__share_group_state", SCHEMAS_TOPIC};
 
 void promote_report(const struct cli *cli, const char *step, const char *format, ...)
 {
@@ -114,9 +118,11 @@ static bool copy_stored_settings(const struct cli *cli, const struct node_list *
 /* Sets the cluster's default, and the internal topics that have a value of their own. */
 static bool set_all_min_in_sync(const struct cli *cli, const char *value)
 {
-    return set_min_in_sync(cli, NULL, value, false) &&
-           set_min_in_sync(cli, "__transaction_state", value, false) &&
-           set_min_in_sync(cli, "__share_group_state", value, false);
+    bool is_set = set_min_in_sync(cli, NULL, value, false);
+
+    for (unsigned i = 0; i < PROMOTE_OWN_MINIMUM_COUNT && is_set; i++)
+        is_set = set_min_in_sync(cli, promote_own_minimum_topics[i], value, false);
+    return is_set;
 }
 
 /* ---- waiting for the nodes ---- */

@@ -17,4 +17,8 @@ bool promote_check_login(struct cli *cli, const char *cluster_id);
 bool promote_finish(struct cli *cli, const struct node_list *nodes, const char *cluster_id,
                     int64_t throttle_bytes);
 
+/* The topics that a broker creates with a min.insync.replicas of their own, which is 1 on a single node. */
+#define PROMOTE_OWN_MINIMUM_COUNT 3u
+extern const char *const promote_own_minimum_topics[PROMOTE_OWN_MINIMUM_COUNT];
+
 #endif

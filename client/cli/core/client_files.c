@@ -118,8 +118,34 @@ bool client_files_write(const struct out_dir *dir, const struct client_files *fi
     return done;
 }
 
+struct servers_change {
+    const char *servers; /* the whole new list; NULL: `to` takes the place of `from` */
+    const struct listed_node *from, *to;
+    struct stat except; /* a file that stays as it is */
+};
+
+/* Appends the text with the one address replaced, up to the returned position.  Returns NULL if the address
+ * is not before `end`. */
+static const char *put_moved_server(const struct servers_change *change, const char *text, const char *end,
+                                    struct buf *to)
+{
+    for (const char *at = text; at < end; at++) {
+        struct str item = str_of_bytes(at, strcspn(at, "=, \"\r\n"));
+        struct listed_node server = {0};
+
+        at += item.length;
+        if (node_list_parse_item(item, &server) && node_list_is_same_address(&server, change->from)) {
+            buf_append(to, text, (size_t)(item.at - text));
+            node_list_put_address(change->to, 0, to);
+            return at;
+        }
+    }
+    return NULL;
+}
+
 /* The files of client_files_write begin with the servers.  Other files stay as they are. */
-static bool set_servers_of_file(const struct out_dir *dir, const char *name, const char *servers)
+static bool set_servers_of_file(const struct out_dir *dir, const char *name,
+                                const struct servers_change *change)
 {
     FILE *file = out_dir_read(dir, name, "");
     char old[SETTINGS_BYTES_MAX];
@@ -133,14 +159,18 @@ static bool set_servers_of_file(const struct out_dir *dir, const char *name, con
         fclose(file);
     old[length] = '\0';
     buf_init(&text, 2 * SETTINGS_BYTES_MAX);
-    if (text_starts_with(old, "bootstrap.servers=")) {
+    if (text_starts_with(old, "bootstrap.servers="))
         rest = strchr(old, '\n');
-        buf_printf(&text, "bootstrap.servers=%s", servers);
-    } else if (text_starts_with(old, "{\"bootstrap_servers\":[") && (rest = strstr(old, "\"]")) != NULL) {
+    else if (text_starts_with(old, "{\"bootstrap_servers\":[") && (rest = strstr(old, "\"]")) != NULL)
         rest += strlen("\"]");
-        begin_json_with_servers(servers, &text);
-    }
-    if (is_whole && rest != NULL) {
+    if (change->servers == NULL)
+        rest = rest != NULL ? put_moved_server(change, old, rest, &text) : NULL;
+    else if (old[0] == '{')
+        begin_json_with_servers(change->servers, &text);
+    else
+        buf_printf(&text, "bootstrap.servers=%s", change->servers);
+    if (is_whole && rest != NULL &&
+        (info.st_ino != change->except.st_ino || info.st_dev != change->except.st_dev)) {
         buf_append_text(&text, rest);
         done = out_dir_write(dir, name, "", info.st_mode & 0666, NULL, &text);
     }
@@ -149,7 +179,8 @@ static bool set_servers_of_file(const struct out_dir *dir, const char *name, con
     return done;
 }
 
-bool client_files_set_servers(const struct cli *cli, const char *directory, const char *servers)
+static bool change_servers_in_dir(const struct cli *cli, const char *directory,
+                                  const struct servers_change *change)
 {
     struct dirent **entries = NULL;
     struct out_dir dir;
@@ -161,10 +192,25 @@ bool client_files_set_servers(const struct cli *cli, const char *directory, cons
 
         if (text_ends_with(name, ".properties") || text_ends_with(name, ".kcat") ||
             text_ends_with(name, ".json"))
-            done &= set_servers_of_file(&dir, name, servers);
+            done &= set_servers_of_file(&dir, name, change);
         free(entries[i]);
     }
     free(entries);
     out_dir_close(&dir);
     return done;
+}
+
+bool client_files_set_servers(const struct cli *cli, const char *directory, const char *servers,
+                              const char *except)
+{
+    struct servers_change change = {.servers = servers};
+
+    (void)stat(except, &change.except);
+    return change_servers_in_dir(cli, directory, &change);
+}
+
+bool client_files_move_server(const struct cli *cli, const char *directory, const struct listed_node *from,
+                              const struct listed_node *to)
+{
+    return change_servers_in_dir(cli, directory, &(struct servers_change){.from = from, .to = to});
 }

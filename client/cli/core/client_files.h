@@ -6,6 +6,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_CORE_CLIENT_FILES_H
 #define PENSTOCK_CLIENT_CLI_CORE_CLIENT_FILES_H
 
+#include "client/cli/core/node_list.h"
 #include "client/cli/core/out_dir.h"
 
 struct client_files {
@@ -22,9 +23,13 @@ struct client_files {
  * printing an error. */
 bool client_files_write(const struct out_dir *dir, const struct client_files *files);
 
-/* Replaces the servers in the files of all users in a directory.  `servers` is HOST:PORT,...  Returns false
- * after printing an error. */
-bool client_files_set_servers(const struct cli *cli, const char *directory, const char *servers);
+/* Replaces the servers in the files of all users in a directory.  `servers` is HOST:PORT,...  The file at the
+ * path `except` belongs to another cluster.  Returns false after printing an error. */
+bool client_files_set_servers(const struct cli *cli, const char *directory, const char *servers,
+                              const char *except);
+/* Replaces one server in those files that list it.  Returns false after printing an error. */
+bool client_files_move_server(const struct cli *cli, const char *directory, const struct listed_node *from,
+                              const struct listed_node *to);
 
 /* Appends KEY=VALUE, escaped for Java. */
 void client_files_put_property(struct buf *to, const char *key, const char *value);

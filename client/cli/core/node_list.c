@@ -16,8 +16,7 @@ static bool is_node_host(const char *host)
             host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_")] == '\0');
 }
 
-/* *node has the defaults. */
-static bool parse_listed_node(struct str item, struct listed_node *node)
+bool node_list_parse_item(struct str item, struct listed_node *node)
 {
     const char *at_sign = memchr(item.at, '@', item.length), *rest;
     size_t skipped = at_sign == NULL ? 0 : (size_t)(at_sign - item.at) + 1;
@@ -34,7 +33,8 @@ static bool parse_listed_node(struct str item, struct listed_node *node)
     if (is_valid) {
         node->id = (int32_t)id;
         snprintf(node->host, sizeof node->host, "%.*s", STR_FORMAT(address.host));
-        if (strchr(address.host.at + address.host.length, ':') != NULL)
+        node->has_port = strchr(address.host.at + address.host.length, ':') != NULL;
+        if (node->has_port)
             node->port = address.port;
     }
     free(text);
@@ -51,7 +51,7 @@ bool node_list_parse(const struct cli *cli, const char *text, int32_t first_id, 
 
         *node =
             (struct listed_node){.id = ret->count == 0 ? first_id : node[-1].id + 1, .port = default_port};
-        if (!parse_listed_node(item, node)) {
+        if (!node_list_parse_item(item, node)) {
             cli_error(cli, "--nodes: '%.*s' is not [ID@]HOST[:PORT]", STR_FORMAT(item));
             return false;
         }
@@ -71,6 +71,11 @@ bool node_list_parse(const struct cli *cli, const char *text, int32_t first_id, 
     cli_error(cli, "--nodes: expected %u to %u nodes, separated by commas", NODE_LIST_CONTROLLERS,
               NODE_LIST_MAX);
     return false;
+}
+
+bool node_list_is_same_address(const struct listed_node *a, const struct listed_node *b)
+{
+    return strcmp(a->host, b->host) == 0 && a->port == b->port;
 }
 
 void node_list_put_address(const struct listed_node *node, int offset, struct buf *to)

@@ -21,6 +21,7 @@ struct listed_node {
     int32_t id;
     char host[256]; /* IPv6 without brackets */
     int port;
+    bool has_port; /* the text has named the port */
 };
 
 struct node_list {
@@ -32,6 +33,9 @@ struct node_list {
  * printing an error. */
 bool node_list_parse(const struct cli *cli, const char *text, int32_t first_id, int default_port,
                      struct node_list *ret);
+/* Parses one [ID@]HOST[:PORT].  *node has the defaults; with an id of -1, the text must have one. */
+bool node_list_parse_item(struct str item, struct listed_node *node);
+bool node_list_is_same_address(const struct listed_node *a, const struct listed_node *b);
 /* Appends the HOST:PORT of the port `offset` above the node's own. */
 void node_list_put_address(const struct listed_node *node, int offset, struct buf *to);
 /* Appends the lines in which the nodes' files differ.  `protocol` is the clients' security protocol.  Unless

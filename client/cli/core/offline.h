@@ -4,7 +4,8 @@
 #ifndef PENSTOCK_CLIENT_CLI_CORE_OFFLINE_H
 #define PENSTOCK_CLIENT_CLI_CORE_OFFLINE_H
 
-#include "client/cli/core/cli.h"
+#include "client/cli/core/node_list.h"
+#include "client/cli/core/out_dir.h"
 
 #include <limits.h>
 
@@ -49,6 +50,22 @@ int promote_directory(const struct cli *cli, const char *directory, const struct
  * exit status. */
 int promote_node(struct cli *cli, const char *directory, const struct promote_request *request);
 
+struct replace_request {
+    const char *node;                     /* ID@HOST[:PORT] */
+    const char *file, *certs, *directory; /* as for promote_node; they may be NULL */
+    bool is_address_only;
+};
+
+/* Writes the join file of a machine that replaces another node, and its address into request->file.  Returns
+ * the exit status. */
+int replace_node(const struct cli *cli, const struct replace_request *request);
+
+/* If the settings of `node` in the directory of penstock certs have another address, corrects that there, in
+ * the files of `nodes`, and in the clients' files.  dir->replace must be set.  Returns false after printing
+ * an error. */
+bool offline_move_node(const struct out_dir *dir, const struct node_list *nodes,
+                       const struct listed_node *node);
+
 #define JOIN_PAIRS_MAX 64u
 
 struct join_request {
@@ -57,7 +74,8 @@ struct join_request {
     unsigned pair_count;
 };
 
-/* Installs a file of promote_node on this machine.  `source` is its path, or "-".  Returns the exit status.
+/* Installs a file of promote_node or replace_node on this machine.  `source` is its path, or "-".  Returns
+ * the exit status.
  */
 int join_cluster(const struct cli *cli, const char *source, const struct join_request *request);
 

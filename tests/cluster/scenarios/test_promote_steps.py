@@ -3,6 +3,7 @@
 
 So do the steps that promote prints without -c, which also join a node to external controllers.
 A new cluster from the files of penstock certs --nodes works too, and takes a fourth node. An old one moves to the internal CA while it runs.
+penstock cluster replace and join put new machines in the place of two secured nodes, one after the other.
 Arguments choose among the cases."""
 import itertools
 import json
@@ -17,6 +18,7 @@ import subprocess
 import sys
 import threading
 import time
+from pathlib import Path
 
 from tests import ROOT
 from tests.cluster import combined
@@ -34,7 +36,8 @@ SECONDS = 300
 PROGRAM = os.path.join(BUILD, "penstock")
 LINES = ["record %d" % number for number in range(100)]
 SMALL = ["penstock.http.listener=", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
-         "share.coordinator.state.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0"]
+         "share.coordinator.state.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0",
+         "log.cleaner.dedupe.buffer.size=1048576", "group.share.max.share.sessions=50"]  # Kafka's controller refuses the last two
 
 
 class FileNode(combined.CombinedNode):
@@ -113,6 +116,7 @@ def fill(site: Site) -> None:
     site.ask("topics", "create", "orders", "-p", "3")
     site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="\n".join(LINES))
     site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e")
+    site.ask("topics", "create", "_schemas", "-c", "cleanup.policy=compact", "-c", "min.insync.replicas=1")  # as the registry does
     if site.has_queue:
         site.ask("configs", "set", "-G", "workers", "share.auto.offset.reset=earliest")
         site.ask("produce", "-t", "jobs", text="done")
@@ -134,7 +138,7 @@ def finish_and_lose_the_first_node(site: Site, steps: str) -> None:
     lose_the_first_node(site)
 
 
-def lose_the_first_node(site: Site) -> None:
+def lose_the_first_node(site: Site, first: Broker | None = None, second_host: str = "127.0.0.1") -> None:
     def is_replicated() -> bool:
         topics = site.objects("topics", "describe")
         assert {"orders", "__consumer_offsets", "__transaction_state"} <= {topic["topic"] for topic in topics}
@@ -143,8 +147,8 @@ def lose_the_first_node(site: Site) -> None:
     assert "only one replica" not in eventually(lambda: site.ask("cluster", "status"), SECONDS)
     site.ask("topics", "create", "new")
     eventually(lambda: len(site.objects("topics", "describe", "new")[0]["partitions"][0]["isr"]) == 3, 60, "three replicas of a new topic")
-    site.nodes[-3].kill()
-    site.login += ["-b", "127.0.0.1:%d" % site.ports[1]]
+    (first or site.nodes[-3]).kill()
+    site.login += ["-b", "%s:%d" % (second_host, site.ports[1])]
     eventually(lambda: len(site.objects("cluster", "describe")) == 2, SECONDS, "the failover")
     site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="later")
     eventually(lambda: sorted(site.ask("consume", "orders", "-o", "beginning", "-e").splitlines()) == sorted([*LINES, "later"]), SECONDS)
@@ -248,6 +252,39 @@ def an_interrupted_command_grows_a_secured_node() -> None:
         assert open_ports(site, site.path("bob.pem")) == [True, False, False]
         assert_settings_survived(site)
         lose_the_first_node(site)
+
+
+def two_secured_nodes_are_replaced_in_turn() -> None:
+    """The first new machine writes the join file of the second. In the end, only those two are left."""
+    with Site("replaced") as site:
+        offline("certs", site.folder, "--user", "admin", "--host", "127.0.0.1", "--port", str(site.ports[0]), "--data", os.path.join(TMP, "replaced1"))
+        site.login = ["-F", site.path("admin.properties")]
+        with open(site.path("broker.properties")) as secured:
+            first, second, third = prepare_machines(site, secured.read().replace("://:", "://127.0.0.1:"))
+        promotion = first.promote(site.hosts())
+        promotion.wait_for("waiting for node 2")
+        for node_id, machine in (2, second), (3, third):
+            machine.join(first.join_file(node_id)).finish()
+        promotion.finish()
+
+        def replace(node_id: int, old: Machine, writer: Machine) -> Machine:
+            old.kill()
+            new, site.ports[node_id - 1] = Machine("replacement%d" % node_id), free_port_range()
+            site.nodes.append(new.start())
+            address = "%d@localhost:%d" % (node_id, site.ports[node_id - 1])
+            writer.replace(address).finish()
+            new.join(writer.join_file(node_id)).finish()
+            first.replace(address, "--address-only").finish()
+
+            def has_caught_up() -> bool:
+                identity = re.search("directory.id=(.*)", Path(new.dir, "controller/meta.properties").read_text())[1]
+                return bool(re.search("(voter|leader) +" + identity, site.ask("cluster", "quorum")) and
+                            address.split("@")[1] in site.ask("cluster", "describe") and site.ask("cluster", "status"))
+            eventually(has_caught_up, SECONDS)
+            return new
+        replace(2, second, replace(3, third, second))
+        assert_settings_survived(site)
+        lose_the_first_node(site, first, "localhost")
 
 
 def start_external_controllers(site: Site, steps: str, release: str, ports: list[int]) -> None:
@@ -387,6 +424,6 @@ def a_new_secured_cluster_admits_only_its_own() -> None:
 TESTS = (one_command_on_each_machine_grows_a_plain_node, an_interrupted_command_grows_a_secured_node,
          a_plain_node_becomes_a_cluster, a_secured_node_becomes_a_cluster, a_node_joins_external_controllers_of_kafka_4_0,
          a_node_joins_external_controllers_of_kafka_4_3, a_node_joins_external_controllers_of_kafka_4_4, a_new_secured_cluster_admits_only_its_own,
-         an_old_cluster_moves_to_the_internal_ca)
+         an_old_cluster_moves_to_the_internal_ca, two_secured_nodes_are_replaced_in_turn)
 if __name__ == "__main__":
     run(*(test for test in TESTS if all(word in test.__name__ for word in sys.argv[1:])))

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""penstock cluster promote -c and join, up to the start of the cluster: the files, the refusals, and interrupted runs.
+"""penstock cluster promote -c, replace and join, up to the start of the cluster: the files, the refusals, and interrupted runs.
 
 A script stands in for Java. tests/cluster/scenarios/test_promote_steps.py has the real controllers and the remaining steps."""
 import contextlib
@@ -253,6 +253,93 @@ def join_keeps_what_the_machine_has() -> None:
     assert second.is_alive() and second.file.read_text() == before
 
 
+def a_standby_takes_its_source_along() -> None:
+    site = Site("standby", True)
+    first, source = site.first, site.tls / "source.properties"
+    first.start().stop()
+    penstock("certs", first.etc / "theirs", "--host", "localhost")
+    shutil.copy(first.etc / "theirs/ca.pem", site.tls / "their-ca.pem")
+    text = "bootstrap.servers=127.0.0.1:%d\nsecurity.protocol=SSL\nssl.ca.location=%s/their-ca.pem\n" % (free_port_range(), site.tls)
+    source.write_text(text)
+    first.add_settings("penstock.mirror.source=%s" % source)
+    site.let_others_wait()
+    site.promote().kill_at(STARTED)
+    elsewhere = first.etc.rename(TOP / "the first standby")
+    site.second.join(elsewhere / "node2.join").finish()
+    assert set(files_in(first.etc)) == {source, *(site.tls / name for name in ("ca.pem", "node2.pem", "their-ca.pem"))}
+    assert source.read_text() == text == (elsewhere / "my tls/source.properties").read_text()
+
+
+def remaining_node(name: str, *settings: str) -> Machine:
+    """Node 1 of a cluster. It does not run, and no command looks for the hosts in its settings."""
+    machine = Unstarted(name)
+    machine.start().stop()
+    machine.add_settings(*settings, *OWN, "log.dirs=" + machine.dir)
+    return machine
+
+
+def a_replacement_gets_the_current_settings() -> None:
+    first = remaining_node("remaining", "process.roles=broker,controller", "node.id=1", "broker.rack=a", "default.replication.factor=2",
+                           "controller.quorum.voters=1@a.invalid:9094,2@b.invalid:9094,3@c.invalid:9094",
+                           "listeners=PLAINTEXT://:9092,CONTROLLER://:9094", "advertised.listeners=PLAINTEXT://a.invalid:9092")
+    before, new, broker = files_in(first.etc), Unstarted("new"), Unstarted("broker")
+    assert "with a controller" in first.replace("3@d.invalid", "--dry-run").finish()
+    assert "a node that stays" in first.replace("1@d.invalid").finish(1) and "node 2 has that address" in first.replace("3@b.invalid").finish(1)
+    assert "ID@HOST" in first.replace("d.invalid").finish(2) and files_in(first.etc) == before
+
+    first.replace("2@[::1]:7000", "--address-only").finish()
+    steps = first.replace("3@d.invalid").finish()
+    assert "broker.rack" in steps and "ssh ::1 sudo penstock cluster replace --address-only" in steps and not first.join_file(2).exists()
+    new.join(first.join_file(3)).finish()
+    one, three = settings_of(first.file), settings_of(new.file)
+    assert one["controller.quorum.voters"] == "1@a.invalid:9094,2@[::1]:7002,3@d.invalid:9094" and one.pop("broker.rack")
+    assert three == one | {"node.id": "3", "advertised.listeners": "PLAINTEXT://d.invalid:9092", "log.dirs": new.dir,
+                           "penstock.cluster.id": settings_of(Path(first.dir, "meta.properties"))["cluster.id"]}
+
+    first.replace("4@e.invalid").finish()
+    broker.join(first.join_file(4)).finish()
+    assert settings_of(broker.file) == three | {"node.id": "4", "process.roles": "broker", "listeners": "PLAINTEXT://:9092", "log.dirs": broker.dir,
+                                                "advertised.listeners": "PLAINTEXT://e.invalid:9092"}
+    first.add_settings("ssl.keystore.location=/own.p12")
+    assert "by hand" in first.replace("2@f.invalid").finish(1) and not first.join_file(2).exists()
+
+
+def a_replacement_gets_its_own_certificate() -> None:
+    tls, safe = TOP / "cluster tls", TOP / "safe"
+    penstock("certs", tls, "--user", "admin", "--nodes", "a.invalid,b.invalid,c.invalid")
+    first, new = remaining_node("signing", (tls / "node1.properties").read_text()), Unstarted("signed")
+    shutil.copytree(tls, safe)
+    (tls / "ca-key.pem").unlink()
+    assert "no ca-key.pem" in first.replace("3@d.invalid").finish(1) and "d.invalid" not in first.file.read_text()
+    first.replace("3@d.invalid", "--certs", str(safe)).finish()
+    pem = (tls / "node3.pem").read_bytes()
+    first.replace("3@d.invalid").finish()
+    assert is_private(first.join_file(3)) and not any(b"c.invalid" in content for content in (files_in(tls) | files_in(safe)).values())
+    shutil.rmtree(tls)
+    for _ in range(2):
+        new.join(first.join_file(3)).finish()
+    assert files_in(tls) == {tls / "ca.pem": (safe / "ca.pem").read_bytes(), tls / "node3.pem": pem} and host_names(tls / "node3.pem") == {"d.invalid"}
+    assert "penstock.scram.initial.users" not in settings_of(new.file)
+
+
+def certs_follows_a_changed_host() -> None:
+    tls, ports = TOP / "moved tls", tuple(free_port_range() for _ in range(3))
+    old, new = ("127.0.0.1:%d,127.0.0.1:%d,HOST:%d".replace("HOST", host) % ports for host in ("c.invalid", "127.0.0.1"))
+    penstock("certs", tls, "--user", "admin", "--nodes", old)
+    before = files_in(tls)
+    penstock("certs", tls, "--nodes", new)
+    after = files_in(tls)
+    assert host_names(tls / "node3.pem") == {"127.0.0.1"} and [path.name for path in tls.glob("*.pem") if before[path] != after[path]] == ["node3.pem"]
+    for path in set(after) - {tls / "node3.pem"}:
+        assert sorted(after[path].splitlines()) == sorted(before[path].replace(b"c.invalid", b"127.0.0.1").splitlines()), path
+
+    (tls / "node3.pem").write_bytes(before[tls / "node3.pem"])
+    node = Machine("outdated")
+    node.add_settings((tls / "node3.properties").read_text().replace("://:", "://127.0.0.1:"), *OWN, "log.dirs=" + node.dir)
+    node.launch().wait_for_event("the other nodes would refuse this node's certificate")
+    node.kill()
+
+
 def the_packaged_service_can_read_its_files() -> None:
     """The data directories are mount points of the service's user, and the settings are in a folder of its group."""
     try:
@@ -295,4 +382,5 @@ write_executable(TOP / "home/runtime/bin/java", "#!/bin/sh\nexit 1\n")
 (TOP / "home/libs/kafka_2.13-4.4.0.jar").touch()
 run(every_setting_reaches_every_node, secrets_travel_only_in_the_join_file, an_interrupted_run_goes_on, a_node_without_a_service_is_restarted_by_hand,
     the_printed_steps_keep_every_setting, a_topic_that_would_refuse_writes_is_named_first,
+    a_standby_takes_its_source_along, a_replacement_gets_the_current_settings, a_replacement_gets_its_own_certificate, certs_follows_a_changed_host,
     addresses_follow_the_machine, a_refusal_leaves_the_node_running, join_keeps_what_the_machine_has, the_packaged_service_can_read_its_files)
