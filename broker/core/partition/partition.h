@@ -71,6 +71,9 @@ struct partition {
     int32_t verdict_epoch;             /* to which `verdict` applies; control thread only */
     struct remote_log *_Atomic remote; /* its objects in the store; NULL without a store */
     const struct remote_source *remote_source; /* reads `remote`, and is set with it */
+    /* While the relay holds a batch of this partition's records for another topic, this is above 0, and the
+     * batch has no offset below this value minus 1. */
+    _Atomic int64_t outgoing_from;
 
     /* private */
     _Atomic int32_t leader; /* this and the next five are read without a lock, written under `lock` */

@@ -60,7 +60,8 @@ static void end_backlog_item(struct share_wait *wait)
     close_backlog_item(backlog->call);
 }
 
-/* Members keep the records that they hold. Returns true if it waits for a write. */
+/* Members keep the records that they hold. The records in and behind an open transaction go too. Returns true
+ * if it waits for a write. */
 static bool purge_waiting_records(struct share_backlog *backlog, struct share_partition *share)
 {
     struct log_offsets offsets;
@@ -69,9 +70,7 @@ static bool purge_waiting_records(struct share_backlog *backlog, struct share_pa
         backlog->error = KAFKA_OFFSET_NOT_AVAILABLE;
         return false;
     }
-    backlog->purged = in_flight_skip(
-        &share->flight, share->flight.start,
-        (share->group->config.read_committed ? offsets.last_stable : offsets.high_watermark) - 1);
+    backlog->purged = in_flight_skip(&share->flight, share->flight.start, offsets.high_watermark - 1);
     share_partition_wake(share);
     backlog->wait.wake = end_backlog_item;
     list_init(&backlog->wait.link);

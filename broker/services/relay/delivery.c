@@ -87,10 +87,26 @@ static struct relay_origin origin_of_delivery(const struct delivery *delivery)
                                  delivery->task.own.partition->index};
 }
 
+/* A purge raises the log start and then waits for outgoing_from. This function does the two in the other
+ * order, so either the purge waits for the batch, or the batch lacks the purged records. */
+static void hold_outgoing_batch(struct delivery *delivery)
+{
+    struct relay_task *task = &delivery->task;
+    struct log_offsets offsets;
+
+    if (task->holds_outgoing)
+        return;
+    task->holds_outgoing = true;
+    (void)atomic_exchange(&task->own.partition->outgoing_from, task->log.offsets.start + 1);
+    if (!partition_offsets(task->own.partition, &offsets) || task->due_reader.offset < offsets.start)
+        batch_reader_close(&task->due_reader);
+}
+
 static void close_delivery(struct relay_task *task)
 {
     struct delivery *delivery = delivery_of(task);
 
+    relay_task_release_outgoing(task);
     timetable_free(&delivery->table);
     gathering_free(delivery->gathering);
     batch_reader_free(&task->reader);
@@ -683,6 +699,7 @@ static int64_t advance_delivery(struct delivery *delivery)
     case DELIVERY_CHOSEN:
         return announce_batch(delivery);
     case DELIVERY_ANNOUNCED:
+        hold_outgoing_batch(delivery);
         return send_announced_batch(delivery);
     case DELIVERY_SENDING:
         return judge_sent_batch(delivery);
@@ -715,6 +732,8 @@ static int64_t step_delivery(struct relay_task *task)
     if (status == PST_AGAIN)
         return scan_wait_ms;
     wait_ms = advance_delivery(delivery);
+    if (delivery->state != DELIVERY_SENDING && delivery->gathering == NULL)
+        relay_task_release_outgoing(task);
     if (delivery->state == DELIVERY_CLOSED)
         return wait_ms;
     if (delivery->cleared_ms >= 0)

@@ -2,6 +2,8 @@
 
 #include "protocol/error_codes.h"
 
+#include <string.h>
+
 const char relay_cycle_problem[] =
     "the topics form a cycle; remove one penstock.deliver.to or penstock.copy.of";
 const char relay_setting_problem[] =
@@ -46,6 +48,13 @@ const char *relay_target_problem(enum kafka_error error)
     default:
         return "the target's leader is not available";
     }
+}
+
+bool relay_problem_is_refusal(const char *problem)
+{
+    return problem != NULL && (strcmp(problem, relay_target_problem(KAFKA_MESSAGE_TOO_LARGE)) == 0 ||
+                               strcmp(problem, relay_target_problem(KAFKA_INVALID_RECORD)) == 0 ||
+                               strcmp(problem, relay_target_problem(KAFKA_INVALID_TIMESTAMP)) == 0);
 }
 
 const char *relay_source_problem(enum kafka_error error)

@@ -21,4 +21,7 @@ const char *relay_source_problem(enum kafka_error error);
 const char *relay_progress_problem(enum kafka_error error);
 const char *relay_read_problem(enum pst_status status);
 
+/* Returns whether the target refuses a record until a user acts. Accepts NULL. */
+bool relay_problem_is_refusal(const char *problem);
+
 #endif

@@ -56,8 +56,17 @@ static void wake_relay_task(struct partition_waiter *waiter)
         mailbox_post(task->context->mailbox, &task->woken);
 }
 
+void relay_task_release_outgoing(struct relay_task *task)
+{
+    if (task->holds_outgoing)
+        atomic_store(&task->own.partition->outgoing_from, 0);
+    task->holds_outgoing = false;
+}
+
 void relay_watch_set(struct relay_watch *watch, struct partition *partition)
 {
+    if (watch->partition != NULL && watch == &watch->task->own)
+        relay_task_release_outgoing(watch->task);
     if (watch->partition != NULL) {
         partition_wait_end(watch->partition, &watch->waiter);
         partition_unref(watch->partition);

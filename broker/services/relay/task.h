@@ -79,7 +79,8 @@ struct relay_task {
     int32_t leader_epoch;
     enum kafka_error error; /* the result of the last operation */
     bool has_ended;
-    bool awaits_plan; /* it has seen settings that are newer than its route, so the next plan hurries it */
+    bool holds_outgoing; /* it has set outgoing_from in its own partition */
+    bool awaits_plan;    /* it has seen settings that are newer than its route, so the next plan hurries it */
     struct work_account *account; /* a reference */
     /* After a step, these are suspended if the task goes on at once or after an operation, and freed
      * otherwise. */
@@ -132,6 +133,8 @@ int64_t relay_tasks_run(struct relay_context *context);
 
 /* Watches another partition instead, or none. Takes over the reference. */
 void relay_watch_set(struct relay_watch *watch, struct partition *partition);
+/* Clears outgoing_from if this task has set it. */
+void relay_task_release_outgoing(struct relay_task *task);
 /* Begins an operation, which any thread ends with relay_task_complete. */
 void relay_task_begin(struct relay_task *task);
 void relay_task_complete(struct relay_task *task, enum kafka_error error);

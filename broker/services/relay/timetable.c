@@ -178,8 +178,8 @@ static bool changes_other_record(const struct record_schedule *schedule)
     return schedule->action != SCHEDULE_DELIVER || !str_is_null(schedule->id);
 }
 
-/* A moved record takes the place of its original. Returns PST_NOT_FOUND if that has changed or left since the
- * relay read it. */
+/* A moved record takes the place of its original. Returns PST_NOT_FOUND if that has changed, left or been
+ * deleted since the relay read it. */
 static enum pst_status replace_original(struct timetable *table, const struct batch_reader *reader,
                                         const struct due_entry *moved)
 {
@@ -189,7 +189,8 @@ static enum pst_status replace_original(struct timetable *table, const struct ba
 
     if (status != PST_OK)
         return status == PST_NOT_FOUND && is_confirmed ? PST_OK : status;
-    if (!is_confirmed && (row.due_ms != moved->due_ms || row.has_default_delay != moved->has_default_delay))
+    if (!is_confirmed && (row.offset < reader->read.offsets.start || row.due_ms != moved->due_ms ||
+                          row.has_default_delay != moved->has_default_delay))
         return PST_NOT_FOUND;
     waiting_records_remove(&table->records, row.offset);
     return is_confirmed || offset_set_add(&table->unconfirmed, moved->offset) ? PST_OK : PST_NOMEM;

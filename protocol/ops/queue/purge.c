@@ -88,14 +88,26 @@ static bool purge_queue_topic(struct queue_client *client, struct purged_topic *
     return true;
 }
 
-/* The delayed jobs go first, because they would otherwise enter the purged partitions meanwhile. */
+/* The last topics go first: they have the delayed jobs, which would otherwise enter the purged partitions
+ * meanwhile. */
 bool queue_purge(struct queue_client *client, struct str name)
 {
-    struct purged_topic delayed = {0}, jobs = {0};
+    struct purged_topic topics[QUEUE_TOPIC_COUNT] = {0};
+    size_t count = 0;
 
-    delayed.part =
-        (struct queue_part){queue_topic_name(name, QUEUE_DELAYED, delayed.room), QUEUE_RESOURCE_TOPIC};
-    jobs.part = (struct queue_part){queue_topic_name(name, QUEUE_JOBS, jobs.room), QUEUE_RESOURCE_TOPIC};
-    return read_purged_topic(client, &jobs) && read_purged_topic(client, &delayed) &&
-           purge_queue_topic(client, &delayed) && purge_queue_topic(client, &jobs);
+    FOR_EACH_PART (part, OWNER_QUEUE) {
+        struct purged_topic *topic;
+
+        if (!part->holds_jobs)
+            continue;
+        topic = &topics[count++];
+        topic->part = (struct queue_part){part_name_in(part->id, name, topic->room, sizeof topic->room),
+                                          QUEUE_RESOURCE_TOPIC};
+        if (!read_purged_topic(client, topic))
+            return false;
+    }
+    while (count > 0)
+        if (!purge_queue_topic(client, &topics[--count]))
+            return false;
+    return true;
 }

@@ -191,6 +191,27 @@ static void deleted_records_are_left_out_even_of_an_announced_batch(void **state
     assert_problem("w", "none");
 }
 
+static int64_t outgoing_from(void)
+{
+    return atomic_load(&node_partition("w", 0)->outgoing_from);
+}
+
+static void a_purge_can_see_a_batch_until_it_has_arrived_or_its_task_has_ended(void **state)
+{
+    (void)state;
+    node_assign("t", 0, "2", "2");
+    node_produce("w", 0, "a");
+    node_delete_records("w", 0, -1);
+    assert_int_equal(outgoing_from(), 1);
+    receive("a", KAFKA_NONE);
+    assert_int_equal(outgoing_from(), 0);
+    node_produce("w", 0, "b");
+    assert_int_equal(outgoing_from(), node_offsets("w", 0).start + 1);
+    node_set_topic("w", "penstock.deliver.to", NULL);
+    receive("b", KAFKA_NONE);
+    assert_int_equal(outgoing_from(), 0);
+}
+
 static void records_follow_the_target_when_it_is_replaced_or_grows(void **state)
 {
     (void)state;
@@ -497,6 +518,7 @@ int main(void)
         TEST(a_batch_is_sent_after_its_announcement_is_committed_and_again_by_the_next_leader),
         TEST(a_failed_batch_keeps_its_sequence_unless_the_target_cannot_have_it),
         TEST(deleted_records_are_left_out_even_of_an_announced_batch),
+        TEST(a_purge_can_see_a_batch_until_it_has_arrived_or_its_task_has_ended),
         TEST(records_follow_the_target_when_it_is_replaced_or_grows),
         TEST(a_record_that_the_target_refuses_does_not_hold_up_the_others),
         TEST(progress_is_saved_once_after_a_second_and_lets_retention_go_on),

@@ -61,6 +61,15 @@ static bool is_copy_of_source(const struct log_config *config, struct str *ret_r
     return true;
 }
 
+/* While the first deletion syncs the log, the relay may move old jobs to its end. The second one deletes
+ * those copies, and the relay ignores any later ones. */
+static enum pst_status purge_delayed_jobs(struct partition *partition, int64_t *ret_start)
+{
+    enum pst_status status = partition_raise_start(partition, -1, ret_start);
+
+    return status == PST_OK ? partition_raise_start(partition, -1, ret_start) : status;
+}
+
 static enum kafka_error delete_from(struct call *call, struct str topic,
                                     const struct delete_records_request_partition *want,
                                     struct delete_records_response_partition_result *result,
@@ -85,7 +94,8 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
     else if (is_copy_of_source(&config, &result->refusal) || (config.compact && !config.delete_expired))
         error = KAFKA_POLICY_VIOLATION;
     else
-        error = error_of_status(partition_raise_start(partition, purges ? -1 : want->offset, ret_start));
+        error = error_of_status(purges ? purge_delayed_jobs(partition, ret_start)
+                                       : partition_raise_start(partition, want->offset, ret_start));
     result->is_purged = purges && error == KAFKA_NONE;
     if (error == KAFKA_NONE) {
         audit_change(call->principal, "records.deleted", "topic=\"%.*s\" partition=%d before_offset=%" PRId64,
@@ -97,23 +107,34 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
     return error;
 }
 
-/* ---- replicas ---- */
+/* ---- waiting for the replicas and the relay ---- */
+
+/* The addition orders this read with the relay's exchange, which a load would not do. */
+static bool has_outgoing_below(struct partition *partition, int64_t offset)
+{
+    int64_t from = atomic_fetch_add(&partition->outgoing_from, 0);
+
+    return from > 0 && from - 1 < offset;
+}
 
 /* Returns true if the partition needs no more waiting. The call holds no reference while it waits, because
  * the partition may be deleted meanwhile. */
 static bool has_reached_start(struct call *call, const struct raised_start *raised)
 {
+    const struct delete_records_request *request = call->request;
     struct delete_records_response_partition_result *result = raised->result;
     struct partition *partition;
+    bool awaits_relay;
 
     result->error_code =
         call_partition(call, ACL_NOTHING, raised->topic, result->partition_index, &partition);
     result->low_watermark = -1;
     if (result->error_code != KAFKA_NONE)
         return true;
+    awaits_relay = request->purges_queue && has_outgoing_below(partition, raised->offset);
     result->error_code = partition_low_watermark(partition, &result->low_watermark);
     partition_unref(partition);
-    return result->error_code != KAFKA_NONE || result->low_watermark >= raised->offset;
+    return result->error_code != KAFKA_NONE || (result->low_watermark >= raised->offset && !awaits_relay);
 }
 
 static void poll_replica_starts(struct loop_timer *timer)
@@ -197,7 +218,7 @@ static void delete_records_in_steps(struct call *call)
         call_refuse(call, KAFKA_REQUEST_TIMED_OUT);
     } else if (!delete_for_one_step(deletion, request)) {
         call_on_user_worker(call, delete_records_in_steps);
-    } else if (!in_cluster(call->env->peers)) {
+    } else if (!in_cluster(call->env->peers) && !request->purges_queue) {
         call_respond(call, &deletion->response);
     } else {
         deletion->deadline_us = clock_monotonic_us(call->env->clock) + (int64_t)request->timeout_ms * 1000;
@@ -245,7 +266,8 @@ static void begin_record_deletion(struct call *call)
     delete_records_in_steps(call);
 }
 
-/* The delayed jobs of a queue are purged by deleting their records, and the others in the share group. */
+/* The delayed jobs of a queue are purged by deleting their records, and the others in the share group. The
+ * first kind of purge waits for the jobs that the relay is delivering, so that the second kind finds them. */
 static void begin_queue_purge(struct call *call)
 {
     const struct delete_records_request *request = call->request;
