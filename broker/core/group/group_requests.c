@@ -2,6 +2,7 @@
 
 #include "broker/core/group/classic/classic.h"
 #include "broker/core/group/core/offset_requests.h"
+#include "broker/core/metadata/queue_guard.h"
 #include "broker/core/options/options.h"
 #include "protocol/error_codes.h"
 
@@ -134,6 +135,10 @@ void group_delete(struct shard *shard, struct shard_request *request)
     }
     if (group->protocol->has_share_state) {
         shard_respond(shard, request, id);
+        return;
+    }
+    if (queue_guard_progress(shard->image, PART_IS_CONSUMER_GROUP, *id) != NULL) {
+        shard_refuse(shard, request, KAFKA_POLICY_VIOLATION);
         return;
     }
     if (!shard_is_writable(shard)) {

@@ -192,16 +192,32 @@ bool queue_guard_holds_jobs(const struct metadata_image *image, struct str topic
 {
     enum queue_topic which = find_guarded_part(image, topic);
 
-    return which == QUEUE_JOBS || which == QUEUE_DELAYED;
+    return which < QUEUE_TOPIC_COUNT && part_list[which].holds_jobs;
 }
 
-const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, struct str group)
+const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, enum part_type type,
+                                                  struct str group)
 {
-    return queue_is_in_service(image, group) ? metadata_topic_find(image, group) : NULL;
+    char room[PART_NAME_BYTES];
+
+    FOR_EACH_PART (part, OWNER_QUEUE) {
+        struct str queue = part_owner_name(part->id, group);
+
+        if (image != NULL && part->type == type && queue_is_in_service(image, queue))
+            return metadata_topic_find(image, part_name_in(part->topic, queue, room, sizeof room));
+    }
+    return NULL;
 }
 
 const char *queue_guard_progress_refusal(struct str group, struct arena *arena)
 {
+    struct str redriven = part_owner_name(PART_QUEUE_REDRIVES, group);
+
+    if (!str_is_null(redriven))
+        return word_queue_refusal(arena, redriven,
+                                  "notes in this group which dead letters were sent back or discarded. To "
+                                  "get those back, reset the group's offsets. To remove the whole queue, run",
+                                  "delete", "");
     return word_queue_refusal(
         arena, group,
         "keeps its progress in this group, and would repeat its finished jobs. `penstock "

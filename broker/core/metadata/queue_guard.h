@@ -9,6 +9,7 @@
 #define PENSTOCK_BROKER_CORE_METADATA_QUEUE_GUARD_H
 
 #include "broker/core/metadata/metadata.h"
+#include "protocol/ops/part_list.h"
 
 /* `is_check` means that the request only validates the change. */
 const char *queue_guard_settings(const struct metadata_image *image,
@@ -22,8 +23,9 @@ const char *queue_guard_topic_deletion(const struct metadata_image *image, struc
  * the broker warns of it. */
 bool queue_guard_holds_jobs(const struct metadata_image *image, struct str topic);
 
-/* Returns the topic in which the group's progress must not be deleted, or NULL. */
-const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, struct str group);
+/* Returns the topic in which the group's progress must not be deleted, or NULL. The image may be NULL. */
+const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, enum part_type type,
+                                                  struct str group);
 /* Returns the refusal of such a change. */
 const char *queue_guard_progress_refusal(struct str group, struct arena *arena);
 

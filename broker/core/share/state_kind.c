@@ -48,6 +48,7 @@ static enum kafka_error initialize_state(struct shard *shard, struct stored_stat
     state->complete_count = item->start_offset == -1 ? -1 : 0;
     stored_state_clear(state);
     stored_state_write_snapshot(shard, state);
+    shard->wants_sync = true; /* the group is about to sync its record of this state */
     return KAFKA_NONE;
 }
 

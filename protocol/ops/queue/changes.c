@@ -598,18 +598,44 @@ static bool delete_queue_topic(struct queue_client *client, const struct queue_p
 }
 
 /* A group that still has workers stays, without offsets and settings. A new queue can use it. */
-static bool delete_queue_group(struct queue_attempt *attempt)
+static bool delete_queue_group(struct queue_client *client, struct str name)
 {
-    struct delete_groups_request request = {.groups_names = &attempt->name, .groups_names_count = 1};
+    const struct queue_part group = {name, QUEUE_RESOURCE_GROUP};
+    struct delete_groups_request request = {.groups_names = &name, .groups_names_count = 1};
     struct delete_groups_response response;
+    int32_t coordinator;
 
-    if (!queue_send(attempt->client, attempt->parts.coordinator, API_DELETE_GROUPS, 2, &request, &response) ||
-        !queue_has_results(attempt->client, response.results_count, 1))
+    if (!queue_find_coordinator(client, &group, &coordinator) ||
+        !queue_send(client, coordinator, API_DELETE_GROUPS, 2, &request, &response) ||
+        !queue_has_results(client, response.results_count, 1))
         return false;
     return response.results->error_code == KAFKA_GROUP_ID_NOT_FOUND ||
            response.results->error_code == KAFKA_NON_EMPTY_GROUP ||
-           queue_succeeded(attempt->client, &attempt->parts.at[QUEUE_GROUP], response.results->error_code,
-                           str_null());
+           queue_succeeded(client, &group, response.results->error_code, str_null());
+}
+
+/* A topic that the queue does not own stays, and so does the progress in it. */
+static bool owns_queue_group(const struct queue_parts *parts, const struct part_row *group)
+{
+    if (group->type == PART_IS_SHARE_GROUP)
+        return !parts->is_consumer_group;
+    return parts->at[group->topic].settings == NULL ||
+           queue_owns_topic(parts, (enum queue_topic)group->topic);
+}
+
+/* A consumer group has lost its offsets with its topic, so it expires if the user may not delete it. */
+static bool delete_queue_groups(struct queue_client *client, const struct queue_parts *parts)
+{
+    char room[PART_NAME_BYTES];
+
+    FOR_EACH_PART (part, OWNER_QUEUE) {
+        if (part->type == PART_IS_TOPIC || !owns_queue_group(parts, part) ||
+            delete_queue_group(client, part_name_in(part->id, parts->name, room, sizeof room)))
+            continue;
+        if (part->type == PART_IS_SHARE_GROUP || client->error != KAFKA_GROUP_AUTHORIZATION_FAILED)
+            return false;
+    }
+    return true;
 }
 
 static bool clear_group_settings(struct queue_attempt *attempt, bool is_check)
@@ -653,17 +679,19 @@ static bool attempt_deletion_check(struct queue_attempt *attempt)
 
 static bool attempt_queue_deletion(struct queue_attempt *attempt)
 {
-    static const enum queue_topic order[QUEUE_TOPIC_COUNT] = {QUEUE_DELAYED, QUEUE_DEAD, QUEUE_JOBS};
     struct queue_client *client = attempt->client;
     const struct queue_parts *parts = &attempt->parts;
 
     if (!attempt_deletion_check(attempt))
         return attempt->has_begun && client->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     attempt->has_begun = true;
-    for (size_t i = 0; i < QUEUE_TOPIC_COUNT; i++)
-        if (queue_owns_topic(parts, order[i]) && !delete_queue_topic(client, &parts->at[order[i]]))
+    for (unsigned i = 1; i <= QUEUE_TOPIC_COUNT; i++) {
+        enum queue_topic which = (enum queue_topic)(i % QUEUE_TOPIC_COUNT); /* QUEUE_JOBS goes last */
+
+        if (queue_owns_topic(parts, which) && !delete_queue_topic(client, &parts->at[which]))
             return false;
-    if ((parts->is_consumer_group || delete_queue_group(attempt)) && clear_group_settings(attempt, false))
+    }
+    if (delete_queue_groups(client, parts) && clear_group_settings(attempt, false))
         return await_queue_parts(attempt, shows_no_queue);
     if (client->error == KAFKA_POLICY_VIOLATION) /* a broker has not heard yet that the topics are gone */
         client->error = KAFKA_LEADER_NOT_AVAILABLE;

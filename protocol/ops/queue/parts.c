@@ -149,15 +149,15 @@ bool queue_parts_read(struct queue_client *client, struct str name, struct queue
     return queue_part_read_settings(client, &ret->at[QUEUE_GROUP]);
 }
 
-static bool find_queue_coordinator(struct queue_client *client, struct queue_parts *parts)
+bool queue_find_coordinator(struct queue_client *client, const struct queue_part *group, int32_t *ret)
 {
-    struct find_coordinator_request request = {.key = parts->name};
+    struct find_coordinator_request request = {.key = group->name};
     struct find_coordinator_response response;
 
     if (!queue_send(client, TO_ANY_BROKER, API_FIND_COORDINATOR, 3, &request, &response))
         return false;
-    parts->coordinator = response.node_id;
-    return queue_succeeded(client, &parts->at[QUEUE_GROUP], response.error_code, response.error_message);
+    *ret = response.node_id;
+    return queue_succeeded(client, group, response.error_code, response.error_message);
 }
 
 static bool read_queue_group_type(struct queue_client *client, struct queue_parts *parts)
@@ -195,7 +195,8 @@ static bool read_queue_offsets(struct queue_client *client, struct queue_parts *
 
 bool queue_group_read(struct queue_client *client, struct queue_parts *parts)
 {
-    return find_queue_coordinator(client, parts) && read_queue_group_type(client, parts) &&
+    return queue_find_coordinator(client, &parts->at[QUEUE_GROUP], &parts->coordinator) &&
+           read_queue_group_type(client, parts) &&
            (parts->is_consumer_group || read_queue_offsets(client, parts));
 }
 

@@ -68,6 +68,7 @@ bool queue_wait_for_retry(struct queue_client *client, int64_t *waited_us);
 
 bool queue_part_read_settings(struct queue_client *client, struct queue_part *part);
 bool queue_parts_read(struct queue_client *client, struct str name, struct queue_parts *ret);
+bool queue_find_coordinator(struct queue_client *client, const struct queue_part *group, int32_t *ret);
 bool queue_group_read(struct queue_client *client, struct queue_parts *parts);
 
 /* Lets the group begin the partitions that it has not seen, at their first record. */

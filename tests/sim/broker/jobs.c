@@ -19,7 +19,6 @@ struct job {
     int64_t released_us, finished_us, purged_us; /* confirmed */
     int attempts_min, attempts_max;              /* what the broker can have counted */
     int last_attempt;
-    int64_t restarted_us;
     unsigned refused_writes; /* by the disk, before the job was sent */
     int spare_dead_letters;
     int spare_copies; /* for each power cut that may have taken the record of its delayed delivery */
@@ -34,8 +33,6 @@ static struct {
     unsigned count;
     unsigned open_fetches;
     bool is_purging;
-    bool may_have_lost_group;
-    int64_t created_us, registered_us; /* the first and the last jobs_register_group */
     int64_t purge_began_us;
     struct job at[1024];
 } * jobs;
@@ -75,13 +72,6 @@ void jobs_stored(unsigned id)
     jobs->at[id].stored_us = now_us();
 }
 
-void jobs_register_group(void)
-{
-    jobs->registered_us = now_us();
-    if (jobs->created_us == 0)
-        jobs->created_us = jobs->registered_us;
-}
-
 void jobs_begin_fetch(void)
 {
     jobs->open_fetches++;
@@ -108,11 +98,7 @@ static struct job *job_of(const struct fetched_record *got)
 
 static void check_not_purged(struct job *job, int64_t fetch_began_us)
 {
-    if (was_before(job->purged_us, fetch_began_us)) {
-        forbid(job->content.delay_ms == 0 || job->arrived_us != 0 || due_us(job) > job->purged_us,
-               "purge undone", job, "is delivered after its purge");
-        known_finding("purge-misses-a-due-job");
-    }
+    forbid(was_before(job->purged_us, fetch_began_us), "purge undone", job, "is delivered after its purge");
     job->purged_us = 0;
 }
 
@@ -128,22 +114,6 @@ static void note_copy(struct job *job, int64_t offset)
            "has more copies than power cuts explain");
 }
 
-/* If a power cut has taken a new queue's group, the next worker that joins makes all jobs begin again. */
-static void allow_restart_by_join(struct job *job)
-{
-    int64_t joined_us = jobs->registered_us + SECOND;
-
-    if (!jobs->may_have_lost_group || job->sent_us > joined_us || job->restarted_us > joined_us)
-        return;
-    if (job->finished_us != 0 || job->purged_us != 0)
-        known_finding("lost-group-resets-its-queue");
-    job->spare_dead_letters += job->may_be_rejected || job->attempts_max >= JOB_ATTEMPTS_MAX;
-    job->finished_us = job->purged_us = job->released_us = job->locked_until_us = 0;
-    job->attempts_min = 0;
-    job->is_accepted = false;
-    job->restarted_us = now_us();
-}
-
 void jobs_delivered(const struct fetched_record *got, int attempt, int64_t fetch_began_us)
 {
     struct job *job = job_of(got);
@@ -154,8 +124,6 @@ void jobs_delivered(const struct fetched_record *got, int attempt, int64_t fetch
         note_copy(job, got->offset);
         return;
     }
-    if (attempt == 1)
-        allow_restart_by_join(job);
     forbid(job->arrived_us != 0 && job->offset != got->offset, "job doubled", job, "has two offsets");
     forbid(job->finished_us != 0 || job->dead_us != 0, "job repeated", job,
            "is delivered after it was finished");
@@ -290,9 +258,6 @@ static void expose_to_power_cut(struct job *job)
 
 void jobs_end_life(enum ending ending)
 {
-    if (ending == ENDING_POWER_CUT && !run->syncs_everything && jobs->created_us >= run->unsynced_since_us)
-        jobs->may_have_lost_group = power_cut_has_hit(STR_LITERAL("__consumer_offsets-0")) ||
-                                    power_cut_has_hit(STR_LITERAL("__share_group_state-0"));
     while (jobs->open_fetches > 0)
         jobs_end_fetch(false);
     if (jobs->is_purging)

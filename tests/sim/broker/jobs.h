@@ -18,8 +18,6 @@ enum verdict {
 struct content jobs_add(int delay_ms, struct dice *dice);
 void jobs_stored(unsigned id);
 
-/* The queue is created, or a worker joins its group. Either stores the group if it does not exist. */
-void jobs_register_group(void);
 void jobs_begin_fetch(void);
 /* A fetch that has failed may still have locked jobs. */
 void jobs_end_fetch(bool has_succeeded);

@@ -44,7 +44,6 @@ static bool create_queue(struct client *client)
         return false;
     queue->topic_id = response.topics->topic_id;
     queue->exists = true;
-    jobs_register_group();
     return true;
 }
 
@@ -101,7 +100,6 @@ static void join_group(struct client *client)
                                                     .subscribed_topic_names_count = 1};
     struct share_group_heartbeat_response response;
 
-    jobs_register_group();
     (void)ASK_PATIENTLY(client, API_SHARE_GROUP_HEARTBEAT, 1, request, response, response.error_code);
 }
 

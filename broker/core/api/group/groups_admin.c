@@ -102,11 +102,22 @@ static void on_share_group_to_delete(struct call_series *series, const void *id)
     ((struct groups_deletion *)series->response)->is_share_group[series->index] = true;
 }
 
+static void set_group_deletion_error(struct groups_deletion *deletion, int32_t index, enum kafka_error error)
+{
+    struct delete_groups_response_deletable_group_result *result = &deletion->response.results[index];
+
+    result->error_code = error;
+    if (error == KAFKA_POLICY_VIOLATION) {
+        result->error_message = str_of(queue_guard_progress_refusal(result->group_id, deletion->call->arena));
+        result->refusal = result->error_message; /* each version has only one of the two fields */
+    }
+}
+
 static void delete_refused(struct call_series *series, enum kafka_error error)
 {
     struct groups_deletion *deletion = series->response;
 
-    deletion->response.results[series->index].error_code = error;
+    set_group_deletion_error(deletion, series->index, error);
     deletion->is_share_group[series->index] = false;
 }
 
@@ -144,14 +155,8 @@ static void delete_share_groups(struct groups_deletion *deletion)
 static void share_group_deleted(struct share_change_run *run, enum kafka_error error)
 {
     struct groups_deletion *deletion = CONTAINER_OF(run, struct groups_deletion, run);
-    struct delete_groups_response_deletable_group_result *result =
-        &deletion->response.results[deletion->index++];
 
-    result->error_code = error;
-    if (error == KAFKA_POLICY_VIOLATION) {
-        result->error_message = str_of(queue_guard_progress_refusal(run->change.group_id, run->arena));
-        result->refusal = result->error_message; /* each version has only one of the two fields */
-    }
+    set_group_deletion_error(deletion, deletion->index++, error);
     delete_share_groups(deletion);
 }
 

@@ -133,7 +133,7 @@ static bool deletes_state(const struct share_change *change)
 static const struct metadata_topic *find_jobs_of_group(const struct shard *shard,
                                                        const struct share_change *change)
 {
-    return shard->image == NULL ? NULL : queue_guard_progress(shard->image, change->group_id);
+    return queue_guard_progress(shard->image, PART_IS_SHARE_GROUP, change->group_id);
 }
 
 static bool deletes_progress_of_queue(const struct shard *shard, const struct share_change *change)
@@ -223,6 +223,7 @@ static void record_intention(struct shard *shard, struct share_group *share, str
         share_set_add(shard, &share->deleting, set.items, set.count);
     } else {
         record_new_share_topics(shard, share, &set);
+        shard->wants_sync = true;
     }
     share_update_epoch(shard, share, true);
     share_write_partitions(shard, share);
@@ -307,6 +308,7 @@ static void record_initialized(struct shard *shard, struct share_group *share,
     share_set_remove(&share->initializing, &done);
     share_set_add(shard, &share->initialized, done.items, done.count);
     share_set_remove(&share->deleting, &topics);
+    shard->wants_sync = true;
     share->epochs.assignment_ms = 0;
     share_update_epoch(shard, share, true);
     share_write_partitions(shard, share);

@@ -9,6 +9,9 @@
  * initialization that an earlier change or an earlier group coordinator has sent. A new group begins above
  * the epochs of a deleted one, so they reject that group's late writes too.
  *
+ * Each step of an initialization or a reset is synced. If a power cut took the group's records but not the
+ * state, the next member would initialize the partitions again, and finished records would be repeated.
+ *
  * Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_CORE_GROUP_SHARE_SHARE_CHANGE_H
 #define PENSTOCK_BROKER_CORE_GROUP_SHARE_SHARE_CHANGE_H

@@ -4,6 +4,7 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/files/names.h"
 #include "broker/core/metadata/image/record.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/health_report.h"
 
 #include "msg/access_control_entry_record.h"
@@ -117,7 +118,7 @@ static void set_unless_known(struct salvage *salvage, struct str topic, const ch
 
 static void add_salvaged_topic(struct salvage *salvage, const struct salvaged_folder *folder)
 {
-    bool is_schemas = str_equal_text(folder->topic, "_schemas");
+    bool is_schemas = str_equal_text(folder->topic, SCHEMAS_TOPIC);
 
     salvage->status = remove_earlier_topic(salvage->change, folder->topic);
     if (salvage->status == PST_OK)
