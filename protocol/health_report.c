@@ -139,7 +139,7 @@ static const struct {
                             "cluster status names the topic"},
     [CHECK_QUEUE_AT_LIMIT] = {"queue_at_limit", HEALTH_LEVEL_AT_RISK, NULL, NULL,
                               "a queue runs as many jobs as it may, so further workers get none: penstock "
-                              "cluster status names the queue, and the command that raises its limit"},
+                              "cluster status names the queue and the remedy"},
     [CHECK_VOLUME_UNUSED] = {"volume_unused", HEALTH_LEVEL_AT_RISK, "broker does", "brokers do",
                              "not use a mounted volume, so the records may be lost with the container: "
                              "penstock cluster status names the volume"},

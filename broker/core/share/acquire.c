@@ -6,6 +6,7 @@
 #include "broker/core/share/batch_cache.h"
 #include "broker/core/share/losses.h"
 #include "broker/core/share/note_taking.h"
+#include "broker/core/share/suspects.h"
 #include "common/minmax.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
@@ -42,6 +43,7 @@ struct acquiring {
     int32_t header_count;
     int64_t hard_max;  /* records, even in the middle of a batch */
     bool is_isolating; /* the response has records that have failed often */
+    bool has_last_delivery;
     bool is_done;
     bool is_interrupted; /* by the end of the step, so the next turn continues */
     int32_t range_capacity;
@@ -73,26 +75,30 @@ static struct wanted_run next_wanted_run(struct acquiring *acquiring, int64_t of
 }
 
 /* Records that have failed in half of their deliveries go out in ever smaller numbers, and alone at last, so
- * that one bad record does not take others with it. Returns false if the run must wait for another response.
+ * that one bad record does not take others with it. A queue has suspects.h for that, and only keeps a last
+ * delivery out of a response that its worker may fail as a whole. Returns false if the run must wait for
+ * another response.
  */
 static bool isolate_failing_records(struct acquiring *acquiring, const struct span *span)
 {
     int32_t limit = acquiring->share->flight.rules->delivery_count_limit;
-    int32_t suspect_from = limit < 4 ? 2 : (limit + 1) / 2;
+    int32_t failing_from = limit < 4 ? 2 : (limit + 1) / 2;
     int32_t deliveries = span == NULL ? 0 : span->delivery_count;
-    bool is_last_delivery = limit > 2 && deliveries >= limit - 1;
-    bool is_first_suspect = deliveries >= suspect_from && !acquiring->is_isolating;
+    bool is_last_delivery =
+        (limit > 2 && deliveries >= limit - 1) || (span != NULL && span->cause == CAUSE_OF_REPEATED_SUSPECT);
+    bool is_first_failing =
+        deliveries >= failing_from && !acquiring->is_isolating && !acquiring->share->group->is_queue;
     int64_t together = 1;
 
     if (deliveries == 0) /* new records do not join failing ones */
         return !acquiring->is_isolating;
-    if (!is_last_delivery && !is_first_suspect)
+    if (!is_last_delivery && !is_first_failing)
         return true;
     if (acquiring->acquired->record_count > 0 || (is_last_delivery && !acquiring->limits->is_first))
         return false;
     acquiring->acquired->is_last_delivery = is_last_delivery;
-    if (deliveries < limit - 1) /* each further failure halves the number */
-        together = max_i64(span->origin_size >> (deliveries - suspect_from + 1), 1);
+    if (!is_last_delivery) /* each further failure halves the number */
+        together = max_i64(span->origin_size >> (deliveries - failing_from + 1), 1);
     acquiring->is_isolating = true;
     acquiring->hard_max = min_i64(acquiring->hard_max, together);
     return true;
@@ -139,6 +145,8 @@ static void acquire_range(struct acquiring *acquiring, int64_t first, int64_t la
                                       acquiring->now_ms);
 
     acquired->record_count += last - first + 1;
+    acquiring->has_last_delivery |=
+        count > 1 && count >= acquiring->share->flight.rules->delivery_count_limit;
     if (acquired->range_count > 0 && next[-1].last_offset + 1 == first && next[-1].delivery_count == count) {
         next[-1].last_offset = last;
         return;
@@ -596,25 +604,6 @@ static void note_seen_end(struct share_partition *share, const struct log_offset
     share->seen_end = share->group->config.read_committed ? offsets->last_stable : offsets->high_watermark;
 }
 
-/* One suspect runs at a time in all the group's partitions on this broker, so that the one that crashes its
- * worker again takes no other with it. */
-static void admit_next_suspect(struct share_partition *share)
-{
-    size_t cursor = 0;
-    void *value;
-
-    if (share->flight.suspects == 0)
-        return;
-    while (hashmap_next(share->group->partitions, &cursor, NULL, &value)) {
-        const struct share_partition *other = value;
-
-        /* A share partition that is loading may turn out to have a running suspect. */
-        if (other->flight.admitted > 0 || (other->phase != SHARE_READY && !share->group->lacks_coordinator))
-            return;
-    }
-    in_flight_admit_suspect(&share->flight);
-}
-
 /* Catches up with the log's offsets and the group's rules. */
 static void prepare_acquisition(struct share_partition *share, const struct log_offsets *offsets)
 {
@@ -715,12 +704,12 @@ enum kafka_error share_acquire(struct share_partition *share, const struct acqui
                                   .takes_records = limits->records_max > 0 && !share->group->is_paused,
                                   .now_ms = shares_time_ms(shares),
                                   .wall_ms = clock_wall_ms(shares->settings.clock)};
-    int64_t start = share->flight.start;
+    int64_t start = share->flight.start, running_suspects = share->flight.running_suspects;
     bool is_response_full;
     enum kafka_error error;
 
     if (acquiring.takes_records)
-        admit_next_suspect(share);
+        suspects_admit(share);
     acquiring.hard_max = count_acquirable(share, limits);
     acquiring.scan->is_warmed = share->is_warmed; /* so that it makes progress */
     share->may_have_records = share->is_warmed = false;
@@ -730,6 +719,9 @@ enum kafka_error share_acquire(struct share_partition *share, const struct acqui
     }
     error = error_of_acquisition(&acquiring, acquire_from_source(&acquiring));
     partition_unref(acquiring.source);
+    if (ret->record_count > 0)
+        suspects_note_acquisition(share->group, acquiring.has_last_delivery,
+                                  share->flight.running_suspects > running_suspects);
     in_flight_settle(&share->flight);
     share_partition_charge(share);
     if (in_flight_lacks_memory(&share->flight) && share->notes_retry_ms == 0)

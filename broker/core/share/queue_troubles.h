@@ -11,6 +11,7 @@
 enum trouble_kind {
     TROUBLE_NONE,
     TROUBLE_AT_LIMIT,     /* jobs wait because as many are running as the queue allows */
+    TROUBLE_SUSPECTS,     /* jobs wait because one of them may crash its worker */
     TROUBLE_BLOCKED,      /* jobs that no worker can get leave no room for new ones */
     TROUBLE_DEAD_LETTERS, /* they cannot be written */
 };

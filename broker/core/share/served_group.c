@@ -31,7 +31,7 @@ static void configure_delivery(struct served_group *group, const struct metadata
         .lock_duration_ms = group->config.lock_duration_ms,
         .delivery_count_limit = group->config.delivery_count_limit,
         .max_record_locks = group->config.max_record_locks,
-        .isolates_suspects = group->is_queue,
+        .isolation = group->is_queue ? &group->isolation : NULL,
         .has_dead_letters = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id).length > 0 ||
                             extra_config_is_unusable(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id)};
     while (rules->backoff_count < BACKOFF_STEPS_MAX && str_next_item(&steps, &step) &&

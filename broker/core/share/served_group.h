@@ -29,6 +29,7 @@ struct served_group {
     struct hashmap *partitions; /* struct share_partition, by struct partition_key */
     struct share_config config;
     struct delivery_rules delivery;
+    struct crash_isolation isolation;
     struct record_rules records;
     bool is_queue;          /* see queue_is_in_service */
     bool is_paused;         /* its members get no records */

@@ -216,33 +216,65 @@ def the_status_names_a_queue_that_holds_up_jobs() -> None:
     wait_for(lambda: dead_bodies("large") == [body] and "queue" not in status(), "the repairs", 60)
 
 
-def a_crashing_job_has_its_last_attempt_alone() -> None:
+def the_status_names_a_delayed_job_that_is_too_large() -> None:
+    create_queue(broker, "narrow").put({"body": "x" * 5000, "delay_ms": HOUR})
+    assert alter(broker.client(), TOPIC, "narrow", {"max.message.bytes": 2000})[0] == 0
+    pass_time(HOUR)
+    wait_for(lambda: "queue narrow refuses a delayed job" in status(), "the problem", 60)
+    broker.cli("queues", "purge", "narrow")
+    wait_for(lambda: "narrow" not in status(), "the end of the problem", 60)
+
+
+def crash_with(worker: QueueClient, jobs: list[dict]) -> None:
+    worker.settle("extend", jobs, lock_ms=1000)
+    wait_for(lambda: broker.get("/queues/" + worker.group)["status"]["running"] == 0, "the end of the locks", 60)
+
+
+def take_all(worker: QueueClient) -> list[dict]:
+    jobs = wait_for(lambda: worker.receive(wait_ms=1000), "a job", 60)
+    while more := worker.receive():
+        jobs += more
+    return jobs
+
+
+def the_jobs_of_a_lost_worker_run_together_and_after_a_second_loss_in_growing_numbers() -> None:
     worker = create_queue(broker, "crash", max_attempts=3, backoff_ms=[0], lock_ms=7 * DAY, partitions=2)
-    worker.put(*({"body": str(i), "key": str(i)} for i in range(6)))
-    worker.settle("release", worker.take(6))
-    worker.settle("extend", worker.take(6), lock_ms=1000)
-    await_counts(broker, "crash", [6, 0, 0, 0])
-    for left in range(6, 0, -1):
-        last = worker.take(1)
-        if left == 5:
+    worker.put(*({"body": str(i), "key": str(i)} for i in range(7)))
+    worker.settle("release", worker.take(7))
+    crash_with(worker, worker.take(7))
+    assert len(jobs := take_all(worker)) == 7
+    crash_with(worker, jobs)
+    for count in (1, 2, 4):
+        jobs = take_all(worker)
+        assert [job["attempt"] for job in jobs] == [3] * count, jobs
+        if count == 1:
+            wait_for(lambda: "queue" in str(broker.get("/overview")["health"]), "the problem", 60)
+            assert "the queue crash runs some jobs a few at a time" in status()
             broker.kill()
             broker.start()
         worker.put({"body": "new"})
-        assert worker.finish(1) == ["new"] and not worker.receive(), "only new jobs run beside a last attempt"
-        worker.settle("accept", last)
+        assert worker.finish(1) == ["new"] and not worker.receive(), "only new jobs run beside the suspects"
+        worker.settle("accept", jobs)
     await_counts(broker, "crash", [0, 0, 0, 0])
+    assert "queue crash" not in status()
 
 
-def two_attempts_are_enough_for_that_and_one_gets_a_warning() -> None:
+def only_the_crashing_job_of_a_busy_queue_dies_and_one_attempt_gets_a_warning() -> None:
     worker = create_queue(broker, "twice", max_attempts=2, backoff_ms=[0], lock_ms=7 * DAY)
-    worker.put({"body": "crashes"}, {"body": "harmless"})
-    worker.settle("extend", worker.take(2), lock_ms=1000)
-    await_counts(broker, "twice", [2, 0, 0, 0])
-    last = worker.take(1)
-    assert not worker.receive(), "the other job waits"
-    worker.settle("extend", last, lock_ms=1000)
-    assert worker.finish(1) == ["harmless"]
+    worker.put({"body": "harmless"}, {"body": "crashes"}, {"body": "harmless"})
+    crashes = 0
+    while crashes < 4:  # twice beside all jobs, once beside another suspect, and once alone
+        worker.put({"body": "new"})
+        jobs = take_all(worker)
+        if any(job["body"] == "crashes" for job in jobs):
+            crash_with(worker, jobs)
+            crashes += 1
+        else:
+            worker.settle("accept", jobs)
+            assert not dead_bodies("twice")
     wait_for(lambda: dead_bodies("twice") == ["crashes"], "the dead letter", 60)
+    worker.finish(broker.get("/queues/twice")["status"]["ready"])
+    await_counts(broker, "twice", [0, 0, 0, 1])
     assert "--max-attempts 2" in command("queues set twice --max-attempts 1").stderr
     assert command("queues set twice --max-attempts 2").stderr == ""
 
@@ -311,7 +343,8 @@ run(general_commands_name_the_command_to_use, a_reset_repeats_or_skips_jobs_with
     other_topics_and_groups_get_no_warning, deleting_its_topic_spares_the_delayed_jobs_and_the_dead_letters,
     a_new_queue_takes_no_setting_that_an_earlier_release_has_left, retention_passes_no_unfinished_job,
     a_size_limit_and_a_restart_delete_no_waiting_job, finished_jobs_go_sooner_unless_the_queue_is_older, the_status_names_a_queue_that_holds_up_jobs,
-    a_crashing_job_has_its_last_attempt_alone, two_attempts_are_enough_for_that_and_one_gets_a_warning,
+    the_jobs_of_a_lost_worker_run_together_and_after_a_second_loss_in_growing_numbers,
+    only_the_crashing_job_of_a_busy_queue_dies_and_one_attempt_gets_a_warning, the_status_names_a_delayed_job_that_is_too_large,
     a_long_lock_is_stored_before_its_job_leaves, attempts_reach_beyond_kafkas_limits,
     a_duration_without_a_unit_is_spelled_out, a_terminal_gets_no_escape_sequence_of_a_job, groups_that_have_lost_their_state_go_on_and_say_so)
 broker.stop()

@@ -33,9 +33,14 @@ static bool is_span_due(const struct span *span)
     return span->state == RECORD_AVAILABLE && span->due_ms == 0 && !span->is_behind_key;
 }
 
+static bool is_cause_of_suspect(int cause)
+{
+    return cause == CAUSE_OF_SUSPECT || cause == CAUSE_OF_REPEATED_SUSPECT;
+}
+
 static bool is_span_waiting_suspect(const struct span *span)
 {
-    return is_span_due(span) && span->cause == CAUSE_TIMED_OUT && !span->is_admitted;
+    return is_span_due(span) && is_cause_of_suspect(span->cause) && !span->is_admitted;
 }
 
 static bool is_span_ready(const struct span *span)
@@ -84,6 +89,10 @@ static void add_span_to_sums(struct in_flight *flight, const struct span *span, 
     flight->by_state[span->state] += size;
     flight->entries += is_span_finished(span) ? sign : size;
     flight->admitted += span->is_admitted ? size : 0;
+    if (span->is_admitted && span->state == RECORD_ACQUIRED)
+        flight->running_suspects += size;
+    if (span->cause == CAUSE_OF_REPEATED_SUSPECT && (span->is_admitted || is_span_due(span)))
+        flight->repeated_suspects += size;
     if (is_span_ready(span))
         flight->ready += size;
     else if (is_span_waiting_suspect(span))
@@ -109,7 +118,7 @@ static void end_span_change(struct in_flight *flight, struct span *span)
     if (is_span_ready(span))
         span->marks |= SPAN_READY;
     if (is_span_waiting_suspect(span))
-        span->marks |= SPAN_SUSPECT;
+        span->marks |= span->cause == CAUSE_OF_SUSPECT ? SPAN_SUSPECT : SPAN_REPEATED_SUSPECT;
     if (span->is_dirty)
         span->marks |= SPAN_DIRTY;
     span_tree_update(span);
@@ -292,14 +301,14 @@ static struct span span_of_stored(const struct state_batch *batch, int64_t limit
     }
     if (span.state == RECORD_AVAILABLE) {
         span.due_ms = batch->due_ms;
-        span.cause = batch->cause == CAUSE_TIMED_OUT ? CAUSE_TIMED_OUT : CAUSE_UNKNOWN;
+        span.cause = is_cause_of_suspect(batch->cause) ? (uint8_t)batch->cause : CAUSE_UNKNOWN;
     }
     if (span.due_ms != 0 && is_receipt_owner((uint64_t)batch->lock_owner) &&
         span.delivery_count < INT16_MAX) {
         span.state = RECORD_ACQUIRED;
         span.owner = (uint64_t)batch->lock_owner;
         span.delivery_count++;
-        span.is_admitted = span.cause == CAUSE_TIMED_OUT;
+        span.is_admitted = is_cause_of_suspect(span.cause);
     }
     return span;
 }
@@ -325,6 +334,13 @@ void in_flight_free(struct in_flight *flight)
 
 static void move_span(struct in_flight *flight, struct span *span, enum record_state state)
 {
+    struct crash_isolation *isolation = flight->rules->isolation;
+
+    if (span->is_admitted && isolation != NULL) {
+        isolation->must_wake_others = true;
+        if (span->cause == CAUSE_OF_REPEATED_SUSPECT && state != RECORD_AVAILABLE)
+            isolation->cleared += span_size(span);
+    }
     begin_span_change(flight, span);
     span->state = (uint8_t)state;
     span->cause = CAUSE_UNKNOWN;
@@ -370,27 +386,54 @@ static void release_span(struct in_flight *flight, struct span *span, int64_t du
     set_span_due(flight, span, due_ms);
 }
 
-/* Call it after the release of a span whose worker has gone silent. */
-static void note_silent_worker(struct in_flight *flight, struct span *span)
+static void set_span_cause(struct in_flight *flight, struct span *span, enum archive_cause cause)
 {
-    if (span->state != RECORD_AVAILABLE || !flight->rules->isolates_suspects ||
-        span->delivery_count + 1 < flight->rules->delivery_count_limit)
-        return;
     begin_span_change(flight, span);
-    span->cause = CAUSE_TIMED_OUT;
+    span->cause = (uint8_t)cause;
     end_span_change(flight, span);
 }
 
-void in_flight_admit_suspect(struct in_flight *flight)
+static void undo_span_delivery(struct in_flight *flight, struct span *span, enum archive_cause cause)
 {
-    struct span *span = in_flight_next(flight, flight->start, SPAN_SUSPECT);
+    move_span(flight, span, RECORD_AVAILABLE);
+    span->delivery_count--;
+    set_span_cause(flight, span, cause);
+}
 
-    if (span == NULL)
-        return;
-    span = cut_span(flight, span->first, span->first);
-    begin_span_change(flight, span);
-    span->is_admitted = true;
-    end_span_change(flight, span);
+/* New records never wait for a suspect. If they counted for a repeated one, a busy queue would never give it
+ * up. */
+static bool has_run_alone(const struct crash_isolation *isolation, const struct span *span)
+{
+    return span->cause == CAUSE_OF_REPEATED_SUSPECT ? isolation->is_only_suspect : isolation->runs_alone;
+}
+
+/* Releases a span whose worker has gone silent. A queue with one delivery repeats nothing. */
+static void release_lost_span(struct in_flight *flight, struct span *span, int64_t due_ms)
+{
+    int32_t limit = flight->rules->delivery_count_limit, left = limit - span->delivery_count;
+    struct crash_isolation *isolation = limit > 1 ? flight->rules->isolation : NULL;
+
+    if (isolation != NULL && left <= 0 && !has_run_alone(isolation, span))
+        undo_span_delivery(flight, span, CAUSE_OF_REPEATED_SUSPECT);
+    else
+        release_span(flight, span, due_ms);
+    if (isolation != NULL && left == 1)
+        set_span_cause(flight, span, CAUSE_OF_SUSPECT);
+    if (isolation != NULL && left <= 0)
+        isolation->cleared = 0;
+}
+
+void in_flight_admit_suspects(struct in_flight *flight, enum span_mark mark, int64_t count)
+{
+    struct span *span;
+
+    while (count > 0 && (span = in_flight_next(flight, flight->start, mark)) != NULL) {
+        span = cut_span(flight, span->first, span->first + min_i64(count, span_size(span)) - 1);
+        begin_span_change(flight, span);
+        span->is_admitted = true;
+        end_span_change(flight, span);
+        count -= span_size(span);
+    }
 }
 
 void in_flight_extend(struct in_flight *flight, int64_t last)
@@ -501,8 +544,7 @@ void in_flight_release_all(struct in_flight *flight, uint64_t owner)
         if (span->owner != owner)
             continue;
         flight->counts->released += (uint64_t)span_size(span);
-        release_span(flight, span, 0);
-        note_silent_worker(flight, span);
+        release_lost_span(flight, span, 0);
     }
 }
 
@@ -515,8 +557,7 @@ void in_flight_tick(struct in_flight *flight, int64_t now_ms)
         if (span->state != RECORD_ACQUIRED)
             continue;
         flight->counts->timed_out += (uint64_t)span_size(span);
-        release_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
-        note_silent_worker(flight, span);
+        release_lost_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
         if (span->state == RECORD_ARCHIVING)
             span->cause = CAUSE_TIMED_OUT;
     }
@@ -644,13 +685,8 @@ static void acknowledge_held_span(struct in_flight *flight, struct span *span, i
     int64_t retry_ms = options->delay_ms > 0 ? now_ms + options->delay_ms + 1 : 0;
 
     if (type == ACK_UNDO) {
-        bool is_suspect = span->is_admitted;
-
-        move_span(flight, span, RECORD_AVAILABLE);
-        span->delivery_count--;
+        undo_span_delivery(flight, span, (enum archive_cause)span->cause);
         set_span_due(flight, span, retry_ms);
-        if (is_suspect)
-            note_silent_worker(flight, span);
     } else if (type == ACK_RENEW) {
         span->is_dirty = flight->is_dirty = true;
         set_span_due(flight, span,

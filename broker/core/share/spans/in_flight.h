@@ -12,29 +12,44 @@
 #include "broker/core/share/spans/state_batch.h"
 #include "protocol/error_codes.h"
 
-#define BACKOFF_STEPS_MAX   32
-#define LOCK_MS_MIN         1000
-#define DUE_MS_MAX          604800000 /* the longest lock or back-off: seven days */
-#define REASON_BYTES_MAX    1000
+#define BACKOFF_STEPS_MAX         32
+#define LOCK_MS_MIN               1000
+#define DUE_MS_MAX                604800000 /* the longest lock or back-off: seven days */
+#define REASON_BYTES_MAX          1000
 /* The owner of a session never has this bit. Only locks with it are stored, because a session does not
  * outlast its leader. */
-#define RECEIPT_OWNER_BIT   (UINT64_C(1) << 63)
+#define RECEIPT_OWNER_BIT         (UINT64_C(1) << 63)
 
 /* The bounds of the state, in entries. Each unfinished record is an entry, and so is each finished span. No
  * acknowledgement raises their number. A stored range takes 20 bytes, so a snapshot with the longest group id
  * fits into the 1 MiB that Kafka's share coordinator writes at most. That coordinator drops our tagged
  * fields. */
-#define STATE_ENTRIES_FULL  45000 /* no new batch enters */
-#define STATE_ENTRIES_MAX   50000 /* not even the rest of a batch */
+#define STATE_ENTRIES_FULL        45000 /* no new batch enters */
+#define STATE_ENTRIES_MAX         50000 /* not even the rest of a batch */
 /* The rest of a batch takes the locks at most this far beyond max_record_locks. */
-#define BATCH_OVERSHOOT_MAX 20000
+#define BATCH_OVERSHOOT_MAX       20000
+
+/* If a worker goes silent, any record that it held may have crashed it. In a queue, such a record becomes a
+ * suspect if only its last delivery is left. If that was its last delivery and it did not run alone, it gets
+ * the delivery back, and becomes a repeated suspect. Neither kind is ready until it is admitted
+ * (../suspects.h). An unfinished span's cause says which kind it is. */
+#define CAUSE_OF_SUSPECT          CAUSE_TIMED_OUT
+#define CAUSE_OF_REPEATED_SUSPECT CAUSE_EXHAUSTED
+
+/* What the partitions of a queue on one broker share. It starts zeroed. */
+struct crash_isolation {
+    int64_t cleared; /* repeated suspects that have ended since a last delivery was lost */
+    bool runs_alone; /* no other record has been acquired at the same time as the running last delivery */
+    bool is_only_suspect;  /* no other suspect has been acquired at the same time as the running one */
+    bool must_wake_others; /* partitions may be able to admit suspects that have had to wait */
+};
 
 struct delivery_rules {
     int32_t lock_duration_ms;
     int32_t delivery_count_limit;
     int32_t max_record_locks;
     bool has_dead_letters;
-    bool isolates_suspects; /* see in_flight_admit_suspect */
+    struct crash_isolation *isolation; /* NULL unless the group is a queue */
     unsigned backoff_count;
     int32_t
         backoff_ms[BACKOFF_STEPS_MAX]; /* after the first delivery, the second, ...; the last one repeats */
@@ -58,6 +73,8 @@ struct in_flight {
     int64_t delayed;                       /* available offsets in their back-off */
     int64_t suspects;                      /* available offsets that wait only to be admitted */
     int64_t admitted;                      /* available or acquired offsets */
+    int64_t running_suspects;              /* acquired offsets */
+    int64_t repeated_suspects;             /* offsets that wait only to be admitted, or are admitted */
     int64_t entries;
     int64_t entries_max;             /* how many the memory allows; 0: any number */
     int64_t reason_bytes;            /* of all spans */
@@ -112,10 +129,8 @@ void in_flight_set_behind_key(struct in_flight *flight, int64_t first, int64_t l
  * delivery count. */
 int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last, uint64_t owner,
                           int64_t now_ms);
-/* A record is a suspect if its worker has gone silent in the delivery before its last one. Any of the records
- * that the worker held may have crashed it, so a suspect is not ready until it is admitted. This admits the
- * first one, if there is any. */
-void in_flight_admit_suspect(struct in_flight *flight);
+/* Admits the first `count` waiting offsets with the mark SPAN_SUSPECT or SPAN_REPEATED_SUSPECT. */
+void in_flight_admit_suspects(struct in_flight *flight, enum span_mark mark, int64_t count);
 /* Archives the offsets of the range that are available or new, and returns their number. `first` must not be
  * above the end offset. An empty range does nothing. */
 int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last);

@@ -14,8 +14,9 @@ enum span_mark {
     SPAN_ACQUIRED = 4,
     SPAN_ARCHIVING = 8,
     SPAN_DIRTY = 16,
-    SPAN_UNSETTLED = 32, /* it may equal a neighbour */
-    SPAN_SUSPECT = 64,   /* it would be ready, but waits to be admitted (in_flight.h) */
+    SPAN_UNSETTLED = 32,         /* it may equal a neighbour */
+    SPAN_SUSPECT = 64,           /* it would be ready, but waits to be admitted (in_flight.h) */
+    SPAN_REPEATED_SUSPECT = 128, /* the same, after a lost last delivery */
 };
 
 /* Consecutive offsets in the same state. */

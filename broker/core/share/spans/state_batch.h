@@ -22,14 +22,14 @@ enum record_state {
     RECORD_ARCHIVED = 4,
 };
 
-/* Why a record is given up. The values are stored. */
+/* Why a record is given up. The values are stored. Two of them also mark suspects (in_flight.h). */
 enum archive_cause {
     CAUSE_UNKNOWN,
     CAUSE_REJECTED,
     CAUSE_EXHAUSTED,
     CAUSE_EXPIRED,
     CAUSE_REMOVED,
-    CAUSE_TIMED_OUT, /* exhausted, by the end of its last lock; for an available record: it is a suspect */
+    CAUSE_TIMED_OUT, /* exhausted, by the end of its last lock */
     ARCHIVE_CAUSES
 };
 
