@@ -3,6 +3,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/topics_describe.h"
+#include "client/cli/topics_links.h"
 
 #include "protocol/error_codes.h"
 
@@ -112,20 +113,6 @@ static int report_topic_outcome(const struct topics *topics, const char *done, c
     return CLI_OK;
 }
 
-/* Returns 0 if the broker does not tell. */
-static size_t partition_count_of(const struct topics *topics, const char *name)
-{
-    const struct pst_topics *found;
-    struct pst_error error;
-    size_t count;
-
-    if (pst_describe_topics(topics->cli.client, &name, 1, CLI_TIMEOUT_MS, &found, &error) != 0)
-        return 0;
-    count = found->count == 1 ? found->topics[0].partition_count : 0;
-    pst_result_free(found);
-    return count;
-}
-
 /* The broker refuses more partitions for a filtered topic that has fewer than its source. So the user must
  * hear of that now, while no application depends on the topic. */
 static void warn_of_small_filtered_topic(const struct topics *topics, const char *name)
@@ -139,8 +126,8 @@ static void warn_of_small_filtered_topic(const struct topics *topics, const char
     }
     if (source[0] == '\0')
         return;
-    own = partition_count_of(topics, name);
-    wanted = partition_count_of(topics, source);
+    own = topics_partition_count(&topics->cli, name);
+    wanted = topics_partition_count(&topics->cli, source);
     if (own > 0 && own < wanted)
         cli_error(&topics->cli,
                   "warning: %s has fewer partitions than its source %s (%zu instead of %zu), so fewer "
@@ -227,6 +214,8 @@ static int partitions(void *arg)
         cli_report_error(&topics->cli, "partitions", &error);
         return CLI_FAILED;
     }
+    if (more.outcome.code == 0)
+        topics_links_warn_of_growth(&topics->cli, more.topic, (size_t)count);
     return report_topic_outcome(topics, "changed", more.topic, &more.outcome, false);
 }
 

@@ -20,4 +20,9 @@ void topics_links_put(struct topics_links *links, const struct layout *layout, s
                       struct buf *json);
 void topics_links_free(struct topics_links *links);
 
+/* Returns 0 if the broker does not tell. */
+size_t topics_partition_count(const struct cli *cli, const char *name);
+/* Warns on standard error of each filtered topic of `topic` that has fewer than `count` partitions. */
+void topics_links_warn_of_growth(const struct cli *cli, const char *topic, size_t count);
+
 #endif

@@ -466,6 +466,13 @@ groups:
         annotations:
           summary: "The queue {{ $labels.queue }} has new dead letters"
           action: Read their reasons on the console's Queues page, fix the cause, and redrive them.
+      - alert: PenstockDeadLettersWaiting
+        expr: max without (instance, pod, state) (penstock_queue_jobs{state="dead"}) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The queue {{ $labels.queue }} has dead letters that nobody has dealt with"
+          action: Redrive or discard them before the queue's dead retention deletes them.
       - alert: PenstockJobsWaiting
         expr: >-
           max without (instance, pod) (penstock_queue_oldest_job_age_seconds) > 3600

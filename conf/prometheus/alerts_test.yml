@@ -406,6 +406,21 @@ tests:
             exp_annotations:
               summary: The queue moved has new dead letters
               action: Read their reasons on the console's Queues page, fix the cause, and redrive them.
+      - alertname: PenstockDeadLettersWaiting
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: ticket, queue: failing}
+            exp_annotations:
+              summary: The queue failing has dead letters that nobody has dealt with
+              action: Redrive or discard them before the queue's dead retention deletes them.
+          - exp_labels: {severity: ticket, queue: steady}
+            exp_annotations:
+              summary: The queue steady has dead letters that nobody has dealt with
+              action: Redrive or discard them before the queue's dead retention deletes them.
+          - exp_labels: {severity: ticket, queue: moved}
+            exp_annotations:
+              summary: The queue moved has dead letters that nobody has dealt with
+              action: Redrive or discard them before the queue's dead retention deletes them.
       - alertname: PenstockJobsWaiting
         eval_time: 60m
         exp_alerts:

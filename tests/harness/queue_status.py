@@ -20,7 +20,7 @@ def in_api(broker: Broker, name: str, login: str | None = None) -> Figures:
 
 def in_metrics(broker: Broker, name: str, login: str | None = None) -> Figures:
     text = broker.send("/metrics", login=login or broker.login).read().decode()
-    samples = {state: float(value) for state, value in re.findall(r'^penstock_queue_\w+\{queue="%s"(?:,state="(\w+)")?\} (\S+)$' % name, text, re.M)}
+    samples = {state: float(value) for state, value in re.findall(r'^penstock_queue_\w*job\w+\{queue="%s"(?:,state="(\w+)")?\} (\S+)$' % name, text, re.M)}
     return [*map(samples.get, STATES), samples[""] * 1000 if "" in samples else None]
 
 

@@ -159,6 +159,8 @@ static void respond_with_redrive_failure(const struct http_redrive *redrive)
 
     if (result->sent > 0 && !redrive->options.is_dry_run && !redrive->options.discards)
         snprintf(sent, sizeof sent, " (the request had sent %" PRId64 " back)", result->sent);
+    if (result->sent > 0 && redrive->options.discards)
+        snprintf(sent, sizeof sent, " (the request had discarded %" PRId64 ")", result->sent);
     snprintf(text, sizeof text, "%s%s%s", result->problem, remedies[result->remedy].advice, sent);
     if (result->error == KAFKA_NONE)
         http_problem(redrive->call, 409, NULL, remedies[result->remedy].field, "%s", text);

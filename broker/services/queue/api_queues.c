@@ -78,6 +78,8 @@ static void put_queue_object(struct str name, const struct queue_description *fo
     json_put_bool(to, "complete", found->is_complete);
     json_put_bool(to, "blocked", found->is_blocked);
     json_put_bool(to, "paused", found->is_paused);
+    if (!str_is_null(found->filter))
+        json_put_text(to, "filter", found->filter);
     queue_rules_put(&found->rules, to);
     queue_status_put(status, to);
     json_close(to, '}');

@@ -345,6 +345,8 @@ static void print_queue_json(struct str name, const struct queue_description *fo
     if (found != NULL) {
         json_put_bool(json, "complete", found->is_complete);
         json_put_bool(json, "blocked", found->is_blocked);
+        if (!str_is_null(found->filter))
+            json_put_text(json, "filter", found->filter);
         queue_rules_put(&found->rules, json);
     }
     json_put_bool(json, "paused", found != NULL ? found->is_paused : status->is_paused);
@@ -392,6 +394,9 @@ static int queues_describe(void *arg)
         putchar('\n');
         for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++)
             print_queue_rule(&found.rules, rule);
+        if (!str_is_null(found.filter))
+            cli_printf(stdout, "%-15s %.*s  (all other jobs are dropped without a dead letter)\n", "filter",
+                       STR_FORMAT(found.filter));
     }
     if (!found.is_complete)
         return report_incomplete_queue(&command->cli);

@@ -181,6 +181,8 @@ static void report_redrive_failure(const struct redrive_command *command, const 
     if (command->sender.error.code != 0 &&
         (result->error == KAFKA_NETWORK_EXCEPTION || result->error == KAFKA_UNKNOWN_SERVER_ERROR))
         cli_report_error(cli, "the cause", &command->sender.error);
+    if (result->sent > 0 && !command->options.is_dry_run && command->options.discards)
+        cli_error(cli, "it had discarded %" PRId64 " before that", result->sent);
     if (result->sent > 0 && !command->options.is_dry_run && !command->options.discards)
         cli_error(cli, "it had sent %" PRId64 " back; the next run continues from there", result->sent);
 }

@@ -18,6 +18,9 @@ bool queue_describe(struct queue_client *client, struct str name, struct queue_d
         return false;
     ret->is_complete = queue_is_complete(&parts);
     ret->is_paused = queue_group_is_paused(&parts.at[QUEUE_GROUP]);
+    ret->filter = queue_part_value(&parts.at[QUEUE_GROUP], "penstock.share.filter");
+    if (ret->filter.length == 0)
+        ret->filter = str_null();
     queue_parts_rules(&parts, &ret->rules);
     return queue_has_parts(&parts) || queue_is_missing(client, name);
 }

@@ -11,6 +11,7 @@
 
 struct queue_description {
     struct queue_rules rules; /* those in effect; an incomplete queue may lack some */
+    struct str filter;        /* of its group, in the client's arena; null if there is none */
     bool is_complete;
     bool is_paused;
     bool is_blocked; /* queue_describe leaves it alone; see queue_find_blocked */

@@ -86,7 +86,7 @@ static bool sync_progress_group(struct redrive_client *client)
     return call_progress_group(client, API_SYNC_GROUP, 3, &request, &response, error_of_syncing);
 }
 
-bool progress_group_join(struct redrive_client *client)
+bool progress_group_join(struct redrive_client *client, bool discards)
 {
     struct join_group_request_protocol protocol = {.name = MEMBER_NAME, .metadata = NO_TOPICS};
     struct join_group_request request = {.group_id = client->group,
@@ -96,10 +96,11 @@ bool progress_group_join(struct redrive_client *client)
                                          .group_instance_id = MEMBER_NAME,
                                          .protocol_type = STR_LITERAL("consumer"),
                                          .protocols = &protocol,
-                                         .protocols_count = 1};
+                                         .protocols_count = 1,
+                                         .reason = str_of(discards ? "discard" : "redrive")};
     struct join_group_response response;
 
-    if (!call_progress_group(client, API_JOIN_GROUP, 5, &request, &response, error_of_joining))
+    if (!call_progress_group(client, API_JOIN_GROUP, 8, &request, &response, error_of_joining))
         return false;
     client->member_id = str_of(arena_str_dup(client->base.arena, response.member_id));
     client->generation = response.generation_id;

@@ -6,7 +6,7 @@
 #include "protocol/ops/redrive/progress.h"
 #include "protocol/ops/redrive/requests.h"
 
-bool progress_group_join(struct redrive_client *client);
+bool progress_group_join(struct redrive_client *client, bool discards /* for the audit log */);
 /* Makes one attempt, if the run is a member. */
 void progress_group_leave(struct redrive_client *client);
 /* Waits, and sends a heartbeat whenever one is due; `wait_us` may be 0. If the host stops the run, it sets

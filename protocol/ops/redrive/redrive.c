@@ -350,10 +350,12 @@ static bool redrive_chosen_run(struct redrive *run, int64_t first, int64_t end)
 {
     run->group = progress_key_of_run(first);
     if (!progress_has_room(&run->progress, run->group))
-        return redrive_fail(&run->client, KAFKA_NONE,
-                            "the progress cannot note more than %d separate runs of dead letters in a "
-                            "partition: first redrive or discard the older ones that lie between them",
-                            PROGRESS_AHEAD_MAX);
+        return redrive_fail(
+            &run->client, KAFKA_NONE,
+            "the dead letters from %d:%" PRId64
+            " on are left, because the progress cannot note more than %d separate runs of them in a "
+            "partition: first redrive or discard the older ones that lie between them",
+            run->partition, first, PROGRESS_AHEAD_MAX);
     selection_begin(&run->selection, run->partition, run->group, end);
     return redrive_selection(run, end);
 }
@@ -428,7 +430,7 @@ static bool redrive_partitions(struct redrive *run)
     if (!target_open(&run->target, &run->client,
                      run->options->topic)) /* it has every partition that they name */
         return false;
-    if (!run->options->is_dry_run && !progress_group_join(&run->client))
+    if (!run->options->is_dry_run && !progress_group_join(&run->client, run->options->discards))
         return false;
     for (run->partition = 0; run->partition < count; run->partition++) {
         if (!redrive_partition(run, ends[run->partition]))

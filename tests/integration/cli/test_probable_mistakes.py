@@ -194,6 +194,10 @@ def a_filtered_topic_that_can_never_grow_gets_a_warning():
     assert "warning" not in create("one", status=1)
     penstock("topics", "delete", "one")
     assert create("one", "-p", "3") == ""
+    assert "filtered topic equal would have fewer" in penstock("topics", "partitions", "three", "4", "--validate-only")[1]
+    assert penstock("topics", "partitions", "one", "5")[1] == ""
+    said = penstock("topics", "partitions", "three", "4")[1].splitlines()
+    assert sorted(line.split("filtered topic ")[1].split()[0] for line in said) == ["another", "equal", "two"], said
 
 
 try:

@@ -13,6 +13,7 @@ from tests.harness.relaying import HOUR
 from tests.harness.releases import PROGRAMS, build_commit, has_commit
 from tests.harness.share_client import SETTINGS
 from tests.harness.teams import TeamBroker
+from tests.harness.transactions import Producer
 
 TOPIC_AUTHORIZATION_FAILED = 29
 
@@ -21,9 +22,9 @@ def queues(line: str) -> str:
     return broker.cli("queues", *line.split())
 
 
-def refusal(line: str, user: str = "admin") -> str:
+def refusal(line: str, user: str = "admin", command: str = "queues") -> str:
     try:
-        return "accepted: " + broker.command_of(user, "queues", *line.split())
+        return "accepted: " + broker.command_of(user, command, *line.split())
     except subprocess.CalledProcessError as error:
         return error.stderr
 
@@ -78,6 +79,21 @@ def a_purge_reaches_partitions_that_no_worker_has_seen() -> None:
         assert worker.finish(1) == ["next"] and not letters(name)
 
 
+def a_purge_passes_an_open_transaction() -> None:
+    worker = create_queue(broker, "outbox", broker.login)
+    producer = Producer(broker.client(), "writer", timeout_ms=600000)
+    assert producer.send("outbox", [b"before"])[0] == 0
+    worker.put({"body": "behind"})
+    queues("purge outbox")
+    assert producer.send("outbox", [b"after"])[0] == 0 and not worker.receive()
+    await_counts(broker, "outbox", [0, 0, 0, 0])
+    broker.restart()
+    assert not worker.join().receive()
+    producer.client = broker.client()
+    producer.end(True)
+    assert worker.finish(1) == ["after"]
+
+
 def a_paused_queue_takes_jobs_and_acknowledgements() -> None:
     worker = create_queue(broker, "held", broker.login, lock_ms=HOUR)
     worker.put({"body": "running"})
@@ -90,6 +106,7 @@ def a_paused_queue_takes_jobs_and_acknowledgements() -> None:
     broker.start()
     await_counts(broker, "held", [1, 0, 0, 0])
     assert "(paused)" in queues("list") and json.loads(queues("describe held -J"))["paused"] and broker.get("/queues/held")["paused"]
+    assert 'penstock_queue_paused{queue="held"} 1' in broker.send("/metrics", login=broker.login).read().decode()
     waiting = worker.join().begin_waiting()
     await_waiting(broker, 1)
     assert broker.ask("POST", "/queues/held/resume", {})[0] == 204
@@ -116,9 +133,35 @@ def dead_letters_are_paged_and_chosen() -> None:
     assert "sent 7 " in queues("redrive dlq") and sorted(worker.finish(7)) == sorted(at.keys() - {"7", "3", "9", "0", "11"})
 
 
+def the_progress_of_redrives_is_a_part_of_its_queue() -> None:
+    group = "penstock-redrive:kept.dead:kept"
+    queue_with_dead_letters("kept", 3)
+    broker.command_of("admin", "queues", "discard", "kept", "0:0")
+    assert broker.ask("POST", "/queues/kept/redrive", {"count": 1})[1]["sent"] == 1
+    for action in ("discard", "redrive"):
+        broker.wait_for_event('action="%s" topic="kept"' % action)
+    assert all("admin" in line for line in broker.text().splitlines() if " queue.redrive " in line and "kept" in line)
+    for line in ("delete " + group, "delete-offsets %s -t kept.dead" % group):
+        assert "sent back or discarded" in refusal(line, command="groups"), line
+    assert len(letters("kept")) == 1
+    broker.cli("groups", "reset-offsets", group, "-t", "kept.dead", "--to-earliest", "--execute")
+    assert len(letters("kept")) == 3
+    queues("delete kept")
+    assert group not in broker.cli("groups", "list")
+
+
+def a_filter_is_shown_with_the_rules() -> None:
+    create_queue(broker, "picky", broker.login)
+    assert "filter" not in queues("describe picky")
+    broker.cli("configs", "set", "-G", "picky", "penstock.share.filter=tag:a")
+    assert "tag:a  (all other jobs are dropped" in queues("describe picky")
+    assert json.loads(queues("describe picky -J"))["filter"] == broker.get("/queues/picky")["filter"] == "tag:a"
+
+
 def scattered_choices_have_a_limit_that_loses_nothing() -> None:
     queue_with_dead_letters("many", 262)
-    assert "older ones" in refusal("discard many " + " ".join("0:%d" % offset for offset in range(1, 262, 2)))
+    said = refusal("discard many " + " ".join("0:%d" % offset for offset in range(1, 262, 2)))
+    assert "older ones" in said and "from 0:257 on are left" in said and "had discarded 128" in said, said
     await_counts(broker, "many", [0, 0, 0, 262 - 128])
     assert queues("discard many 0:0 0:2 0:257") == "discarded 3\n"
     assert broker.ask("POST", "/queues/many/discard", {"all": True})[1] == {"discarded": 131, "more": False}
@@ -171,8 +214,10 @@ def the_commands_of_release_0_5_still_work() -> None:
     assert earlier("delete old") == "deleted old\n" and not broker.get("/topics?find=old")["topics"]
 
 
-broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]).start()
+broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
+                             "transaction.state.log.num.partitions=1"]).start()
 run(a_purge_spares_only_running_jobs_and_dead_letters, a_purge_reaches_partitions_that_no_worker_has_seen,
     a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen,
+    a_purge_passes_an_open_transaction, the_progress_of_redrives_is_a_part_of_its_queue, a_filter_is_shown_with_the_rules,
     scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it, the_commands_of_release_0_5_still_work)
 broker.stop()

@@ -34,7 +34,7 @@ function Add({ topic, partitions, onDone, onClose }) {
     onDone();
   };
   return html`<${FormDialog} title="Add partitions" button="Add" act=${act} onClose=${onClose}>
-    <p class="note">A key may map to a different partition afterwards, so old and new records with that key are not ordered. Partitions cannot be removed.</p>
+    <p class="note">A key may map to a different partition afterwards, so old and new records with that key are not ordered. Partitions cannot be removed. If filtered topics copy this topic, add partitions to them first, because they cannot grow afterwards.</p>
     <${Field} label="New partition count"><input type="number" required min=${partitions + 1} value=${wanted} onInput=${(e) => setWanted(e.target.value)} /><//>
   <//>`;
 }

@@ -1,6 +1,7 @@
 #include "broker/services/admin/metrics/metrics_queues.h"
 
 #include "broker/core/acl/acl_authorizer.h"
+#include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/services/http/other_brokers.h"
@@ -60,6 +61,12 @@ static void write_scraped_queues(const struct queue_scrape *scrape, struct buf *
         write_queue_jobs(to, scrape->names[i], "running", scrape->statuses[i].running);
         write_queue_jobs(to, scrape->names[i], "delayed", scrape->statuses[i].delayed);
         write_queue_jobs(to, scrape->names[i], "dead", scrape->statuses[i].dead);
+    }
+    metric_family(to, "penstock_queue_paused", "gauge", "1 if a user has paused the queue, and 0 otherwise.");
+    for (size_t i = 0; i < scrape->count; i++) {
+        metric_name(to, "penstock_queue_paused");
+        metric_label(to, "queue", scrape->names[i]);
+        metric_value(to, extra_config_number(scrape->image, EXTRA_GROUP_QUEUE_PAUSED, scrape->names[i]));
     }
     metric_family(to, "penstock_queue_oldest_job_age_seconds", "gauge",
                   "The age of the oldest job that is ready, running or waiting for a retry.");
