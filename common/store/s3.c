@@ -45,16 +45,19 @@ struct s3_request {
     struct s3_page *page;
     /* Of the last attempt. */
     long code;
+    char etag[S3_ETAG_BYTES]; /* of the object whose first bytes the download has; empty: it begins again */
     bool may_retry;
 };
 
 static void append_range(struct buf *headers, const struct store_download *download)
 {
+    long long first = download->position + download->received_bytes;
+
     if (download->length != STORE_TO_END)
-        buf_printf(headers, "Range:bytes=%lld-%lld\n", (long long)download->position,
+        buf_printf(headers, "Range:bytes=%lld-%lld\n", first,
                    (long long)(download->position + download->length - 1));
-    else if (download->position > 0)
-        buf_printf(headers, "Range:bytes=%lld-\n", (long long)download->position);
+    else if (first > 0)
+        buf_printf(headers, "Range:bytes=%lld-\n", first);
 }
 
 static void append_path(struct buf *url, const struct s3_address *address, const char *key)
@@ -88,10 +91,8 @@ static bool prepare_exchange(const struct s3_address *address, const struct s3_r
         return false;
     if (request->query.length > 0)
         buf_printf(&exchange->url, "?%.*s", STR_FORMAT(request->query));
-    if (request->download != NULL) {
-        store_download_rewind(request->download);
+    if (request->download != NULL)
         append_range(&exchange->headers, request->download);
-    }
     exchange->body = request->body;
     exchange->is_upload = true;
     exchange->download = request->download;
@@ -109,7 +110,7 @@ static enum pst_status read_success(const struct s3_request *request, struct s3_
 {
     enum pst_status status;
 
-    if (request->body != NULL && (exchange->code != 200 || !exchange->has_etag))
+    if (request->body != NULL && (exchange->code != 200 || exchange->etag[0] == '\0'))
         return store_fail(error, PST_IO, endpoint_advice, "the response does not confirm the upload");
     if (request->download != NULL && request->download->received_bytes < request->download->length)
         return store_fail_with(error, PST_OUT_OF_RANGE);
@@ -122,6 +123,28 @@ static enum pst_status read_success(const struct s3_request *request, struct s3_
     if (status == PST_INVALID)
         return store_fail(error, PST_IO, endpoint_advice, "the response is not a complete listing");
     return status == PST_OK ? PST_OK : store_fail_with(error, status);
+}
+
+/* The attempt after an interrupted download asks only for the remaining bytes. The object may have been
+ * replaced in between, which its ETag shows. The download then begins again. */
+static enum pst_status check_resumed_download(struct s3_request *request, struct s3_exchange *exchange,
+                                              enum pst_status status, struct store_error *error)
+{
+    struct store_download *download = request->download;
+    bool is_resumed = request->etag[0] != '\0';
+
+    if (exchange->code / 100 != 2 && exchange->code != 416)
+        return status;
+    if (is_resumed && (exchange->code != 206 || strcmp(request->etag, exchange->etag) != 0)) {
+        status =
+            store_fail(error, PST_IO, "try again", "the server cannot continue the interrupted download");
+        exchange->may_retry = true;
+        exchange->etag[0] = '\0';
+    }
+    if (status != PST_OK && (exchange->etag[0] == '\0' || download->received_bytes == download->length))
+        store_download_rewind(download);
+    strcpy(request->etag, download->received_bytes > 0 ? exchange->etag : "");
+    return status;
 }
 
 static enum pst_status try_s3_request(struct s3 *s3, struct s3_request *request, struct store_error *error)
@@ -142,6 +165,8 @@ static enum pst_status try_s3_request(struct s3 *s3, struct s3_request *request,
     if (status == PST_OK)
         status = exchange.code / 100 == 2 ? read_success(request, &exchange, error)
                                           : s3_explain(&exchange, &keys, error);
+    if (request->download != NULL)
+        status = check_resumed_download(request, &exchange, status, error);
     request->code = exchange.code;
     if (exchange.code != 0)
         s3->has_responded = true;

@@ -6,6 +6,7 @@
 #include "common/store/store_internal.h"
 
 #define S3_ENDPOINT_MAX 512
+#define S3_ETAG_BYTES   128
 
 /* --- s3_address.c --- */
 
@@ -37,9 +38,9 @@ struct s3_exchange {
     bool is_upload;                  /* the rate limit applies to `body` */
     bool avoids_proxy;
     /* Results. */
-    long code;           /* the HTTP status */
-    struct buf response; /* any body that `download` does not take */
-    bool has_etag;
+    long code;                /* the HTTP status */
+    struct buf response;      /* any body that `download` does not take */
+    char etag[S3_ETAG_BYTES]; /* empty: the response has none */
     char bucket_region[S3_REGION_MAX + 1];
     bool may_retry; /* the failure may be temporary */
 };

@@ -30,6 +30,9 @@ static const struct known_error known_errors[] = {
     {0, "AuthorizationHeaderMalformed", PST_IO, false, check_region},
     {0, "InvalidObjectState", PST_IO, false,
      "restore the object from its archive storage class, and remove the lifecycle rule that moved it"},
+    {0, "ObjectLockedByBucketPolicy", PST_DENIED, false,
+     "wait until the bucket's lock on the object has ended, or make the lock shorter than "
+     "penstock.tier.delete.delay.ms"},
     {0, "RequestTimeout", PST_TIMEOUT, true, check_path},
     {0, "IncompleteBody", PST_IO, true, check_path},
     {0, "BadDigest", PST_IO, true, check_path},
@@ -51,6 +54,12 @@ static const struct known_error known_errors[] = {
     {503, NULL, PST_IO, true, check_server},
     {504, NULL, PST_IO, true, check_server},
     {507, NULL, PST_NOSPACE, false, make_room},
+    /* Cloudflare sends these if the server behind it is down or slow. */
+    {520, NULL, PST_IO, true, check_server},
+    {521, NULL, PST_IO, true, check_server},
+    {522, NULL, PST_IO, true, check_server},
+    {523, NULL, PST_IO, true, check_server},
+    {524, NULL, PST_IO, true, check_server},
     {0, NULL, PST_IO, false, "check that the endpoint is an S3 server, and read that server's log"},
 };
 

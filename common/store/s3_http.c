@@ -36,6 +36,7 @@ struct transfer {
     struct store_error *error;
     enum pst_status status; /* of the callbacks */
     int64_t sent_bytes;
+    int64_t wanted_start; /* of the request's range */
     int64_t range_start;  /* of the response */
     int64_t deadline_ms;  /* is extended whenever enough bytes have moved */
     int64_t recent_bytes; /* since then */
@@ -199,10 +200,12 @@ static size_t on_header(char *bytes, size_t size, size_t count, void *context)
     line[strcspn(line, "\r\n")] = '\0';
     if (line[0] == '\0')
         libcurl.easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &exchange->code);
-    else if (value_of(line, "etag:") != NULL)
-        exchange->has_etag = true;
-    else if ((value = value_of(line, "x-amz-version-id:")) != NULL && exchange->body != NULL)
-        transfer->http->store->has_versions = strcmp(value, "null") != 0;
+    else if ((value = value_of(line, "etag:")) != NULL)
+        snprintf(exchange->etag, sizeof exchange->etag, "%s", value);
+    /* Cloudflare R2 keeps no versions, but names one in its response to an upload. */
+    else if ((value = value_of(line, "x-amz-version-id:")) != NULL && exchange->download != NULL &&
+             strcmp(value, "null") != 0)
+        transfer->http->store->has_versions = true;
     else if ((value = value_of(line, "content-range:")) != NULL)
         transfer->range_start = strtoll(value + strcspn(value, " "), NULL, 10);
     else if ((value = value_of(line, "x-amz-bucket-region:")) != NULL)
@@ -247,7 +250,7 @@ static enum pst_status receive_object(struct transfer *transfer, struct str byte
         (int64_t)bytes.length > download->length - download->received_bytes - (int64_t)transfer->piece.length;
     enum pst_status status;
 
-    if (transfer->range_start != download->position || is_too_long)
+    if (transfer->range_start != transfer->wanted_start || is_too_long)
         return store_fail(transfer->error, PST_IO,
                           "check that the endpoint is an S3 server, and that no proxy drops the Range header",
                           "the server sent other bytes than the requested range");
@@ -417,6 +420,8 @@ enum pst_status s3_http_send(struct s3_http *http, struct s3_exchange *exchange,
     headers = list_headers(&exchange->headers);
     buf_put_u8(&exchange->url, 0);
     transfer.easy = connection->easy;
+    if (exchange->download != NULL)
+        transfer.wanted_start = exchange->download->position + exchange->download->received_bytes;
     buf_init(&transfer.piece, STORE_PIECE_BYTES);
     if (headers != NULL && exchange->url.status == PST_OK && set_curl_options(&transfer, headers) &&
         libcurl.multi_add_handle(connection->multi, connection->easy) == CURLM_OK)

@@ -14,22 +14,14 @@ struct bucket_audit {
     struct hashmap *packs; /* their sizes */
 };
 
-static bool names_object(const struct manifest_log *log, const struct tier_object *object)
+/* Google's archive class allows downloads at once, and so does an object that was retrieved from Amazon's. */
+static bool is_locked_in_archive(const struct bucket_audit *audit, const struct store_entry *entry)
 {
-    size_t low = 0, high = log->object_count;
+    struct store_download first_byte = {.length = 1, .fd = -1, .is_unmetered = true};
+    struct store_error ignored;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (log->objects[middle].next_offset < object->next_offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    for (; low < log->object_count && log->objects[low].next_offset == object->next_offset; low++)
-        if (catalog_same_object(&log->objects[low], object))
-            return true;
-    return false;
+    return entry->is_archived &&
+           store_get(audit->writer->publisher.index.store, entry->key.at, &first_byte, &ignored) != PST_OK;
 }
 
 static enum pst_status visit_audited_key(void *context, const struct store_entry *entry)
@@ -41,18 +33,20 @@ static enum pst_status visit_audited_key(void *context, const struct store_entry
     struct partition *partition;
     struct run_id pack;
 
-    if (run_id_parse(tier_key_last_part(entry->key), &pack) && entry->size_bytes > 0 && !entry->is_archived)
+    if (run_id_parse(tier_key_last_part(entry->key), &pack) && entry->size_bytes > 0 &&
+        !is_locked_in_archive(audit, entry))
         return hashmap_put(audit->packs, str_of_bytes(&pack, sizeof pack),
                            (void *)(uintptr_t)entry->size_bytes);
     if (!backup_split_key(entry->key, &key) || !tier_object_parse(key.name, &object) ||
         object.size_bytes != entry->size_bytes)
         return PST_OK;
     log = bucket_manifest_find(audit->manifest, &key.id, (int32_t)key.index);
-    if (log == NULL || !names_object(log, &object))
+    if (log == NULL || !manifest_log_names_object(log, &object))
         return PST_OK;
     audit->found_counts[log - audit->manifest->logs]++;
-    if (!entry->is_archived || partition_table_find_by_id(audit->writer->settings->partition_table, &key.id,
-                                                          log->partition, &partition) != PST_OK)
+    if (!is_locked_in_archive(audit, entry) ||
+        partition_table_find_by_id(audit->writer->settings->partition_table, &key.id, log->partition,
+                                   &partition) != PST_OK)
         return PST_OK;
     if (partition_is_led(partition))
         (void)backup_replace_segment(

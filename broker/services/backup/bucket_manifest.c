@@ -1,5 +1,6 @@
 #include "broker/services/backup/bucket_manifest.h"
 
+#include "broker/services/tier/remote/catalog.h"
 #include "common/array.h"
 #include "common/bytes.h"
 #include "common/minmax.h"
@@ -308,6 +309,34 @@ int64_t bucket_manifest_bytes(const struct bucket_manifest *manifest)
             bytes += log->copy.parts[k].object.size_bytes;
     }
     return bytes;
+}
+
+bool manifest_log_names_object(const struct manifest_log *log, const struct tier_object *object)
+{
+    size_t low = 0, high = log->object_count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (log->objects[middle].next_offset < object->next_offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    for (; low < log->object_count && log->objects[low].next_offset == object->next_offset; low++)
+        if (catalog_same_object(&log->objects[low], object))
+            return true;
+    return false;
+}
+
+int64_t manifest_log_named_end(const struct manifest_log *log)
+{
+    int64_t end = log->needed_from;
+
+    for (size_t i = 0; i < log->object_count; i++)
+        if (log->objects[i].first_offset <= end && end < log->objects[i].next_offset)
+            end = log->objects[i].next_offset;
+    return end;
 }
 
 int64_t manifest_log_saved_end(const struct manifest_log *log)

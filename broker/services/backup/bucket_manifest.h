@@ -18,6 +18,7 @@
 #define DROPPED_FOLDER      "dropped/"
 #define ERASED_FOLDER       "erased/"
 #define MANIFEST_HOST_BYTES 256
+#define MANIFEST_WRITER_MAX 180 /* bytes; a stored manifest has the writer in one text with the host */
 
 /* ---- names. A parser takes the last part of a key, and returns false for another form. ---- */
 
@@ -97,6 +98,7 @@ struct manifest_header {
     int64_t period_ms;  /* for which it stays after it was replaced */
     int64_t silence_ms; /* its run may still go on for this long after a manifest */
     char host[MANIFEST_HOST_BYTES];
+    char writer[MANIFEST_WRITER_MAX + 1]; /* penstock.tier.writer; may be empty */
     struct run_ids ancestors; /* it replaces these manifests, and the earlier ones of their runs */
     /* Manifests with records that the broker has lost since, or that another machine or directory has
      * written. For the latter, the list also has their run with the number 0. */
@@ -148,6 +150,9 @@ struct manifest_log *bucket_manifest_find(const struct bucket_manifest *manifest
 bool bucket_manifest_has_topic(const struct bucket_manifest *manifest, const struct uuid *topic_id);
 /* Returns the size of all objects and parts that the manifest names. */
 int64_t bucket_manifest_bytes(const struct bucket_manifest *manifest);
+bool manifest_log_names_object(const struct manifest_log *log, const struct tier_object *object);
+/* Returns the offset up to which the entry's objects follow needed_from without a gap. */
+int64_t manifest_log_named_end(const struct manifest_log *log);
 /* Returns the offset at which the copy or the objects end, whichever is later. */
 int64_t manifest_log_saved_end(const struct manifest_log *log);
 int64_t manifest_log_saved_epoch(const struct manifest_log *log); /* likewise; -1: none */
