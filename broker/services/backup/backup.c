@@ -372,7 +372,8 @@ static void report_writing(struct backup *backup, enum pst_status status)
     memcpy(backup->status.error, error, sizeof error);
     memcpy(backup->status.rival, writer->rival, sizeof writer->rival);
     memcpy(backup->status.unreadable, writer->unreadable, sizeof writer->unreadable);
-    memcpy(backup->status.kept, writer->kept, sizeof writer->kept);
+    memcpy(backup->status.kept, writer->kept[0] != '\0' ? writer->kept : writer->abandoned,
+           sizeof writer->kept);
     pthread_mutex_unlock(&backup->lock);
 }
 

@@ -5,6 +5,7 @@
 #include "broker/core/options/options.h"
 #include "broker/core/service/store_health.h"
 #include "broker/services/backup/backup.h"
+#include "broker/services/backup/bucket_manifest.h"
 #include "broker/services/tier/metrics_store.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_service.h"
@@ -13,6 +14,8 @@
 
 #include <inttypes.h>
 
+#define WRITER_ALPHABET "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:"
+
 static struct backup *backup_of(const struct api_env *api)
 {
     return service_state(api, "backup");
@@ -20,6 +23,11 @@ static struct backup *backup_of(const struct api_env *api)
 
 static enum pst_status check_backup_options(const struct broker_options *options, struct buf *reason)
 {
+    size_t length = strlen(options->tier_writer);
+
+    if (length > MANIFEST_WRITER_MAX || strspn(options->tier_writer, WRITER_ALPHABET) < length)
+        return options_refuse(options, "penstock.tier.writer", reason,
+                              "use at most %d letters, digits and characters of ._-/:", MANIFEST_WRITER_MAX);
     if (!options->tier_backup || options->tier_url[0] != '\0')
         return PST_OK;
     return options_refuse(options, "penstock.tier.backup", reason,

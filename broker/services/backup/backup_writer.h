@@ -48,6 +48,8 @@ struct backup_writer {
     /* of the last survey; each may be empty */
     char rival[TIER_ERROR_BYTES];
     char kept[TIER_ERROR_BYTES];
+    char abandoned[TIER_ERROR_BYTES];
+    int64_t first_backup_ms;   /* when this run has found no manifest of its cluster; wall clock */
     int64_t suspect_ms;        /* since when a cluster has had a head that may be a rival; 0: it has none */
     int64_t suspect_stored_ms; /* of the newest such head, by the store's clock */
     char unreadable[TIER_ERROR_BYTES]; /* a damaged or archived segment that the last audit has left; or empty
@@ -72,6 +74,11 @@ MUST_CHECK bool backup_describe_broker(const struct backup_settings *settings,
 /* Reads what is new among the manifests, and offers their objects to the tier. The first survey also loads
  * what this broker has inherited, and must succeed before anything else is called. */
 MUST_CHECK enum pst_status backup_survey(struct backup_writer *writer);
+
+/* ---- abandoned_cluster.c ---- */
+
+/* Follows the reading of the index, and updates writer->abandoned. It ignores failures of the store. */
+void backup_look_for_abandoned_cluster(struct backup_writer *writer);
 
 /* ---- audit.c ---- */
 

@@ -16,6 +16,8 @@ struct needed_partition {
     size_t count;
     size_t capacity;
     int64_t highest_start;
+    int64_t cleaned_offset; /* the highest of all copies */
+    int64_t named_end;      /* the lowest manifest_log_named_end */
     bool has_copy;
 };
 
@@ -57,9 +59,10 @@ enum pst_status bucket_flag_topic(const struct manifest_index *index, const char
 bool bucket_needs_init(struct bucket_needs *needs)
 {
     *needs = (struct bucket_needs){hashmap_new(), hashmap_new(), hashmap_new(), false,
-                                   hashmap_new(), hashmap_new(), hashmap_new()};
+                                   hashmap_new(), hashmap_new(), hashmap_new(), hashmap_new()};
     return needs->partitions != NULL && needs->packs != NULL && needs->keys != NULL &&
-           needs->topics != NULL && needs->dropped != NULL && needs->stored != NULL;
+           needs->topics != NULL && needs->dropped != NULL && needs->stored != NULL &&
+           needs->segments != NULL;
 }
 
 void bucket_needs_free(struct bucket_needs *needs)
@@ -78,6 +81,7 @@ void bucket_needs_free(struct bucket_needs *needs)
     hashmap_free(needs->keys);
     hashmap_free(needs->dropped);
     hashmap_free(needs->stored);
+    hashmap_free(needs->segments);
 }
 
 static struct needed_partition *find_needed(const struct bucket_needs *needs, struct needed_key key)
@@ -114,8 +118,18 @@ static bool add_needed_log(struct bucket_needs *needs, const struct manifest_log
             free(partition);
             return false;
         }
+        partition->named_end = INT64_MAX;
     }
     partition->has_copy |= log->has_copy;
+    partition->cleaned_offset = max_i64(partition->cleaned_offset, log->copy.cleaned_offset);
+    partition->named_end = min_i64(partition->named_end, manifest_log_named_end(log));
+    for (size_t i = 0; i < log->object_count; i++) {
+        char name[TIER_OBJECT_NAME_BYTES];
+
+        tier_object_format(&log->objects[i], name);
+        if (hashmap_put(needs->segments, str_of(name), needs) != PST_OK)
+            return false;
+    }
     for (size_t i = 0; i < manifest_log_part_count(log); i++)
         if (hashmap_put(needs->packs, str_of_bytes(&manifest_log_part(log, i)->pack, sizeof(struct run_id)),
                         needs) != PST_OK)
@@ -167,6 +181,15 @@ bool bucket_needs_object(const struct bucket_needs *needs, const struct partitio
             object->first_offset < partition->ranges[i].end)
             return true;
     return false;
+}
+
+bool bucket_needs_is_superseded(const struct bucket_needs *needs, const struct partition_key *key,
+                                const struct tier_object *object)
+{
+    const struct needed_partition *partition = find_needed(needs, (struct needed_key){key->id, key->index});
+
+    return partition != NULL && object->first_offset < partition->cleaned_offset &&
+           object->next_offset <= partition->named_end && hashmap_get(needs->segments, key->name) == NULL;
 }
 
 bool bucket_needs_has_copy(const struct bucket_needs *needs, const struct partition_key *key)

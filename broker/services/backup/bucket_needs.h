@@ -10,9 +10,10 @@ struct bucket_needs {
     struct hashmap *keys; /* are needed although no manifest names them */
     bool has_every_segment;
     /* These are sets of topics. */
-    struct hashmap *topics;  /* a manifest has them */
-    struct hashmap *dropped; /* they were deleted, and their period has passed */
-    struct hashmap *stored;  /* they have objects */
+    struct hashmap *topics;   /* a manifest has them */
+    struct hashmap *dropped;  /* they were deleted, and their period has passed */
+    struct hashmap *stored;   /* they have objects */
+    struct hashmap *segments; /* the names of those in the first manifests, without their partitions */
 };
 
 struct key_list { /* begins zeroed, and owns the keys */
@@ -44,6 +45,10 @@ bool bucket_needs_pack(const struct bucket_needs *needs, struct run_id pack);
 /* An object is needed unless some log begins after it, and no log overlaps it. */
 bool bucket_needs_object(const struct bucket_needs *needs, const struct partition_key *key,
                          const struct tier_object *object);
+/* Whether compaction has passed the object, and every log has other objects for its offsets. That is so if
+ * the topic was tiered after the compaction. */
+bool bucket_needs_is_superseded(const struct bucket_needs *needs, const struct partition_key *key,
+                                const struct tier_object *object);
 bool bucket_needs_has_copy(const struct bucket_needs *needs, const struct partition_key *key);
 
 #endif

@@ -6,9 +6,11 @@
 #include "common/crc32c.h"
 #include "protocol/wire.h"
 
+#include <stdio.h>
 #include <zstd.h>
 #include <zstd_errors.h>
 
+#define WRITER_SEPARATOR    " as "
 #define MANIFEST_FORMAT     1
 #define MANIFEST_NUMBER_MAX (INT64_MAX - 1)
 #define MANIFEST_WINDOW_LOG 30        /* zstd lowers it to what the content and its base need */
@@ -43,6 +45,17 @@ static void put_run_ids(struct buf *to, const struct run_ids *ids)
         put_run_id(to, ids->at[i]);
 }
 
+/* The writer follows the host in the same text, so that releases without writers can read the manifest. */
+static void put_host_and_writer(struct buf *to, const struct manifest_header *header)
+{
+    char text[sizeof header->host + sizeof WRITER_SEPARATOR + sizeof header->writer];
+
+    snprintf(text, sizeof text, "%s%s%s", header->host, header->writer[0] != '\0' ? WRITER_SEPARATOR : "",
+             header->writer);
+    text[MANIFEST_HOST_BYTES - 1] = '\0';
+    put_sized_text(to, str_of(text));
+}
+
 static void put_manifest_header(struct buf *to, const struct manifest_header *header)
 {
     put_field(to, header->node_id);
@@ -52,7 +65,7 @@ static void put_manifest_header(struct buf *to, const struct manifest_header *he
     put_field(to, header->generation);
     put_field(to, header->period_ms);
     put_field(to, header->silence_ms);
-    put_sized_text(to, str_of(header->host));
+    put_host_and_writer(to, header);
     put_run_ids(to, &header->ancestors);
     put_run_ids(to, &header->kept);
     put_run_ids(to, &header->registered);
@@ -180,6 +193,17 @@ static void read_run_ids(struct wire_reader *reader, struct run_ids *ids)
     }
 }
 
+static void split_off_writer(struct manifest_header *header)
+{
+    char *separator = strstr(header->host, WRITER_SEPARATOR);
+    struct str writer = str_of(separator != NULL ? separator + strlen(WRITER_SEPARATOR) : "");
+
+    if (separator == NULL || writer.length == 0 || writer.length > MANIFEST_WRITER_MAX)
+        return;
+    memcpy(header->writer, writer.at, writer.length);
+    *separator = '\0';
+}
+
 static void read_manifest_header(struct wire_reader *reader, struct manifest_header *header)
 {
     struct str host;
@@ -196,6 +220,7 @@ static void read_manifest_header(struct wire_reader *reader, struct manifest_hea
     for (size_t i = 0; i < host.length; i++) /* it goes to logs and terminals */
         if (header->host[i] < ' ' || header->host[i] > '~' || header->host[i] == '"')
             header->host[i] = '?';
+    split_off_writer(header);
     read_run_ids(reader, &header->ancestors);
     read_run_ids(reader, &header->kept);
     read_run_ids(reader, &header->registered);

@@ -47,13 +47,22 @@ static bool count_used_bytes(struct hashmap *used, const struct copy_list *copy)
     return true;
 }
 
+static bool begins_share_of_period(const struct bucket_manifest *last, const struct bucket_manifest *next)
+{
+    int64_t share_ms = next->header.period_ms / SERIES_PER_PERIOD + 1;
+
+    return last->name.time_ms / share_ms != next->name.time_ms / share_ms;
+}
+
 bool packer_plan(struct packer *packer, const struct bucket_manifest *last,
                  const struct bucket_manifest *next, const struct run_ids *lost)
 {
     struct hashmap *used = hashmap_new();
     bool fits;
 
-    buf_init(&packer->content, PACK_BYTES);
+    buf_init(&packer->fresh.content, PACK_BYTES);
+    buf_init(&packer->moved.content, PACK_BYTES);
+    packer->drops_unused_bytes = begins_share_of_period(last, next);
     packer->sizes = hashmap_new();
     packer->abandoned = hashmap_new();
     fits = used != NULL && packer->sizes != NULL && packer->abandoned != NULL;
@@ -67,8 +76,9 @@ bool packer_plan(struct packer *packer, const struct bucket_manifest *last,
 
         for (size_t k = 0; k < manifest_log_part_count(log) && fits; k++) {
             const struct copy_part *part = manifest_log_part(log, k);
+            int64_t used_bytes = number_of_pack(used, part->pack);
 
-            if (is_deleted || 2 * number_of_pack(used, part->pack) < part->pack_bytes)
+            if (is_deleted || part->pack_bytes - used_bytes > (packer->drops_unused_bytes ? 0 : used_bytes))
                 fits = set_number_of_pack(packer->abandoned, part->pack, 1);
         }
     }
@@ -151,12 +161,12 @@ static void upload_pack(struct packer *packer, struct run_id pack, struct store_
         send_pack(upload);
 }
 
-static void upload_gathered_parts(struct packer *packer)
+static void upload_gathered_parts(struct packer *packer, struct open_pack *pack)
 {
-    if (packer->content.length == 0)
+    if (pack->content.length == 0)
         return;
-    upload_pack(packer, packer->pack, (struct store_body){.fd = -1, .tail = buf_view(&packer->content)});
-    buf_init(&packer->content, PACK_BYTES);
+    upload_pack(packer, pack->id, (struct store_body){.fd = -1, .tail = buf_view(&pack->content)});
+    buf_init(&pack->content, PACK_BYTES);
 }
 
 static enum pst_status upload_lone_part(struct packer *packer, struct copy_part *part, int fd)
@@ -176,6 +186,10 @@ static enum pst_status upload_lone_part(struct packer *packer, struct copy_part 
 
 enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd)
 {
+    /* Most new parts are soon merged into larger ones. A quiet log's part beside them would move every time.
+     */
+    struct open_pack *pack =
+        packer->drops_unused_bytes && part->pack_bytes > 0 ? &packer->moved : &packer->fresh;
     const struct backup_object *bytes = &part->object;
     size_t size = (size_t)bytes->size_bytes;
     enum pst_status status;
@@ -183,30 +197,32 @@ enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd
 
     part->pack = (struct run_id){0};
     part->pack_bytes = part->pack_position = 0;
-    if (size <= LONE_PART_BYTES && packer->content.length + size > PACK_BYTES)
-        upload_gathered_parts(packer);
+    if (size <= LONE_PART_BYTES && pack->content.length + size > PACK_BYTES)
+        upload_gathered_parts(packer, pack);
     if (packer->status != PST_OK)
         return packer->status;
     if (size > LONE_PART_BYTES)
         return upload_lone_part(packer, part, fd);
-    to = buf_reserve(&packer->content, size);
+    to = buf_reserve(&pack->content, size);
     status = to == NULL ? PST_NOMEM : file_read_exactly(fd, to, size, bytes->position);
     if (status != PST_OK || crc32c(0, to, size) != bytes->crc)
         return status != PST_OK ? status : PST_CORRUPT;
-    if (packer->content.length == 0)
-        packer->pack = publisher_next_id(packer->publisher);
-    part->pack = packer->pack;
-    part->pack_position = (int64_t)packer->content.length;
-    packer->content.length += size;
+    if (pack->content.length == 0)
+        pack->id = publisher_next_id(packer->publisher);
+    part->pack = pack->id;
+    part->pack_position = (int64_t)pack->content.length;
+    pack->content.length += size;
     return PST_OK;
 }
 
 enum pst_status packer_finish(struct packer *packer, struct bucket_manifest *manifest)
 {
-    upload_gathered_parts(packer);
+    upload_gathered_parts(packer, &packer->fresh);
+    upload_gathered_parts(packer, &packer->moved);
     while (packer->upload_count > 0)
         await_oldest_pack(packer);
-    buf_free(&packer->content);
+    buf_free(&packer->fresh.content);
+    buf_free(&packer->moved.content);
     for (size_t i = 0; i < manifest->log_count; i++) {
         for (size_t k = 0; k < manifest_log_part_count(&manifest->logs[i]); k++) {
             struct copy_part *part = manifest_log_part(&manifest->logs[i], k);
@@ -220,7 +236,8 @@ enum pst_status packer_finish(struct packer *packer, struct bucket_manifest *man
 
 void packer_free(struct packer *packer)
 {
-    buf_free(&packer->content);
+    buf_free(&packer->fresh.content);
+    buf_free(&packer->moved.content);
     hashmap_free(packer->sizes);
     hashmap_free(packer->abandoned);
     *packer = (struct packer){

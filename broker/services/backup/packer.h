@@ -6,6 +6,11 @@
 
 #define PACK_UPLOADS_MAX 8
 
+struct open_pack {
+    struct run_id id;
+    struct buf content;
+};
+
 /* The owner sets the first three fields, and zeroes the rest. */
 struct packer {
     struct publisher *publisher;
@@ -13,8 +18,9 @@ struct packer {
     struct workers *uploaders; /* NULL: the owner's thread uploads */
     enum pst_status status;    /* the first failure of the store; all later calls return it */
     /* private */
-    struct run_id pack;
-    struct buf content;
+    bool drops_unused_bytes; /* this round abandons every pack that has any */
+    struct open_pack fresh;
+    struct open_pack moved; /* in such a round, it takes the parts of the abandoned packs */
     struct pack_upload *uploads[PACK_UPLOADS_MAX]; /* under way, oldest first */
     size_t upload_count;
     size_t buffered_bytes;     /* of those */
@@ -23,6 +29,7 @@ struct packer {
 };
 
 /* Abandons the packs of `last` that are lost, mostly unused, or shared with a topic that `next` lacks.
+ * Once in each eighth of the period, it abandons all packs with unused bytes, which may be deleted records.
  * Returns false if out of memory. */
 MUST_CHECK bool packer_plan(struct packer *packer, const struct bucket_manifest *last,
                             const struct bucket_manifest *next, const struct run_ids *lost);

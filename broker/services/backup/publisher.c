@@ -5,12 +5,13 @@
  *   a note, whose manifest is readable     that manifest's packs, ancestors and kept manifests         1
  *   a note, whose manifest is lost         the same from its base, or else only the note's ancestors   1
  *   a restore's manifest                   its ancestors and segments, but no packs                    1
- *   a note from another machine or path    the same, and keeps the head that it replaces               10
+ *   a note from another writer or path     the same, and keeps the head that it replaces               10
  *
  *   A round's manifest ...                                    is                                       rule
  *   follows a failure, an empty manifest or a damaged base    full, and begins a series                4
  *   has other topics, logs, sources or header fields          likewise                                 4
  *   has a log that has moved back                             likewise                                 4
+ *   has a new segment for offsets that had one                likewise                                 4
  *   comes an eighth of the period after its base              likewise                                 4
  *   otherwise                                                 compressed against its base
  *
@@ -31,6 +32,7 @@
 #define CONTAINER_ID_DIGITS 12
 #define POD_ALPHABET        "bcdfghjklmnpqrstvwxz2456789" /* of the parts that Kubernetes adds to a pod's name */
 #define POD_SUFFIX_LENGTH   5
+#define MOVED_IDS_BYTES     500 /* with more rounds, the next warning names the rest */
 
 void publisher_free(struct publisher *publisher)
 {
@@ -263,10 +265,19 @@ static struct str lasting_part_of(const char *host)
     return str_of(host);
 }
 
-/* Whether this run replaces the series as a head of its own data, although another machine or directory has
+/* The host names decide only if the head's writer had no name, so that the first start with a name is a
+ * restart. */
+static bool is_same_writer(const struct manifest_header *head, const struct manifest_header *own)
+{
+    if (head->writer[0] != '\0')
+        return strcmp(head->writer, own->writer) == 0;
+    return str_equal(lasting_part_of(head->host), lasting_part_of(own->host));
+}
+
+/* Whether this run replaces the series as a head of its own data, although another writer or directory has
  * written it. */
 static bool is_head_from_elsewhere(const struct publisher *publisher, const struct manifest_series *head,
-                                   const char *host)
+                                   const struct manifest_header *own)
 {
     int64_t noted_ns = publisher->note.dir_birth_ns, birth_ns = 0;
 
@@ -278,17 +289,17 @@ static bool is_head_from_elsewhere(const struct publisher *publisher, const stru
     if (!run_ids_has(&head->header.kept, (struct run_id){publisher->note.checked.id.run, 0}))
         birth_ns = birth_ns_of(publisher->dir);
     return (noted_ns != 0 && birth_ns != 0 && noted_ns != birth_ns) ||
-           (head->status == PST_OK && !str_equal(lasting_part_of(head->header.host), lasting_part_of(host)));
+           (head->status == PST_OK && !is_same_writer(&head->header, own));
 }
 
 /* The data was either moved or cloned. A clone's original may only be switched off, and still need its
  * segments, so its head stays until the operator forgets it. */
-static bool keep_heads_from_elsewhere(struct publisher *publisher, const char *host)
+static bool keep_heads_from_elsewhere(struct publisher *publisher, const struct manifest_header *own)
 {
     for (size_t i = 0; i < publisher->index.series_count; i++) {
         const struct manifest_series *head = &publisher->index.series[i];
 
-        if (is_head_from_elsewhere(publisher, head, host) &&
+        if (is_head_from_elsewhere(publisher, head, own) &&
             (!run_ids_add(&publisher->kept, head->last->name.id) ||
              !run_ids_add(&publisher->kept, (struct run_id){head->base.run, 0})))
             return false;
@@ -303,7 +314,7 @@ static bool replaces_original_without_keeping_it(const struct publisher *publish
     const struct manifest_series *series = manifest_index_series_of(&publisher->index, id);
 
     return series != NULL && run_id_equal(series->last->name.id, id) &&
-           is_head_from_elsewhere(publisher, series, header->host) && !run_ids_has(&header->kept, id);
+           is_head_from_elsewhere(publisher, series, header) && !run_ids_has(&header->kept, id);
 }
 
 bool publisher_keep_loss(struct publisher *publisher, struct run_id id)
@@ -328,27 +339,57 @@ bool publisher_may_be_clone(const struct publisher *publisher)
     return false;
 }
 
+static const struct manifest_series *kept_series_of(const struct publisher *publisher, struct run_id id)
+{
+    const struct manifest_series *series = manifest_index_series_of(&publisher->index, id);
+
+    return series != NULL && series->is_kept ? series : NULL;
+}
+
 /* A manifest from elsewhere would have stayed for one period anyway, so it needs no attention before then. */
-void publisher_describe_kept(const struct publisher *publisher, char *text, size_t size)
+static void describe_moves(const struct publisher *publisher, char *text, size_t size)
 {
     const struct bucket_manifest *own = &publisher->last;
+    bool is_overdue = false, needs_name = false;
+    char ids[MOVED_IDS_BYTES] = "";
+    size_t length = 0;
 
+    for (size_t i = 0; i < publisher->kept.count; i++) {
+        const struct manifest_series *series = kept_series_of(publisher, publisher->kept.at[i]);
+        struct tier_key id = run_id_text(publisher->kept.at[i]);
+
+        if (series == NULL)
+            continue;
+        is_overdue |= own->name.time_ms - series->last->name.time_ms >= own->header.period_ms;
+        needs_name |= own->header.writer[0] == '\0' && !is_same_writer(&series->header, &own->header);
+        if (length + strlen(id.text) + sizeof "," <= sizeof ids)
+            length +=
+                (size_t)snprintf(ids + length, sizeof ids - length, "%s%s", length > 0 ? "," : "", id.text);
+    }
+    if (is_overdue)
+        snprintf(text, size,
+                 "the bucket keeps rounds from before this data was copied or moved, so their deleted "
+                 "records do not expire; %sunless the original is still needed, run `penstock bucket forget "
+                 "%s --cluster=%s %s --execute`",
+                 needs_name ? "if the host name changes at each start, first add the line "
+                              "penstock.tier.writer=production to the settings, and restart the broker; "
+                            : "",
+                 store_url(publisher->index.store), publisher->index.cluster_id, ids);
+}
+
+void publisher_describe_kept(const struct publisher *publisher, char *text, size_t size)
+{
     text[0] = '\0';
     for (size_t i = 0; i < publisher->kept.count; i++) {
         struct run_id id = publisher->kept.at[i];
-        const struct manifest_series *series = manifest_index_series_of(&publisher->index, id);
 
-        if (series == NULL || !series->is_kept)
-            continue;
-        if (!run_ids_has(&publisher->kept, (struct run_id){id.run, 0}))
+        if (kept_series_of(publisher, id) != NULL &&
+            !run_ids_has(&publisher->kept, (struct run_id){id.run, 0}))
             snprintf(text, size, "the manifest %.40s has records that this broker has lost",
                      run_id_text(id).text);
-        else if (text[0] == '\0' && own->name.time_ms - series->last->name.time_ms >= own->header.period_ms)
-            snprintf(text, size,
-                     "the manifest %.40s is from before this data was copied or moved; forget it unless the "
-                     "original is still needed",
-                     run_id_text(id).text);
     }
+    if (text[0] == '\0')
+        describe_moves(publisher, text, size);
 }
 
 /* ---- sending ---- */
@@ -416,7 +457,7 @@ enum pst_status publisher_open(struct publisher *publisher, struct bucket_manife
     enum pst_status status;
     struct buf content;
 
-    if (publisher->number == 0 && !keep_heads_from_elsewhere(publisher, opening->header.host))
+    if (publisher->number == 0 && !keep_heads_from_elsewhere(publisher, &opening->header))
         return manifests_lack_memory(error);
     buf_free(&publisher->base_content);
     opening->header.is_empty = true;
@@ -435,9 +476,20 @@ static bool are_same_run_ids(const struct run_ids *a, const struct run_ids *b)
     return a->count == b->count && (a->count == 0 || memcmp(a->at, b->at, a->count * sizeof *a->at) == 0);
 }
 
+static bool has_replaced_objects(const struct manifest_log *log, const struct manifest_log *before)
+{
+    int64_t named_end = manifest_log_named_end(before);
+
+    for (size_t i = 0; i < log->object_count && log->objects[i].next_offset <= named_end; i++)
+        if (!manifest_log_names_object(before, &log->objects[i]))
+            return true;
+    return manifest_log_named_end(log) < named_end;
+}
+
 static bool has_only_advanced(const struct manifest_log *log, const struct manifest_log *before)
 {
-    return before != NULL && log->needed_from >= before->needed_from && log->end_offset >= before->end_offset;
+    return before != NULL && log->needed_from >= before->needed_from &&
+           log->end_offset >= before->end_offset && !has_replaced_objects(log, before);
 }
 
 /* The sweep reads only the first and the last manifest of a series, and takes the header from the first. So a

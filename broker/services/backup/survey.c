@@ -5,6 +5,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/partition/partition_tier.h"
 #include "broker/services/tier/tier_catalogs.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -92,6 +93,7 @@ bool backup_describe_broker(const struct backup_settings *settings, const struct
                                        .period_ms = OPTION_NOW(settings->options, tier_delete_delay_ms),
                                        .silence_ms = SILENT_GAPS * backup_regular_gap_ms(settings->options)};
     (void)gethostname(header->host, sizeof header->host - 1);
+    snprintf(header->writer, sizeof header->writer, "%s", settings->options->tier_writer);
     for (unsigned i = 0; i < metadata_broker_count(image) && !header->is_standalone; i++) {
         const struct metadata_broker *broker = metadata_broker_at(image, i);
 
@@ -107,6 +109,27 @@ bool backup_describe_broker(const struct backup_settings *settings, const struct
 
 /* ---- objects for the tier ---- */
 
+/* An object from before a compaction may have values whose tombstones are gone. False: out of memory. */
+static bool offer_current_objects(const struct backup_writer *writer, struct partition *partition,
+                                  const struct bucket_manifest *manifest, const struct manifest_log *log)
+{
+    struct manifest_log current = {0};
+    bool fits = true;
+
+    for (size_t i = 0; i < log->object_count && fits; i++) {
+        const struct tier_object *object = &log->objects[i];
+        bool is_outdated = manifest == &writer->publisher.last
+                               ? partition_has_compacted_object(partition, object)
+                               : tier_distrusts_peer_object(partition, object, manifest->header.node_id,
+                                                            manifest->metadata_offset);
+
+        fits = is_outdated || manifest_log_add_object(&current, object);
+    }
+    fits = fits && tier_offer_objects(partition, current.objects, current.object_count, log->start_offset);
+    manifest_log_free(&current);
+    return fits;
+}
+
 static enum pst_status offer_manifest(struct backup_writer *writer, const struct bucket_manifest *manifest,
                                       bool offers_objects)
 {
@@ -119,8 +142,8 @@ static enum pst_status offer_manifest(struct backup_writer *writer, const struct
         if (partition_table_find_by_id(writer->settings->partition_table, &log->topic_id, log->partition,
                                        &partition) != PST_OK)
             continue;
-        fits = tier_offer_objects(partition, log->objects, offers_objects ? log->object_count : 0,
-                                  log->start_offset);
+        fits = offers_objects ? offer_current_objects(writer, partition, manifest, log)
+                              : tier_offer_objects(partition, NULL, 0, log->start_offset);
         partition_unref(partition);
     }
     return fits ? PST_OK : manifests_lack_memory(&writer->error);
@@ -326,6 +349,7 @@ static enum pst_status read_surveyed_manifests(struct backup_writer *writer)
     if (status != PST_OK)
         return status;
     look_for_other_histories(writer);
+    backup_look_for_abandoned_cluster(writer);
     if (!metadata_is_standalone(settings->metadata))
         return survey_peers(writer);
     if (!writer->is_loaded && !writer->publisher.has_last && has_any_topic(writer))

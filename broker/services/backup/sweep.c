@@ -15,6 +15,8 @@
  *   a pack                                     no manifest names it, and no series precedes it        2, 7
  *   a segment, while an old layout lasts       never                                                  9
  *   a segment of a dropped topic               no manifest has the topic                              8
+ *   a segment from before a compaction         it is older than the period, and every log names       8
+ *                                              other segments for its offsets
  *   another segment                            some log begins after it, and no log overlaps it       8
  *   a flag in dropped/ or erased/              its topic has no manifest and no object                8
  *   anything else                              old_layout.c says so                                   9 */
@@ -51,6 +53,8 @@ struct sweep {
     struct key_list candidates; /* the objects that were unneeded when they were listed */
     struct old_layout old_layout;
     bool has_read_again;
+    struct store_error
+        refusal;      /* of the last deletion that the store has refused; its status is PST_OK without one */
     bool lacks_space; /* some expired series stay until their deleted topics have no segments */
 };
 
@@ -128,6 +132,15 @@ static bool has_period_passed(const struct sweep *sweep, const struct manifest_s
 }
 
 /* ---- manifests ---- */
+
+/* A lock or a policy may protect single objects. The sweep goes on with the others, and fails at its end. */
+static enum pst_status defer_refusal(struct sweep *sweep, enum pst_status status)
+{
+    if (status != PST_DENIED)
+        return status;
+    sweep->refusal = *sweep->error;
+    return PST_OK;
+}
 
 /* A clone replaces its original's last manifest while the original may still be running. With a short period,
  * that manifest would expire before the original's next one is due. */
@@ -261,6 +274,9 @@ static enum pst_status mark_dropped_topics(struct sweep *sweep, const struct man
             (sweep->has_read_again && topic_set_has(sweep->needs.dropped, id)))
             continue;
         status = bucket_flag_topic(sweep->index, DROPPED_FOLDER, id, sweep->error);
+        if (status == PST_DENIED ||
+            status == PST_IO) /* stores report a cap in many ways: Backblaze B2 with 403 */
+            status = PST_NOSPACE;
         lacks_flag |= status == PST_NOSPACE;
         if (status == PST_OK && !topic_set_add(sweep->flagged, id))
             status = manifests_lack_memory(sweep->error);
@@ -298,7 +314,7 @@ static enum pst_status delete_expired_manifests(struct sweep *sweep)
 
     for (size_t i = 0; i < sweep->index->series_count && status == PST_OK; i++) {
         if (is_series_expired(sweep, &sweep->index->series[i]))
-            status = delete_series(sweep, &sweep->index->series[i]);
+            status = defer_refusal(sweep, delete_series(sweep, &sweep->index->series[i]));
         sweep->lacks_space |= status == PST_NOSPACE;
         status = status == PST_NOSPACE ? PST_OK : status;
     }
@@ -357,7 +373,8 @@ static bool is_object_garbage(const struct sweep *sweep, const struct swept_obje
         return bucket_needs_no_trace_of(needs, &object->place.id);
     if (!topic_set_has(needs->topics, &object->place.id))
         return bucket_needs_is_dropped(needs, &object->place.id);
-    return !bucket_needs_object(needs, &object->place, &object->segment) &&
+    return (!bucket_needs_object(needs, &object->place, &object->segment) ||
+            bucket_needs_is_superseded(needs, &object->place, &object->segment)) &&
            hashmap_get(needs->keys, object->key) == NULL;
 }
 
@@ -372,8 +389,11 @@ static bool is_spared_by_first_reading(const struct sweep *sweep, const struct s
     if (object->kind == SWEPT_PACK)
         return (stored_ms >= sweep->anchor_ms && stored_ms < sweep->now_ms + LATE_UPLOAD_MS) ||
                (series != NULL && !is_series_expired(sweep, series) && is_pack_needed(sweep, object->pack));
-    if (object->kind == SWEPT_SEGMENT)
-        return topic_set_has(sweep->needs.topics, &object->place.id) && !is_object_garbage(sweep, object);
+    if (object->kind == SWEPT_SEGMENT) /* a recent one may replace a lost one in the next manifest */
+        return topic_set_has(sweep->needs.topics, &object->place.id) &&
+               (!is_object_garbage(sweep, object) ||
+                (stored_ms >= min_i64(sweep->horizon_ms, sweep->anchor_ms) &&
+                 bucket_needs_object(&sweep->needs, &object->place, &object->segment)));
     return object->kind == SWEPT_DROPPED && llabs(sweep->now_ms - stored_ms) < LATE_UPLOAD_MS;
 }
 
@@ -431,8 +451,15 @@ static enum pst_status delete_garbage(struct sweep *sweep)
     if (status == PST_OK)
         old_layout_convert(&sweep->old_layout, sweep->now_ms, sweep->horizon_ms);
     for (size_t i = 0; i < sweep->candidates.count && status == PST_OK; i++)
-        status = delete_candidate(sweep, i);
+        status = defer_refusal(sweep, delete_candidate(sweep, i));
     return status == PST_OK ? old_layout_delete_garbage(&sweep->old_layout, sweep->error) : status;
+}
+
+static enum pst_status report_refusal(const struct sweep *sweep)
+{
+    if (sweep->refusal.status != PST_OK)
+        *sweep->error = sweep->refusal;
+    return sweep->refusal.status;
 }
 
 static enum pst_status delete_what_has_expired(struct sweep *sweep)
@@ -445,9 +472,13 @@ static enum pst_status delete_what_has_expired(struct sweep *sweep)
         status = delete_expired_manifests(sweep);
     if (status == PST_OK)
         status = delete_garbage(sweep);
+    if (status == PST_OK)
+        status = report_refusal(sweep);
     if (status != PST_OK || !sweep->lacks_space || sweep->needs.has_every_segment)
         return status;
     status = delete_expired_manifests(sweep);
+    if (status == PST_OK)
+        status = report_refusal(sweep);
     return status == PST_OK ? PST_AGAIN : status; /* the next sweep deletes their packs */
 }
 

@@ -81,6 +81,16 @@ static bool post_catalog_news(struct remote_log *remote, const struct tier_objec
     return true;
 }
 
+/* Each replica compacts on its own, and one that was stopped or cut off from the store still names the
+ * earlier objects. So only the leader says which objects hold the compacted part of a log. */
+bool tier_distrusts_peer_object(struct partition *partition, const struct tier_object *object,
+                                int32_t node_id, int64_t metadata_offset)
+{
+    return metadata_offset < tier_task_of(partition)->dropped_offset ||
+           (object->first_offset < partition_cleaned_offset(partition) &&
+            node_id != partition_leader(partition));
+}
+
 bool tier_offer_objects(struct partition *partition, const struct tier_object *objects, size_t count,
                         int64_t start_offset)
 {
@@ -109,13 +119,14 @@ void tier_note_published(struct partition *partition, const struct catalog_view 
 {
     struct tier_task *task = tier_task_of(partition);
     bool has_news = view != NULL && view->has_news;
+    bool may_upload = view == NULL || !view->is_discarded;
 
     pthread_mutex_lock(&task->remote.lock);
     for (size_t i = 0; has_news && i < view->count;
          i++) /* after a failure, the round asks for another manifest */
         (void)post_catalog_news(&task->remote, &view->objects[i], true);
     pthread_mutex_unlock(&task->remote.lock);
-    if ((!atomic_exchange(&task->may_upload, true) || has_news) && task->is_in_use)
+    if ((atomic_exchange(&task->may_upload, may_upload) != may_upload || has_news) && task->is_in_use)
         (void)tier_queue_round(task);
 }
 
@@ -154,7 +165,7 @@ static enum pst_status fill_catalog_view(const struct tier_task *task, const str
         view->has_news |= !objects->at[i].is_published;
     }
     view->uploaded_end = catalog_covered_end(objects, offsets->local_start);
-    view->is_discarded = task->is_discarded && objects->count == 0 && offsets->start == offsets->local_start;
+    view->is_discarded = task->drops_objects && objects->count == 0 && offsets->start == offsets->local_start;
     return PST_OK;
 }
 

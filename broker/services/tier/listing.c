@@ -180,8 +180,12 @@ static bool may_adopt_object(const struct tier_round *round, const struct tier_o
     int64_t from = max_i64(object->first_offset, round->offsets.start);
 
     if (object->next_offset <= from || round->task->drops_objects ||
-        catalog_find_object(round->objects, object) != NULL || predates_compaction(round, object))
+        catalog_find_object(round->objects, object) != NULL ||
+        partition_has_compacted_object(round->partition, object))
         return false;
+    if (from < partition_cleaned_offset(round->partition) &&
+        catalog_named_end(round->objects, from) >= object->next_offset)
+        return false; /* it may be from before the compaction */
     return trusts_listing(round) || (catalog_named_end(round->objects, from) <
                                          min_i64(object->next_offset, round->offsets.local_start) &&
                                      partition_object_fits(round->partition, object, true));

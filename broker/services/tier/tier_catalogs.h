@@ -24,6 +24,11 @@ void tier_end_survey(struct tier *tier, bool has_succeeded, bool trusts_listings
 MUST_CHECK bool tier_offer_objects(struct partition *partition, const struct tier_object *objects,
                                    size_t count, int64_t start_offset);
 
+/* Whether an object in a peer's manifest may have values that compaction has removed since, and so must not
+ * be offered. The other arguments are from that manifest. */
+bool tier_distrusts_peer_object(struct partition *partition, const struct tier_object *object,
+                                int32_t node_id, int64_t metadata_offset);
+
 /* What a manifest should say about a partition's objects. */
 struct catalog_view {
     struct tier_object *objects; /* malloc'ed; the owner frees it */
@@ -31,7 +36,7 @@ struct catalog_view {
     int64_t uploaded_end; /* the store has the local log up to here */
     bool has_news;        /* some objects are in no manifest of this run */
     bool has_gap;
-    bool is_discarded; /* tiering was turned off, and the objects are to be deleted */
+    bool is_discarded; /* tiering was turned off or the log is compacted, so the objects are to be deleted */
 };
 
 /* Returns PST_AGAIN while the catalog is being brought up to date, PST_IO if that fails, or PST_NOMEM. */

@@ -43,13 +43,14 @@ struct tier_task {
     struct remote_log remote;
     struct tier *tier;
     struct partition *partition;
-    int32_t opened_epoch;          /* the leader epoch before this run began its own */
-    _Atomic bool is_in_use;        /* the partition uploads, or may have objects */
-    _Atomic bool uploads;          /* as partition_uploads_segments */
-    _Atomic bool is_turned_off;    /* remote.log.delete.on.disable applies */
-    _Atomic bool is_discarded;     /* and no backup needs the objects either */
-    _Atomic bool drops_objects;    /* they are discarded, or older than a compaction */
-    _Atomic bool may_upload;       /* a manifest has the topic, so the sweep will notice its deletion */
+    int32_t opened_epoch;       /* the leader epoch before this run began its own */
+    _Atomic bool is_in_use;     /* the partition uploads, or may have objects */
+    _Atomic bool uploads;       /* as partition_uploads_segments */
+    _Atomic bool is_turned_off; /* remote.log.delete.on.disable applies */
+    _Atomic bool drops_objects; /* no backup needs the objects either, or they are older than a compaction */
+    _Atomic int64_t dropped_offset; /* in the metadata; earlier manifests may name such objects */
+    _Atomic bool may_upload;       /* a manifest has the topic and claims its offsets, so the sweep spares new
+                                      objects and notices the topic's deletion */
     _Atomic int64_t offered_start; /* the highest start in a manifest; written under the catalog's lock */
 
     /* Owner: the round, which is the catalog's writer. */

@@ -2,6 +2,7 @@
  * applies remote.log.delete.on.disable. */
 #include "broker/services/tier/tier_internal.h"
 
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/partition_table.h"
 #include "common/array.h"
 #include "common/minmax.h"
@@ -80,6 +81,14 @@ static bool is_compacted_locally(struct partition *partition, const struct log_c
     return config->compact || (config->uploads && !partition_uploads_segments(partition, config));
 }
 
+static void distrust_earlier_manifests(struct tier_task *task)
+{
+    const struct metadata_image *image = metadata_acquire(task->tier->env.metadata);
+
+    task->dropped_offset = metadata_image_offset(image);
+    metadata_release(image);
+}
+
 /* After a restore, a topic that was never tiered has records in the store too. There the setting alone is no
  * consent to delete them. */
 static void note_tier_settings(struct tier_task *task, const struct log_config *config,
@@ -90,8 +99,10 @@ static void note_tier_settings(struct tier_task *task, const struct log_config *
     task->was_tiered |= config->is_tiered;
     task->is_turned_off =
         config->deletes_on_disable && !config->cleanup_paused && (task->was_tiered || !may_be_restored);
-    task->is_discarded = task->is_turned_off && !config->uploads;
-    task->drops_objects = task->is_discarded || is_compacted_locally(task->partition, config, offsets);
+    task->drops_objects =
+        (task->is_turned_off && !config->uploads) || is_compacted_locally(task->partition, config, offsets);
+    if (task->drops_objects)
+        distrust_earlier_manifests(task);
     task->uploads = !task->tier->env.is_rehearsal && partition_uploads_segments(task->partition, config);
     pthread_mutex_lock(&task->remote.lock);
     task->is_in_use = config->uploads || task->is_turned_off || offsets->start < offsets->local_start ||
@@ -109,6 +120,8 @@ void tier_begin_watching(struct tier_task *task)
     if (!partition_offsets(task->partition, &offsets) || !partition_log_config(task->partition, &config))
         return;
     note_tier_settings(task, &config, &offsets);
+    if (partition_cleaned_offset(task->partition) > offsets.start)
+        distrust_earlier_manifests(task);
 }
 
 static void drop_remote_part(struct partition *partition, const struct log_offsets *offsets)

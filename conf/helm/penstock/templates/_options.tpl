@@ -47,6 +47,9 @@ listener.security.protocol.map: PLAINTEXT:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLE
 penstock.tier.backup: true
 penstock.tier.url: {{ quote .Values.backup.url }}
 {{- end }}
+{{- if or .Values.backup.url (hasKey (.Values.config | default dict) "penstock.tier.url") }}
+penstock.tier.writer: $(NAMESPACE)/$(POD)
+{{- end }}
 {{- if .Values.racks.enabled }}
 broker.rack: ${dir:/run/penstock/rack:rack}
 {{- end }}
