@@ -104,9 +104,10 @@ static const struct {
     [CHECK_BACKUP_BEHIND] = {"backup_behind", HEALTH_LEVEL_AT_RISK, "broker is", "brokers are",
                              "behind with the backup, so a restore would lose more than "
                              "penstock.tier.backup.interval.ms: check the store"},
-    [CHECK_STRAY_OBJECTS] = {"stray_objects", HEALTH_LEVEL_AT_RISK, "broker finds", "brokers find",
-                             "objects with records that their partition no longer has: list them with "
-                             "`penstock bucket show`, save what you need, then run `penstock bucket forget`"},
+    [CHECK_STRAY_OBJECTS] =
+        {"stray_objects", HEALTH_LEVEL_AT_RISK, "broker finds", "brokers find",
+         "records in the bucket that never expire: follow the warning backup.kept or tier.objects.stray in "
+         "the log, and save what you need before you run `penstock bucket forget`"},
     [CHECK_CLEANUP_PAUSED] = {"cleanup_paused", HEALTH_LEVEL_AT_RISK, NULL, NULL, CLEANUP_PAUSED_TEXT},
     [CHECK_DEFAULT_MISSING] =
         {"default_missing", HEALTH_LEVEL_AT_RISK, "broker lacks", "brokers lack",

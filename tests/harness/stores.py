@@ -295,6 +295,7 @@ class S3Mock(S3Server):
             if first > last:
                 return error(416, "InvalidRange")
             status, headers, body = 206, {"Content-Range": "bytes %d-%d/%d" % (first, last, len(body))}, body[first:last + 1]
+        headers["ETag"] = '"%x"' % hash(self.objects[request.key])
         return status, headers, flip(body) if request.fault == FLIPPED_BIT else body
 
     def list_page(self, request: Request) -> Response:

@@ -5,6 +5,7 @@
 
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/options/options.h"
+#include "common/os/clock.h"
 
 #include <stdio.h>
 

@@ -359,6 +359,7 @@ static enum pst_status advance_final_stage(struct backup *backup)
 static void report_writing(struct backup *backup, enum pst_status status)
 {
     const struct backup_writer *writer = &backup->writer;
+    const char *kept = writer->kept[0] != '\0' ? writer->kept : writer->abandoned;
     char error[TIER_ERROR_BYTES];
 
     backup->failures = status == PST_OK ? 0 : backup->failures + 1;
@@ -368,12 +369,13 @@ static void report_writing(struct backup *backup, enum pst_status status)
         snprintf(error, sizeof error, "%s; %s", writer->error.text, writer->error.advice);
     if (backup->is_on && error[0] != '\0' && strcmp(error, backup->status.error) != 0)
         LOG_WARN("backup.failed", "reason=\"%s\"", error);
+    if (kept[0] != '\0' && strcmp(kept, backup->status.kept) != 0)
+        LOG_WARN("backup.kept", "reason=\"%s\"", kept);
     pthread_mutex_lock(&backup->lock);
     memcpy(backup->status.error, error, sizeof error);
     memcpy(backup->status.rival, writer->rival, sizeof writer->rival);
     memcpy(backup->status.unreadable, writer->unreadable, sizeof writer->unreadable);
-    memcpy(backup->status.kept, writer->kept[0] != '\0' ? writer->kept : writer->abandoned,
-           sizeof writer->kept);
+    memcpy(backup->status.kept, kept, sizeof writer->kept);
     pthread_mutex_unlock(&backup->lock);
 }
 

@@ -109,10 +109,28 @@ bool backup_describe_broker(const struct backup_settings *settings, const struct
 
 /* ---- objects for the tier ---- */
 
+/* A new replica has seen no compaction itself. So if a peer has fallen silent, the leader's objects replace
+ * that peer's. Returns the offset up to which they do. */
+static int64_t replaced_end_of(const struct backup_writer *writer, struct partition *partition,
+                               const struct bucket_manifest *peer)
+{
+    const struct bucket_manifest *leader = &writer->publisher.last;
+    const struct manifest_log *log;
+
+    for (size_t i = 0; i < writer->peers.count; i++)
+        if (writer->peers.at[i].manifest.header.node_id == partition_leader(partition))
+            leader = &writer->peers.at[i].manifest;
+    log = bucket_manifest_find(leader, &partition->topic_id, partition->index);
+    return log != NULL && leader->name.time_ms - peer->name.time_ms > peer->header.silence_ms
+               ? manifest_log_named_end(log)
+               : 0;
+}
+
 /* An object from before a compaction may have values whose tombstones are gone. False: out of memory. */
 static bool offer_current_objects(const struct backup_writer *writer, struct partition *partition,
                                   const struct bucket_manifest *manifest, const struct manifest_log *log)
 {
+    int64_t replaced_end = replaced_end_of(writer, partition, manifest);
     struct manifest_log current = {0};
     bool fits = true;
 
@@ -120,8 +138,9 @@ static bool offer_current_objects(const struct backup_writer *writer, struct par
         const struct tier_object *object = &log->objects[i];
         bool is_outdated = manifest == &writer->publisher.last
                                ? partition_has_compacted_object(partition, object)
-                               : tier_distrusts_peer_object(partition, object, manifest->header.node_id,
-                                                            manifest->metadata_offset);
+                               : object->next_offset <= replaced_end ||
+                                     tier_distrusts_peer_object(partition, object, manifest->header.node_id,
+                                                                manifest->metadata_offset);
 
         fits = is_outdated || manifest_log_add_object(&current, object);
     }

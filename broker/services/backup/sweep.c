@@ -274,8 +274,7 @@ static enum pst_status mark_dropped_topics(struct sweep *sweep, const struct man
             (sweep->has_read_again && topic_set_has(sweep->needs.dropped, id)))
             continue;
         status = bucket_flag_topic(sweep->index, DROPPED_FOLDER, id, sweep->error);
-        if (status == PST_DENIED ||
-            status == PST_IO) /* stores report a cap in many ways: Backblaze B2 with 403 */
+        if (status == PST_DENIED) /* Backblaze B2 reports its cap with 403 */
             status = PST_NOSPACE;
         lacks_flag |= status == PST_NOSPACE;
         if (status == PST_OK && !topic_set_add(sweep->flagged, id))

@@ -1,6 +1,6 @@
 /* penstock bucket: shows, verifies and removes what brokers have put into a bucket. */
 #include "broker/services/backup/bucket_edits.h"
-#include "broker/tools/backup/bucket_reads.h"
+#include "broker/tools/backup/bucket_erase.h"
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/backup/coordinator_state.h"
@@ -8,8 +8,6 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
-#include "client/cli/ops/cli_sender.h"
-#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "protocol/decode/internal_records.h"
 
@@ -31,9 +29,10 @@ static const char usage[] =
     "compares their checksums.  Both only read.  They exit with 1 if anything is missing or damaged, and\n"
     "with -q they print only that.\n"
     "\n"
-    "forget gives up the head of a discarded clone or disk, whose objects then expire.  erase destroys the\n"
-    "records of all deleted topics of that name at once, in every round.  The bucket learns of a deletion\n"
-    "only with the next round, so add --wait if you have just deleted the topic.\n"
+    "forget gives up the head of a discarded clone or disk, whose objects then expire.  Separate several\n"
+    "heads with commas.  erase destroys the records of all deleted topics and queues of that name at once,\n"
+    "in every round.  The bucket learns of a deletion only with the next round, for which erase waits up to\n"
+    "15 seconds.  With --wait, it waits as long as that takes.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock bucket show file:///mnt/backup\n"
@@ -43,7 +42,6 @@ static const char examples[] = "  penstock bucket show file:///mnt/backup\n"
                                "  penstock bucket erase file:///mnt/backup orders --wait --execute\n";
 
 #define FIRST_TOPIC_ARGUMENT 2
-#define ROUND_POLL_US        900000
 
 struct bucket_command {
     struct cli cli;
@@ -239,164 +237,62 @@ static void warn_of_later_end(void *cli, struct str topic, int32_t partition, in
               partition, first, end - 1);
 }
 
-static int forget_bucket_head(void *arg)
+/* The next head is judged by the new index, so that a list of heads cannot take the last one. */
+static bool forget_one_head(struct bucket_command *command, const char *id)
 {
-    struct bucket_command *command = arg;
+    const struct manifest_series *head = find_head_to_forget(&command->bucket, id);
+    struct manifest_index *index = &command->bucket.index;
     const struct cli *cli = &command->cli;
-    const struct manifest_series *head;
     char when[ROUND_TIME_BYTES];
     struct store_error error;
-    int code = open_bucket_for_change(command);
 
-    if (code != CLI_OK)
-        return code;
-    head = find_head_to_forget(&command->bucket, cli->argv[2]);
     if (head == NULL)
-        return CLI_FAILED;
+        return false;
     if (!cli->json && !cli->quiet)
-        cli_printf(stdout, "%s is from broker %d on %s, at %s\n", cli->argv[2], head->header.node_id,
-                   head->header.host, bucket_round_time(head->last->name.time_ms, when));
+        cli_printf(stdout, "%s is from broker %d on %s, at %s\n", id, head->header.node_id, head->header.host,
+                   bucket_round_time(head->last->name.time_ms, when));
     if (bucket_visit_later_ends(&command->bucket, head, NULL, warn_of_later_end, &command->cli, &error) !=
         PST_OK)
         cli_error(cli, "the head cannot be compared with the others: %s", error.text);
-    if (!cli_executes(cli, command->cli.execute))
-        return CLI_OK;
-    if (bucket_forget(&command->bucket.index, head->last->name.id, clock_wall_ms(&real_clock), &error) !=
-        PST_OK) {
-        bucket_fail(&command->bucket, &error);
+    if (!command->cli.execute)
+        return true;
+    if (bucket_forget(index, head->last->name.id, clock_wall_ms(&real_clock), &error) != PST_OK)
+        return bucket_fail(&command->bucket, &error);
+    cli_print_done(cli, "forgot", "head", id);
+    return manifest_index_read(index, &error) == PST_OK || bucket_fail(&command->bucket, &error);
+}
+
+static int forget_bucket_head(void *arg)
+{
+    struct bucket_command *command = arg;
+    int code = open_bucket_for_change(command);
+    char *ids, *rest;
+
+    if (code != CLI_OK)
+        return code;
+    ids = rest = strdup(command->cli.argv[2]);
+    if (ids == NULL) {
+        bucket_lacks_memory(&command->bucket);
         return CLI_FAILED;
     }
-    cli_print_done(cli, "forgot", "head", cli->argv[2]);
-    return CLI_OK;
-}
-
-static enum pst_status read_for_erasure(const void *bucket, size_t count, erasure_read_fn *read, void *arg,
-                                        struct store_error *error)
-{
-    if (bucket_run_parallel(bucket, "rounds", count, read, arg))
-        return PST_OK;
-    return store_fail(error, PST_IO, "run the command again", "the packs still have the topic's records");
-}
-
-/* A topic of that name that exists now is left alone. The bucket learns of a deletion only with the next
- * round, so that may be the very topic that the user wants to erase. */
-static bool erase_deleted_topics(const struct bucket_command *command, const char *name,
-                                 const struct topic_ids *ids)
-{
-    const struct bucket_contents *bucket = &command->bucket;
-    char id[UUID_TEXT_LENGTH + 1];
-    char when[ROUND_TIME_BYTES];
-    struct store_error error;
-    bool is_name_in_use = false;
-    size_t count = 0;
-
-    for (size_t i = 0; i < ids->count; i++) {
-        const struct bucket_topic *topic = bucket_find_topic(bucket, &ids->at[i]);
-
-        if (topic != NULL && !topic->is_deleted && topic->is_in_metadata) {
-            is_name_in_use = true;
-            continue;
-        }
-        if (topic != NULL && !topic->is_deleted) {
-            cli_error(bucket->cli,
-                      "the bucket does not show yet whether %s is deleted; run the command again after the "
-                      "next round",
-                      name);
-            return false;
-        }
-        if (command->cli.execute &&
-            bucket_erase_topic(&bucket->index, str_of(name), &ids->at[i],
-                               &(struct erasure_readers){read_for_erasure, bucket}, &error) != PST_OK)
-            return bucket_fail(bucket, &error);
-        uuid_format(&ids->at[i], id);
-        cli_print_done(bucket->cli, command->cli.execute ? "erased" : "would erase", "topicId", id);
-        count++;
-    }
-    if (count == 0)
-        cli_error(bucket->cli,
-                  "the bucket has no deleted topic %s; delete the topic, and wait for the next round", name);
-    else
-        cli_executes(bucket->cli, command->cli.execute);
-    if (count > 0 && is_name_in_use)
-        cli_error(
-            bucket->cli,
-            "the last round, at %s, has a newer topic %s, whose records stay in the bucket; if you have "
-            "deleted that one too, run the command again with --wait",
-            bucket_round_time(bucket->metadata.time_ms, when), name);
-    else if (count > 0 && !command->waits)
-        cli_error(bucket->cli,
-                  "warning: the bucket knows only of the deletions up to its last round, at %s; if you have "
-                  "deleted a topic %s since then, run the command again with --wait",
-                  bucket_round_time(bucket->metadata.time_ms, when), name);
-    if (store_has_versions(bucket->store))
-        cli_error(bucket->cli,
-                  "the store gives its objects versions, so it may still have the records; delete the old "
-                  "versions below %s/, for example with a lifecycle rule",
-                  bucket->cluster_id);
-    return count > 0;
-}
-
-/* An erasure clears the packs of all that was ever erased. */
-static bool refuse_returned_topics(const struct bucket_contents *bucket)
-{
-    for (size_t i = 0; i < bucket->topic_count; i++) {
-        if (!bucket->topics[i]->has_returned)
-            continue;
-        cli_error(bucket->cli,
-                  "the topic %s was erased, but a broker has it again; delete the topic, or to keep it, "
-                  "delete the object %s",
-                  bucket->topics[i]->name,
-                  bucket_topic_flag_key(bucket->cluster_id, ERASED_FOLDER, &bucket->topics[i]->id).text);
-        return false;
-    }
-    return true;
-}
-
-static bool has_head_after(const struct manifest_index *index, int64_t time_ms)
-{
-    for (size_t i = 0; i < index->series_count; i++)
-        if (manifest_series_is_head(&index->series[i]) && index->series[i].last->name.time_ms > time_ms)
-            return true;
-    return false;
-}
-
-/* A round's time is that of its beginning, by its broker's clock. That clock may be ahead of ours, so the
- * round must also be newer than all that the bucket has now. */
-static bool wait_for_next_round(struct bucket_contents *bucket)
-{
-    struct manifest_index *index = &bucket->index;
-    int64_t after_ms = clock_wall_ms(&real_clock);
-    struct store_error error;
-
-    for (size_t i = 0; i < index->series_count; i++)
-        if (manifest_series_is_head(&index->series[i]))
-            after_ms = max_i64(after_ms, index->series[i].last->name.time_ms);
-    if (!bucket->cli->quiet)
-        cli_error(bucket->cli,
-                  "waiting for the next round, which a running broker makes every ten minutes by default");
-    while (!has_head_after(index, after_ms)) {
-        cli_sender_wait(NULL, ROUND_POLL_US);
-        if (manifest_index_read(index, &error) != PST_OK)
-            return bucket_fail(bucket, &error);
-    }
-    return true;
+    while (rest != NULL) /* an interrupted command may have forgotten the first ones */
+        if (!forget_one_head(command, strsep(&rest, ",")))
+            code = CLI_FAILED;
+    free(ids);
+    if (code == CLI_OK)
+        cli_executes(&command->cli, command->cli.execute);
+    return code;
 }
 
 static int erase_bucket_topic(void *arg)
 {
     struct bucket_command *command = arg;
     const char *name = command->cli.argv[2];
-    struct topic_ids ids = {0};
     int code = strchr(name, '/') != NULL ? cli_usage(&command->cli, "%s is not a topic's name", name)
                                          : open_bucket_for_change(command);
 
-    if (code == CLI_OK && command->waits && !wait_for_next_round(&command->bucket))
+    if (code == CLI_OK && !bucket_erase_by_name(&command->bucket, name, command->cli.execute, command->waits))
         code = CLI_FAILED;
-    if (code == CLI_OK &&
-        !(bucket_find_topic_ids(&command->bucket, name, &ids) && bucket_contents_read(&command->bucket) &&
-          refuse_returned_topics(&command->bucket) && erase_deleted_topics(command, name, &ids)))
-        code = CLI_FAILED;
-    free(ids.at);
     return code;
 }
 

@@ -6,6 +6,7 @@
 #include "broker/tools/backup/legacy_backup.h"
 #include "common/array.h"
 #include "common/minmax.h"
+#include "protocol/ops/part_list.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -294,6 +295,53 @@ static enum pst_status choose_history(struct bucket_contents *bucket, struct run
     return status;
 }
 
+/* Returns the latest series that the round keeps because another writer or directory has written it, or NULL.
+ * The operator has already decided about those from before a restore. */
+static const struct manifest_series *kept_original_of(const struct manifest_index *index,
+                                                      const struct manifest_header *round)
+{
+    const struct manifest_series *latest = NULL;
+
+    for (size_t i = 0; i < round->kept.count; i++) {
+        const struct manifest_series *series = manifest_index_series_of(index, round->kept.at[i]);
+
+        if (series != NULL && series->is_kept && series->header.generation == round->generation &&
+            run_ids_has(&round->kept, (struct run_id){series->base.run, 0}) &&
+            (latest == NULL || series->last->name.time_ms > latest->last->name.time_ms))
+            latest = series;
+    }
+    return latest;
+}
+
+bool bucket_check_kept_original(const struct bucket_contents *bucket)
+{
+    if (bucket->flags->heads != NULL || bucket->flags->timeline != BACKUP_LAST_TIMELINE)
+        return true;
+    for (size_t i = 0; i < bucket->round_count; i++) {
+        const struct bucket_manifest *round = &bucket->rounds[i];
+        const struct manifest_series *original = kept_original_of(&bucket->index, &round->header);
+        char when[ROUND_TIME_BYTES];
+        bool is_other_writer;
+
+        if (original == NULL)
+            continue;
+        is_other_writer =
+            original->header.writer[0] != '\0' && strcmp(original->header.writer, round->header.writer) != 0;
+        cli_error(
+            bucket->cli,
+            "%sthe data of broker %d on %s was moved or copied after %s, and has gone on in another place, "
+            "on %s; if it was moved, %s %s; if that was only a copy, restore the original with --head %s%s",
+            is_other_writer ? "" : "warning: ", round->header.node_id, original->header.host,
+            bucket_round_time(original->last->name.time_ms, when), round->header.host,
+            is_other_writer ? "add --head" : "this restore rightly takes", run_id_text(round->name.id).text,
+            run_id_text(original->last->name.id).text,
+            round->header.is_standalone ? "" : ", and after commas the kept rounds of the other brokers");
+        if (is_other_writer)
+            return false;
+    }
+    return true;
+}
+
 /* ---- searching for a topic ---- */
 
 static int compare_newest_first(const void *left, const void *right)
@@ -335,6 +383,7 @@ struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, c
 struct found_topic {
     struct uuid id; /* zero: the manifest lacks the topic */
     bool has_records;
+    bool is_part;  /* of an owner with another name */
     bool is_round; /* otherwise the manifest has only the deleted topic's last records */
     int64_t metadata_offset;
 };
@@ -347,6 +396,13 @@ struct topic_search {
     struct found_topic *found;  /* in each of them */
     _Atomic int64_t damaged_ms; /* the time of the newest one that cannot be read, or 0 */
 };
+
+static bool is_part_of_other_name(const struct metadata_image *image, struct str topic)
+{
+    struct str queue = extra_config_stored(image, EXTRA_TOPIC_QUEUE, topic);
+
+    return !str_equal(part_owner_of_topic(topic, queue, str_null()).name, topic);
+}
 
 static enum pst_status search_one_round(void *arg, size_t index, struct store_error *error)
 {
@@ -366,6 +422,7 @@ static enum pst_status search_one_round(void *arg, size_t index, struct store_er
     search->found[index].has_records = /* a queue's topics belong together, even if one is empty */
         topic != NULL &&
         !str_is_null(extra_config_stored(image, EXTRA_TOPIC_QUEUE, metadata_topic_name(topic)));
+    search->found[index].is_part = topic != NULL && is_part_of_other_name(image, str_of(search->topic));
     for (size_t i = 0; topic != NULL && i < manifest.log_count; i++)
         search->found[index].has_records |=
             uuid_equal(&manifest.logs[i].topic_id, &topic->id) && manifest.logs[i].end_offset > 0;
@@ -422,18 +479,19 @@ static enum pst_status add_listed_topic_id(void *context, const struct store_ent
     return !backup_split_key(entry->key, &key) || add_topic_id(context, &key.id) ? PST_OK : PST_NOMEM;
 }
 
-bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, struct topic_ids *ret)
+bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, const char *owner,
+                           struct topic_ids *ret)
 {
     struct topic_search search = {.bucket = bucket, .topic = name};
-    bool is_read = search_rounds(&search, NULL);
+    bool is_read = search_rounds(&search, NULL), is_owner = strcmp(name, owner) == 0;
 
     for (size_t i = 0; i < search.count && is_read; i++)
-        is_read = uuid_is_zero(&search.found[i].id) || add_topic_id(ret, &search.found[i].id) ||
-                  bucket_lacks_memory(bucket);
+        is_read = uuid_is_zero(&search.found[i].id) || !(is_owner || search.found[i].is_part) ||
+                  add_topic_id(ret, &search.found[i].id) || bucket_lacks_memory(bucket);
     free(search.found);
     free(search.names);
-    return is_read &&
-           bucket_list_folder(bucket, tier_key_of("topics/%s/", name).text, add_listed_topic_id, ret);
+    return is_read && (!is_owner || bucket_list_folder(bucket, tier_key_of("topics/%s/", name).text,
+                                                       add_listed_topic_id, ret));
 }
 
 /* The search skips the whole series of a damaged manifest, which may have the topic's last hours. */

@@ -8,6 +8,10 @@
 /* Fills the heads, the rounds and the metadata. Leaves no round if the flags lead to the legacy layout. */
 bool bucket_rounds_read(struct bucket_contents *bucket);
 
+/* Warns if the user has chosen no head, and the rounds may be those of a clone whose original is switched
+ * off. Fails if the operator has given the two different names. */
+bool bucket_check_kept_original(const struct bucket_contents *bucket);
+
 /* Returns what an earlier release has written since the head's run began, or NULL. That happens if only a
  * copy of its data was upgraded, or after a downgrade. */
 const struct backup_version *bucket_legacy_rival(const struct bucket_contents *bucket,
@@ -27,8 +31,10 @@ struct topic_ids { /* begins zeroed; the owner frees `at` */
     size_t capacity;
 };
 
-/* Finds every topic of this name that any manifest or object has. */
-bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, struct topic_ids *ret);
+/* Finds every topic of this name that any manifest or object has. If `owner` is another name, it finds only
+ * the topics that were a part of that owner. */
+bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, const char *owner,
+                           struct topic_ids *ret);
 /* Returns the manifests with something to restore, newest first: all, or those in the history of `heads` if
  * that is not NULL. The caller frees the array. Returns NULL if out of memory. */
 struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, const struct run_ids *heads,

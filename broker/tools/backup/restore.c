@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/services/schemas/schema_state.h"
 #include "broker/tools/backup/bucket_report.h"
+#include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/backup/coordinator_state.h"
 #include "broker/tools/backup/legacy_backup.h"
 #include "broker/tools/backup/log_download.h"
@@ -366,8 +367,9 @@ static bool plan_restore(struct restore *restore)
     struct bucket_contents *bucket = &restore->bucket;
 
     if (!bucket_contents_read(bucket) || (!bucket->metadata.has_backup && !accept_tiered_only(restore)) ||
-        !legacy_require_timeline(bucket) || !require_requested_topics(restore) ||
-        !check_restored_acls(restore) || !read_restored_histories(restore))
+        !legacy_require_timeline(bucket) || !bucket_check_kept_original(bucket) ||
+        !require_requested_topics(restore) || !check_restored_acls(restore) ||
+        !read_restored_histories(restore))
         return false;
     restore->histories.damaged_count += restore->decided.states.damaged_count;
     restore->files.is_one_moment = bucket_is_one_moment(bucket) && restore->histories.damaged_count == 0;

@@ -98,6 +98,9 @@ def replace_disk(case: Case, *flags: str) -> None:
     site = case.site
     shutil.rmtree(site.node.dir)
     status, text = case.run("restore", site.url, site.node.dir, *flags, done="not empty")
+    if status == 0 and "clone" in case.conditions and "restore the original with --head" in text:
+        shutil.rmtree(site.node.dir)  # the operator heeds the warning
+        status = 1
     if status and "--head" in text:
         status, text = case.run("restore", site.url, site.node.dir, *flags, "--head", site.own_heads[-1], done="not empty")
     assert status == 0, text

@@ -53,13 +53,27 @@ def temporary_faults_are_retried_a_few_times():
         calls = {"PUT": (lambda: store.put("k", LARGE), None), "GET": (lambda: store.get("k", 5), LARGE[5:]), "LIST": (store.keys, ["k"]),
                  "DELETE": (lambda: store.delete("k"), None)}
         store.put("k", LARGE)
-        for fault in (SLOW_DOWN, HALF_BODY, LOST_RESPONSE):
+        for fault in (SLOW_DOWN, HALF_BODY, LOST_RESPONSE, (522, "")):
             for method, (call, expected) in calls.items():
                 mock.fail(fault, method, times=1)
                 assert call() == expected and mock.requests[-2].fault == fault, (fault, method)
         mock.fail(SLOW_DOWN)
         fails(lambda: store.get("other"), "PST_IO", "cannot get s3://bucket/prefix/other: HTTP 503 SlowDown")
         assert mock.count("GET", "other") == 4
+
+
+def an_interrupted_download_continues_unless_the_object_has_changed():
+    before = LARGE * 4
+    for after in before, before[::-1]:
+        with mocked() as (mock, store):
+            def interrupt_first(*_, mock=mock, after=after):
+                mock.objects["k"] = after if mock.requests else before
+                return None if mock.requests else HALF_BODY
+
+            mock.choose_fault = interrupt_first
+            assert store.get("k", 5) == after[5:]
+            from_start = [request.headers["range"] == "bytes=5-" for request in mock.requests]
+            assert from_start == ([True, False] if after == before else [True, False, True])
 
 
 def a_server_may_list_in_any_order():
@@ -174,4 +188,4 @@ run(a_bucket_is_a_store_on_one_connection, a_flipped_bit_is_never_stored, a_fail
     a_silent_or_slow_server_times_out, a_cancellation_ends_every_wait, transfers_obey_the_rates,
     a_lasting_error_gets_advice_and_no_second_request, a_200_alone_is_no_success, the_certificate_and_its_name_are_verified,
     no_error_quotes_the_password_of_a_proxy, a_server_may_list_in_any_order, a_listing_with_invalid_xml_is_repeated,
-    a_patient_request_outlasts_a_minute_of_errors)
+    a_patient_request_outlasts_a_minute_of_errors, an_interrupted_download_continues_unless_the_object_has_changed)

@@ -9,9 +9,17 @@ from tests.harness.stores import S3Mock
 from tests.harness.tiering import EARLIEST_LOCAL
 
 
-class VersionedMock(S3Mock):
+class R2Mock(S3Mock):
+    """It names a version only for an upload, and keeps none."""
+
     def put(self, request, body):
         status, headers, content = super().put(request, body)
+        return status, {**headers, "x-amz-version-id": "3HL4kqtJ"}, content
+
+
+class VersionedMock(R2Mock):
+    def get(self, request):
+        status, headers, content = super().get(request)
         return status, {**headers, "x-amz-version-id": "3HL4kqtJ"}, content
 
 
@@ -19,6 +27,7 @@ def with_deleted_topic(name: str, store: S3Mock, period_ms: int) -> CopyingBroke
     broker = CopyingBroker(name, [*store.settings(), "penstock.tier.delete.delay.ms=%d" % period_ms])
     broker.url, broker.environment = store.url, store.environment()
     broker.start().create_tiered("gone")
+    create(broker.client(), "other")
     broker.fill("gone", 9)
     broker.wait_for_offset("gone", EARLIEST_LOCAL, 8)
     assert broker.client().delete_topic("gone") == 0
@@ -31,21 +40,52 @@ def segments_in(store: S3Mock) -> list[str]:
 
 
 def test_a_full_store_frees_what_has_expired():
+    for refusal in (400, "XMinioAdminBucketQuotaExceeded"), (403, "AccessDenied"):
+        store = S3Mock()
+        store.fail((403, "AccessDenied"), "DELETE")
+        broker = with_deleted_topic("full-%d" % refusal[0], store, 500)
+        assert len(segments_in(store)) == 2
+        store.fail(refusal, "PUT")
+        create(broker.start().client(), "later")
+        broker.fill("later", 1)
+        wait_for(lambda store=store: not segments_in(store), "the sweep")
+        store.release()
+        broker.stop_completely()
+        store.stop()
+
+
+def test_a_locked_object_does_not_stop_the_sweep():
     store = S3Mock()
     store.fail((403, "AccessDenied"), "DELETE")
-    broker = with_deleted_topic("full", store, 500)
-    assert len(segments_in(store)) == 2
-    store.fail((400, "XMinioAdminBucketQuotaExceeded"), "PUT")
-    create(broker.start().client(), "later")
-    broker.fill("later", 1)
-    wait_for(lambda: not segments_in(store), "the sweep")
+    broker = with_deleted_topic("locked", store, 0)
+    locked = min(segments_in(store))
+    store.fail((409, "ObjectLockedByBucketPolicy"), "DELETE", locked)
+    broker.start().wait_for_event("ObjectLockedByBucketPolicy")
+    wait_for(lambda: segments_in(store) == [locked], "the sweep")
     store.release()
+    wait_for(lambda: not segments_in(store), "the next sweep")
+    broker.stop()
+    store.stop()
+
+
+def test_a_readable_archive_class_is_not_uploaded_again():
+    class GoogleMock(S3Mock):
+        def describe(self, name):
+            return super().describe(name).replace("STANDARD", "ARCHIVE")
+
+    store = GoogleMock()
+    broker = CopyingBroker("archive", store.settings(), environment=store.environment()).start()
+    create(broker.client(), "quiet")
+    broker.fill("quiet", 1)
     broker.stop_completely()
+    uploads = store.count("PUT", "/packs/")
+    broker.start().stop_completely()
+    assert store.count("PUT", "/packs/") == uploads > 0
     store.stop()
 
 
 def test_an_erasure_warns_of_versions():
-    for store in S3Mock(), VersionedMock():
+    for store in R2Mock(), VersionedMock():
         broker = with_deleted_topic(type(store).__name__, store, 604800000)
         for key in segments_in(store):  # the mock's times have whole seconds, and must precede the last round
             store.modified[key] -= 2
@@ -80,5 +120,6 @@ def test_a_copy_of_the_directory_keeps_a_silent_originals_records_until_they_are
     clone.stop()
 
 
-run(test_a_full_store_frees_what_has_expired, test_an_erasure_warns_of_versions,
+run(test_a_full_store_frees_what_has_expired, test_an_erasure_warns_of_versions, test_a_locked_object_does_not_stop_the_sweep,
+    test_a_readable_archive_class_is_not_uploaded_again,
     test_a_copy_of_the_directory_keeps_a_silent_originals_records_until_they_are_forgotten)

@@ -458,6 +458,36 @@ static void a_single_node_notices_a_compaction_that_no_manifest_shows(void **sta
     assert_int_equal(tiering_status().objects, 1);
 }
 
+static void a_leader_takes_no_object_from_before_a_compaction_from_its_peers(void **state)
+{
+    const struct compaction_settings settings = {1 << 16, 0.5, 4096};
+    struct compaction_result result;
+    struct log_dirty_range range;
+    struct tier_object earlier[2];
+
+    (void)state;
+    tiering_tick(1);
+    for (int i = 0; i < 2; i++) {
+        node_produce("t", 0, "j=a k=b");
+        assert_int_equal(log_roll_below(tiering_log(), INT64_MAX), PST_OK);
+    }
+    tiering_tick(2);
+    assert_int_equal(tiering.writer->publisher.last.logs[0].object_count, 2);
+    memcpy(earlier, tiering.writer->publisher.last.logs[0].objects, sizeof earlier);
+    tiering_publish_peers(earlier, 2);
+    node_set_topic("t", "remote.storage.enable", "false");
+    node_set_topic("t", "cleanup.policy", "compact");
+    log_measure_dirty_range(tiering_log(), &range);
+    assert_int_equal(log_compact(tiering_log(), &range, &settings, &result), PST_OK);
+    tiering_tick(1);
+    node_set_topic("t", "cleanup.policy", NULL);
+    node_set_topic("t", "remote.storage.enable", "true");
+    tiering_release();
+    tiering_tick(MANY_TICKS);
+    assert_starts(0, 4);
+    assert_int_equal(tiering_status().objects, 1);
+}
+
 /* ---- deleted topics ---- */
 
 static void a_deleted_topic_waits_for_the_delay_across_a_restart(void **state)
@@ -661,6 +691,7 @@ int main(void)
         TIERING_CASE(objects_stay_without_consent),
         TIERING_CASE(a_restored_broker_must_see_tiering_being_turned_off),
         TIERING_CASE(the_objects_from_before_a_compaction_do_not_count_when_tiering_begins),
+        TIERING_CASE(a_leader_takes_no_object_from_before_a_compaction_from_its_peers),
         TIERING_CASE(a_single_node_notices_a_compaction_that_no_manifest_shows),
         TIERING_CASE(a_deleted_topic_waits_for_the_delay_across_a_restart),
         TIERING_CASE(a_deleted_topic_is_remembered_while_a_step_fails),

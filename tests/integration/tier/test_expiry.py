@@ -1,0 +1,134 @@
+"""What was deleted leaves the bucket, whatever it shares an object with, and whatever the broker's host is called."""
+import contextlib
+import re
+import shutil
+import socket
+from pathlib import Path
+
+from tests.harness.admin import TOPIC, alter, create
+from tests.harness.batches import batch
+from tests.harness.copying import COMPACTED, SELDOM, WEEK, CopyingBroker
+from tests.harness.penstock import run, wait_for
+from tests.harness.stores import isolate
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, TIERED
+
+NO_BACKUP = "penstock.tier.backup=false"
+
+
+def has(folder: str, value: bytes) -> bool:
+    while True:
+        with contextlib.suppress(FileNotFoundError):
+            return any(value in path.read_bytes() for path in Path(folder).rglob("*") if not path.is_dir())
+
+
+def test_an_expired_record_leaves_the_pack_of_a_quiet_topic():
+    broker = CopyingBroker("pack", [NO_BACKUP]).start()
+    for topic in "quiet", "visits":
+        create(broker.client(), topic)
+    wanted = broker.fill("quiet", 9)
+    broker.fill("visits", 1, tag=b"private")
+    broker.settings.pop()
+    broker.restart()
+    wait_for(lambda: b"private" in broker.packed(), "the first round")
+    assert alter(broker.client(), TOPIC, "visits", {"retention.ms": "1"})[0] == 0
+    wait_for(lambda: not has(broker.bucket, b"private"), "the sweep")
+    broker.stop_completely()
+    broker.come_back()
+    assert broker.values("quiet") == wanted
+    broker.stop()
+
+
+def test_the_segments_from_before_a_compaction_expire():
+    for is_tiered_later in False, True:
+        broker = CopyingBroker("compacted-%d" % is_tiered_later).start()
+        create(broker.client(), "table", {**COMPACTED, "cleanup.policy": "delete"})
+        assert broker.client().produce("table", batch([b"private"], keys=[b"k"]))[0] == 0
+        broker.update(10)
+        broker.wait_for_offset("table", EARLIEST_PENDING, 5)
+        old = Path(broker.objects("table")[0])
+        content = old.read_bytes()
+        assert b"private" in content and alter(broker.client(), TOPIC, "table", {"cleanup.policy": "compact"})[0] == 0
+        wait_for(lambda broker=broker: not has(broker.bucket, b"private"), "the sweep")
+        if is_tiered_later:
+            assert alter(broker.client(), TOPIC, "table", {**TIERED, "cleanup.policy": "delete"})[0] == 0
+            broker.wait_for_offset("table", EARLIEST_LOCAL, 9)
+            old.write_bytes(content)  # as if the tiering had begun within the period
+            wait_for(lambda old=old: not old.exists(), "the sweep")
+        broker.stop_completely()
+        broker.come_back()
+        stored = b"".join(broker.batches("table"))
+        assert b"v5 " in stored and b"v10 " in stored and b"private" not in stored
+        broker.stop()
+
+
+def test_an_erasure_takes_a_whole_queue_and_no_namesake():
+    broker = CopyingBroker("queue", [WEEK]).start()
+    broker.cli("queues", "create", "mail")
+    broker.cli("queues", "send", "mail", "private", "--delay", "1h")
+    broker.fill("mail.dead", 1, tag=b"private")
+    for topic in "plain", "plain.dead":
+        create(broker.client(), topic)
+        broker.fill(topic, 1, tag=b"in " + topic.encode())
+        assert broker.client().delete_topic(topic) == 0
+    broker.cli("queues", "delete", "mail")
+    broker.stop_completely()
+    assert has(broker.bucket, b"private")
+    assert [len(broker.look("erase", name, "--execute").lines) for name in ("mail", "plain")] == [3, 1]
+    assert not has(broker.bucket, b"private") and has(broker.bucket, b"in plain.dead")
+
+
+def test_the_warning_about_changing_host_names_has_a_remedy_that_works():
+    broker = CopyingBroker("hosts")
+
+    def run_on(host: str) -> None:
+        socket.sethostname(host)
+        broker.start().client().create_topic("cards", 1)
+        broker.fill("cards", 1, tag=b"private")
+        if host in ("ip-2", "ip-3"):
+            broker.wait_for_event(" backup.kept ")
+        broker.stop_completely()
+
+    run_on("ip-1")
+    run_on("ip-2")
+    broker.settings.append(re.findall(r"penstock\.tier\.writer=\w+", broker.text())[-1])
+    run_on("ip-3")
+    command = re.findall("`penstock (bucket forget .*?)`", broker.text())[-1]
+    assert broker.offline(*command.split()).stdout.count("forgot") == 2
+    run_on("ip-4")
+    assert broker.start().client().delete_topic("cards") == 0
+    wait_for(lambda: not has(broker.bucket, b"private") and not broker.problems(), "the sweep")
+    broker.stop()
+    socket.sethostname("localhost")
+
+
+def test_a_restore_asks_whether_another_writer_was_a_copy():
+    broker = CopyingBroker("writers", [WEEK]).start()
+    create(broker.client(), "orders")
+    broker.stop_completely()
+    for writer in "shop/penstock-0", "staging/penstock-0":  # the first name continues the history without one
+        broker.settings.append("penstock.tier.writer=" + writer)
+        broker.start().fill("orders", 1)
+        broker.stop_completely()
+    heads = broker.look("show").of("head")
+    assert sorted((head["state"], head["host"]) for head in heads) == [("current", "localhost"), ("kept", "localhost")]
+    broker.lose_disk()
+    for head, end in zip(re.findall(r"--head ([-\w]+)", broker.restore(code=1).errors), (2, 1), strict=True):
+        assert broker.restore("--head", head).partition("orders")["endOffset"] == end
+        shutil.rmtree(broker.dir)
+
+
+def test_a_second_backup_is_reported_until_the_first_one_goes_on():
+    first = CopyingBroker("first", [SELDOM]).start()
+    first.stop_completely()
+    second = CopyingBroker("second", bucket=first.bucket).start()
+    assert "penstock restore --cluster" in wait_for(lambda: second.problems().get("stray_objects"), "the warning")
+    first.start()
+    wait_for(lambda: not second.problems(), "good health")
+    first.stop()
+    second.stop()
+
+
+isolate()
+run(test_an_expired_record_leaves_the_pack_of_a_quiet_topic, test_the_segments_from_before_a_compaction_expire,
+    test_an_erasure_takes_a_whole_queue_and_no_namesake, test_the_warning_about_changing_host_names_has_a_remedy_that_works,
+    test_a_restore_asks_whether_another_writer_was_a_copy, test_a_second_backup_is_reported_until_the_first_one_goes_on)
