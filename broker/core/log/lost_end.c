@@ -19,7 +19,7 @@
  * busy log has high offsets, so that margin is as large as the offset, from LOG_GAP_MIN_OFFSETS up to this.
  */
 #define MARGIN_MAX_OFFSETS INT64_C(100000000)
-#define REPORTED_TEXT      "reported\n"
+#define MARK_BYTES_MAX     32
 
 /* ---- finding the loss ---- */
 
@@ -47,25 +47,29 @@ void log_note_reached(struct log *log, int64_t offset)
     log_enter(log, LOG_SHORT);
 }
 
-enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path, bool is_reported)
+enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path, int64_t next_offset)
 {
     struct buf text;
 
-    buf_init(&text, sizeof REPORTED_TEXT);
-    if (is_reported)
-        buf_append_str(&text, STR_LITERAL(REPORTED_TEXT));
+    buf_init(&text, MARK_BYTES_MAX);
+    if (next_offset > 0)
+        buf_printf(&text, "%" PRId64, next_offset);
     return text_file_save(files, path, UNKNOWN_END_FILE, &text);
 }
 
-static bool was_end_reported(const struct log *log)
+/* Returns -1 unless the loss was reported, and 0 for a file without a valid offset, as 0.6.0 wrote it. */
+static int64_t read_planned_offset(const struct log *log)
 {
+    int64_t offset;
     size_t length;
     char *text;
 
-    if (text_file_load(log->path, UNKNOWN_END_FILE, sizeof REPORTED_TEXT, &text, &length, NULL) != PST_OK)
-        return false;
+    if (text_file_load(log->path, UNKNOWN_END_FILE, MARK_BYTES_MAX, &text, &length, NULL) != PST_OK)
+        return -1;
+    if (!str_parse_i64(str_of_bytes(text, length), &offset) || offset % LOG_GAP_MIN_OFFSETS != 0)
+        offset = 0;
     free(text);
-    return length > 0;
+    return length > 0 ? offset : -1;
 }
 
 void log_check_end(struct log *log, const struct end_evidence *found)
@@ -78,7 +82,7 @@ void log_check_end(struct log *log, const struct end_evidence *found)
         log_enter(log, LOG_SHORT);
     /* The next start may lack the evidence. If the disk refuses the file, this run still leaves the gap. */
     if (verdict.is_unknown && !found->is_marked_unknown)
-        (void)!log_mark_end_unknown(log->env.files, log->path, false);
+        (void)!log_mark_end_unknown(log->env.files, log->path, 0);
 }
 
 bool log_is_short(const struct log *log)
@@ -237,8 +241,7 @@ unsigned log_spare_gaps(const struct log *log, unsigned count)
 
 /* ---- acting on the verdict ---- */
 
-/* Returns a round number, so that an operator can tell a gap from a backlog. */
-static int64_t offset_after_gap(int64_t reached)
+int64_t log_offset_after_gap(int64_t reached)
 {
     int64_t offset = reached + clamp_i64(reached, LOG_GAP_MIN_OFFSETS, MARGIN_MAX_OFFSETS);
 
@@ -255,11 +258,11 @@ static bool list_lost_end(struct log *log, int64_t lost_end_offset)
                              log->end_offset, lost_end_offset, clock_wall_ms(log->env.clock)) != PST_OFFLINE;
 }
 
-static enum pst_status leave_gap(struct log *log, const struct end_verdict *verdict)
+static enum pst_status leave_gap(struct log *log, const struct end_verdict *verdict, int64_t planned)
 {
     struct end_state *end = &log->end;
     int64_t lost_end_offset = verdict->reached_offset > log->end_offset ? verdict->reached_offset : -1;
-    bool is_announced = lost_end_offset < 0 && was_end_reported(log); /* by a restore */
+    bool is_announced = lost_end_offset < 0 && planned >= 0; /* by a restore or an interrupted start */
     /* A log that has left its source has synced a reset of the producers. It may have lost that record too.
      */
     bool resets_producers =
@@ -270,7 +273,9 @@ static enum pst_status leave_gap(struct log *log, const struct end_verdict *verd
         if (!is_announced && !list_lost_end(log, lost_end_offset))
             return PST_OFFLINE;
         end->first_lost_offset = log->end_offset;
-        end->next_offset = offset_after_gap(verdict->reached_offset);
+        end->next_offset = max_i64(log_offset_after_gap(verdict->reached_offset), planned);
+        if (verdict->is_unknown && end->next_offset != planned) /* or a crash would cause a second gap */
+            (void)!log_mark_end_unknown(log->env.files, log->path, end->next_offset);
     }
     /* The marker begins a segment, for log_is_bare_gap. On a full disk it matters more that the log goes on.
      */
@@ -299,12 +304,16 @@ enum pst_status log_settle_end(struct log *log)
 {
     struct end_verdict verdict = log_end_verdict(log);
     enum pst_status status = PST_OK;
+    int64_t planned;
 
     if (!log_is_short(log))
         return PST_OK;
+    planned = read_planned_offset(log);
+    if (planned > 0 && verdict.reached_offset == log->end_offset)
+        verdict.action = planned == log->end_offset ? END_GO_ON : END_LEAVE_GAP;
     /* An earlier attempt may have moved the log's end, so a gap that it has begun is finished as planned. */
     if (log->end.next_offset > 0 ? log->end_offset < log->end.next_offset : verdict.action == END_LEAVE_GAP)
-        status = leave_gap(log, &verdict);
+        status = leave_gap(log, &verdict, planned);
     else if (verdict.action == END_REPORT_FOLDER)
         list_lost_end(log, -1);
     if (status == PST_OK)

@@ -54,9 +54,11 @@ bool log_ends_with_gap(const struct log *log);
 /* Makes the log short, so that log_settle_end continues it at the end of an earlier gap and reports nothing.
  */
 void log_repeat_gap(struct log *log, int64_t next_offset);
-/* Durably creates UNKNOWN_END_FILE in the folder of a log that is not open. With is_reported, the caller has
- * told the operator, so the log lists a loss only if it also ends below an offset on record. Blocks. */
+/* Returns a round number, so that an operator can tell a gap from a backlog. */
+int64_t log_offset_after_gap(int64_t reached);
+/* Durably creates UNKNOWN_END_FILE in a log's folder. Unless next_offset is 0, the operator has been told:
+ * the log continues there, and lists a loss only if it also ends below an offset on record. Blocks. */
 MUST_CHECK enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path,
-                                                bool is_reported);
+                                                int64_t next_offset);
 
 #endif

@@ -102,6 +102,8 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
     } else if (!metadata_name_is_internal(topic)) {
         ret->is_closed = extra_topic_is_closed(image, topic);
         ret->cleanup_paused |= ret->is_closed;
+        if (ret->is_closed) /* it has no readers, and may need the space of its uploaded segments */
+            ret->file_delete_delay_ms = 0;
         ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
         resolve_delivery(replicas, image, topic, ret);
     }

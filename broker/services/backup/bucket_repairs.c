@@ -6,6 +6,7 @@
 #include "broker/core/replication/partition_repair.h"
 #include "broker/services/backup/entry_reader.h"
 #include "broker/services/backup/publisher.h"
+#include "broker/services/backup/repair_rounds.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_catalogs.h"
 #include "common/array.h"
@@ -39,7 +40,7 @@ struct damaged_segment {
 struct bucket_supply {
     struct publisher noted; /* only reads the manifests */
     bool is_loaded;
-    struct bucket_manifest sent[BUCKET_NOTE_RUNS]; /* the last round of each noted run, once it is needed */
+    struct repair_rounds rounds;
     struct entry_reader reader;
     struct log_repair *repair;  /* NULL while a short log is extended */
     struct partition *extended; /* the partition of that log */
@@ -103,49 +104,23 @@ static enum pst_status supply_from_bucket(void *arg, struct log_repair *repair)
 
 /* ---- attempts ---- */
 
-/* A run may have ended after a round had reached the store, and before it could check that round. Later runs
- * inherit only the checked one, and repeat its entry for a log that they cannot read. So this replaces
- * supply->reader.entry with any entry of a noted run that is newer and ends later. Returns false if the store
- * fails. */
-static bool prefer_unchecked_entry(struct bucket_supply *supply, const struct partition *partition)
-{
-    const struct publisher *noted = &supply->noted;
-
-    for (size_t i = 0; i < BUCKET_NOTE_RUNS; i++) {
-        const struct listed_manifest *round = manifest_index_round_up_to(&noted->index, noted->note.sent[i]);
-        const struct manifest_log *best = supply->reader.entry, *entry;
-        int64_t best_ms = best != NULL && best->has_copy ? best->copy.time_ms : noted->note.checked.time_ms;
-        enum pst_status status = PST_OK;
-
-        if (round == NULL || round->name.time_ms <= best_ms ||
-            run_id_equal(round->name.id, noted->last.name.id))
-            continue;
-        if (supply->sent[i].name.id.run == 0)
-            status = manifest_index_get(&noted->index, round->name.id, &supply->sent[i], &supply->error);
-        if (status != PST_OK)
-            bucket_manifest_free(&supply->sent[i]);
-        if (status != PST_OK && status != PST_NOT_FOUND && status != PST_CORRUPT && status != PST_UNSUPPORTED)
-            return false;
-        entry = bucket_manifest_find(&supply->sent[i], &partition->topic_id, partition->index);
-        if (entry != NULL && (!entry->has_copy || entry->copy.time_ms > best_ms) &&
-            (best == NULL || manifest_log_saved_end(entry) > manifest_log_saved_end(best)))
-            supply->reader.entry = entry;
-    }
-    return true;
-}
-
 /* Sets supply->reader.entry, which is NULL if the manifests lack the partition. Returns false if the store
  * fails. */
 static bool find_supplied_entry(struct bucket_supply *supply, const struct partition *partition)
 {
+    const struct bucket_manifest *round;
+
     if (!supply->is_loaded && (publisher_load(&supply->noted, &supply->error) != PST_OK ||
                                manifest_index_read(&supply->noted.index, &supply->error) != PST_OK))
         return false;
     supply->is_loaded = true;
-    supply->reader.entry = bucket_manifest_find(&supply->noted.last, &partition->topic_id, partition->index);
+    round = repair_rounds_choose(&supply->rounds, &partition->topic_id, partition->index, &supply->error);
+    if (round == NULL)
+        return false;
+    supply->reader.entry = bucket_manifest_find(round, &partition->topic_id, partition->index);
     supply->reader.prefix = tier_partition_prefix(supply->noted.index.cluster_id, str_of(partition->topic),
                                                   &partition->topic_id, partition->index);
-    return prefer_unchecked_entry(supply, partition);
+    return true;
 }
 
 static void report_repaired(struct bucket_repairs *repairs, const struct bucket_supply *supply,
@@ -332,6 +307,7 @@ void bucket_repairs_run(struct bucket_repairs *repairs, int64_t tick_us)
                                              .dir = settings->dir}};
     size_t kept = 0;
 
+    supply.rounds = (struct repair_rounds){&supply.noted.index, &supply.noted.note, &supply.noted.last};
     supply.reader = (struct entry_reader){.store = supply.noted.index.store,
                                           .key_of_part = key_of_supplied_part,
                                           .take = supply_missing_batches,
@@ -350,8 +326,7 @@ void bucket_repairs_run(struct bucket_repairs *repairs, int64_t tick_us)
         repairs->segments[kept++] = segment;
     }
     repairs->count = kept;
-    for (size_t i = 0; i < BUCKET_NOTE_RUNS; i++)
-        bucket_manifest_free(&supply.sent[i]);
+    repair_rounds_free(&supply.rounds);
     publisher_free(&supply.noted);
 }
 

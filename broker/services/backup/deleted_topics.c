@@ -13,6 +13,7 @@
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/partition_pins.h"
@@ -76,12 +77,15 @@ static void mark_deleted_topic(const struct backup_writer *writer, const struct 
 {
     struct partition *partition, *last = NULL;
     struct log_summary summary;
+    /* A queue can come back only with all its topics, even if one is empty and no round has seen it. */
+    bool is_of_queue = !str_is_null(queue_of_topic(image, metadata_topic_name(topic)));
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
         if (partition_table_find_by_id(writer->settings->partition_table, &topic->id, i, &partition) !=
             PST_OK)
             continue;
-        if (!partition_summarize_log(partition, &summary) || summary.offsets.end == 0) {
+        if (!partition_summarize_log(partition, &summary) ||
+            (summary.offsets.end == 0 && !(is_of_queue && i == 0))) {
             partition_unref(partition);
             continue;
         }

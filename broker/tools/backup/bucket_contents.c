@@ -1,5 +1,6 @@
 #include "broker/tools/backup/bucket_contents.h"
 
+#include "broker/core/metadata/configs/extra_configs.h"
 #include "client/cli/core/when.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
@@ -60,6 +61,16 @@ const struct bucket_topic *bucket_require_topic(const struct bucket_contents *bu
               "--at, or run penstock undelete",
               name);
     return NULL;
+}
+
+bool bucket_topic_is_tiered(const struct bucket_contents *bucket, const struct bucket_topic *topic)
+{
+    bool is_on;
+
+    return config_parse_bool(config_stored(bucket->metadata.image, &config_rows[TOPIC_REMOTE_STORAGE_ENABLE],
+                                           str_of(topic->name)),
+                             &is_on) &&
+           is_on;
 }
 
 bool bucket_wants_topic_id(const struct bucket_contents *bucket, const struct uuid *id)

@@ -91,6 +91,7 @@ struct bucket_topic *bucket_find_topic(const struct bucket_contents *bucket,
 /* Returns the topic of this name that is not deleted, or NULL after printing an error. It may be unknown to
  * the metadata. */
 const struct bucket_topic *bucket_require_topic(const struct bucket_contents *bucket, const char *name);
+bool bucket_topic_is_tiered(const struct bucket_contents *bucket, const struct bucket_topic *topic);
 /* Whether all logs and the metadata are from one moment. */
 bool bucket_is_one_moment(const struct bucket_contents *bucket);
 

@@ -494,6 +494,28 @@ bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *nam
                                                        add_listed_topic_id, ret));
 }
 
+bool bucket_find_contemporary(const struct bucket_contents *bucket, const char *name, struct uuid *ret)
+{
+    struct topic_search search = {.bucket = bucket, .topic = name};
+    bool is_read = search_rounds(&search, &bucket->heads);
+    struct found_topic last = {.metadata_offset = -1};
+
+    for (size_t i = 0; i < search.count && is_read; i++) {
+        const struct found_topic *found = &search.found[i];
+
+        if (uuid_is_zero(&found->id) || found->metadata_offset > bucket->metadata.offset)
+            continue;
+        if (found->metadata_offset > last.metadata_offset)
+            last = *found;
+        if (found->is_round)
+            break;
+    }
+    *ret = last.id;
+    free(search.found);
+    free(search.names);
+    return is_read;
+}
+
 /* The search skips the whole series of a damaged manifest, which may have the topic's last hours. */
 static bool require_later_rounds(const struct topic_search *search, const struct run_ids *rounds)
 {
@@ -542,7 +564,7 @@ static bool find_rounds_before_deletion(const struct bucket_contents *bucket, st
     const struct uuid *chosen = is_read ? choose_deleted_topic(&search) : NULL;
     struct topic_ids deleted = {0};
     struct run_ids whole = {0};
-    char when[ROUND_TIME_BYTES];
+    char when[ROUND_TIME_BYTES], text[UUID_TEXT_LENGTH + 1];
 
     for (size_t i = 0; chosen != NULL && i < search.count && is_read; i++) {
         const struct manifest_name *name = &search.names[i];
@@ -554,14 +576,16 @@ static bool find_rounds_before_deletion(const struct bucket_contents *bucket, st
             is_read =
                 (run_ids_add(rounds, name->id) && (header->is_empty || run_ids_add(&whole, name->id))) ||
                 bucket_lacks_memory(bucket);
-        if (uuid_equal(id, chosen) || !search.found[i].has_records || header->is_empty ||
-            !bucket_wants_topic_id(bucket, id))
+        if (uuid_equal(id, chosen) || !search.found[i].has_records || uuid_is_zero(id) ||
+            !bucket->flags->names_others || !bucket_wants_topic_id(bucket, id))
             continue;
+        uuid_format(id, text);
         if (!add_topic_id(&deleted, id))
             is_read = bucket_lacks_memory(bucket);
         else if (deleted.count > known_count)
-            cli_error(bucket->cli, "an earlier topic %s was deleted too; --at %s chooses that one",
-                      search.topic, bucket_round_time(name->time_ms, when));
+            cli_error(bucket->cli,
+                      "an earlier topic %s was deleted too, and last saved at %s; --id %s chooses that one",
+                      search.topic, bucket_round_time(name->time_ms, when), text);
     }
     is_read = is_read && require_later_rounds(&search, rounds);
     free(whole.at);

@@ -35,6 +35,8 @@ struct topic_ids { /* begins zeroed; the owner frees `at` */
  * the topics that were a part of that owner. */
 bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, const char *owner,
                            struct topic_ids *ret);
+/* Finds the last topic of this name up to the time of the chosen metadata. *ret is zero if there is none. */
+bool bucket_find_contemporary(const struct bucket_contents *bucket, const char *name, struct uuid *ret);
 /* Returns the manifests with something to restore, newest first: all, or those in the history of `heads` if
  * that is not NULL. The caller frees the array. Returns NULL if out of memory. */
 struct manifest_name *bucket_list_rounds(const struct bucket_contents *bucket, const struct run_ids *heads,

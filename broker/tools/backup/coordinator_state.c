@@ -10,8 +10,6 @@
 
 #include <stdlib.h>
 
-#define STATUS_PREPARE_COMMIT 2
-
 struct latest_value {
     size_t length;
     char bytes[];
@@ -82,7 +80,7 @@ bool latest_record_decode(struct str bytes, const struct message_schema *schema,
 
 /* ---- transactions ---- */
 
-static bool is_transaction_state(const void *arg, const struct bucket_topic *topic)
+bool is_transaction_state(const void *arg, const struct bucket_topic *topic)
 {
     (void)arg;
     return topic->is_in_metadata && internal_topic_named(str_of(topic->name)) == INTERNAL_TRANSACTIONS;
@@ -99,7 +97,7 @@ static enum pst_status note_decided_txn(void *arg, struct str key, struct str va
         return PST_OK;
     if (!latest_record_decode(value, &transaction_log_value_schema, false, decided->scratch, txn))
         return PST_CORRUPT;
-    if (txn->transaction_status != STATUS_PREPARE_COMMIT)
+    if (txn->transaction_status != LOGGED_PREPARE_COMMIT)
         return PST_OK;
     return hashmap_put(decided->commits, str_of_bytes(&txn->producer_id, sizeof txn->producer_id), txn);
 }
@@ -126,6 +124,7 @@ bool decided_txns_read(const struct bucket_contents *bucket, struct decided_txns
 void decided_txns_free(struct decided_txns *decided)
 {
     bucket_histories_free(&decided->states);
+    free(decided->unfinished.at);
     hashmap_free(decided->commits);
     arena_free(decided->scratch);
 }

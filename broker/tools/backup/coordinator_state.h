@@ -9,6 +9,9 @@
 bool latest_record_decode(struct str bytes, const struct message_schema *schema, bool is_key,
                           struct arena *arena, void *ret);
 
+/* Makes bucket_histories_read choose __transaction_state. */
+bool is_transaction_state(const void *arg, const struct bucket_topic *topic);
+
 /* Damage is no failure, and shows in `states`. Main thread only. Blocks, and returns false after printing an
  * error. */
 bool decided_txns_read(const struct bucket_contents *bucket, struct decided_txns *decided);

@@ -20,7 +20,8 @@ struct history_reading {
     void *arg;
     struct aborted_filter filter; /* of the object or the copy that is being read */
     bool has_filter;
-    struct hashmap *open_txns; /* a struct log_producer by its id */
+    struct hashmap
+        *open_txns; /* a struct unfinished_txn by its producer id; its first offset is -1 after a marker */
     struct txn_index_found aborted;
 };
 
@@ -96,26 +97,77 @@ static enum pst_status follow_transaction(struct history_reading *reading, uint8
                                           const struct record_batch_info *batch)
 {
     struct str id = str_of_bytes(&batch->producer_id, sizeof batch->producer_id);
-    struct log_producer *open = hashmap_get(reading->open_txns, id);
+    struct unfinished_txn *txn = hashmap_get(reading->open_txns, id);
     enum pst_status status = PST_OK;
     struct txn_marker marker;
 
-    if ((batch->attributes & RECORD_BATCH_CONTROL) != 0) {
-        if (open != NULL && batch->base_offset >= reading->history->log.copy.last_base &&
-            batch->record_count > 0 && txn_marker_read(bytes, batch->size_bytes, &marker) && !marker.commit)
-            status = add_aborted_txn(&reading->aborted, open->producer_id, open->txn_first_offset,
-                                     batch->base_offset);
-        free(hashmap_remove(reading->open_txns, id));
-    } else if ((batch->attributes & RECORD_BATCH_TRANSACTIONAL) != 0 && open == NULL) {
-        open = malloc(sizeof *open);
-        if (open == NULL || hashmap_put(reading->open_txns, id, open) != PST_OK) {
-            free(open);
+    if ((batch->attributes & (RECORD_BATCH_CONTROL | RECORD_BATCH_TRANSACTIONAL)) == 0)
+        return PST_OK;
+    if (txn == NULL) {
+        txn = malloc(sizeof *txn);
+        if (txn == NULL || hashmap_put(reading->open_txns, id, txn) != PST_OK) {
+            free(txn);
             return PST_NOMEM;
         }
-        *open = (struct log_producer){.producer_id = batch->producer_id,
-                                      .producer_epoch = batch->producer_epoch,
-                                      .txn_first_offset = batch->base_offset};
+        *txn = (struct unfinished_txn){
+            reading->history, {.producer_id = batch->producer_id, .txn_first_offset = -1}, -1, -1};
     }
+    if ((batch->attributes & RECORD_BATCH_CONTROL) != 0) {
+        if (txn->producer.txn_first_offset >= 0 &&
+            batch->base_offset >= reading->history->log.copy.last_base && batch->record_count > 0 &&
+            txn_marker_read(bytes, batch->size_bytes, &marker) && !marker.commit)
+            status = add_aborted_txn(&reading->aborted, batch->producer_id, txn->producer.txn_first_offset,
+                                     batch->base_offset);
+        txn->producer.txn_first_offset = -1;
+        txn->marker_offset = batch->base_offset;
+        txn->marker_ms = batch->max_timestamp_ms;
+    } else if (txn->producer.txn_first_offset < 0) {
+        txn->producer.producer_epoch = batch->producer_epoch;
+        txn->producer.txn_first_offset = batch->base_offset;
+    }
+    return status;
+}
+
+/* Adds to both lists. `aborted` gets the transactions whose abort markers are in the copy's last segment. */
+static enum pst_status follow_copy_transactions(const struct partition_history *history,
+                                                struct txn_index_found *aborted,
+                                                struct unfinished_txns *unfinished, struct store_error *error)
+{
+    struct history_reading ahead = {.reader = history_reader(history, error),
+                                    .history = history,
+                                    .visit = follow_transaction,
+                                    .open_txns = hashmap_new(),
+                                    .aborted = *aborted};
+    enum pst_status status;
+    void *value;
+
+    if (ahead.open_txns == NULL)
+        return manifests_lack_memory(error);
+    status = read_history(&ahead, history->log.copy.local_start);
+    for (size_t cursor = 0; hashmap_next(ahead.open_txns, &cursor, NULL, &value); free(value)) {
+        const struct unfinished_txn *txn = value;
+
+        if (txn->producer.txn_first_offset < 0)
+            continue;
+        if (ARRAY_RESERVE(unfinished->at, unfinished->capacity, unfinished->count + 1))
+            unfinished->at[unfinished->count++] = *txn;
+        else
+            status = manifests_lack_memory(error);
+    }
+    hashmap_free(ahead.open_txns);
+    *aborted = ahead.aborted;
+    return status;
+}
+
+enum pst_status history_find_unfinished(const struct partition_history *history, struct unfinished_txns *to,
+                                        struct store_error *error)
+{
+    struct txn_index_found aborted = {0};
+    enum pst_status status = history->source == HISTORY_FROM_COPY
+                                 ? follow_copy_transactions(history, &aborted, to, error)
+                                 : PST_OK;
+
+    free(aborted.txns);
     return status;
 }
 
@@ -123,31 +175,24 @@ static enum pst_status follow_transaction(struct history_reading *reading, uint8
 static enum pst_status hide_copy_transactions(struct history_reading *reading)
 {
     const struct copy_list *copy = &reading->history->log.copy;
-    struct history_reading ahead = {.reader = history_reader(reading->history, reading->reader.error),
-                                    .history = reading->history,
-                                    .visit = follow_transaction,
-                                    .open_txns = hashmap_new()};
-    enum pst_status status;
-    size_t cursor = 0;
-    void *value;
+    struct unfinished_txns unfinished = {0};
+    struct txn_index_found aborted = {0};
+    enum pst_status status =
+        follow_copy_transactions(reading->history, &aborted, &unfinished, reading->reader.error);
 
-    if (ahead.open_txns == NULL)
-        return PST_NOMEM;
-    status = read_history(&ahead, copy->local_start);
-    while (hashmap_next(ahead.open_txns, &cursor, NULL, &value)) {
-        const struct log_producer *open = value;
+    for (size_t i = 0; i < unfinished.count && status == PST_OK; i++) {
+        const struct log_producer *open = &unfinished.at[i].producer;
 
-        if (status == PST_OK && !decided_txns_commits(reading->decided, reading->history, open))
-            status = add_aborted_txn(&ahead.aborted, open->producer_id, open->txn_first_offset, INT64_MAX);
-        free(value);
+        if (!decided_txns_commits(reading->decided, reading->history, open))
+            status = add_aborted_txn(&aborted, open->producer_id, open->txn_first_offset, INT64_MAX);
     }
-    hashmap_free(ahead.open_txns);
+    free(unfinished.at);
     for (unsigned i = 0; i < copy->aborted.count && status == PST_OK; i++)
-        status = add_aborted_txn(&ahead.aborted, copy->aborted.txns[i].producer_id,
+        status = add_aborted_txn(&aborted, copy->aborted.txns[i].producer_id,
                                  copy->aborted.txns[i].first_offset, copy->aborted.txns[i].last_offset);
     if (status == PST_OK)
-        status = hide_transactions(reading, ahead.aborted.txns, ahead.aborted.count);
-    free(ahead.aborted.txns);
+        status = hide_transactions(reading, aborted.txns, aborted.count);
+    free(aborted.txns);
     reading->has_filter = true;
     return status;
 }

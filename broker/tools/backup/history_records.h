@@ -6,6 +6,7 @@
 #include "protocol/record_batch.h"
 
 struct decided_txns;
+struct unfinished_txns;
 
 /* The reader may change the bytes, which are valid during the call. If it fails, it may fill the error. */
 typedef enum pst_status (*history_batch_reader)(void *arg, uint8_t *bytes,
@@ -27,6 +28,9 @@ struct history_walk {
 MUST_CHECK enum pst_status history_walk_records(void *walk, uint8_t *bytes,
                                                 const struct record_batch_info *batch,
                                                 struct store_error *error);
+/* Adds the transactions that are open at the end of the copy. */
+MUST_CHECK enum pst_status history_find_unfinished(const struct partition_history *history,
+                                                   struct unfinished_txns *to, struct store_error *error);
 /* Finds out whether the copy has a transactional batch. */
 MUST_CHECK enum pst_status history_has_transactions(const struct partition_history *history, bool *ret,
                                                     struct store_error *error);

@@ -24,7 +24,8 @@ struct partition_history {
     struct epoch_cache *epochs;
     int64_t start;
     int64_t end;
-    bool has_gap; /* between the objects; a broker can skip that only on its disk */
+    int64_t offset_after_gap; /* at which a restored broker continues; 0: at the end */
+    bool has_gap;             /* between the objects; a broker can skip that only on its disk */
     bool is_legacy;
     int64_t generation; /* in which the copy was made */
     int64_t object_bytes;

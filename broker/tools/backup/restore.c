@@ -1,7 +1,7 @@
 /* penstock restore: makes a standalone broker's data directory from the backup in a bucket. */
+#include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/image/image_change.h"
 #include "broker/core/metadata/metadata.h"
-#include "broker/services/schemas/schema_state.h"
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/backup/coordinator_state.h"
@@ -9,6 +9,7 @@
 #include "broker/tools/backup/log_download.h"
 #include "broker/tools/backup/restore_dir.h"
 #include "broker/tools/backup/restore_files.h"
+#include "broker/tools/backup/restored_gaps.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
@@ -16,6 +17,7 @@
 #include "common/os/logger.h"
 #include "protocol/decode/internal_records.h"
 #include "protocol/health_report.h"
+#include "protocol/ops/part_list.h"
 #include "protocol/txn_marker.h"
 
 #include <inttypes.h>
@@ -108,11 +110,15 @@ static bool can_adopt_topic(const struct bucket_contents *bucket, const struct b
     return !metadata_name_is_internal(str_of(topic->name)) && !shares_topic_name(bucket, topic);
 }
 
-/* A topic is of little use without its groups and schemas. */
+/* A topic is of little use without its groups and schemas, and a queue needs all its parts. */
 static bool is_requested_topic(const struct restore *restore, struct str name)
 {
+    struct part_owner owner =
+        part_owner_of_topic(name, queue_of_topic(restore->bucket.metadata.image, name), str_null());
+
     return restore->files.has_all_topics || str_list_has(buf_view(&restore->topics), name) ||
-           metadata_name_is_internal(name) || str_equal_text(name, SCHEMAS_TOPIC);
+           str_list_has(buf_view(&restore->topics), owner.name) || metadata_name_is_internal(name) ||
+           owner.kind == OWNER_REGISTRY;
 }
 
 static bool require_requested_topics(const struct restore *restore)
@@ -170,6 +176,21 @@ static void print_omitted_topic(const struct restore *restore, const struct buck
     }
 }
 
+static void print_topics_with_gaps(const struct bucket_histories *histories)
+{
+    const struct bucket_topic *last = NULL;
+
+    for (const struct partition_history *history = histories->at; history < histories->at + histories->count;
+         history++) {
+        if (history->offset_after_gap == 0 || history->topic == last)
+            continue;
+        cli_printf(stdout, "%s %s", last == NULL ? "the offsets get a gap in" : ",", history->topic->name);
+        last = history->topic;
+    }
+    if (last != NULL)
+        puts("; " GAP_MARKER_CLIENTS_TEXT);
+}
+
 static void print_restore_plan(const struct restore *restore)
 {
     bucket_report_partitions(&restore->bucket, &restore->histories);
@@ -181,6 +202,8 @@ static void print_restore_plan(const struct restore *restore)
             internal_topic_named(str_of(topic->name)) != INTERNAL_TRANSACTIONS)
             print_omitted_topic(restore, topic);
     }
+    if (!restore->cli.json && !restore->cli.quiet)
+        print_topics_with_gaps(&restore->histories);
     fflush(stdout);
 }
 
@@ -255,8 +278,7 @@ static void print_steps_after_restore(const struct restore *restore)
     puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
          "     " CLEANUP_RESUME_COMMAND);
     if (files->has_gaps)
-        puts("4. Any records from after the round are lost, so new ones follow after a gap in the offsets.\n"
-             "   " GAP_MARKER_CLIENTS_TEXT ".");
+        puts("4. Any records from after the round are lost, so new ones follow after a gap in the offsets.");
 }
 
 static void print_restore_result(const struct restore *restore)
@@ -275,6 +297,9 @@ static void print_restore_result(const struct restore *restore)
                restore->cli.dry_run ? "would restore" : "restored", restore->histories.count,
                units_format_size(restore->histories.copy_bytes + downloaded_bytes, local),
                units_format_size(restore->histories.object_bytes - downloaded_bytes, remote));
+    if (restore->histories.object_bytes > downloaded_bytes)
+        puts("Apache Kafka cannot read the records that stay in the bucket; before you give it this "
+             "directory, restore with --download");
     if (!restore->cli.dry_run)
         print_steps_after_restore(restore);
 }
@@ -322,7 +347,8 @@ static bool read_restored_histories(struct restore *restore)
 
     return bucket_histories_read(&restore->bucket, restore->accepts_loss ? depth : HISTORY_NAMES,
                                  is_restored_topic, restore, &restore->histories) &&
-           decided_txns_read(&restore->bucket, &restore->decided);
+           decided_txns_read(&restore->bucket, &restore->decided) &&
+           (restore->files.is_rehearsal || restored_gaps_plan(&restore->bucket, &restore->histories));
 }
 
 static bool lacks_round_of_leader(const struct partition_history *history)

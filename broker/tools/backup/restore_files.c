@@ -426,15 +426,7 @@ static enum pst_status open_restored_log(struct restore_writer *writer,
     return status != PST_OK ? status : closed;
 }
 
-/* Whether the old brokers may have given out later offsets, which clients may still have. The new broker then
- * leaves a gap at its start (invariant 19), so the directory itself stays a plain copy for penstock recover.
- */
-static bool may_have_gone_on(const struct restore_files *files, const struct partition_history *history)
-{
-    return !files->is_rehearsal && !metadata_name_is_internal(str_of(history->topic->name)) &&
-           (!history->is_final || history->problems.length > 0 || files->bucket->flags->at != NULL);
-}
-
+/* The broker leaves the gap at its start, so the directory stays a plain copy for penstock recover. */
 static bool write_restored_log(struct restore_writer *writer, const struct partition_history *history)
 {
     enum pst_status status;
@@ -443,8 +435,8 @@ static bool write_restored_log(struct restore_writer *writer, const struct parti
 
     snprintf(path, sizeof path, "%s/%s-%d", writer->files->path, history->topic->name, history->index);
     status = open_restored_log(writer, history, path, &text);
-    if (status == PST_OK && !is_being_mirrored(writer, history) && may_have_gone_on(writer->files, history)) {
-        status = log_mark_end_unknown(&posix_files, path, true);
+    if (status == PST_OK && history->offset_after_gap > 0) {
+        status = log_mark_end_unknown(&posix_files, path, history->offset_after_gap);
         writer->files->has_gaps = true;
     }
     return check_restore_step(writer, path, status, text);

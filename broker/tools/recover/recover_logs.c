@@ -84,12 +84,24 @@ static int64_t end_of_bare_gap(const struct partition_check *check)
     return end;
 }
 
+/* Whether the folder is missing, or as a start creates it for a lost partition. */
+static bool is_blank_partition(const struct partition_check *check)
+{
+    char path[PATH_MAX];
+
+    return !data_dir_has(check->dir, check->name) ||
+           (data_dir_opening(check->dir, check->name).recovery_point <= 0 &&
+            listing_is_blank(tree_path(check->dir->path, check->name, path)));
+}
+
 /* Returns the first offset that a backup could supply, or -1 without a readable log that has records. */
 static int64_t first_lacking_offset(const struct partition_check *check)
 {
     struct scratch_log scratch = scratch_log_of_check(check);
     int64_t offset = -1;
 
+    if (!scratch.is_replica && is_blank_partition(check))
+        return -1;
     if (end_of_bare_gap(check) == 0 && scratch_log_open(&scratch, check->dir, check->name) &&
         scratch.log != NULL) {
         offset = scratch.is_replica ? INT64_MAX : log_offsets(scratch.log).end;
@@ -409,16 +421,6 @@ static enum pst_status repeat_gap(const struct partition_check *check, int64_t n
     return status != PST_OK ? status : closed;
 }
 
-/* Whether the folder is missing, or as a start creates it for a lost partition. */
-static bool is_blank_partition(const struct partition_check *check)
-{
-    char path[PATH_MAX];
-
-    return !data_dir_has(check->dir, check->name) ||
-           (data_dir_opening(check->dir, check->name).recovery_point <= 0 &&
-            listing_is_blank(tree_path(check->dir->path, check->name, path)));
-}
-
 /* Whether the lost folder may have had records beyond the checkpoints. A start that has created the folder
  * again has left the answer in it. */
 static bool has_unknown_end(const struct partition_check *check)
@@ -490,7 +492,7 @@ static void give_up_folder(const struct partition_check *check)
         status = file_sync_dir(&posix_files, check->dir->path);
     /* The start still asks the bucket, and continues above the folder's offsets. */
     if (status == PST_OK && is_end_unknown && !opens_as_replica(recover))
-        status = log_mark_end_unknown(&posix_files, path, false);
+        status = log_mark_end_unknown(&posix_files, path, 0);
     if (status == PST_OK && reached > 0 && !opens_as_replica(recover))
         status = data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached);
     if (status == PST_OK && !opens_as_replica(recover))
@@ -540,9 +542,12 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
     if (check_topic_id(&check) && open_partition_backup(&check)) {
         bool may_restore = check.backup.log != NULL && !opens_as_replica(recover) &&
                            (!exists || log_offsets(check.backup.log).end > 0);
-        int64_t gap_end = may_restore && exists && log_size_bytes(check.backup.log) > TXN_MARKER_BYTES
-                              ? end_of_bare_gap(&check)
-                              : 0;
+        int64_t gap_end =
+            may_restore && exists &&
+                    (log_size_bytes(check.backup.log) > TXN_MARKER_BYTES ||
+                     log_offsets(check.backup.log).start < log_offsets(check.backup.log).local_start)
+                ? end_of_bare_gap(&check)
+                : 0;
 
         if (may_restore && (gap_end > 0 || is_blank_partition(&check)))
             exists = restore_folder(&check, gap_end);

@@ -6,6 +6,7 @@
 #include "client/cli/ops/cli_sender.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "common/os/clock.h"
 #include "protocol/decode/internal_records.h"
 
 #include "msg/offset_commit_log.h"
@@ -14,6 +15,7 @@
 
 #include <stdlib.h>
 
+#define ROUND_GAP_MS       5000 /* a broker brings no round forward beyond this after the last one */
 #define POSITION_KEY_BYTES (INT16_MAX + 16) /* a record's key holds no longer group id */
 
 /* ---- positions ---- */
@@ -181,10 +183,18 @@ static bool read_old_positions(struct deleted_topic *deleted, const struct parti
 
 /* ---- the topic ---- */
 
-/* Sets *ret if the newest head of this broker still has the deleted topic. */
-static enum pst_status check_head_of_broker(const struct bucket_contents *bucket, int32_t node_id, bool *ret,
+static bool may_round_follow(const struct deleted_topic *deleted, int64_t last_round_ms)
+{
+    return deleted->patience_ms > 0 && last_round_ms < deleted->started_ms &&
+           clock_wall_ms(&real_clock) <
+               max_i64(deleted->started_ms, last_round_ms + ROUND_GAP_MS) + deleted->patience_ms;
+}
+
+/* Sets *ret if the newest head of this broker may be from before the deletion. */
+static enum pst_status check_head_of_broker(const struct deleted_topic *deleted, int32_t node_id, bool *ret,
                                             struct store_error *error)
 {
+    const struct bucket_contents *bucket = &deleted->bucket;
     const struct manifest_series *head = NULL;
     const struct metadata_image *image = NULL;
     struct bucket_manifest round;
@@ -197,7 +207,8 @@ static enum pst_status check_head_of_broker(const struct bucket_contents *bucket
             (head == NULL || series->last->name.time_ms > head->last->name.time_ms))
             head = series;
     }
-    if (head == NULL || !head->header.has_backup)
+    *ret |= may_round_follow(deleted, head != NULL ? head->last->name.time_ms : 0);
+    if (*ret || head == NULL || !head->header.has_backup)
         return PST_OK;
     status = manifest_index_get(&bucket->index, head->last->name.id, &round, error);
     if (status == PST_OK)
@@ -221,7 +232,7 @@ static bool await_saved_deletion(struct deleted_topic *deleted)
         bool is_unsaved = false;
 
         for (size_t i = 0; i < deleted->running->broker_count; i++)
-            if (check_head_of_broker(bucket, deleted->running->brokers[i].id, &is_unsaved, &error) != PST_OK)
+            if (check_head_of_broker(deleted, deleted->running->brokers[i].id, &is_unsaved, &error) != PST_OK)
                 return bucket_fail(bucket, &error);
         if (!is_unsaved)
             return true;
@@ -310,7 +321,8 @@ void deleted_topic_close(struct deleted_topic *deleted)
     decided_txns_free(&deleted->decided);
     bucket_histories_free(&deleted->histories);
     bucket_close(&deleted->bucket);
-    *deleted = (struct deleted_topic){deleted->flags, deleted->running, deleted->accepts_loss};
+    *deleted = (struct deleted_topic){deleted->flags, deleted->running, deleted->accepts_loss,
+                                      deleted->started_ms, deleted->patience_ms};
 }
 
 struct str deleted_topic_setting(const struct deleted_topic *deleted, const struct config_row *row)

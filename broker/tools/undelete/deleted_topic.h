@@ -22,11 +22,15 @@ struct old_position {
     char group[];
 };
 
-/* The owner sets the first three fields, and zeroes the rest. It must not move. */
+/* The owner sets the first five fields, and zeroes the rest. It must not move. */
 struct deleted_topic {
     struct store_flags flags;
     const struct pst_cluster *running; /* borrowed */
     bool accepts_loss;
+    /* No round may have seen the topic yet. So the search waits for one from after started_ms, by the wall
+     * clock, until patience_ms after a deletion would have caused it. */
+    int64_t started_ms;
+    int64_t patience_ms;
     struct bucket_contents bucket;
     const struct bucket_topic *topic;
     struct bucket_histories histories;          /* also of the coordinators' topics */
@@ -41,7 +45,7 @@ bool deleted_topic_find(struct deleted_topic *deleted, const struct cli *cli, co
                         const char *name);
 /* Finds the records and the positions. */
 bool deleted_topic_read(struct deleted_topic *deleted);
-void deleted_topic_close(struct deleted_topic *deleted); /* leaves the first three fields */
+void deleted_topic_close(struct deleted_topic *deleted); /* leaves the first five fields */
 
 /* Returns a setting of the topic or of the group with its name, or a null string. */
 struct str deleted_topic_setting(const struct deleted_topic *deleted, const struct config_row *row);

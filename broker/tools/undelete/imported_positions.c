@@ -5,6 +5,7 @@
 #include "client/cli/ops/cli_sender.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "protocol/ops/redrive/progress.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -31,6 +32,9 @@ static void place_imported_position(const struct topic_import *import, size_t so
     position->offset = position->old_offset < 0 || (source > 0 && position->old_offset > end)
                            ? -1
                            : min_i64(position->old_offset, end) + shift;
+    if (source > 0 && import_has_part(import, PART_QUEUE_WORKERS, position->group))
+        position->offset =
+            -1; /* the workers begin with the earlier jobs, and the finished ones are left out */
     for (size_t i = 0; i < source && position->offset >= 0; i++) {
         struct old_position *earlier = deleted_topic_position(&import->sources[i], position->is_share,
                                                               str_of(position->group), position->partition);
@@ -38,6 +42,70 @@ static void place_imported_position(const struct topic_import *import, size_t so
         if (earlier != NULL && earlier->offset >= 0)
             (earlier->offset == shift ? earlier : position)->offset = -1;
     }
+}
+
+/* Marks the offsets [first, end) as dealt with. */
+static void add_redriven_run(const struct topic_import *import, int32_t partition,
+                             struct redrive_progress *progress, int64_t first, int64_t end)
+{
+    if (first < end && !progress_has_room(progress, progress_key_of_run(first)))
+        cli_error(import->cli,
+                  "%s-%d lists the offsets %" PRId64 " to %" PRId64
+                  " again, although they were sent back or discarded",
+                  import->name, partition, first, end - 1);
+    progress_advance(progress, progress_key_of_run(first), end);
+}
+
+/* Returns false unless the commit is the progress of redrives from this source. */
+static bool parse_old_redrives(const struct topic_import *import, size_t source,
+                               const struct old_position *position, struct redrive_progress *ret)
+{
+    const struct old_position *old =
+        deleted_topic_position(&import->sources[source], false, str_of(position->group), position->partition);
+
+    if (old == NULL || !progress_parse(old->old_offset, str_of(old->metadata), ret))
+        return false;
+    return ret->topic_key == 0 ? import_has_part(import, PART_QUEUE_REDRIVES, old->group)
+                               : ret->topic_key == progress_key_of_topic(&import->sources[source].topic->id);
+}
+
+/* The progress of redrives names its topic's id, and the dead letters that were chosen beyond its offset.
+ * This joins that of all sources for the new topic, and leaves any other commit alone. Returns false if
+ * memory runs out. */
+static bool carry_over_redrives(const struct topic_import *import, struct old_position *position)
+{
+    struct redrive_progress joined = {0}, old;
+    char text[PROGRESS_TEXT_BYTES];
+    bool is_found = false;
+
+    for (size_t source = 0; source < import->mark.count && !position->is_share; source++) {
+        int64_t shift = topic_import_shift(import, source, position->partition);
+
+        if (!parse_old_redrives(import, source, position, &old))
+            continue;
+        is_found = true;
+        old.offset = min_i64(old.offset, import->sources[source].partitions[position->partition].end);
+        if (shift == 0) {
+            joined = old;
+            continue;
+        }
+        add_redriven_run(import, position->partition, &joined, shift,
+                         shift + progress_position(&old, import_is_of_queue(import)
+                                                             ? progress_key_of(import->queue)
+                                                             : ALL_SHARE_GROUPS));
+        for (const struct group_position *run = old.ahead; run < old.ahead + old.ahead_count; run++)
+            if (progress_key_is_run(run->group) &&
+                run->offset <= import->sources[source].partitions[position->partition].end)
+                add_redriven_run(import, position->partition, &joined,
+                                 shift + progress_first_of_run(run->group), shift + run->offset);
+    }
+    if (!is_found)
+        return true;
+    joined.topic_key = progress_key_of_topic(&import->live.id);
+    position->offset = joined.offset;
+    free(position->metadata);
+    position->metadata = str_dup(progress_format(&joined, text));
+    return position->metadata != NULL;
 }
 
 static int compare_imported_groups(const struct old_position *a, const struct old_position *b)
@@ -130,7 +198,7 @@ static bool set_imported_group(const struct topic_import *import, struct importe
         commits[i] = (struct pst_commit){import->name, group->positions[i]->partition,
                                          group->positions[i]->offset, -1, group->positions[i]->metadata};
     code = commit_imported_group(import, group, commits, !is_copy && !is_share);
-    if (code == PST_KAFKA_NON_EMPTY_GROUP && import->is_of_queue)
+    if (code == PST_KAFKA_NON_EMPTY_GROUP && import_is_of_queue(import))
         return true; /* its workers start at the first job, and the finished ones are not there */
     for (size_t i = 0; i < group->count; i++)
         if (code == 0)
@@ -164,9 +232,13 @@ bool imported_positions_commit(const struct topic_import *import)
         return bucket_lacks_memory(&import->sources->bucket);
     count = 0;
     for (size_t source = 0; source < import->mark.count; source++)
-        for (size_t cursor = 0; hashmap_next(import->sources[source].positions, &cursor, NULL, &value);)
-            if (((struct old_position *)value)->offset >= 0)
-                positions[count++] = value;
+        for (size_t cursor = 0; hashmap_next(import->sources[source].positions, &cursor, NULL, &value);) {
+            if (((struct old_position *)value)->offset < 0)
+                continue;
+            if (!carry_over_redrives(import, value))
+                return bucket_lacks_memory(&import->sources->bucket);
+            positions[count++] = value;
+        }
     qsort(positions, count, sizeof(struct old_position *), compare_imported_positions);
     for (size_t i = 0; i < count; i++) {
         if (i == 0 || compare_imported_groups(positions[i - 1], positions[i]) != 0)

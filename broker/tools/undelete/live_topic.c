@@ -11,9 +11,10 @@
 #include "msg/delete_topics.h"
 #include "msg/describe_configs.h"
 
-#define MARK_SETTING       "penstock.undelete"
+#define MARK_SETTING "penstock.undelete"
 /* They would copy, deliver or run records a second time, so only the parts of a queue get them back. */
-#define REPEATING_SETTINGS "penstock.copy.of,penstock.copy.filter,penstock.deliver.to," QUEUE_TOPIC_SETTING
+#define REPEATING_SETTINGS                                                                                   \
+    FILTERED_TOPIC_SETTING ",penstock.copy.filter,penstock.deliver.to," QUEUE_TOPIC_SETTING
 
 static const char *const state_words[] = {NULL, "checking", "filling", "done"};
 
@@ -64,7 +65,7 @@ static bool check_live_call(const struct cli *cli, const char *name, pst_err_t c
  * *ret after a failure too. */
 static bool describe_live_settings(const struct cli *cli, const char *name, struct reply *ret)
 {
-    struct str keys[CONFIG_COUNT], rest = STR_LITERAL(MARK_SETTING "," REPEATING_SETTINGS);
+    struct str keys[CONFIG_COUNT], rest = STR_LITERAL(MARK_SETTING ",cleanup.policy," REPEATING_SETTINGS);
     struct describe_configs_request_resource resource = {
         .resource_type = PST_RESOURCE_TOPIC, .resource_name = str_of(name), .configuration_keys = keys};
     struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
@@ -132,35 +133,83 @@ bool live_topic_describe(const struct cli *cli, const char *name, bool with_sett
             ret->repeating = row->name;
     if (is_read) {
         ret->mark = import_mark_parse(live_setting(&configs, MARK_SETTING));
+        ret->is_compacted = str_list_has(config_without_brackets(live_setting(&configs, "cleanup.policy")),
+                                         STR_LITERAL("compact"));
         ret->is_of_queue = live_setting(&configs, QUEUE_TOPIC_SETTING).length > 0;
     }
     reply_free(&configs);
     return is_read;
 }
 
+struct filtered_search {
+    const struct topic_import *import;
+    const struct metadata_image *image;
+    bool fits;
+};
+
+static bool check_filtered_topic(void *arg, const struct metadata_topic *topic)
+{
+    struct filtered_search *search = arg;
+    const struct topic_import *import = search->import;
+    struct reply found = {0};
+
+    if (!str_equal_text(extra_config_stored(search->image, EXTRA_TOPIC_COPY_OF, metadata_topic_name(topic)),
+                        import->name))
+        return true;
+    search->fits = describe_live_settings(import->cli, topic->name, &found);
+    if (search->fits && str_equal_text(live_setting(&found, FILTERED_TOPIC_SETTING), import->name)) {
+        cli_error(import->cli,
+                  "the filtered topic %s would get all records a second time; delete that topic or its "
+                  "penstock.copy.of, or choose another name with --as",
+                  topic->name);
+        search->fits = false;
+    }
+    reply_free(&found);
+    return search->fits;
+}
+
+/* The metadata that comes with a deleted topic's last records lacks the other topics, so this reads that of
+ * the following round. */
 bool live_topic_check_filtered(const struct topic_import *import)
 {
     const struct bucket_contents *bucket = &import->sources->bucket;
-    const struct config_row *row = extra_config_rows[EXTRA_TOPIC_COPY_OF];
-    bool fits = true;
+    struct filtered_search search = {import, bucket->metadata.image, true};
+    struct store_error error;
 
-    for (size_t i = 0; i < bucket->topic_count && fits; i++) {
-        const char *name = bucket->topics[i]->name;
-        struct reply found = {0};
+    if (bucket->round_count > 0 &&
+        bucket_load_image(buf_view(&bucket->rounds[bucket->round_count - 1].metadata), &search.image,
+                          &error) != PST_OK)
+        return bucket_fail(bucket, &error);
+    metadata_topic_each(search.image, check_filtered_topic, &search);
+    if (bucket->round_count > 0)
+        metadata_release(search.image);
+    return search.fits;
+}
 
-        if (!str_equal_text(config_stored(bucket->metadata.image, row, str_of(name)), import->name))
-            continue;
-        fits = describe_live_settings(import->cli, name, &found);
-        if (fits && str_equal_text(live_setting(&found, row->name), import->name)) {
-            cli_error(import->cli,
-                      "the filtered topic %s would get all records a second time; delete that topic or its "
-                      "penstock.copy.of, or choose another name with --as",
-                      name);
-            fits = false;
-        }
-        reply_free(&found);
-    }
-    return fits;
+/* A queue leaves out its finished jobs, so its size is unknown. A user may lack the permission to ask. */
+bool live_topic_check_space(const struct topic_import *import)
+{
+    const struct deleted_topic *old = import->sources;
+    char needed[UNITS_TEXT_BYTES], usable[UNITS_TEXT_BYTES];
+    int64_t needed_bytes = 0, usable_bytes = 0;
+    const struct pst_log_dirs *dirs;
+    struct pst_error error;
+
+    if (import_is_of_queue(import) || bucket_topic_is_tiered(&old->bucket, old->topic) ||
+        pst_describe_log_dirs(import->cli->client, -1, CLI_TIMEOUT_MS, &dirs, &error) != 0)
+        return true;
+    for (size_t i = 0; i < dirs->count; i++)
+        usable_bytes += dirs->dirs[i].usable_bytes;
+    pst_result_free(dirs);
+    for (int32_t i = 0; i < old->topic->partition_count; i++)
+        needed_bytes += old->partitions[i].object_bytes + old->partitions[i].copy_bytes;
+    if (usable_bytes <= 0 || needed_bytes <= usable_bytes)
+        return true;
+    cli_error(import->cli,
+              "%s needs %s, and the disks have %s of free space; make room, or wait until the deleted "
+              "topic's files are gone",
+              import->name, units_format_size(needed_bytes, needed), units_format_size(usable_bytes, usable));
+    return false;
 }
 
 /* ---- changing ---- */
@@ -230,14 +279,18 @@ static bool create_live_topic(struct topic_import *import, const char *mark, boo
 static bool grow_live_topic(struct topic_import *import)
 {
     struct pst_more_partitions topic = {import->name, 0};
+    int64_t fewest = INT32_MAX;
     struct pst_error error;
 
-    for (size_t i = 0; i < import->mark.count; i++)
+    for (size_t i = 0; i < import->mark.count; i++) {
         topic.partitions = (int32_t)max_i64(topic.partitions, import->sources[i].topic->partition_count);
-    if (max_i64(topic.partitions, import->live.partition_count) > import->sources->topic->partition_count)
-        cli_error(import->cli,
-                  "%s has more partitions than before, so a key's next records may go to another one",
-                  import->name);
+        fewest = min_i64(fewest, import->sources[i].topic->partition_count);
+    }
+    if (max_i64(topic.partitions, import->live.partition_count) > fewest)
+        cli_error(
+            import->cli,
+            "%s has had different numbers of partitions, so the records of some keys may be in more than one",
+            import->name);
     return topic.partitions <= import->live.partition_count ||
            check_live_call(
                import->cli, import->name,
@@ -251,14 +304,14 @@ static void print_withheld_setting(const struct topic_import *import, const stru
     bool is_retention = row == &config_rows[TOPIC_RETENTION_MS];
 
     if (is_retention ? str_equal_text(value, "-1")
-                     : !is_repeating_setting(row) || import->is_of_queue || str_is_null(value))
+                     : !is_repeating_setting(row) || import_is_of_queue(import) || str_is_null(value))
         return;
     if (import->cli->json) {
         struct buf *json = bucket_report_line("withheld");
 
         json_put_text(json, "name", str_of(row->name));
         json_put_text(json, "value", value);
-        if (import->is_of_queue)
+        if (import_is_of_queue(import))
             json_put_text(json, "topic", str_of(import->name));
         json_line_end(stdout);
         return;
@@ -287,9 +340,9 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
             continue;
         if (state == IMPORT_FILLING && row == &config_rows[TOPIC_RETENTION_MS])
             change_setting(&change, row->name, "-1");
-        else if (state == IMPORT_FILLING && is_repeating_setting(row) && import->live.repeating != NULL)
+        else if (state == IMPORT_FILLING && is_repeating_setting(row) && import_is_of_queue(import))
             change_setting(&change, row->name, NULL); /* of a queue that was created again */
-        else if (is_repeating_setting(row) ? state == IMPORT_DONE && import->is_of_queue
+        else if (is_repeating_setting(row) ? state == IMPORT_DONE && import_is_of_queue(import)
                                            : state == IMPORT_FILLING)
             restore_setting(import, &change, row);
     }

@@ -21,6 +21,8 @@
 #define INSTALL_VERSION    13
 #define INSTALL_TIMEOUT_MS 120000 /* an open transaction lasts for a minute by default */
 #define INSTALL_PAUSE_US   100000
+#define TIER_PAUSE_US      1000000
+#define TIER_PAUSES_MAX    3600
 #define HEADER_AT(field)   offsetof(struct record_batch_header, field)
 
 /* One partition of one source, on its own thread. */
@@ -33,6 +35,10 @@ struct partition_sender {
     const struct old_position *jobs; /* the state of the queue's group, or NULL */
     uint32_t next_state;             /* in jobs->batches */
     bool is_delay_topic;
+    bool merges_delays;
+    struct merged_delays delays;
+    bool has_awaited_tier;
+    bool has_final_marker;
     int64_t first_offset; /* the records before it are left out */
     int64_t record_count;
     struct record_batch_builder *builder;
@@ -78,7 +84,8 @@ static struct produce_request install_request_of(const struct topic_import *impo
                                     .install = {.topic_id = import->live.id, .partition = partition}};
 }
 
-/* Sets the request's known_end_offset to the log's end. */
+/* Sets the request's known_end_offset to the log's end. Returns PST_BUSY if the log must first upload
+ * segments. */
 static enum pst_status send_install_request(const struct topic_import *import,
                                             struct produce_request *request, struct store_error *error)
 {
@@ -99,10 +106,15 @@ static enum pst_status send_install_request(const struct topic_import *import,
 
         if (leaders_do(import->cli->client, &work, &item, 1, INSTALL_TIMEOUT_MS, &refusal) != 0)
             outcome_set(&outcome, refusal.code, str_of(refusal.text));
-    } while (outcome.code > 0 && kafka_error_is_retriable((enum kafka_error)outcome.code) &&
-             cli_now_us() < deadline_us && cli_sender_wait(NULL, INSTALL_PAUSE_US));
+    } while (outcome.code > 0 && outcome.code != KAFKA_THROTTLING_QUOTA_EXCEEDED &&
+             kafka_error_is_retriable((enum kafka_error)outcome.code) && cli_now_us() < deadline_us &&
+             cli_sender_wait(NULL, INSTALL_PAUSE_US));
     if (outcome.code == 0)
         return PST_OK;
+    if (outcome.code == KAFKA_THROTTLING_QUOTA_EXCEEDED)
+        return store_fail(error, PST_BUSY, "check penstock cluster status, and run the command again",
+                          "%s-%d waits for the upload of its segments, because the disk is short of space",
+                          import->name, request->install.partition);
     return store_fail(error, PST_IO, "remove the cause, and run the command again",
                       "cannot write to %s-%d: %s", import->name, request->install.partition, outcome.text);
 }
@@ -125,6 +137,14 @@ static enum pst_status flush_imported_batches(struct partition_sender *sender, s
     sender->request.install.batches = buf_view(&sender->batches);
     if (status == PST_OK)
         status = send_install_request(sender->import, &sender->request, error);
+    for (int pauses = 0; status == PST_BUSY && pauses < TIER_PAUSES_MAX; pauses++) {
+        if (!sender->has_awaited_tier)
+            cli_error(sender->import->cli, "%s", error->text);
+        sender->has_awaited_tier = true;
+        cli_sender_wait(NULL, TIER_PAUSE_US);
+        error->status = PST_OK;
+        status = send_install_request(sender->import, &sender->request, error);
+    }
     buf_reset(&sender->batches);
     return status;
 }
@@ -226,7 +246,8 @@ static enum pst_status rebuild_imported_record(void *arg, const struct record *r
                                                                    .size_max = INT32_MAX});
     }
     sender->built_end = record->offset + 1;
-    return record_batch_builder_keep(sender->builder, record);
+    return sender->delays.shift > 0 ? merged_delays_copy(&sender->delays, record, sender->builder)
+                                    : record_batch_builder_keep(sender->builder, record);
 }
 
 static enum pst_status import_batch(void *arg, uint8_t *bytes, const struct record_batch_info *batch,
@@ -237,6 +258,13 @@ static enum pst_status import_batch(void *arg, uint8_t *bytes, const struct reco
     bool is_control = (batch->attributes & RECORD_BATCH_CONTROL) != 0;
     enum pst_status status;
 
+    if (is_control && sender->merges_delays) {
+        struct str progress;
+
+        status = merged_delays_rewrite(&sender->delays, bytes, batch, sender->builder, &progress);
+        if (status != PST_NOT_FOUND)
+            return status == PST_OK ? add_imported_batch(sender, progress, error) : status;
+    }
     if (is_control && sender->shift > 0)
         return PST_OK; /* the offsets in it would be wrong */
     if (is_control || (!sender->is_delay_topic && batch->base_offset >= sender->first_offset &&
@@ -276,10 +304,15 @@ static enum pst_status send_imported_partition(void *senders, size_t index, stru
             error, PST_INVALID, "delete the topic, and run the command again",
             "%s-%d ends after its backup, so it has lost or gained records since an earlier attempt",
             sender->import->name, sender->index);
+    if (status == PST_OK && sender->merges_delays)
+        status = merged_delays_read(sender->import, (size_t)(sender->source - sender->import->sources),
+                                    sender->index, &sender->delays, error);
+    sender->first_offset = max_i64(sender->first_offset, sender->delays.own_floor);
     if (status == PST_OK)
         status = history_read_batches(history, sender->first_offset, &sender->source->decided, import_batch,
                                       sender, error);
     if (status == PST_OK && sender->batches_end < history->end) {
+        sender->has_final_marker = sender->shift > 0 || history->start < history->end;
         txn_marker_encode(&(struct txn_marker){.commit = true}, clock_wall_ms(&real_clock), marker);
         record_batch_set_offsets(marker, history->end - 1, 0);
         status = add_imported_batch(sender, str_of_bytes(marker, sizeof marker), error);
@@ -295,9 +328,7 @@ static struct partition_sender partition_sender_of(const struct topic_import *im
                                                    int32_t index)
 {
     const struct deleted_topic *from = &import->sources[source];
-    bool has_jobs =
-        import->is_of_queue &&
-        str_equal_text(deleted_topic_setting(from, extra_config_rows[EXTRA_TOPIC_QUEUE]), import->name);
+    bool has_jobs = import_has_part(import, PART_QUEUE_JOBS, import->name);
     struct partition_sender sender = {
         .import = import,
         .source = from,
@@ -309,9 +340,10 @@ static struct partition_sender partition_sender_of(const struct topic_import *im
         .built_end = -1,
         .request = install_request_of(import, index)};
 
+    sender.merges_delays = sender.is_delay_topic && import->mark.count > 1;
     /* A producer's retry is then known as a duplicate. Anywhere else its id or its sequence would mislead. */
-    sender.keeps_producers = import->is_in_old_cluster && from->flags.at == NULL && !import->is_of_queue &&
-                             strcmp(from->topic->name, import->name) == 0 &&
+    sender.keeps_producers = import->is_in_old_cluster && from->flags.at == NULL &&
+                             !import_is_of_queue(import) && strcmp(from->topic->name, import->name) == 0 &&
                              deleted_topic_setting(from, &config_rows[TOPIC_MIRROR]).length == 0;
     if (sender.jobs != NULL)
         sender.first_offset = max_i64(sender.first_offset, sender.jobs->old_offset);
@@ -351,6 +383,7 @@ bool topic_import_send(struct topic_import *import)
         const struct deleted_topic *from = &import->sources[source];
         size_t count = (size_t)from->topic->partition_count;
         struct partition_sender *senders = arena_array(import->arena, count, sizeof *senders);
+        bool has_marker = false;
 
         if (senders == NULL)
             return bucket_lacks_memory(&from->bucket);
@@ -360,6 +393,12 @@ bool topic_import_send(struct topic_import *import)
             return false;
         for (size_t i = 0; i < count && !import->cli->quiet; i++)
             print_imported_partition(&senders[i]);
+        for (size_t i = 0; i < count; i++)
+            has_marker |= senders[i].has_final_marker;
+        if (has_marker && !import_is_of_queue(import))
+            cli_error(import->cli,
+                      "%s has a gap where its last offsets had no committed record; " GAP_MARKER_CLIENTS_TEXT,
+                      import->name);
     }
     return true;
 }

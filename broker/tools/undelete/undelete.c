@@ -1,13 +1,20 @@
 /* penstock undelete: brings a topic or a queue back from the backup into a running broker. */
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/backup/bucket_report.h"
+#include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/undelete/topic_import.h"
+#include "broker/tools/undelete/txn_outcomes.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
 #include "client/cli/ops/cli_sender.h"
+#include "common/os/clock.h"
 #include "protocol/ops/queue/names.h"
 
 #include <stdlib.h>
+
+/* The command waits longer for a round if it has found no topic without that. */
+#define USUAL_PATIENCE_MS 3000
+#define LAST_PATIENCE_MS  15000
 
 static const char usage[] =
     "usage: penstock undelete [OPTION]... URL TOPIC\n"
@@ -29,6 +36,11 @@ struct undelete {
     struct cli cli;
     struct store_flags flags;
     const char *new_name;
+    const char *id_text;
+    struct uuid wanted_id; /* zero: the last deleted topic */
+    int64_t started_ms;
+    int64_t patience_ms; /* as in struct deleted_topic */
+    bool has_suspended_queue;
     bool accepts_loss;
     bool merges;
     const struct pst_cluster *cluster;
@@ -39,6 +51,8 @@ struct undelete {
 
 static const struct cli_flag undelete_flags[] = {
     {0, "as", "TOPIC", CLI_TEXT(struct undelete, new_name), NULL, "give the topic another name"},
+    {0, "id", "ID", CLI_TEXT(struct undelete, id_text), NULL,
+     "choose one of several deleted topics of that name"},
     {0, "merge", NULL, CLI_SWITCH(struct undelete, merges), NULL,
      "if a new topic of that name has records, put them after the old ones"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct undelete, accepts_loss), NULL,
@@ -57,7 +71,17 @@ static bool find_source(struct undelete *command, struct deleted_topic *source, 
 {
     if (!deleted_topic_find(source, &command->cli, command->cli.argv[0], name))
         return false;
-    if (source->topic == NULL && source->flags.at != NULL)
+    if (source->topic == NULL && source->flags.at == NULL && source->patience_ms < LAST_PATIENCE_MS) {
+        deleted_topic_close(source);
+        source->patience_ms = LAST_PATIENCE_MS;
+        return find_source(command, source, name);
+    }
+    if (source->topic == NULL && command->id_text != NULL)
+        cli_error(&command->cli,
+                  "no round has a deleted topic %s with that id; run the command with --dry-run and without "
+                  "--id to see the ids",
+                  name);
+    else if (source->topic == NULL && source->flags.at != NULL)
         cli_error(&command->cli,
                   "the round of that time has no topic %s; leave out --at to search all rounds", name);
     else if (source->topic == NULL)
@@ -79,8 +103,10 @@ static struct deleted_topic later_source_of(const struct undelete *command)
     return source;
 }
 
-/* The last deleted topic of this name may be what an earlier attempt has left. Its mark names the sources. */
-static bool read_first_source(struct undelete *command, struct topic_import *import, const char *name)
+/* The last deleted topic of this name may be what an earlier attempt has left. Its mark names the sources.
+ * `wanted_id` may be zero. */
+static bool read_first_source(struct undelete *command, struct topic_import *import, const char *name,
+                              const struct uuid *wanted_id)
 {
     struct deleted_topic *first = import->sources;
     struct import_mark *mark = &import->mark;
@@ -88,7 +114,9 @@ static bool read_first_source(struct undelete *command, struct topic_import *imp
 
     if (!live_topic_describe(&command->cli, name, false, &existing))
         return false;
-    *first = (struct deleted_topic){command->flags, command->cluster, command->accepts_loss};
+    *first = (struct deleted_topic){command->flags, command->cluster, command->accepts_loss,
+                                    command->started_ms, command->patience_ms};
+    first->flags.names_others = import == command->imports && uuid_is_zero(wanted_id);
     first->flags.existing_id = existing.id;
     first->flags.deleted_topic = command->flags.at == NULL ? name : NULL;
     if (!find_source(command, first, name))
@@ -98,6 +126,8 @@ static bool read_first_source(struct undelete *command, struct topic_import *imp
         *mark = (struct import_mark){0};
     if (mark->state != IMPORT_FILLING && mark->count < IMPORT_SOURCES_MAX)
         mark->ids[mark->count++] = first->topic->id;
+    if (!uuid_is_zero(wanted_id) && !uuid_equal(mark->ids, wanted_id))
+        *mark = (struct import_mark){.ids = {*wanted_id}, .count = 1};
     if (!uuid_equal(mark->ids, &first->topic->id)) {
         deleted_topic_close(first);
         first->flags.wanted_id = mark->ids[0];
@@ -135,6 +165,38 @@ static bool refuse_new_records(const struct topic_import *import)
     return false;
 }
 
+/* Only the producers know in which of the old partitions a new record belongs. */
+static bool refuse_stranded_keys(const struct topic_import *import)
+{
+    char old_id[UUID_TEXT_LENGTH + 1], new_id[UUID_TEXT_LENGTH + 1];
+    const char *name = import->name, *url = import->cli->argv[0];
+
+    uuid_format(&import->sources->topic->id, old_id);
+    uuid_format(&import->live.id, new_id);
+    cli_error(import->cli,
+              "the compacted topic %s had %d partitions, and the new one has %d, so a merge would leave "
+              "values where no tombstone reaches them. Stop its producers, and send the new records again "
+              "with their partitioner (-X partitioner=NAME):",
+              name, import->sources->topic->partition_count, import->live.partition_count);
+    cli_printf(stderr, "  penstock topics delete %s\n", name);
+    cli_printf(stderr, "  penstock undelete --id %s --as %s-newer %s %s\n", new_id, name, url, name);
+    cli_printf(stderr, "  penstock undelete %s %s --as %s %s %s\n",
+               import->sources->flags.at != NULL ? "--at" : "--id",
+               import->sources->flags.at != NULL ? import->sources->flags.at : old_id, name, url,
+               import->sources->topic->name);
+    cli_printf(stderr, "  penstock consume %s-newer -o beginning -e -J | penstock produce -J -t %s -p any\n",
+               name, name);
+    return false;
+}
+
+/* The live topic has records. */
+static bool check_merge(const struct undelete *command, const struct topic_import *import)
+{
+    if (import->is_compacted && import->live.partition_count != import->sources->topic->partition_count)
+        return refuse_stranded_keys(import);
+    return (command->merges && import->mark.count < IMPORT_SOURCES_MAX) || refuse_new_records(import);
+}
+
 /* Changes nothing. It takes the mark of an earlier attempt. */
 static bool check_live_topic(const struct undelete *command, struct topic_import *import)
 {
@@ -162,15 +224,15 @@ static bool check_live_topic(const struct undelete *command, struct topic_import
         }
         has_records = end > 0;
     }
-    if (live->repeating != NULL && (has_records || !import->is_of_queue)) {
+    if (live->repeating != NULL && (!import_is_of_queue(import) || (has_records && !live->is_of_queue))) {
         cli_error(
             import->cli,
             "the topic %s exists with %s, which would repeat records; %s, or choose another name with --as",
             import->name, live->repeating, live->is_of_queue ? "delete that queue" : "delete that setting");
         return false;
     }
-    return (!has_records || command->merges || refuse_new_records(import)) &&
-           live_topic_check_filtered(import);
+    return (!has_records || check_merge(command, import)) && live_topic_check_filtered(import) &&
+           live_topic_check_space(import);
 }
 
 static bool is_live_topic(const void *import, const struct bucket_topic *topic)
@@ -180,8 +242,7 @@ static bool is_live_topic(const void *import, const struct bucket_topic *topic)
 
 /* The topic is about to be deleted, so this reads all its objects. Its mark must be saved too, which leads
  * the next attempt to the earlier sources. */
-static bool await_saved_topic(const struct undelete *command, const struct topic_import *import,
-                              const int64_t *ends)
+static bool await_saved_topic(const struct undelete *command, const struct topic_import *import)
 {
     struct deleted_topic saved = later_source_of(command);
     bool is_read = true, is_saved = false;
@@ -193,7 +254,7 @@ static bool await_saved_topic(const struct undelete *command, const struct topic
         is_saved = is_read && saved.histories.count == (size_t)import->live.partition_count &&
                    saved.histories.damaged_count == 0 && import_mark_of(&saved).state == IMPORT_CHECKING;
         for (size_t i = 0; is_saved && i < saved.histories.count; i++)
-            is_saved = saved.histories.at[i].end >= ends[i];
+            is_saved = saved.histories.at[i].end >= import->live_ends[i];
         deleted_topic_close(&saved);
     }
     if (!is_saved)
@@ -205,79 +266,190 @@ static bool await_saved_topic(const struct undelete *command, const struct topic
     return is_saved;
 }
 
-/* Returns once the topic is closed and empty. A topic with records cannot get earlier ones, so it becomes a
- * source: it is saved in the bucket, deleted, and created again. Its clients may be faster than that. */
-static bool empty_live_topic(const struct undelete *command, struct topic_import *import)
+/* Sets import->live_ends. */
+static bool close_live_topic(const struct undelete *command, struct topic_import *import)
 {
-    while (import->mark.state != IMPORT_FILLING) {
-        bool is_closed = live_topic_mark(import, IMPORT_CHECKING), has_records = false;
-        int64_t *ends = arena_array(import->arena, (size_t)import->live.partition_count, sizeof *ends);
+    int64_t *ends;
 
-        if (!is_closed || (ends == NULL && !bucket_lacks_memory(&import->sources->bucket)))
+    import->live_ends = NULL;
+    if (import->mark.state >= IMPORT_FILLING)
+        return true;
+    if (import->live.mark.state != IMPORT_CHECKING && !live_topic_mark(import, IMPORT_CHECKING))
+        return false;
+    ends = arena_array(import->arena, (size_t)import->live.partition_count, sizeof *ends);
+    if (ends == NULL)
+        return bucket_lacks_memory(&import->sources->bucket);
+    for (int32_t i = 0; i < import->live.partition_count; i++) {
+        if (!topic_import_probe(import, i, &ends[i]))
             return false;
-        for (int32_t i = 0; is_closed && i < import->live.partition_count; i++) {
-            is_closed = topic_import_probe(import, i, &ends[i]);
-            has_records |= ends[i] > 0;
-        }
-        if (is_closed && !has_records)
-            return true;
-        if (is_closed &&
-            (!command->merges || import->live.repeating != NULL || import->mark.count == IMPORT_SOURCES_MAX))
-            is_closed = refuse_new_records(import);
-        if (!is_closed || !await_saved_topic(command, import, ends) || !live_topic_delete(import)) {
-            (void)live_topic_mark(import, IMPORT_NONE);
-            return false;
-        }
-        import->mark.ids[import->mark.count++] = import->live.id;
-        import->live = (struct live_topic){0};
+        if (ends[i] > 0)
+            import->live_ends = ends;
     }
-    return true;
+    return import->live_ends == NULL || check_merge(command, import);
+}
+
+/* A topic with records cannot get earlier ones, and no topic can lose the partitions that would split its
+ * keys. */
+static bool must_be_replaced(const struct topic_import *import)
+{
+    return import->live_ends != NULL ||
+           (import->mark.state == IMPORT_CHECKING && import->is_compacted &&
+            import->live.partition_count > import->sources->topic->partition_count);
+}
+
+/* The broker guards the other parts of a queue for as long as it is in service. */
+static bool replace_live_topic(struct undelete *command, struct topic_import *import)
+{
+    if (import != command->imports &&
+        !(command->has_suspended_queue = live_queue_configure(command->imports, false)))
+        return false;
+    if (!live_topic_delete(import))
+        return false;
+    if (import->live_ends != NULL)
+        import->mark.ids[import->mark.count++] = import->live.id;
+    import->live = (struct live_topic){0};
+    return live_topic_mark(import, IMPORT_CHECKING);
+}
+
+/* Returns once all topics are closed and empty. One with records becomes a source: it is saved in the bucket,
+ * deleted, and created again. Its clients may be faster than that. */
+static bool empty_live_topics(struct undelete *command)
+{
+    struct topic_import *first = command->imports, *end = first + command->import_count;
+
+    for (int attempt = 0; attempt <= IMPORT_SOURCES_MAX; attempt++) {
+        bool are_empty = true;
+
+        for (struct topic_import *import = first; import < end; import++)
+            if (!close_live_topic(command, import))
+                return false;
+        for (struct topic_import *import = first; import < end; import++)
+            if (!txn_outcomes_await(import->sources) ||
+                (import->live_ends != NULL && !await_saved_topic(command, import)))
+                return false;
+        for (struct topic_import *import = first; import < end; import++) {
+            if (!must_be_replaced(import))
+                continue;
+            if (!replace_live_topic(command, import))
+                return false;
+            are_empty = false;
+        }
+        if (are_empty)
+            return true;
+    }
+    cli_error(&command->cli, "clients keep creating %s again; stop them, and run the command again",
+              first->name);
+    return false;
+}
+
+/* Gives the topics back to their clients, unless one of them has been replaced or filled already. */
+static void reopen_live_topics(struct undelete *command)
+{
+    struct topic_import *first = command->imports, *end = first + command->import_count;
+
+    for (const struct topic_import *import = first; import < end; import++)
+        if (import->mark.count > 1 || import->mark.state >= IMPORT_FILLING)
+            return;
+    if (command->has_suspended_queue && first->live.is_of_queue)
+        (void)live_queue_configure(first, true);
+    for (struct topic_import *import = first; import < end; import++)
+        if (import->live.mark.state == IMPORT_CHECKING)
+            (void)live_topic_mark(import, IMPORT_NONE);
 }
 
 /* ---- the steps ---- */
 
-static bool plan_import(struct undelete *command, const char *name, const char *new_name,
-                        const struct topic_import *jobs)
+static bool begin_import(struct undelete *command, const char *name, struct topic_import *ret)
 {
-    struct topic_import *import = &command->imports[command->import_count];
-
-    *import = (struct topic_import){.cli = &command->cli, .arena = command->arena, .name = new_name};
-    if (!live_topic_describe(&command->cli, new_name, true, &import->live))
-        return false;
-    if (jobs != NULL && import->live.is_of_queue && !jobs->live.is_of_queue)
-        return true; /* this part has outlived the queue's own topic, or is back already */
-    command->import_count++;
-    if (!read_first_source(command, import, name))
-        return false;
-    import->is_of_queue =
-        jobs != NULL ||
-        (strcmp(name, new_name) == 0 &&
-         str_equal_text(deleted_topic_setting(import->sources, extra_config_rows[EXTRA_TOPIC_QUEUE]), name));
-    if (command->cli.dry_run)
-        bucket_report_partitions(&import->sources->bucket, &import->sources->histories);
-    return check_live_topic(command, import);
+    *ret = (struct topic_import){.cli = &command->cli, .arena = command->arena, .name = name};
+    return live_topic_describe(&command->cli, name, true, &ret->live);
 }
 
+/* The import's first source has been read. */
+static bool check_import(const struct undelete *command, struct topic_import *import)
+{
+    struct str policy = deleted_topic_setting(import->sources, &config_rows[TOPIC_CLEANUP_POLICY]);
+
+    import->is_compacted = str_is_null(policy)
+                               ? import->live.is_compacted
+                               : str_list_has(config_without_brackets(policy), STR_LITERAL("compact"));
+    if (command->cli.dry_run)
+        bucket_report_partitions(&import->sources->bucket, &import->sources->histories);
+    return check_live_topic(command, import) &&
+           (import->mark.state == IMPORT_DONE || txn_outcomes_find(import->sources, !command->cli.dry_run));
+}
+
+/* Several queues may have had the name, so a part is the topic that existed together with the first one. */
+static bool plan_further_part(struct undelete *command, enum part_id part)
+{
+    struct topic_import *import = &command->imports[command->import_count];
+    const struct topic_import *jobs = command->imports;
+    char room[PART_NAME_BYTES];
+    const char *name = arena_str_dup(command->arena, part_name_in(part, jobs->queue, room, sizeof room));
+    struct uuid id = {0};
+
+    if (name == NULL)
+        return bucket_lacks_memory(&jobs->sources->bucket);
+    if (!begin_import(command, name, import) ||
+        (command->flags.at == NULL && !bucket_find_contemporary(&jobs->sources->bucket, name, &id)))
+        return false;
+    if (uuid_is_zero(&id) ? import->live.is_of_queue && !jobs->live.is_of_queue &&
+                                import->live.mark.state != IMPORT_CHECKING
+                          : uuid_equal(&id, &import->live.id))
+        return true; /* this part has outlived the queue's own topic */
+    import->queue = jobs->queue;
+    command->import_count++;
+    return read_first_source(command, import, name, &id) && check_import(command, import);
+}
+
+/* A broker that does not say counts as behind. */
+static bool is_backup_complete(const struct undelete *command)
+{
+    bool is_complete = true;
+
+    for (size_t i = 0; i < command->cluster->broker_count && is_complete; i++) {
+        const struct pst_broker_health *health;
+        struct pst_error error;
+
+        if (pst_describe_broker_health(command->cli.client, command->cluster->brokers[i].id, CLI_TIMEOUT_MS,
+                                       &health, &error) != 0)
+            return false;
+        is_complete = !health->has_backup || health->backup_age_ms == 0;
+        pst_result_free(health);
+    }
+    return is_complete;
+}
+
+/* The groups among the parts come back with the topics in which they have their positions. */
 static bool plan_undelete(struct undelete *command, const char *name)
 {
-    const struct topic_import *jobs = command->imports;
+    struct topic_import *first = command->imports;
+    struct part_owner owner;
     struct pst_error error;
 
     if (pst_describe_cluster(command->cli.client, CLI_TIMEOUT_MS, &command->cluster, &error) != 0) {
         cli_report_error(&command->cli, "the cluster", &error);
         return false;
     }
-    if (!plan_import(command, name, command->new_name, NULL))
+    command->started_ms = clock_wall_ms(&real_clock);
+    command->patience_ms = is_backup_complete(command) ? 0 : USUAL_PATIENCE_MS;
+    command->import_count = 1;
+    if (!begin_import(command, command->new_name, first) ||
+        !read_first_source(command, first, name, &command->wanted_id))
         return false;
-    for (enum queue_topic which = QUEUE_DELAYED;
-         jobs->is_of_queue && jobs->mark.state != IMPORT_DONE && which < QUEUE_TOPIC_COUNT; which++) {
-        char room[QUEUE_TOPIC_BYTES];
-        const char *part = arena_str_dup(command->arena, queue_topic_name(str_of(name), which, room));
-
-        if (part == NULL ? !bucket_lacks_memory(&jobs->sources->bucket)
-                         : !plan_import(command, part, part, jobs))
+    owner = part_owner_of_topic(str_of(name),
+                                deleted_topic_setting(first->sources, extra_config_rows[EXTRA_TOPIC_QUEUE]),
+                                str_null());
+    if (owner.kind == OWNER_QUEUE && str_equal_text(owner.name, name) && strcmp(name, first->name) == 0)
+        first->queue = owner.name;
+    if (!check_import(command, first))
+        return false;
+    if (!import_is_of_queue(first) || first->mark.state == IMPORT_DONE)
+        return true;
+    FOR_EACH_PART (part, OWNER_QUEUE)
+        if (part->type == PART_IS_TOPIC && part->id != PART_QUEUE_JOBS &&
+            !plan_further_part(command, part->id))
             return false;
-    }
     return true;
 }
 
@@ -287,17 +459,20 @@ static bool fill_topics(struct undelete *command, bool *ret_has_positions)
 {
     struct topic_import *first = command->imports, *end = first + command->import_count;
 
-    for (struct topic_import *import = first; import < end; import++)
-        if (!empty_live_topic(command, import))
-            return false;
-    if (first->is_of_queue && !live_queue_configure(first, false))
+    if (!empty_live_topics(command)) {
+        reopen_live_topics(command);
+        return false;
+    }
+    if (import_is_of_queue(first) && !live_queue_configure(first, false))
         return false;
     for (struct topic_import *import = end; import-- > first;) {
+        if (import->mark.state == IMPORT_DONE)
+            continue;
         if (!read_later_sources(command, import) || !live_topic_mark(import, IMPORT_FILLING) ||
             !topic_import_send(import))
             return false;
         *ret_has_positions &= imported_positions_commit(import);
-        if ((import == first && first->is_of_queue && !live_queue_configure(first, true)) ||
+        if ((import == first && import_is_of_queue(first) && !live_queue_configure(first, true)) ||
             !live_topic_mark(import, IMPORT_DONE))
             return false;
     }
@@ -339,6 +514,9 @@ static int run_undelete(struct undelete *command)
     if (metadata_name_is_internal(str_of(cli->argv[1])) ||
         metadata_name_is_internal(str_of(command->new_name)))
         return cli_usage(cli, "only penstock restore can bring back an internal topic");
+    if (command->id_text != NULL &&
+        (!uuid_parse(str_of(command->id_text), &command->wanted_id) || flags.at != NULL))
+        return cli_usage(cli, "--id needs a topic id as this command prints it, and does not go with --at");
     code = store_flags_open(cli, &flags, cli->argv[0], &store); /* a wrong flag needs no broker */
     if (code != CLI_OK)
         return code;

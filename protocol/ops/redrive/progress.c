@@ -29,15 +29,11 @@ int64_t progress_key_of_topic(const struct uuid *id)
     return progress_key_of(str_of_bytes(id, sizeof *id));
 }
 
-static int64_t first_of_run(int64_t key)
-{
-    return key / 2 - 1;
-}
-
 /* Returns whether the entry is a run that overlaps or adjoins the offsets [first, end). */
 static bool is_run_touching(const struct group_position *entry, int64_t first, int64_t end)
 {
-    return progress_key_is_run(entry->group) && first_of_run(entry->group) <= end && entry->offset >= first;
+    return progress_key_is_run(entry->group) && progress_first_of_run(entry->group) <= end &&
+           entry->offset >= first;
 }
 
 /* The stored runs touch neither each other nor progress->offset. */
@@ -56,8 +52,9 @@ int64_t progress_count_runs(const struct redrive_progress *progress, int64_t fir
 
     for (unsigned i = 0; i < progress->ahead_count; i++) {
         if (progress_key_is_run(progress->ahead[i].group))
-            count += max_i64(
-                progress->ahead[i].offset - max_i64(first_of_run(progress->ahead[i].group), first), 0);
+            count += max_i64(progress->ahead[i].offset -
+                                 max_i64(progress_first_of_run(progress->ahead[i].group), first),
+                             0);
     }
     return count;
 }
@@ -65,9 +62,9 @@ int64_t progress_count_runs(const struct redrive_progress *progress, int64_t fir
 int64_t progress_position(const struct redrive_progress *progress, int64_t group)
 {
     if (progress_key_is_run(group)) {
-        const struct group_position *run = find_run_at(progress, first_of_run(group));
+        const struct group_position *run = find_run_at(progress, progress_first_of_run(group));
 
-        return run != NULL ? run->offset : max_i64(first_of_run(group), progress->offset);
+        return run != NULL ? run->offset : max_i64(progress_first_of_run(group), progress->offset);
     }
     for (unsigned i = 0; i < progress->ahead_count; i++) {
         if (progress->ahead[i].group == group)
@@ -90,8 +87,9 @@ bool progress_has_room(const struct redrive_progress *progress, int64_t group)
     unsigned group_count = 0;
 
     if (progress_key_is_run(group))
-        return progress->ahead_count < PROGRESS_AHEAD_MAX || first_of_run(group) <= progress->offset ||
-               find_run_at(progress, first_of_run(group)) != NULL;
+        return progress->ahead_count < PROGRESS_AHEAD_MAX ||
+               progress_first_of_run(group) <= progress->offset ||
+               find_run_at(progress, progress_first_of_run(group)) != NULL;
     for (unsigned i = 0; i < progress->ahead_count; i++)
         group_count += !progress_key_is_run(progress->ahead[i].group);
     return group == ALL_SHARE_GROUPS ||
@@ -126,11 +124,11 @@ void progress_advance(struct redrive_progress *progress, int64_t group, int64_t 
     if (offset <= progress_position(progress, group) || !progress_has_room(progress, group))
         return;
     if (group == ALL_SHARE_GROUPS ||
-        (progress_key_is_run(group) && first_of_run(group) <= progress->offset)) {
+        (progress_key_is_run(group) && progress_first_of_run(group) <= progress->offset)) {
         progress->offset = take_touching_runs(progress, 0, offset).offset;
         moved.group = ALL_SHARE_GROUPS;
     } else if (progress_key_is_run(group)) {
-        moved = take_touching_runs(progress, first_of_run(group), offset);
+        moved = take_touching_runs(progress, progress_first_of_run(group), offset);
     }
     for (unsigned i = 0; i < progress->ahead_count; i++) {
         if (progress->ahead[i].group != moved.group && progress->ahead[i].offset > progress->offset)

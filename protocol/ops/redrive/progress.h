@@ -47,6 +47,11 @@ static inline int64_t progress_key_of_run(int64_t first)
     return 2 * (first + 1);
 }
 
+static inline int64_t progress_first_of_run(int64_t key)
+{
+    return key / 2 - 1;
+}
+
 static inline bool progress_key_is_run(int64_t key)
 {
     return key != ALL_SHARE_GROUPS && key % 2 == 0;

@@ -64,8 +64,11 @@ def is_named(finding: Finding, output: str) -> bool:
     subject, detail = finding.text.split()[:2]
     if finding.check in ("setting", "group-setting", "split"):
         words = {subject, "keys" if finding.check == "split" else detail}
-        return any(words <= {word.rstrip(".") for word in re.findall(r"[\w.-]+", line)} for line in output.splitlines())
-    return False
+    elif finding.check == "foreign" and finding.text.startswith(subject + " has 1 records "):
+        words = {subject.rpartition("-")[0], "marker", "kafka-python"}
+    else:
+        return False
+    return any(words <= {word.rstrip(".") for word in re.findall(r"[\w.-]+", line)} for line in output.splitlines())
 
 
 class Case:
@@ -78,6 +81,7 @@ class Case:
         self.standby: Installation | None = None
         self.findings: dict[tuple[str, str], str | None] = {}  # by step and text: the name of the known fault
         self.earlier: tuple[str, Expectation] | None = None  # a round of the backup, and what it has
+        self.needs_download = False  # the last restore has warned that Kafka cannot read all its records
         # These belong to the current step.
         self.where, self.conditions, self.may_change, self.output = "fill", set(), (), ""
         self.are_applications_running = False

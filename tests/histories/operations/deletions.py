@@ -2,6 +2,7 @@
 import json
 import re
 import shlex
+import zlib
 from collections.abc import Iterable
 
 from tests.harness.mirroring import EARLIEST, end_offsets
@@ -41,6 +42,22 @@ def put_back_settings(case: Case, output: str) -> None:
         assert (result := case.execute(shlex.split(line))).status == 0, "penstock %s: %s" % (line, result.text)
 
 
+def send_again(case: Case, name: str, refusal: str) -> None:
+    """The new topic has other partitions, so the operator runs the printed commands, with the applications' partitioner."""
+    were_running, case.are_applications_running = case.are_applications_running, False
+    delete_new, *undeletes, consume, produce = map(shlex.split, re.findall(r"(?:^ |\|) penstock ([^|\n]*)", refusal, re.M)[-5:])
+    case.must(*delete_new, done=GONE)
+    for words in undeletes:
+        put_back_settings(case, case.must(*words))
+    assert (result := case.execute([*produce, "-X", "partitioner=consistent"], stdin=case.execute([*consume, "-q"]).text)).status == 0, result.text
+    case.must("topics", "delete", consume[1], done=GONE)
+    sent, count = case.expected.sent, len(case.site.leaders()[name])
+    for content in list(sent[name, 0]):
+        if index := zlib.crc32(content[1]) % count:
+            sent[name, index][content] = sent[name, 0].pop(content)
+    case.are_applications_running = were_running
+
+
 def bring_back(case: Case, name: str) -> None:
     """The operator does what each message says."""
     flags = []
@@ -49,10 +66,10 @@ def bring_back(case: Case, name: str) -> None:
         if status == 0:
             put_back_settings(case, text)
             return case.apps.deleted.discard(name)
-        if "delete that queue" in text:
-            case.stop_applications()
-            delete(case, [name])
-        elif "--merge" in text and not flags:
+        if "send the new records again" in text:
+            send_again(case, name, text)
+            return case.apps.deleted.discard(name)
+        if "--merge" in text and not flags:
             flags = ["--merge"]
         else:
             break

@@ -104,6 +104,7 @@ def replace_disk(case: Case, *flags: str) -> None:
     if status and "--head" in text:
         status, text = case.run("restore", site.url, site.node.dir, *flags, "--head", site.own_heads[-1], done="not empty")
     assert status == 0, text
+    case.needs_download = "Apache Kafka cannot read" in text
     case.start_node()
     case.must("cluster", "defaults", "penstock.log.cleanup.paused=", "--execute")
 

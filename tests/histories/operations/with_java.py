@@ -12,6 +12,7 @@ from tests.harness.client import kafka_responds
 from tests.harness.messages import ask
 from tests.histories.operations.case import Case
 from tests.histories.operations.installation import COMMON, Node
+from tests.histories.operations.restarts import restore_stopped
 
 SECONDS = 600
 PATIENT = ["initial.broker.registration.timeout.ms=600000", "broker.session.timeout.ms=60000"]  # for a busy machine
@@ -62,9 +63,13 @@ def replace_node(case: Case) -> None:
 
 
 def prepare_for_kafka(case: Case) -> None:
-    """As the manual says, Kafka cannot read the tiered topic, and needs share.version 2 for dead letters."""
+    """As the manual says, Kafka cannot read the tiered topic, and needs share.version 2 for dead letters.
+
+    If a restore has said that Kafka needs --download, the operator restores again with that flag."""
     case.stop_applications()
     case.await_records()
+    if case.needs_download:
+        restore_stopped(case)
     if "tiered" in case.site.leaders():
         client, update = case.site.client(), {"feature": "share.version", "maxVersionLevel": 2, "upgradeType": 1}
         assert client.delete_topic("tiered") == 0

@@ -2,6 +2,7 @@
 import os
 import shutil
 import socket
+from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import raw_batches
@@ -9,7 +10,7 @@ from tests.harness.copying import NEVER_CLEANED
 from tests.harness.penstock import run
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
 from tests.harness.teams import AUTHORIZER
-from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST
 
 HOUR_MS = 3600000
 
@@ -191,6 +192,35 @@ def test_tiered_records_come_back_without_a_backup():
     broker.kill()
 
 
-run(test_a_rehearsal_changes_nothing_in_the_bucket, test_a_trial_on_a_second_bucket_does_not_freeze_it, test_an_original_outlives_its_clone,
+def test_a_second_restore_gives_out_no_offset_twice():
+    """The first restored broker has deleted one topic, and the other is empty in the round. A kill has left the file that asks for the gap."""
+    broker, _ = with_orders("again")
+    broker.keeps_gaps = True
+    create(broker.client(), "empty")
+    moment = broker.wait_for_round()
+    broker.come_back("--at", moment)
+    assert broker.fill("orders", 1) and broker.fill("empty", 1) and broker.offset("orders", LATEST) == 2000001
+    assert broker.client().delete_topic("orders") == 0
+    broker.stop()
+    broker.lose_disk()
+    broker.restore("--at", moment)
+    mark = Path(broker.dir, "orders-0", ".unknown-end.deleted")
+    content = mark.read_bytes()
+    for _ in range(2):
+        mark.write_bytes(content)
+        assert (broker.start().offset("orders", LATEST), broker.offset("empty", LATEST)) == (5000000, 2000000) and not broker.has_logged("log.loss")
+        broker.kill()
+
+
+def test_a_queue_is_restored_with_all_its_topics():
+    broker, _ = with_orders("parts")
+    broker.cli("queues", "create", "mail")
+    broker.stop()
+    broker.lose_disk()
+    assert {line["topic"] for line in broker.restore("--topic", "mail").of("partition") if line["topic"][0] != "_"} == {"mail", "mail.later", "mail.dead"}
+
+
+run(test_a_second_restore_gives_out_no_offset_twice, test_a_queue_is_restored_with_all_its_topics,
+    test_a_rehearsal_changes_nothing_in_the_bucket, test_a_trial_on_a_second_bucket_does_not_freeze_it, test_an_original_outlives_its_clone,
     test_a_mistake_that_was_undone_is_not_repeated, test_an_earlier_round_undoes_mistakes, test_a_kept_round_has_what_a_lost_folder_held,
     test_an_emptied_bucket_is_filled_again, test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_tiered_records_come_back_without_a_backup)

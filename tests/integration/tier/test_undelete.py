@@ -46,6 +46,7 @@ def test_records_settings_and_groups_come_back():
     before, settings = [records("orders", index) for index in (0, 1)], own_settings(broker.client(), TOPIC, "orders")
     assert "no round has a deleted topic" in broker.undelete("orders", code=1).errors
     delete("orders")
+    assert producer.end(commit=False) == 0
     assert broker.undelete("orders", "--dry-run").partition("orders", 1)["endOffset"] == 2 and "orders" not in broker.cli("topics", "list")
     outcome = broker.undelete("orders")
     assert [records("orders", index) for index in (0, 1)] == before
@@ -186,8 +187,8 @@ def test_an_erased_topic_is_gone_from_every_round():
     create(broker.client(), "people")
     broker.fill("people", 1)
     broker.wait_for_round()
-    earlier = broker.undelete("people", "--as", "again", "--dry-run").errors.split("--at ")[1].split()[0]
-    assert broker.undelete("people", "--as", "again", "--dry-run", "--at", earlier).partition("people")["endOffset"] == 1
+    earlier = broker.undelete("people", "--as", "again", "--dry-run").errors.split("--id ")[1].split()[0]
+    assert broker.undelete("people", "--as", "again", "--dry-run", "--id", earlier).partition("people")["endOffset"] == 1
     assert "no deleted topic" in broker.look("erase", "public", "--execute", code=1).errors
     assert len(broker.look("erase", "people").lines) == 2 and is_stored()
     assert "has a newer topic people, whose records stay" in broker.look("erase", "people", "--execute").errors
@@ -220,7 +221,7 @@ def test_a_derived_topic_copies_nothing_again():
     create(broker.client(), "source")
     create(broker.client(), "derived", {"penstock.copy.of": "source"})
     wanted = broker.fill("source", 2)
-    delete("source")
+    assert broker.client().delete_topic("source") == 0  # before a round has its records
     assert "a second time" in broker.undelete("source", code=1).errors
     assert broker.client().delete_topic("derived") == 0
     broker.undelete("source")

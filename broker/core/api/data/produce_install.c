@@ -4,6 +4,7 @@
 #include "broker/core/partition/append_error.h"
 #include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_log.h"
+#include "broker/core/partition/partition_tier.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/user_memory.h"
 #include "common/minmax.h"
@@ -16,6 +17,7 @@
 #define INSTALLED_OFFSET_MAX ((INT64_C(1) << 46) - 1)
 /* Each batch may begin a segment, and the log closes files and waits for seals only between two appends. */
 #define BATCHES_PER_APPEND   16
+#define SPARED_BYTES_MAX     (INT64_C(4) << 30)
 
 struct installation {
     struct call *call;
@@ -116,6 +118,21 @@ static enum kafka_error check_installed_batch(struct installation *install)
     return status == PST_EOF ? KAFKA_NONE : KAFKA_INVALID_RECORD;
 }
 
+/* A tiered topic may be larger than the disk, and arrive faster than its segments leave. So it waits for them
+ * before it takes the last quarter of the disk, which the other topics need. */
+static bool must_await_tier(struct partition *partition)
+{
+    int64_t total_bytes, free_bytes;
+    struct log_config config;
+    struct log_summary log;
+
+    return partition_log_config(partition, &config) && config.is_tiered && config.uploads &&
+           partition_summarize_log(partition, &log) && log.dir != NULL &&
+           log_dir_space(log.dir, &total_bytes, &free_bytes) == PST_OK &&
+           free_bytes < min_i64(total_bytes / 4, SPARED_BYTES_MAX) &&
+           partition_local_retention_end(partition, INT64_MAX) >= 0;
+}
+
 static enum kafka_error append_installed(struct installation *install)
 {
     enum kafka_error error = partition_check_write(install->partition, true);
@@ -128,6 +145,8 @@ static enum kafka_error append_installed(struct installation *install)
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (offsets.end < install->wanted.known_end_offset)
         return KAFKA_OFFSET_OUT_OF_RANGE;
+    if (install->appended_bytes == 0 && install->checked_bytes > 0 && must_await_tier(install->partition))
+        return KAFKA_THROTTLING_QUOTA_EXCEEDED;
     outcome = partition_install(install->partition, install->bytes + install->appended_bytes,
                                 install->checked_bytes - install->appended_bytes, &install->ack);
     install->lacks_space = outcome == APPEND_NO_SPACE;

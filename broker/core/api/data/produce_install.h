@@ -11,7 +11,8 @@
  * | StartOffset | The log start rises to it, as far as the log reaches. |
  *
  * The response has one partition, whose BaseOffset is the log's end. It comes once the log is synced and
- * replicated. The error is retriable while the partition is not closed, or has an open transaction. */
+ * replicated. The error is retriable while the partition is not closed, or has an open transaction. It is
+ * THROTTLING_QUOTA_EXCEEDED while the disk is short of space that the log's uploads will free. */
 #ifndef PENSTOCK_BROKER_CORE_API_DATA_PRODUCE_INSTALL_H
 #define PENSTOCK_BROKER_CORE_API_DATA_PRODUCE_INSTALL_H
 

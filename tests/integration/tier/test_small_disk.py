@@ -1,0 +1,59 @@
+"""A tiered topic that is larger than the disk comes back, and does not fill the disk."""
+import shutil
+import sys
+
+from tests.harness.admin import create
+from tests.harness.batches import batch
+from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
+from tests.harness.penstock import run, wait_for
+from tests.harness.restoring import FREQUENT, BackedUpBroker
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST
+
+try:
+    enter_mount_namespace()
+    disk = Disk("disk", 32)
+except Unavailable as why:
+    print(why)
+    sys.exit(77)
+
+COUNT = 80
+VALUE = bytes(500000)
+BATCH = batch([VALUE])
+broker = BackedUpBroker("large", [*FREQUENT, "penstock.tier.chunk.bytes=1000000"]).start()
+broker.create_tiered("events", {"internal.segment.bytes": "2000000"})
+create(broker.client(), "plain")
+assert all(broker.client().produce(topic, BATCH)[0] == 0 for topic in ["events", "plain"] * COUNT)
+broker.wait_for_offset("events", EARLIEST_LOCAL, COUNT - 3)
+assert broker.client().delete_topic("plain") == 0
+broker.stop()
+broker = BackedUpBroker("disk/data", [*FREQUENT, "penstock.tier.chunk.bytes=1000000", "log.segment.delete.delay.ms=60000",
+                                      "remote.log.manager.task.interval.ms=300"], bucket=broker.bucket)
+broker.come_back()
+
+
+def check_events() -> None:
+    assert (broker.offset("events", EARLIEST), broker.offset("events", LATEST)) == (0, COUNT)
+    wait_for(lambda: VALUE in broker.client().fetch("events", 0)[2], "the first record")
+
+
+def test_recover_leaves_the_objects_in_the_bucket():
+    broker.stop()
+    shutil.rmtree(broker.dir + "/events-0")
+    broker.offline("recover", "--from", broker.url, broker.dir)
+    broker.start()
+    check_events()
+
+
+def test_undelete_waits_for_the_uploads():
+    assert broker.client().delete_topic("events") == 0
+    broker.undelete("events")
+    check_events()
+    assert not broker.has_logged("log.dir.full")
+
+
+def test_a_topic_that_must_stay_on_the_disk_is_refused():
+    assert "free space" in broker.undelete("plain", code=1).errors and "plain" not in broker.cli("topics", "list")
+
+
+run(test_recover_leaves_the_objects_in_the_bucket, test_undelete_waits_for_the_uploads, test_a_topic_that_must_stay_on_the_disk_is_refused)
+broker.kill()

@@ -1,0 +1,165 @@
+"""Undelete brings back all that was committed, although the applications go on during and after the deletion."""
+import json
+import os
+import re
+import subprocess
+
+from tests.harness.admin import create
+from tests.harness.batches import batch
+from tests.harness.penstock import BUILD, run, wait_for
+from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
+from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS
+from tests.harness.transactions import Producer, patient, read_committed
+
+broker = BackedUpBroker("running", FREQUENT).start()
+
+
+def send(producer: Producer, topic: str, value: bytes) -> None:
+    assert patient(lambda: producer.send(topic, [value]), "a write")[0] == 0
+
+
+def test_an_open_transaction_gets_its_outcome():
+    """Each producer's earlier and later transactions have the opposite outcome. The last producer commits while the command waits."""
+    seldom = BackedUpBroker("seldom", KEEP_ROUNDS).start()  # only changes of the metadata cause its rounds
+    for topic in "credits", "debits":
+        create(seldom.client(), topic)
+    producers = [(Producer(seldom.client(), "%s-%s" % (epochs, commit), epochs), commit) for epochs in (True, False) for commit in (True, False)]
+    for producer, commit in producers:
+        send(producer, "credits", b"wrong" if commit else b"earlier")
+        assert producer.end(not commit) == 0
+    slow = Producer(seldom.client(), "slow", timeout_ms=900000)
+    for producer, commit in *producers, (slow, True):
+        send(producer, "credits", b"open" if commit else b"wrong")
+    assert seldom.client().delete_topic("credits") == 0
+    seldom.undelete("credits", "--dry-run")
+    for producer, commit in producers:
+        assert producer.end(commit) == 0
+        send(producer, "debits", b"later")
+        assert producer.end(not commit) == 0
+    words = [os.path.join(BUILD, "penstock"), "undelete", "-q", "-b", "127.0.0.1:%d" % seldom.port, seldom.url, "credits"]
+    with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as command:
+        try:
+            assert "waiting for the end of the transaction slow" in command.stderr.readline() and "credits" not in seldom.cli("topics", "list")
+            assert slow.end() == command.wait(120) == 0
+        finally:
+            command.kill()
+    assert read_committed(seldom.client(), "credits") == [b"earlier"] * 2 + [b"open"] * 3
+    seldom.kill()
+
+
+def test_a_lost_outcome_is_refused():
+    lost = BackedUpBroker("lost", FREQUENT).start()
+    create(lost.client(), "t")
+    wanted = lost.fill("t", 1)
+    send(Producer(lost.client(), "forgotten", timeout_ms=900000), "t", b"open")
+    assert lost.client().delete_topic("t") == 0
+    lost.stop()
+    lost.come_back()
+    lost.wait_for_round()
+    assert "a transaction was open from offset 1" in lost.undelete("t", code=1).errors and lost.cli("topics", "list", "-J") == ""
+    assert "left out" in lost.undelete("t", "--accept-loss").errors and read_committed(lost.client(), "t") == wanted
+    lost.kill()
+
+
+def lines(*words: str) -> list[dict]:
+    return [json.loads(line) for line in broker.cli(*words, "-J").splitlines()]
+
+
+def dead_letters(queue: str) -> list[str]:
+    return [one["body"] for one in lines("queues", "dead-letters", queue)]
+
+
+def use_queue(queue: str, tag: str) -> None:
+    """Creates the queue, and leaves a job in each state."""
+    broker.cli("queues", "create", queue)
+    broker.cli("queues", "send", queue, "--delay", "1h", stdin="%s delayed\ncancelled\n" % tag)
+    broker.cli("scheduled", "cancel", queue + ".later", "-p", "0", "-o", "1")
+    broker.cli("queues", "send", queue, "--delay", "1ms", stdin="discarded\n%s dead\n%s redriven\n" % (tag, tag))
+    broker.cli("queues", "receive", queue, "-c", "3", "--ack", "reject")
+    wait_for(lambda: len(dead_letters(queue)) == 3, "the dead letters")
+    positions = {one["body"]: one["position"] for one in lines("queues", "dead-letters", queue)}
+    broker.cli("queues", "discard", queue, positions["discarded"])
+    broker.cli("queues", "redrive", queue, positions[tag + " redriven"])
+
+
+def check_queue(queue: str, *tags: str) -> None:
+    """The last job falls due after any that the relay would deliver again."""
+    assert dead_letters(queue) == [tag + " dead" for tag in tags]
+    broker.cli("queues", "send", queue, "last", "--delay", "1ms")
+    assert broker.cli("queues", "receive", queue, "-c", str(len(tags) + 1)).splitlines() == [*(tag + " redriven" for tag in tags), "last"]
+    wait_for(lambda: [lines("queues", "describe", queue)[0]["status"][name] for name in ("delayed", "dead")] == [len(tags)] * 2, "the counts")
+
+
+def test_a_queue_that_was_created_again_is_merged():
+    use_queue("mail", "old")
+    broker.cli("queues", "delete", "mail")
+    use_queue("mail", "new")
+    assert "--merge" in broker.undelete("mail", code=1).errors
+    broker.undelete("mail", "--merge")
+    check_queue("mail", "old", "new")
+
+
+def test_an_interrupted_merge_of_a_queue_goes_on():
+    broker.cli("queues", "create", "halves")
+    broker.cli("configs", "set", "-t", "halves", *map("=".join, SMALL_SEGMENTS.items()))
+    old = broker.fill("halves", 5)
+    damaged = wait_for(lambda: broker.objects("halves"), "an upload")[0]
+    broker.wait_for_offset("halves", EARLIEST_PENDING, 4)
+    broker.wait_for_round()
+    broker.cli("queues", "delete", "halves")
+    use_queue("halves", "new")
+    with changed(damaged, flipped(100)):
+        assert "halves stays closed" in broker.undelete("halves", "--merge", code=1).errors
+    broker.undelete("halves")
+    assert broker.cli("queues", "receive", "halves", "-c", "5").encode().splitlines() == old
+    check_queue("halves", "new")
+
+
+def test_an_id_chooses_all_parts_of_an_earlier_queue():
+    for tag in "first", "second":
+        use_queue("post", tag)
+        broker.cli("queues", "delete", "post")
+    broker.undelete("post", "--id", re.search(r"--id (\S+)", broker.undelete("post", "--dry-run").errors)[1])
+    check_queue("post", "first")
+
+
+def test_a_queue_that_no_round_has_seen_is_waited_for():
+    young = BackedUpBroker("young", [*KEEP_ROUNDS, "remote.log.manager.task.interval.ms=1500"]).start()
+    wait_for(lambda: len(young.manifests()) >= 2, "the first round")
+    young.cli("queues", "create", "brief")
+    assert young.client().produce("brief", batch([b"job"]))[0] == 0
+    young.cli("queues", "delete", "brief")
+    young.undelete("brief")
+    assert young.cli("queues", "receive", "brief", "-c", "1") == "job\n"
+    young.kill()
+
+
+def test_a_merge_strands_no_key():
+    """The operator runs the commands of the refusal. Later, a client creates the topic with too many partitions."""
+    def write(value: str) -> None:
+        broker.cli("produce", "-t", "users", "-K", ":", stdin="".join("%d:%s\n" % (key, value) for key in range(9)))
+
+    def last_values() -> list[str]:
+        return list({(one["partition"], one["key"]): one["payload"] for one in lines("consume", "users", "-o", "beginning", "-e", "-q")}.values())
+
+    create(broker.client(), "users", {"cleanup.policy": "compact"}, 3)
+    write("old")
+    assert broker.client().delete_topic("users") == 0
+    create(broker.client(), "users")
+    write("new")
+    commands = broker.undelete("users", "--merge", code=1).errors.splitlines()[1:]
+    environment = os.environ | {"PENSTOCK_BROKER": "127.0.0.1:%d" % broker.port, "PATH": BUILD + ":" + os.environ["PATH"]}
+    subprocess.run(["sh", "-ec", "\n".join(commands)], env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True)
+    assert last_values() == ["new"] * 9 and broker.client().delete_topic("users") == 0
+    create(broker.client(), "users", partitions=4)
+    broker.undelete("users")
+    write("last")
+    assert last_values() == ["last"] * 9
+
+
+try:
+    run(test_an_open_transaction_gets_its_outcome, test_a_lost_outcome_is_refused, test_a_queue_that_was_created_again_is_merged,
+        test_an_interrupted_merge_of_a_queue_goes_on, test_an_id_chooses_all_parts_of_an_earlier_queue, test_a_queue_that_no_round_has_seen_is_waited_for,
+        test_a_merge_strands_no_key)
+finally:
+    broker.stop()
