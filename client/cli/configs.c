@@ -2,6 +2,7 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/retention_warning.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,7 @@ static const char usage[] =
     "       penstock configs subtract (-t TOPIC | -G GROUP | -n BROKER) KEY=VALUE...   (for list settings)\n";
 
 static const char examples[] = "  penstock configs describe -t orders --all --docs\n"
-                               "  penstock configs set -t orders retention.ms=12h retention.bytes=10GB\n"
+                               "  penstock configs set -t orders retention.ms=30d retention.bytes=10GB\n"
                                "  penstock configs set -G workers share.auto.offset.reset=earliest\n"
                                "  penstock configs set -n default min.insync.replicas=1\n"
                                "  penstock configs delete -t orders retention.ms\n";
@@ -192,6 +193,7 @@ static int alter(struct configs *configs, int op)
     struct pst_resource_changes all = {.type = resource.type, .name = resource.name, .changes = changes};
     struct pst_error error;
     char numbers[CHANGES_MAX][UNITS_TEXT_BYTES];
+    const char *kind = configs->topic != NULL ? "topic" : configs->group != NULL ? "group" : "broker";
     int code = read_changes(configs, op, changes, numbers);
 
     if (code == CLI_OK)
@@ -199,6 +201,7 @@ static int alter(struct configs *configs, int op)
     if (code != CLI_OK)
         return code;
     all.change_count = (size_t)configs->cli.argc - 1;
+    warn_of_deleting_settings(&configs->cli, &all);
     if (pst_alter_configs(configs->cli.client, &all, 1, configs->cli.dry_run, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&configs->cli, "alter", &error);
         return CLI_FAILED;
@@ -207,11 +210,10 @@ static int alter(struct configs *configs, int op)
         cli_report_code(&configs->cli, all.outcome.code, all.outcome.text, "%s", resource_label(configs));
         return CLI_FAILED;
     }
-    cli_print_done(&configs->cli, configs->cli.dry_run ? "valid for" : "changed",
-                   configs->topic != NULL   ? "topic"
-                   : configs->group != NULL ? "group"
-                                            : "broker",
-                   resource_label(configs));
+    if (configs->cli.validate_only)
+        cli_print_done(&configs->cli, "valid for", kind, resource_label(configs));
+    else
+        cli_print_change(&configs->cli, "change", "changed", kind, resource_label(configs));
     return CLI_OK;
 }
 

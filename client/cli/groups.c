@@ -4,9 +4,11 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "client/cli/queue_warnings.h"
 #include "common/array.h"
 #include "protocol/access/redrive_group.h"
 #include "protocol/access/topic_name.h"
+#include "protocol/error_codes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -554,6 +556,27 @@ static int members(void *arg)
 
 /* ---- delete ---- */
 
+/* DeleteGroups cannot only validate, so a dry run derives each outcome from the group's state. */
+static pst_err_t predict_group_removals(struct pst_client *client, struct pst_group_removal *removals,
+                                        size_t count, int64_t timeout_ms, struct pst_error *error)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct pst_outcome *outcome = &removals[i].outcome;
+        const struct pst_group_infos *found;
+
+        if (pst_describe_groups(client, &removals[i].group_id, 1, timeout_ms, &found, error) != 0)
+            return error->code;
+        outcome->code = found->groups->code;
+        if (outcome->code == 0 && strcmp(found->groups->state, "Dead") == 0)
+            outcome->code = KAFKA_GROUP_ID_NOT_FOUND;
+        else if (found->groups->member_count > 0)
+            outcome->code = KAFKA_NON_EMPTY_GROUP;
+        snprintf(outcome->text, sizeof outcome->text, "%s", pst_err_text(outcome->code));
+        pst_result_free(found);
+    }
+    return 0;
+}
+
 static int delete_groups(void *arg)
 {
     struct groups *groups = arg;
@@ -568,19 +591,21 @@ static int delete_groups(void *arg)
         free(removals);
         return CLI_FAILED;
     }
-    if (removals == NULL ||
-        pst_delete_groups(groups->cli.client, removals, count, CLI_TIMEOUT_MS, &error) != 0) {
+    if (removals == NULL || (groups->cli.dry_run ? predict_group_removals : pst_delete_groups)(
+                                groups->cli.client, removals, count, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&groups->cli, "delete", &error);
         free(removals);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < count; i++) {
+        if (groups->cli.dry_run)
+            warn_of_queue_part(&groups->cli, removals[i].group_id);
         if (removals[i].outcome.code != 0) {
             cli_report_code(&groups->cli, removals[i].outcome.code, removals[i].outcome.text, "%s",
                             removals[i].group_id);
             code = CLI_FAILED;
         } else {
-            cli_print_done(&groups->cli, "deleted", "group", removals[i].group_id);
+            cli_print_change(&groups->cli, "delete", "deleted", "group", removals[i].group_id);
         }
     }
     free(removals);

@@ -1,7 +1,7 @@
 /* What `penstock groups describe` shows of dead letters and delay topics. */
 #include "client/admin/admin_offsets.h"
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/topic_settings.h"
 #include "client/cli/groups.h"
 #include "client/core/leaders.h"
 #include "common/json/json_writer.h"

@@ -382,6 +382,12 @@ int groups_delete_offsets(void *arg)
     if (groups->is_share)
         return groups_delete_share_offsets(groups, group);
     done = choose_rows(&plan, groups, group);
+    if (done && groups->cli.dry_run) {
+        cli_print_preview(&groups->cli, "delete offsets of", "group", group, (int64_t)plan.rows.count,
+                          "partitions");
+        free_plan(&plan);
+        return CLI_OK;
+    }
     if (done) {
         removals = calloc(plan.rows.count + 1, sizeof *removals);
         for (size_t i = 0; removals != NULL && i < plan.rows.count; i++)

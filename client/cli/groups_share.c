@@ -2,6 +2,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/groups.h"
+#include "client/cli/queue_warnings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -162,13 +163,16 @@ int groups_delete_share_offsets(const struct groups *groups, const char *group)
             return cli_usage(&groups->cli, "-t %s: a share group's offsets are deleted for whole topics",
                              groups->topics[i]);
     for (size_t i = 0; i < groups->topic_count; i++) {
-        if (pst_delete_share_group_offsets(groups->cli.client, group, groups->topics[i], CLI_TIMEOUT_MS,
+        if (groups->cli.dry_run && strcmp(group, groups->topics[i]) == 0)
+            warn_of_queue_part(&groups->cli, group);
+        if (!groups->cli.dry_run &&
+            pst_delete_share_group_offsets(groups->cli.client, group, groups->topics[i], CLI_TIMEOUT_MS,
                                            &error) != 0) {
             cli_report_error(&groups->cli, groups->topics[i], &error);
             return CLI_FAILED;
         }
-        cli_print_done(&groups->cli, groups->cli.json ? "deleted" : "deleted the offsets of", "topic",
-                       groups->topics[i]);
+        cli_print_change(&groups->cli, "delete the offsets of",
+                         groups->cli.json ? "deleted" : "deleted the offsets of", "topic", groups->topics[i]);
     }
     return CLI_OK;
 }

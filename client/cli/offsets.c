@@ -6,6 +6,8 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
 #include "client/cli/queue_warnings.h"
+#include "common/minmax.h"
+#include "protocol/error_codes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -177,6 +179,27 @@ static int show(struct offsets *offsets)
     return code;
 }
 
+static int preview_record_deletion(const struct cli *cli, const struct pst_record_deletion *deletion)
+{
+    struct pst_error error;
+    int64_t start, end;
+
+    if (pst_watermarks(cli->client, deletion->topic, deletion->partition, CLI_TIMEOUT_MS, &start, &end,
+                       &error) != 0) {
+        cli_report_error(cli, deletion->topic, &error);
+        return CLI_FAILED;
+    }
+    if (deletion->before_offset > end) {
+        cli_report_code(cli, KAFKA_OFFSET_OUT_OF_RANGE, NULL, "%s %d", deletion->topic, deletion->partition);
+        return CLI_FAILED;
+    }
+    warn_of_queue_record_deletion(cli, deletion->topic);
+    cli_print_preview(cli, "delete from", "topic", deletion->topic,
+                      max_i64((deletion->before_offset < 0 ? end : deletion->before_offset) - start, 0),
+                      "records");
+    return CLI_OK;
+}
+
 static int delete_records(void *arg)
 {
     struct offsets *offsets = arg;
@@ -192,6 +215,8 @@ static int delete_records(void *arg)
     deletion.partition = (int32_t)offsets->partition;
     if (!cli_connect(&offsets->cli))
         return CLI_FAILED;
+    if (offsets->cli.dry_run)
+        return preview_record_deletion(&offsets->cli, &deletion);
     if (pst_delete_records(offsets->cli.client, &deletion, 1, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&offsets->cli, "delete", &error);
         return CLI_FAILED;

@@ -262,6 +262,12 @@ static bool run_producer(struct perf *perf, pst_delivery_fn on_delivery)
     return sent;
 }
 
+static int preview_perf(const struct perf *perf)
+{
+    cli_print_preview(&perf->cli, "send to", "topic", perf->topic, perf->count, "records");
+    return CLI_OK;
+}
+
 static int perf_produce(void *arg)
 {
     struct perf *perf = arg;
@@ -272,6 +278,8 @@ static int perf_produce(void *arg)
         return code;
     if (perf->count < 0)
         perf->count = 1000000;
+    if (perf->cli.dry_run)
+        return preview_perf(perf);
     perf->started_us = cli_now_us();
     sent = run_producer(perf, perf_delivered);
     cli_progress_end(&perf->progress);
@@ -440,6 +448,8 @@ static int perf_latency(void *arg)
     code = prepare_perf(perf);
     if (code != CLI_OK)
         return code;
+    if (perf->cli.dry_run)
+        return preview_perf(perf);
     if (!settle_end(perf))
         return CLI_FAILED;
     perf->started_us = cli_now_us();

@@ -1,7 +1,7 @@
 #include "client/cli/queue_warnings.h"
 
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/topic_settings.h"
 #include "protocol/ops/queue/names.h"
 #include "protocol/ops/queue/queue_types.h"
 
@@ -18,6 +18,17 @@ static bool is_part_of_queue(const struct cli *cli, const char *topic, struct st
     is_part = mark != NULL && mark->value != NULL && str_equal_text(queue, mark->value);
     pst_result_free(configs);
     return is_part;
+}
+
+void warn_of_queue_part(const struct cli *cli, const char *name)
+{
+    struct str queue = queue_name_of_topic(str_of(name));
+
+    if (is_part_of_queue(cli, name, queue))
+        cli_error(cli,
+                  "warning: %s is part of the queue %.*s, so the broker may refuse this change; use penstock "
+                  "queues purge, discard or delete",
+                  name, STR_FORMAT(queue));
 }
 
 void warn_of_queue_reset(const struct cli *cli, const char *group)

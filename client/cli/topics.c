@@ -5,6 +5,8 @@
 #include "client/cli/topics_describe.h"
 #include "client/cli/topics_links.h"
 
+#include "client/cli/core/record_counts.h"
+#include "client/cli/queue_warnings.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -101,15 +103,18 @@ static int topics_list(void *arg)
 }
 
 /* Reports the outcome for one topic; --if-exists and --if-not-exists excuse a failure. */
-static int report_topic_outcome(const struct topics *topics, const char *done, const char *name,
-                                const struct pst_outcome *outcome, bool excused)
+static int report_topic_outcome(const struct topics *topics, const char *verb, const char *done,
+                                const char *name, const struct pst_outcome *outcome, bool excused)
 {
     if (outcome->code != 0 && !excused) {
         cli_report_code(&topics->cli, outcome->code,
                         outcome->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? NULL : outcome->text, "%s", name);
         return CLI_FAILED;
     }
-    cli_print_done(&topics->cli, outcome->code != 0 ? "unchanged" : done, "topic", name);
+    if (outcome->code != 0 || topics->cli.validate_only)
+        cli_print_done(&topics->cli, outcome->code != 0 ? "unchanged" : "valid", "topic", name);
+    else
+        cli_print_change(&topics->cli, verb, done, "topic", name);
     return CLI_OK;
 }
 
@@ -160,13 +165,34 @@ static int create(void *arg)
         return CLI_FAILED;
     }
     for (size_t i = 0; i < count; i++) {
-        code |= report_topic_outcome(
-            topics, topics->cli.dry_run ? "valid" : "created", wanted[i].name, &wanted[i].outcome,
-            topics->if_not_exists && wanted[i].outcome.code == KAFKA_TOPIC_ALREADY_EXISTS);
+        code |= report_topic_outcome(topics, "create", "created", wanted[i].name, &wanted[i].outcome,
+                                     topics->if_not_exists &&
+                                         wanted[i].outcome.code == KAFKA_TOPIC_ALREADY_EXISTS);
         if (wanted[i].outcome.code == 0 && !topics->cli.dry_run)
             warn_of_small_filtered_topic(topics, wanted[i].name);
     }
     free(wanted);
+    return code;
+}
+
+static int preview_topic_deletions(const struct topics *topics)
+{
+    const struct cli *cli = &topics->cli;
+    int code = CLI_OK;
+
+    for (int i = 1; i < cli->argc; i++) {
+        struct pst_outcome outcome = {0};
+        int64_t count = records_count(cli, cli->argv[i], NULL, &outcome.code);
+
+        warn_of_queue_part(cli, cli->argv[i]);
+        snprintf(outcome.text, sizeof outcome.text, "%s", pst_err_text(outcome.code));
+        if (outcome.code == 0)
+            cli_print_preview(cli, "delete", "topic", cli->argv[i], count, "records");
+        else
+            code |=
+                report_topic_outcome(topics, "delete", "deleted", cli->argv[i], &outcome,
+                                     topics->if_exists && outcome.code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    }
     return code;
 }
 
@@ -180,6 +206,8 @@ static int delete_topics(void *arg)
 
     if (!cli_connect(&topics->cli))
         return CLI_FAILED;
+    if (topics->cli.dry_run)
+        return preview_topic_deletions(topics);
     removals = calloc(count, sizeof *removals);
     for (size_t i = 0; removals != NULL && i < count; i++)
         removals[i].name = topics->cli.argv[i + 1];
@@ -190,7 +218,7 @@ static int delete_topics(void *arg)
         return CLI_FAILED;
     }
     for (size_t i = 0; i < count; i++)
-        code |= report_topic_outcome(topics, "deleted", removals[i].name, &removals[i].outcome,
+        code |= report_topic_outcome(topics, "delete", "deleted", removals[i].name, &removals[i].outcome,
                                      topics->if_exists &&
                                          removals[i].outcome.code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     free(removals);
@@ -216,7 +244,7 @@ static int partitions(void *arg)
     }
     if (more.outcome.code == 0)
         topics_links_warn_of_growth(&topics->cli, more.topic, (size_t)count);
-    return report_topic_outcome(topics, "changed", more.topic, &more.outcome, false);
+    return report_topic_outcome(topics, "change", "changed", more.topic, &more.outcome, false);
 }
 
 static const struct cli_verb verbs[] = {{"list", "", topics_list},

@@ -1,9 +1,9 @@
 #include "client/cli/topics_describe.h"
 
 #include "client/cli/cluster/layout.h"
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/topic_settings.h"
 #include "client/cli/topics_links.h"
 
 #include <inttypes.h>

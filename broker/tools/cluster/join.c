@@ -188,6 +188,10 @@ static bool renew_data_dir(struct joining *joining, const char *dir)
     if (meta_properties_load(dir, &meta, &reason) != PST_OK ||
         strcmp(meta.cluster_id, joining->cluster_id) == 0)
         return true;
+    if (joining->cli->dry_run) {
+        cli_print_preview(joining->cli, "move aside the single node's files in", "directory", dir, 0, NULL);
+        return true;
+    }
     if (!ownership_begin(joining->cli, dir, &ownership))
         return false;
     tree_path(dir, SINGLE_NODE_FOLDER "XXXXXX", aside);
@@ -219,7 +223,9 @@ static bool install_packed_file(void *arg, const char *path, const struct buf *c
 {
     const struct joining *joining = arg;
 
-    if (access(path, F_OK) != 0) {
+    if (access(path, F_OK) != 0 && joining->cli->dry_run) {
+        cli_print_preview(joining->cli, "write", "file", path, 0, NULL);
+    } else if (access(path, F_OK) != 0) {
         if (!node_file_install(joining->cli, path, &joining->owner, content))
             return false;
         promote_report(joining->cli, "wrote", "wrote %s", path);
@@ -282,6 +288,19 @@ static bool install_joining(struct joining *joining)
            install_joined_settings(joining);
 }
 
+static bool preview_joining(struct joining *joining, bool is_installed)
+{
+    if (!is_installed && !(has_shared_store(joining) &&
+                           join_file_each(buf_view(&joining->text), install_packed_file, joining) &&
+                           each_data_dir(joining, renew_data_dir)))
+        return false;
+    if (!is_installed)
+        cli_print_preview(joining->cli, "write", "file", joining->file, 0, NULL);
+    cli_print_preview(joining->cli, joining->is_service ? "run the service in cluster" : "join cluster",
+                      "cluster", joining->cluster_id, 0, NULL);
+    return true;
+}
+
 static bool run_joining(struct joining *joining)
 {
     char id[PATH_MAX];
@@ -298,6 +317,8 @@ static bool run_joining(struct joining *joining)
                     node_settings_read(joining->cli, joining->file, &current) &&
                     strcmp(node_settings_get(&current, "penstock.cluster.id", id), joining->cluster_id) == 0);
     buf_free(&current);
+    if (joining->cli->dry_run)
+        return preview_joining(joining, is_installed);
     if (!is_installed && !install_joining(joining))
         return false;
     if (joining->is_service && !node_service_run(joining->cli, "start"))

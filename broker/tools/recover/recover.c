@@ -194,8 +194,10 @@ static bool run_recover_action(struct recover *recover)
     if (recover->metadata_target != NULL)
         return each_argument(recover, add_any_dir) && recover_check_dirs(recover) &&
                recover_move_metadata(recover);
-    if (recover->cli.dry_run && recover->backup_path_count == 0)
+    if (recover->cli.dry_run && recover->backup_path_count == 0 && !recover->accepts_loss)
         return each_argument(recover, add_any_dir) && recover_predict_start(recover) == CLI_OK;
+    if (recover->cli.dry_run) /* the examination says what --accept-loss would give up */
+        recover->accepts_loss = false;
     return examine_or_repair(recover);
 }
 
@@ -223,10 +225,7 @@ static int run_recover(struct recover *recover)
     int action_count =
         recover->sets_aside + recover->adopts + recover->discards + (recover->metadata_target != NULL);
 
-    if (recover->cli.dry_run && recover->accepts_loss)
-        return cli_usage(&recover->cli, "--dry-run and --accept-loss exclude each other; without both, the "
-                                        "command shows what would be lost");
-    if (action_count + (repairs || recover->cli.dry_run || recover->makes_metadata) > 1)
+    if (action_count + (repairs || recover->makes_metadata) > 1)
         return cli_usage(
             &recover->cli,
             "--set-aside, --adopt, --discard and --move-metadata each need a command of their own");

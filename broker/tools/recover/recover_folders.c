@@ -11,6 +11,8 @@
 #include "broker/core/options/cluster_options.h"
 #include "broker/services/controller/new_quorum.h"
 #include "broker/services/controller/storage.h"
+#include "broker/tools/offline_log.h"
+#include "broker/tools/scratch_log.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -107,6 +109,12 @@ static int64_t measure_folder(const char *path, int64_t *ret_last_base)
     return bytes;
 }
 
+static bool preview_folder_change(const struct recover *recover, const char *verb, const char *path)
+{
+    cli_print_preview(&recover->cli, verb, "path", path, 0, NULL);
+    return true;
+}
+
 /* Returns why the stray folder cannot become the partition `name`, or NULL. */
 static const char *adoption_fault(const struct recover *recover, const char *path, const char *name)
 {
@@ -167,6 +175,8 @@ bool recover_adopt(struct recover *recover, const char *path)
                 : "is from another broker; only a single node that has the partition's folder can adopt it");
         return false;
     }
+    if (recover->cli.dry_run)
+        return preview_folder_change(recover, "adopt", path);
     topic = recover_topic_of(recover, name);
     if (topic != NULL)
         opening.topic_id = topic->id;
@@ -197,7 +207,29 @@ bool recover_set_aside(struct recover *recover, const char *path)
                   parent);
         return false;
     }
+    if (dir != NULL && recover->cli.dry_run)
+        return preview_folder_change(recover, "set aside", path);
     return dir != NULL && recover_check(recover, set_entry_aside(recover, dir, name), path);
+}
+
+/* Says how many offsets a partition's folder spans.  Other entries have no such number. */
+static bool preview_discarding(const struct recover *recover, const char *path, const char *parent)
+{
+    struct scratch_log scratch = {
+        .workers = recover->workers, .config = &offline_log_config, .ignores_topic_id = true};
+    struct data_dir dir;
+    int64_t count = -1, ignored;
+
+    if (measure_folder(path, &ignored) <= 1)
+        return preview_folder_change(recover, "delete", path);
+    if (data_dir_open(&recover->cli, parent, DATA_READ_LIVE, &dir) &&
+        scratch_log_open(&scratch, &dir, tree_name(path)) && scratch.log != NULL &&
+        scratch.truncated_bytes == 0)
+        count = log_offsets(scratch.log).end - log_offsets(scratch.log).local_start;
+    scratch_log_close(&scratch);
+    data_dir_close(&dir);
+    cli_print_preview(&recover->cli, "delete", "path", path, count, "records");
+    return true;
 }
 
 bool recover_discard(struct recover *recover, const char *path)
@@ -221,6 +253,8 @@ bool recover_discard(struct recover *recover, const char *path)
                   path);
         return false;
     }
+    if (recover->cli.dry_run)
+        return preview_discarding(recover, path, parent);
     if (!tree_remove(path))
         return recover_check(recover, pst_status_of_errno(errno), path);
     cli_print_done(&recover->cli, "deleted", "path", path);
@@ -279,6 +313,8 @@ bool recover_move_metadata(struct recover *recover)
                   "expected the new directory, and then the other one that has " METADATA_DIR_NAME);
         return false;
     }
+    if (recover->cli.dry_run)
+        return preview_folder_change(recover, "move the metadata to", target->path);
     for (size_t i = 0; i < METADATA_ENTRY_COUNT; i++) {
         sources[i] = recover_dir_with(&old, metadata_entries[i]);
         if (status == PST_OK && sources[i] != NULL)

@@ -9,6 +9,7 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/files/last_boot.h"
 #include "broker/core/metadata/files/names.h"
+#include "broker/tools/data_dir.h"
 #include "broker/tools/users/offline_credentials.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
@@ -16,6 +17,7 @@
 #include <dirent.h>
 #include <limits.h>
 #include <string.h>
+#include <unistd.h>
 
 #define REASON_BYTES_MAX 4096
 
@@ -119,6 +121,15 @@ bool offline_has_only_metadata(const char *dir)
            text_file_find(dir, CHECKPOINT_RECOVERY_POINT_FILE) == PST_NOT_FOUND && !has_partition_folder(dir);
 }
 
+static bool is_new_or_unused(const struct cli *cli, const char *path)
+{
+    struct data_dir dir = {0};
+    bool is_usable = access(path, F_OK) != 0 || data_dir_open(cli, path, DATA_READ, &dir);
+
+    data_dir_close(&dir);
+    return is_usable;
+}
+
 bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
 {
     struct metadata_altered_credential credentials[MECHANISM_COUNT] = {0};
@@ -129,6 +140,8 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
     struct buf reason;
     mode_t mask;
 
+    if (cli->dry_run)
+        return is_new_or_unused(cli, user->data);
     if (!ownership_begin(cli, user->data, &ownership))
         return false;
     for (size_t i = 0; i < MECHANISM_COUNT; i++) {

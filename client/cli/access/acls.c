@@ -151,6 +151,36 @@ static int pattern_of(const struct acls *acls)
 
 /* ---- verbs ---- */
 
+static int report_missing_acl(const struct acls *acls)
+{
+    cli_error(&acls->cli, "there is no such ACL; penstock acls list shows the existing ones");
+    return CLI_FAILED;
+}
+
+/* Shows the ACLs that the list would create, or those that it would delete as filters.  The lookup fails if
+ * the broker has no authorizer, as the change would. */
+static int preview_acl_changes(const struct acls *acls, const struct acl_list *list, bool deletes)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < list->count; i++) {
+        const struct pst_acls *found;
+        struct pst_error error;
+
+        if (pst_describe_acls(acls->cli.client, &list->at[i], CLI_TIMEOUT_MS, &found, &error) != 0) {
+            acls_report_error(acls, acls->cli.argv[0], &error);
+            return CLI_FAILED;
+        }
+        if (!deletes)
+            print_acl_outcome(acls, found->count == 0 ? "would create" : "unchanged", &list->at[i]);
+        for (size_t k = 0; deletes && k < found->count; k++)
+            print_acl_outcome(acls, "would delete", &found->acls[k]);
+        count += found->count;
+        pst_result_free(found);
+    }
+    return deletes && count == 0 ? report_missing_acl(acls) : CLI_OK;
+}
+
 static int create_entries(const struct acls *acls, const struct acl_list *list)
 {
     struct pst_new_acl *entries = calloc(list->count, sizeof *entries);
@@ -191,8 +221,10 @@ static int grant(struct acls *acls, int permission)
     for (size_t i = 0; i < list.count && code == CLI_OK && !acls->force; i++)
         if (acls_report_flaw(acls, "nothing was created", &list.at[i]))
             code = CLI_USAGE;
+    if (code == CLI_OK && !cli_connect(&acls->cli))
+        code = CLI_FAILED;
     if (code == CLI_OK)
-        code = cli_connect(&acls->cli) ? create_entries(acls, &list) : CLI_FAILED;
+        code = acls->cli.dry_run ? preview_acl_changes(acls, &list, false) : create_entries(acls, &list);
     free(list.topics);
     free(list.at);
     acl_args_free(&words);
@@ -226,11 +258,7 @@ static int print_acl_deletions(const struct acls *acls, const struct pst_acl_del
             code = CLI_FAILED;
         }
     }
-    if (code == CLI_OK && deleted == 0) {
-        cli_error(&acls->cli, "there is no such ACL; penstock acls list shows the existing ones");
-        code = CLI_FAILED;
-    }
-    return code;
+    return code == CLI_OK && deleted == 0 ? report_missing_acl(acls) : code;
 }
 
 /* Deleting a deny can grant access, which is rarely what the person who deletes ACLs expects. Returns
@@ -276,8 +304,10 @@ static int remove_acls(void *arg)
     if (code == CLI_OK &&
         (!combine(&words, NULL, entry, &list) || !cli_connect(&acls->cli) || !confirm_denies(acls, &list)))
         code = CLI_FAILED;
-    if (code == CLI_OK &&
-        pst_delete_acls(acls->cli.client, list.at, list.count, CLI_TIMEOUT_MS, &deletions, &error) != 0) {
+    if (code == CLI_OK && acls->cli.dry_run) {
+        code = preview_acl_changes(acls, &list, true);
+    } else if (code == CLI_OK && pst_delete_acls(acls->cli.client, list.at, list.count, CLI_TIMEOUT_MS,
+                                                 &deletions, &error) != 0) {
         acls_report_error(acls, "delete", &error);
         code = CLI_FAILED;
     } else if (code == CLI_OK) {

@@ -1,9 +1,9 @@
 /* penstock acls check: fetches the ACLs from the broker, and evaluates them with the broker's own
  * authorizer code. */
 #include "client/cli/access/acls.h"
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/topic_settings.h"
 
 #include "common/os/peer_address.h"
 #include "protocol/access/acl_rules.h"

@@ -506,7 +506,9 @@ static bool make_user(const struct certs *certs)
     password_generate(password);
     made = offline_user_alter(&certs->cli, &user) && write_client_settings(certs, certs->user, password);
     explicit_bzero(password, sizeof password);
-    if (made)
+    if (made && certs->cli.dry_run)
+        cli_print_preview(&certs->cli, "create the user in", "directory", certs->metadata_dir, 0, NULL);
+    else if (made)
         print_created_user(certs);
     return made;
 }
@@ -1038,6 +1040,7 @@ int cli_certs(int argc, char **argv)
     int code = cli_read(&certs.cli, &syntax, argc, argv, &certs);
 
     buf_init(&certs.known_hosts, PEM_BYTES_MAX);
+    certs.cli.quiet |= certs.cli.dry_run; /* out_dir_write names the files, and none is created */
     if (code == CLI_OK)
         code = run_certs(&certs);
     buf_free(&certs.old.text);

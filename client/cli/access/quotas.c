@@ -227,6 +227,7 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     size_t count = (size_t)quotas->cli.argc - 1;
     struct pst_quota_change *changes = calloc(count + QUOTA_KEYS, sizeof *changes);
     struct pst_quota_changes all = {.entity = quotas->entity, .changes = changes};
+    const char *outcome = quotas->cli.dry_run ? "would change" : "changed";
     const struct pst_quotas *own = NULL;
     struct pst_error error;
     int code = CLI_OK;
@@ -244,7 +245,8 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     else if (!cli_connect(&quotas->cli) || (count == 0 && !find_own_quotas(quotas, changes, &count, &own)))
         code = CLI_FAILED;
     all.change_count = count;
-    if (code == CLI_OK && pst_alter_quotas(quotas->cli.client, &all, 1, false, CLI_TIMEOUT_MS, &error) != 0) {
+    if (code == CLI_OK &&
+        pst_alter_quotas(quotas->cli.client, &all, 1, quotas->cli.dry_run, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&quotas->cli, quotas->cli.argv[0], &error);
         code = CLI_FAILED;
     } else if (code == CLI_OK && all.outcome.code != 0) {
@@ -252,10 +254,10 @@ static int alter_quotas(struct quotas *quotas, bool remove)
         code = CLI_FAILED;
     }
     if (code == CLI_OK && !quotas->cli.quiet && quotas->cli.json) {
-        json_put_text(begin_entity_json(&quotas->entity), "outcome", str_of("changed"));
+        json_put_text(begin_entity_json(&quotas->entity), "outcome", str_of(outcome));
         json_line_end(stdout);
     } else if (code == CLI_OK && !quotas->cli.quiet) {
-        fputs("changed ", stdout);
+        printf("%s ", outcome);
         print_entity(&quotas->entity);
         putchar('\n');
     }

@@ -141,6 +141,8 @@ static bool alter_user(const struct users *users, const char *name, const char *
     struct pst_error error;
     size_t count = 0;
 
+    if (users->cli.dry_run)
+        return true;
     for (size_t i = 0; i < MECHANISM_COUNT; i++)
         if ((which >> mechanisms[i] & 1) != 0)
             changes[count++] = (struct pst_password_change){.user = name,
@@ -292,7 +294,8 @@ static int add_user(void *arg)
         password_free(password);
     }
     if (done)
-        cli_print_done(&users->cli, before != 0 ? "changed" : "created", "user", name);
+        cli_print_change(&users->cli, before != 0 ? "change" : "create", before != 0 ? "changed" : "created",
+                         "user", name);
     if (done && users->data == NULL) {
         fflush(stdout);
         warn_of_open_listeners(&users->cli);
@@ -327,7 +330,7 @@ static int delete_users(void *arg)
                                          "only --data on the stopped broker restores access. Delete it?");
         done = done && (users->data != NULL || alter_user(users, name, NULL, there));
         if (done)
-            cli_print_done(&users->cli, "deleted", "user", name);
+            cli_print_change(&users->cli, "delete", "deleted", "user", name);
         else
             code = CLI_FAILED;
     }

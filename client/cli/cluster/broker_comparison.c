@@ -1,7 +1,7 @@
 #include "client/cli/cluster/broker_comparison.h"
 
 #include "client/admin/admin_configs.h"
-#include "client/cli/cluster/topic_settings.h"
+#include "client/cli/core/topic_settings.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/mirror/status.h"

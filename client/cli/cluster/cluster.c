@@ -162,6 +162,7 @@ static int cluster_describe(void *arg)
             json_put_number(json, "broker", broker->id);
             json_put_text(json, "host", str_of(broker->host));
             json_put_number(json, "port", broker->port);
+            json_put_text(json, "cluster_id", str_of(cluster->cluster_id));
             json_line_end(stdout);
         } else {
             cli_printf(stdout, "broker %d  %s:%d\n", broker->id, broker->host, broker->port);

@@ -146,6 +146,11 @@ static int dismiss_seen_losses(const struct losses_command *command, const char 
                   seen_digest);
         return CLI_FAILED;
     }
+    if (cli->dry_run) {
+        print_loss_list(command);
+        cli_print_preview(cli, "dismiss", "digest", digest, 0, NULL);
+        return CLI_OK;
+    }
     error = cluster_losses_dismiss(&command->losses, &broker);
     if (error != KAFKA_NONE) {
         cli_error(cli, "broker %" PRId32 " has not dismissed its losses: %s", broker,

@@ -1,8 +1,9 @@
 #include "client/cli/cluster/cluster_settings.h"
 
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/retention_warning.h"
+#include "client/cli/core/topic_settings.h"
 #include "common/text/units.h"
 #include "protocol/error_codes.h"
 
@@ -45,6 +46,7 @@ static int change_cluster_defaults(const struct cli *cli, const struct pst_resou
 {
     struct pst_error error;
 
+    warn_of_deleting_settings(cli, resource);
     if (pst_alter_configs(cli->client, resource, 1, !execute, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(cli, "defaults", &error);
         return CLI_FAILED;

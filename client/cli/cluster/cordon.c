@@ -1,7 +1,7 @@
 #include "client/cli/cluster/cordon.h"
 
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
+#include "client/cli/core/topic_settings.h"
 #include "protocol/drain_settings.h"
 
 #include <unistd.h>

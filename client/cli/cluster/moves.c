@@ -592,6 +592,11 @@ int moves_wait(const struct move_request *request)
 
     if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES))
         return end_move_command(&layout, false);
+    if (cli->dry_run) {
+        cli_print_preview(cli, "remove the throttle after the", "cluster", "moves",
+                          (int64_t)layout.moving->count, "partitions");
+        return end_move_command(&layout, true);
+    }
     is_throttled = request->throttle_bytes > 0 && layout.moving->count > 0;
     catch_move_interrupts();
     if ((is_throttled && !moves_throttle_set(&layout, request->throttle_bytes)) || !await_moves(cli)) {

@@ -3,9 +3,9 @@
 #include "client/cli/cluster/broker_comparison.h"
 #include "client/cli/cluster/cordon.h"
 #include "client/cli/cluster/placement.h"
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/topic_settings.h"
 #include "common/text/units.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 #include "client/cli/cluster/moves_throttle.h"
 
-#include "client/cli/cluster/topic_settings.h"
+#include "client/cli/core/topic_settings.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "client/cli/cluster/single_replicas.h"
 
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
+#include "client/cli/core/topic_settings.h"
 #include "common/str.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* penstock consume: prints records from chosen partitions, or as a member of a group. */
 #include "client/cli/consume/consume.h"
+#include "client/cli/consume/consume_preview.h"
 #include "client/cli/consume/exec_pool.h"
 #include "client/cli/core/interrupt.h"
 #include "common/array.h"
@@ -255,6 +256,8 @@ static int run_consume(struct consume *consume)
         return CLI_FAILED;
     if (consume_exec_check_quotes(consume) != CLI_OK)
         return CLI_USAGE;
+    if (consume->cli.dry_run && (consume->group != NULL || consume->commits))
+        return consume_preview(consume);
     consume->parts = hashmap_new();
     if (consume->parts == NULL || pst_consumer_new(consume->cli.client, &consume->consumer, &error) != 0) {
         cli_report_error(&consume->cli, "consumer", &error);

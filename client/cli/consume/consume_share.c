@@ -1,6 +1,7 @@
 /* penstock consume as a member of a share group. It acknowledges a record only when the reader of standard
  * output has taken it. */
 #include "client/cli/consume/consume.h"
+#include "client/cli/consume/consume_preview.h"
 #include "client/cli/core/interrupt.h"
 #include "client/share/share_worker.h"
 #include "common/minmax.h"
@@ -227,6 +228,8 @@ int consume_share(struct consume *consume)
         return CLI_USAGE;
     if (!consume_check_topics(consume))
         return CLI_FAILED;
+    if (consume->cli.dry_run)
+        return consume_preview(consume);
     if (pst_share_consumer_new(consume->cli.client, &reader.consumer, &error) != 0 ||
         pst_share_subscribe(reader.consumer, consume->texts, consume->name_count, &error) != 0) {
         cli_report_error(&consume->cli, "subscribe", &error);

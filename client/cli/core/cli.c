@@ -203,6 +203,15 @@ void cli_print_preview(const struct cli *cli, const char *verb, const char *kind
     }
 }
 
+void cli_print_change(const struct cli *cli, const char *verb, const char *done, const char *kind,
+                      const char *name)
+{
+    if (cli->dry_run)
+        cli_print_preview(cli, verb, kind, name, 0, NULL);
+    else
+        cli_print_done(cli, done, kind, name);
+}
+
 void cli_end(struct cli *cli)
 {
     cli_disconnect(cli);

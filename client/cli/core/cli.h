@@ -194,6 +194,10 @@ void cli_print_done(const struct cli *cli, const char *done, const char *kind, c
 void cli_print_preview(const struct cli *cli, const char *verb, const char *kind, const char *name,
                        int64_t count, const char *unit);
 
+/* Calls cli_print_preview with `verb` in a dry run, and otherwise cli_print_done with `done`. */
+void cli_print_change(const struct cli *cli, const char *verb, const char *done, const char *kind,
+                      const char *name);
+
 /* A progress bar, shown only on a terminal and without -q. */
 struct cli_progress {
     bool shown;

@@ -66,12 +66,13 @@ static void print_action_synopsis(const char *usage, const struct cli_action *ac
     char words[64];
 
     snprintf(words, sizeof words, "penstock %s %s", action->command, action->verb);
-    for (struct str rest = str_of(usage), line;
-         str_next_part(&rest, '\n', &line) && line.length > USAGE_INDENT;) {
-        if (line.at[USAGE_INDENT] != ' ') /* a deeper line continues the one above */
-            is_shown = begins_with_words(line.at + USAGE_INDENT, words);
+    for (const char *line = usage; strcspn(line, "\n") > USAGE_INDENT; line += strcspn(line, "\n") + 1) {
+        const char *text = line + USAGE_INDENT;
+
+        if (text[0] != ' ') /* a deeper line continues the one above */
+            is_shown = begins_with_words(text, words);
         if (is_shown) {
-            printf("%s%.*s\n", label, (int)(line.length - USAGE_INDENT), line.at + USAGE_INDENT);
+            printf("%s%.*s\n", label, (int)strcspn(text, "\n"), text);
             label = "       ";
         }
     }

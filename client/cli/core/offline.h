@@ -22,6 +22,17 @@ void offline_find_metadata(const char *log_dirs, char ret[PATH_MAX]);
 /* Returns true if a broker has used the directory as its metadata.log.dir, but never as one of log.dirs. */
 bool offline_has_only_metadata(const char *dir);
 
+/* A topic setting whose change can remove records.  The strings are static. */
+struct removing_setting {
+    const char *name;
+    const char *initial; /* the value if neither the topic nor the broker sets one */
+    bool (*keeps_fewer_records)(struct str name, struct str old, struct str value);
+};
+
+/* `key` is the setting's name, or that of the broker option with its default.  Returns false for all other
+ * keys. */
+bool removing_setting_find(const char *key, struct removing_setting *ret);
+
 struct offline_user {
     const char *data; /* the directory, which may be new */
     int32_t node;     /* the node.id to record in a new directory */
@@ -31,8 +42,8 @@ struct offline_user {
     int32_t iterations;
 };
 
-/* Changes SCRAM credentials in a data directory that no broker is using. Returns false after printing an
- * error. */
+/* Changes SCRAM credentials in a data directory that no broker is using. A dry run only checks that none is.
+ * Returns false after printing an error. */
 bool offline_user_alter(const struct cli *cli, const struct offline_user *user);
 
 /* The strings are the flags of the same names.  They may be NULL. */

@@ -33,6 +33,10 @@ bool out_dir_open(struct out_dir *dir, const struct cli *cli, const char *path, 
     bool exists;
 
     *dir = (struct out_dir){.cli = cli, .fd = -1, .replace = replace};
+    if (cli->dry_run && access(path, F_OK) != 0) {
+        snprintf(dir->path, sizeof dir->path, "%s", path);
+        return true;
+    }
     if (access(path, F_OK) != 0 && !create_out_dir(cli, path))
         return false;
     dir->fd = ownership_open(cli, path, &dir->info, &exists);
@@ -93,6 +97,10 @@ FILE *out_dir_read(const struct out_dir *dir, const char *name, const char *suff
     FILE *stream;
     int fd;
 
+    if (dir->fd < 0) { /* a dry run has not created the directory */
+        errno = ENOENT;
+        return NULL;
+    }
     snprintf(file, sizeof file, "%s%s", name, suffix);
     fd = openat(dir->fd, file, O_RDONLY | O_CLOEXEC | (out_dir_is_foreign(dir) ? O_NOFOLLOW : 0));
     stream = fd < 0 ? NULL : fdopen(fd, "r");
@@ -146,6 +154,13 @@ bool out_dir_write(const struct out_dir *dir, const char *name, const char *suff
     bool done;
     int fd;
 
+    if (dir->cli->dry_run) {
+        char path[PATH_MAX];
+
+        out_dir_path(dir, name, suffix, path);
+        cli_print_preview(dir->cli, "write", "file", path, 0, NULL);
+        return true;
+    }
     snprintf(file, sizeof file, "%s%s", name, suffix);
     snprintf(fresh, sizeof fresh, "%s.new", file);
     unlinkat(dir->fd, fresh, 0);

@@ -1,4 +1,5 @@
-/* A directory into which a command writes certificates and settings. */
+/* A directory into which a command writes certificates and settings.  A dry run creates nothing, and prints
+ * the names of the files instead. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_OUT_DIR_H
 #define PENSTOCK_CLIENT_CLI_CORE_OUT_DIR_H
 

@@ -1,7 +1,7 @@
 /* kafka-topics. */
 #include "client/cli/cluster/layout.h"
-#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/topic_settings.h"
 #include "client/cli/kafka/tools.h"
 #include "common/text/regex.h"
 #include "common/uuid.h"

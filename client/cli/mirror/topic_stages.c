@@ -1,7 +1,7 @@
 #include "client/cli/mirror/topic_stages.h"
 
 #include "client/admin/admin_configs.h"
-#include "client/cli/cluster/topic_settings.h"
+#include "client/cli/core/topic_settings.h"
 
 #define STAGES_PER_REQUEST 500u
 #define POLICY_KEY         "cleanup.policy"

@@ -2,7 +2,10 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/record_counts.h"
+#include "client/cli/core/retention_warning.h"
 #include "client/cli/ops/cli_sender.h"
+#include "client/cli/ops/queue_losses.h"
 #include "common/list.h"
 #include "protocol/ops/apply/check.h"
 #include "protocol/ops/apply/file.h"
@@ -191,6 +194,70 @@ static bool read_wanted_items(struct apply_command *command, const char *path)
     return false;
 }
 
+/* Returns a string that lives as long as the command, or "" if memory runs out. */
+static const char *terminated_text(const struct apply_command *command, struct str text)
+{
+    char *copy = arena_alloc_zero(command->target.arena, text.length + 1);
+
+    return copy == NULL || text.length == 0 ? "" : memcpy(copy, text.at, text.length);
+}
+
+/* A topic's settings act together, so the warning needs all that follow `first`.  Returns their number. */
+static size_t warn_of_planned_settings(const struct apply_command *command, const struct apply_change *first)
+{
+    const struct apply_change *end = command->plan.changes + command->plan.count;
+    struct pst_config_change changes[64];
+    struct pst_resource_changes topic = {PST_RESOURCE_TOPIC, terminated_text(command, first->item->topic),
+                                         changes};
+
+    for (const struct apply_change *at = first;
+         at < end && topic.change_count < sizeof changes / sizeof changes[0]; at++) {
+        bool deletes = at->action == APPLY_DELETE;
+
+        if (at->item->kind != APPLY_SETTING || !str_equal(at->item->topic, first->item->topic))
+            break;
+        changes[topic.change_count++] = (struct pst_config_change){
+            terminated_text(command, at->item->key), deletes ? PST_CONFIG_DELETE : PST_CONFIG_SET,
+            deletes ? NULL : terminated_text(command, at->item->value)};
+    }
+    if (apply_items_find_topic(&command->found, first->item->topic) != NULL)
+        warn_of_deleting_settings(&command->cli, &topic);
+    return topic.change_count;
+}
+
+static void warn_of_planned_deletion(const struct apply_command *command, const struct apply_item *item)
+{
+    const struct cli *cli = &command->cli;
+    const char *name = terminated_text(command, item->topic),
+               *unit = item->kind == APPLY_QUEUE ? "job" : "record";
+    int64_t count = item->kind == APPLY_QUEUE ? queue_count_jobs(cli, item->topic, true)
+                                              : records_count(cli, name, NULL, NULL);
+
+    if (count < 0)
+        cli_error(cli, "warning: the plan deletes %s with an unknown number of %ss", name, unit);
+    else if (count > 0)
+        cli_error(cli, "warning: the plan deletes %s with %lld %s%s", name, (long long)count, unit,
+                  count == 1 ? "" : "s");
+}
+
+static void warn_of_planned_losses(const struct apply_command *command)
+{
+    for (size_t i = 0; i < command->plan.count; i++) {
+        const struct apply_change *change = &command->plan.changes[i];
+        const struct apply_item *item = change->item;
+        struct queue_rules rules = {0};
+
+        if (item->kind == APPLY_SETTING)
+            i += warn_of_planned_settings(command, change) - 1;
+        else if (item->kind == APPLY_RULE &&
+                 queue_rule_set(&rules, queue_rule_find(item->key), item->value) == NULL)
+            warn_of_deleting_rules(&command->cli, item->topic, &rules);
+        else if (change->action == APPLY_DELETE && (item->kind & (APPLY_TOPIC | APPLY_QUEUE)) != 0 &&
+                 !command->cli.execute)
+            warn_of_planned_deletion(command, item);
+    }
+}
+
 static int show_or_execute_plan(struct apply_command *command)
 {
     const struct apply_plan *plan = &command->plan;
@@ -201,6 +268,7 @@ static int show_or_execute_plan(struct apply_command *command)
             puts("The cluster matches the file.");
         return CLI_OK;
     }
+    warn_of_planned_losses(command);
     if (command->cli.execute && plan->conflict_count == 0) {
         if (apply_target_change(&command->target, plan))
             return CLI_OK;

@@ -4,6 +4,7 @@
 #include "client/cli/consume/exec_pool.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/ops/queue_losses.h"
 #include "protocol/ops/queue/status.h"
 #include "protocol/ops/redrive/redrive_types.h"
 #include "protocol/ops/scheduled/headers.h"
@@ -228,6 +229,18 @@ static int read_rule_flags(struct queues_command *command, struct queue_rules *r
     return CLI_OK;
 }
 
+static int preview_queue_put(struct queues_command *command, const struct queue_rules *rules)
+{
+    const char *name = command->cli.argv[1];
+    struct queue_description found;
+    bool exists = queue_describe(&command->client, str_of(name), &found) && found.is_complete;
+
+    if (!queue_check(&command->client, str_of(name), rules))
+        return report_queue_failure(command);
+    cli_print_preview(&command->cli, exists ? "update" : "create", "queue", name, 0, NULL);
+    return CLI_OK;
+}
+
 static int put_named_queue(struct queues_command *command, bool must_exist)
 {
     const struct cli *cli = &command->cli;
@@ -242,8 +255,12 @@ static int put_named_queue(struct queues_command *command, bool must_exist)
     if (!connect_queue_client(command))
         return CLI_FAILED;
     if ((must_exist && !queue_describe(&command->client, str_of(cli->argv[1]), &found)) ||
-        !queue_find_blocked(&command->client, str_of(cli->argv[1]), &was_blocked) ||
-        !queue_put(&command->client, str_of(cli->argv[1]), &rules, &is_new))
+        !queue_find_blocked(&command->client, str_of(cli->argv[1]), &was_blocked))
+        return report_queue_failure(command);
+    warn_of_deleting_rules(cli, str_of(cli->argv[1]), &rules);
+    if (cli->dry_run)
+        return preview_queue_put(command, &rules);
+    if (!queue_put(&command->client, str_of(cli->argv[1]), &rules, &is_new))
         return report_queue_failure(command);
     outcome = cli->given == 0 && !was_blocked ? "unchanged" : "updated";
     cli_print_done(cli, is_new ? "created" : outcome, "queue", cli->argv[1]);
@@ -264,12 +281,23 @@ static int queues_set(void *arg)
     return put_named_queue(command, true);
 }
 
+static int preview_job_removal(const struct cli *cli, const char *verb, bool removes_all)
+{
+    cli_print_preview(cli, verb, "queue", cli->argv[1],
+                      queue_count_jobs(cli, str_of(cli->argv[1]), removes_all), "jobs");
+    return CLI_OK;
+}
+
 static int queues_delete(void *arg)
 {
     struct queues_command *command = arg;
 
     if (!connect_queue_client(command))
         return CLI_FAILED;
+    if (command->cli.dry_run)
+        return queue_check_deletion(&command->client, str_of(command->cli.argv[1]))
+                   ? preview_job_removal(&command->cli, "delete", true)
+                   : report_queue_failure(command);
     if (!queue_delete(&command->client, str_of(command->cli.argv[1])))
         return report_queue_failure(command);
     cli_print_done(&command->cli, "deleted", "queue", command->cli.argv[1]);
@@ -280,9 +308,10 @@ static int set_queue_paused(struct queues_command *command, bool is_paused)
 {
     if (queues_open(command) != CLI_OK)
         return CLI_FAILED;
-    if (!queue_set_paused(&command->client, str_of(command->cli.argv[1]), is_paused))
+    if (!command->cli.dry_run && !queue_set_paused(&command->client, str_of(command->cli.argv[1]), is_paused))
         return report_queue_failure(command);
-    cli_print_done(&command->cli, is_paused ? "paused" : "resumed", "queue", command->cli.argv[1]);
+    cli_print_change(&command->cli, is_paused ? "pause" : "resume", is_paused ? "paused" : "resumed", "queue",
+                     command->cli.argv[1]);
     return CLI_OK;
 }
 
@@ -302,6 +331,8 @@ static int queues_purge(void *arg)
 
     if (queues_open(command) != CLI_OK)
         return CLI_FAILED;
+    if (command->cli.dry_run)
+        return preview_job_removal(&command->cli, "purge", false);
     if (!queue_purge(&command->client, str_of(command->cli.argv[1])))
         return report_queue_failure(command);
     cli_print_done(&command->cli, "purged", "queue", command->cli.argv[1]);

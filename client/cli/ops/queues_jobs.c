@@ -123,6 +123,10 @@ static bool send_one_job(struct job_sender *sender, struct str body)
     struct pst_header headers[2];
     char delay[24];
 
+    if (command->cli.dry_run) {
+        sender->stored++;
+        return true;
+    }
     if (!find_key_identity(sender, sender->stored, &identity)) /* those jobs are sent one by one */
         return false;
     route =
@@ -169,6 +173,17 @@ static int check_job_id(const struct cli *cli, const char *id)
     return CLI_OK;
 }
 
+static int preview_sent_jobs(struct job_sender *sender)
+{
+    const struct cli *cli = &sender->command->cli;
+
+    if (cli->argc == 2 && !send_input_jobs(sender))
+        return CLI_FAILED;
+    cli_print_preview(cli, "send to", "queue", cli->argv[1],
+                      cli->argc == 2 ? (int64_t)sender->stored : cli->argc - 2, "jobs");
+    return CLI_OK;
+}
+
 int queues_send(void *arg)
 {
     struct queues_command *command = arg;
@@ -188,6 +203,8 @@ int queues_send(void *arg)
         return CLI_FAILED;
     if (queues_open(command) != CLI_OK || !cli_partition_count(cli, cli->argv[1], &sender.partition_count))
         return CLI_FAILED;
+    if (cli->dry_run)
+        return preview_sent_jobs(&sender);
     if (pst_producer_new(cli->client, note_job_delivery, &sender, &sender.producer, &error) != 0) {
         cli_report_error(cli, "producer", &error);
         return CLI_FAILED;
@@ -274,18 +291,18 @@ static int read_chosen_letters(const struct cli *cli, struct letter_position cho
     return CLI_OK;
 }
 
-static int redrive_named_queue(struct queues_command *command, bool is_dry_run, bool discards)
+static int redrive_named_queue(struct queues_command *command, bool only_lists, bool discards)
 {
     struct letter_position chosen[REDRIVE_CHOSEN_MAX], after = {0};
     struct redrive_options options = {.topic = str_of(command->cli.argv[1]),
                                       .count_max = command->count,
                                       .rate = command->rate,
-                                      .doubt = is_dry_run ? REDRIVE_DOUBT_SEND : REDRIVE_DOUBT_STOP,
+                                      .doubt = only_lists ? REDRIVE_DOUBT_SEND : REDRIVE_DOUBT_STOP,
                                       .skips_missing = command->skips_missing,
                                       .chosen = chosen,
                                       .after = command->after != NULL ? &after : NULL,
                                       .discards = discards,
-                                      .is_dry_run = is_dry_run};
+                                      .is_dry_run = only_lists || command->cli.dry_run};
     char topic[QUEUE_TOPIC_BYTES];
 
     if (read_chosen_letters(&command->cli, chosen, &options.chosen_count) != CLI_OK ||

@@ -154,6 +154,11 @@ static void print_discarded(const struct redrive_command *command, const struct 
 {
     struct buf *json;
 
+    if (command->options.is_dry_run) {
+        cli_print_preview(&command->cli, "discard from", "queue", command->options.topic.at, result->sent,
+                          "jobs");
+        return;
+    }
     if (!command->cli.json) {
         printf("discarded %" PRId64 "%s\n", result->sent, result->has_more ? "; more are left" : "");
         return;
@@ -217,7 +222,7 @@ static int run_connected_redrive(struct redrive_command *command)
 int redrive_queue(const struct cli *cli, const struct redrive_options *options)
 {
     return run_connected_redrive(
-        &(struct redrive_command){*cli, *options, .lists_jobs = options->is_dry_run});
+        &(struct redrive_command){*cli, *options, .lists_jobs = options->is_dry_run && !cli->dry_run});
 }
 
 static int run_redrive(struct redrive_command *command)

@@ -26,6 +26,7 @@ struct scheduled_command {
     const char *deliver_at;
 
     struct scheduled_walk walk;
+    int64_t waiting_count; /* the records that a dry run has found */
     struct request_sender sender;
     struct list_offsets_request *request;
     struct list_offsets_response *response;
@@ -308,6 +309,35 @@ static int scheduled_describe(void *arg)
     return CLI_FAILED;
 }
 
+static void count_waiting_record(struct scheduled_walk *walk, const scheduled_record *record)
+{
+    CONTAINER_OF(walk, struct scheduled_command, walk)->waiting_count += record->state == SCHEDULED_WAITING;
+}
+
+static int preview_scheduled_change(struct scheduled_command *command, const char *verb)
+{
+    struct scheduled_walk *walk = &command->walk;
+    bool has_id = !str_is_null(walk->id);
+    char offset[24];
+
+    walk->show = count_waiting_record;
+    do {
+        enum kafka_error error = scheduled_walk_read(walk, INT32_MAX, FLUSH_US);
+
+        if (error != KAFKA_NONE)
+            return report_scheduled_failure(command, error);
+    } while (walk->partition < walk->end_partition);
+    snprintf(offset, sizeof offset, "%lld", (long long)walk->offset);
+    if (command->waiting_count == 0) {
+        cli_error(&command->cli, "%s: no such record waits in %s", has_id ? walk->id.at : offset,
+                  walk->topic.at);
+        return CLI_FAILED;
+    }
+    cli_print_preview(&command->cli, verb, has_id ? "id" : "record", has_id ? walk->id.at : offset,
+                      command->waiting_count, "records");
+    return CLI_OK;
+}
+
 static int change_named_record(struct scheduled_command *command, int64_t due_ms)
 {
     const struct scheduled_walk *walk = &command->walk;
@@ -318,6 +348,8 @@ static int change_named_record(struct scheduled_command *command, int64_t due_ms
         return code;
     if (!begin_scheduled_walk(command))
         return CLI_FAILED;
+    if (command->cli.dry_run)
+        return preview_scheduled_change(command, due_ms == SCHEDULED_CANCEL ? "cancel" : "reschedule");
     error = scheduled_walk_change(&command->walk, due_ms);
     if (error != KAFKA_NONE)
         return report_scheduled_failure(command, error);
@@ -347,6 +379,12 @@ int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id
     command.cli.quiet = true;
     if (!equip_scheduled_walk(&command, topic))
         return CLI_FAILED;
+    if (cli->dry_run) {
+        int code = preview_scheduled_change(&command, "cancel");
+
+        arena_free(command.walk.arena);
+        return code;
+    }
     error = scheduled_walk_change(&command.walk, SCHEDULED_CANCEL);
     pst_producer_free(command.producer);
     arena_free(command.walk.arena);

@@ -268,7 +268,8 @@ static bool send_placed_record(struct produce *produce, const struct pst_record 
 {
     struct pst_error error;
 
-    if (pst_produce(produce->producer, record, (void *)(uintptr_t)produce->input_count, &error) != 0) {
+    if (!produce->cli.dry_run &&
+        pst_produce(produce->producer, record, (void *)(uintptr_t)produce->input_count, &error) != 0) {
         cli_report_error(&produce->cli, "record refused", &error);
         advise_on_permission(error.code, record->topic);
         if (error.code == PST_ERR_UNKNOWN_PARTITION && !produce->partition_chosen)
@@ -801,15 +802,37 @@ static void await_deliveries(struct produce *produce)
     }
 }
 
+static bool send_all_input(struct produce *produce)
+{
+    bool sent = produce->cli.argc > 0 || send_file(produce, "-");
+
+    for (int i = 0; i < produce->cli.argc && sent && interrupt_signal() == 0; i++)
+        sent = send_file(produce, produce->cli.argv[i]);
+    return sent;
+}
+
+/* A dry run has no producer, because a transactional one would fence the application with the same id. */
+static int preview_produce(struct produce *produce)
+{
+    if (!send_all_input(produce))
+        return CLI_FAILED;
+    cli_print_preview(&produce->cli, "send to", "topic",
+                      produce->topic != NULL ? produce->topic : "the input's topics", (int64_t)produce->sent,
+                      "records");
+    return CLI_OK;
+}
+
 static int run_produce(struct produce *produce)
 {
     bool in_transaction = pst_config_get(produce->cli.config, "transactional.id")[0] != '\0';
     int code = prepare_produce(produce);
     struct pst_error error;
-    bool sent = true;
+    bool sent;
 
     if (code != CLI_OK)
         return code;
+    if (produce->cli.dry_run)
+        return preview_produce(produce);
     if (pst_producer_new(produce->cli.client, produce_delivered, produce, &produce->producer, &error) != 0) {
         cli_report_error(&produce->cli, "producer", &error);
         return CLI_FAILED;
@@ -823,10 +846,7 @@ static int run_produce(struct produce *produce)
     signal(SIGPIPE, SIG_IGN); /* the records must be delivered even if the reader of the output has exited */
     if (!produce->prints_offsets || !isatty(STDOUT_FILENO))
         cli_progress_start(&produce->progress, &produce->cli);
-    if (produce->cli.argc == 0)
-        sent = send_file(produce, "-");
-    for (int i = 0; i < produce->cli.argc && sent && interrupt_signal() == 0; i++)
-        sent = send_file(produce, produce->cli.argv[i]);
+    sent = send_all_input(produce);
     await_deliveries(produce);
     print_delivered_offsets(produce);
     cli_progress_end(&produce->progress);

@@ -23,15 +23,15 @@ int64_t next_id_raise(const struct registry_client *client, int64_t wanted)
     int64_t next;
 
     snprintf(json, sizeof json, "{\"nextId\":%" PRId64 "}", wanted);
-    reply = wanted == 0 ? registry_try(client, "GET", "/next-id", NULL)
-                        : registry_try(client, "PUT", "/next-id", json);
+    reply = wanted == 0 || client->cli->dry_run ? registry_try(client, "GET", "/next-id", NULL)
+                                                : registry_try(client, "PUT", "/next-id", json);
     next = registry_number(json_tree_get(reply.json, "nextId"));
     if (reply.status == 404)
         cli_error(client->cli,
                   "this needs Penstock's own registry; name it with -r http://HOST:9644/registry");
     else if (next == 0)
         registry_report(client, "/next-id", &reply);
-    return next;
+    return client->cli->dry_run && next > 0 && wanted > next ? wanted : next;
 }
 
 static void note_schema_ids(struct id_scan *scan, const struct pst_message *message)

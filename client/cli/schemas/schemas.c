@@ -5,6 +5,7 @@
 #include "client/cli/schemas/next_id.h"
 #include "client/cli/schemas/schema_import.h"
 #include "client/cli/schemas/schema_lines.h"
+#include "common/minmax.h"
 #include "common/text/extension.h"
 
 #include <errno.h>
@@ -360,8 +361,15 @@ static int run_schemas_register(void *arg)
     const struct schemas_command *command = arg;
     const struct cli *cli = &command->cli;
     const struct json_node *registered;
-    int code = post_schema_file(command, "/subjects", "/versions", &registered);
+    int code;
 
+    if (cli->dry_run) {
+        code = run_schemas_check(arg);
+        if (code == CLI_OK)
+            cli_print_preview(cli, "register in", "subject", cli->argv[1], 0, NULL);
+        return code;
+    }
+    code = post_schema_file(command, "/subjects", "/versions", &registered);
     if (code != CLI_OK || cli->quiet)
         return code;
     if (cli->json) {
@@ -379,6 +387,23 @@ static int run_schemas_register(void *arg)
 
 /* ---- the other verbs ---- */
 
+static int preview_schema_deletion(const struct schemas_command *command, struct str subject, int64_t version)
+{
+    const struct registry_client *registry = &command->registry;
+    const char *rest = command->is_permanent ? "/versions?deleted=true" : "/versions?deleted=false";
+    const struct json_node *found =
+        version == 0
+            ? registry_get_list(registry, registry_path(registry, "/subjects", subject, rest))
+            : registry_do(registry, "GET",
+                          registry_version_path(registry, subject, version, strchr(rest, '?')), NULL);
+
+    if (found == NULL)
+        return CLI_FAILED;
+    cli_print_preview(&command->cli, "delete", "schema", command->cli.argv[1],
+                      version == 0 ? (int64_t)found->count : 1, "versions");
+    return CLI_OK;
+}
+
 static int run_schemas_delete(void *arg)
 {
     const struct schemas_command *command = arg;
@@ -392,6 +417,8 @@ static int run_schemas_delete(void *arg)
 
     if (version == SCHEMA_LATEST) /* a repeated request would delete a second version */
         return cli_usage(cli, "give the number of the version; penstock schemas list SUBJECT shows it");
+    if (cli->dry_run)
+        return preview_schema_deletion(command, subject, version);
     if (command->is_permanent &&
         !cli_confirm(cli,
                      "Records with these schemas can then no longer be decoded. Delete them permanently?"))
@@ -419,6 +446,22 @@ static bool set_compatibility_level(const struct registry_client *registry, stru
     return registry_do(registry, "PUT", path, registry_keep_text(registry, &json)) != NULL;
 }
 
+static int preview_compatibility_level(const struct cli *cli, const char *level)
+{
+    static const char *const levels[] = {
+        "BACKWARD",           "FORWARD",         "FULL", "BACKWARD_TRANSITIVE",
+        "FORWARD_TRANSITIVE", "FULL_TRANSITIVE", "NONE", "default"};
+
+    for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++) {
+        if (strcasecmp(level, levels[i]) == 0) {
+            cli_print_preview(cli, "set the level to", "compatibility", levels[i], 0, NULL);
+            return CLI_OK;
+        }
+    }
+    cli_error(cli, "%s is not a level; penstock schemas compatibility --help lists them", level);
+    return CLI_FAILED;
+}
+
 static int run_schemas_compatibility(void *arg)
 {
     const struct schemas_command *command = arg;
@@ -427,13 +470,16 @@ static int run_schemas_compatibility(void *arg)
     const struct json_node *config;
     struct str level;
 
-    if (command->level != NULL && !set_compatibility_level(registry, subject, command->level))
+    if (command->level != NULL && !command->cli.dry_run &&
+        !set_compatibility_level(registry, subject, command->level))
         return CLI_FAILED;
     config = registry_do(registry, "GET",
                          registry_path(registry, "/config", subject, "?defaultToGlobal=true"), NULL);
     if (config == NULL)
         return CLI_FAILED;
     level = registry_text(config, "compatibilityLevel", "");
+    if (command->level != NULL && command->cli.dry_run)
+        return preview_compatibility_level(&command->cli, command->level);
     if (command->cli.json) {
         struct buf *json = json_line_begin();
 
@@ -474,7 +520,7 @@ static void print_next_schema_id(const struct schemas_command *command, int64_t 
         printf("the highest id in the records is %" PRId64 "\n", highest);
     else if (command->scans)
         puts("no record has a schema id");
-    printf("the next id is %" PRId64 "\n", next);
+    printf("the next id %s %" PRId64 "\n", command->cli.dry_run ? "would be" : "is", next);
 }
 
 static int run_schemas_next_id(void *arg)
@@ -491,7 +537,7 @@ static int run_schemas_next_id(void *arg)
     if (next > 0 && command->scans)
         highest = next_id_scan_records(cli, command->topic);
     if (highest > 0)
-        next = next_id_raise(&command->registry, highest + SCAN_MARGIN);
+        next = next_id_raise(&command->registry, max_i64(wanted, highest + SCAN_MARGIN));
     if (next == 0 || highest < 0)
         return CLI_FAILED;
     print_next_schema_id(command, next, highest);

@@ -499,14 +499,23 @@ bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret)
     return false;
 }
 
+/* The console writes every record's position with a slash. */
+static const char *find_position_separator(struct str text)
+{
+    for (size_t i = 0; i < text.length; i++)
+        if (text.at[i] == ':' || text.at[i] == '/')
+            return text.at + i;
+    return NULL;
+}
+
 bool letter_position_parse(struct str text, struct letter_position *ret)
 {
-    const char *colon = text.length == 0 ? NULL : memchr(text.at, ':', text.length);
-    size_t length = colon == NULL ? 0 : (size_t)(colon - text.at);
+    const char *separator = find_position_separator(text);
+    size_t length = separator == NULL ? 0 : (size_t)(separator - text.at);
     int64_t partition;
 
-    if (colon == NULL || !str_parse_i64(str_of_bytes(text.at, length), &partition) ||
-        !str_parse_i64(str_of_bytes(colon + 1, text.length - length - 1), &ret->offset))
+    if (separator == NULL || !str_parse_i64(str_of_bytes(text.at, length), &partition) ||
+        !str_parse_i64(str_of_bytes(separator + 1, text.length - length - 1), &ret->offset))
         return false;
     ret->partition = (int32_t)clamp_i64(partition, -1, INT32_MAX);
     return partition >= 0 && partition <= INT32_MAX && ret->offset >= 0 && ret->offset < INT64_MAX / 4;

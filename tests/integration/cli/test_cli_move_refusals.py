@@ -300,6 +300,8 @@ def the_status_names_the_broker_that_differs() -> None:
 def a_drain_cordons_first_and_moves_what_came_meanwhile() -> None:
     cluster = DrainedCluster()
     assert penstock(cluster, "cluster", "drain", "1").returncode == 0 and not cluster.changes
+    for action in "cluster drain 1", "partitions move t --to 2", "partitions replicate t -r 2":
+        assert "Nothing was changed" in penstock(cluster, *action.split(), "--execute", "--dry-run").stdout and not cluster.changes, action
     result = penstock(cluster, "cluster", "drain", "1", "--execute")
     assert result.returncode == 0 and cluster.changes == ["cordoned.log.dirs=*", "penstock.drained=true", "move 0", "move 1"], result
     assert "drain 1 --undo" in penstock(cluster, "partitions", "rebalance", "--execute").stderr and cluster.holders == [2, 2]

@@ -85,6 +85,9 @@ def every_setting_reaches_every_node() -> None:
     assert first.is_alive() and first.file.read_bytes() == before[first.file], "the single node serves until the others have joined"
 
     second.start()
+    untouched, preview = files_in(second.etc), second.join(first.join_file(2), "--dry-run")
+    assert "would move aside" in preview.finish() and not preview.verbs
+    assert files_in(second.etc) == untouched and Path(second.dir, "meta.properties").exists()
     joining = second.join(first.join_file(2), "--set", "broker.rack=b")
     joining.finish()
     assert joining.verbs == ["stop", "start"]

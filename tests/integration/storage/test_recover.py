@@ -270,6 +270,7 @@ def a_partly_filled_gap_is_named_until_its_loss_is_dismissed():
     assert "t-0: has a gap from offset 3 on" in recover(broker.dir)
     address = "127.0.0.1:%d" % broker.start().port
     digest = re.search(r"--dismiss (\w+)`", command("cluster", "status", "-b", address, status=1))[1]
+    assert "would dismiss" in broker.cli("cluster", "losses", "--dismiss", digest, "--dry-run") and digest in broker.cli("cluster", "losses")
     broker.cli("cluster", "losses", "--dismiss", digest)
     broker.stop()
     assert "has a gap" not in recover(broker.dir)

@@ -1,6 +1,6 @@
 /* Reads the settings of many topics.  Main thread; cli must be connected. */
-#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_TOPIC_SETTINGS_H
-#define PENSTOCK_CLIENT_CLI_CLUSTER_TOPIC_SETTINGS_H
+#ifndef PENSTOCK_CLIENT_CLI_CORE_TOPIC_SETTINGS_H
+#define PENSTOCK_CLIENT_CLI_CORE_TOPIC_SETTINGS_H
 
 #include "client/cli/core/cli.h"
 

@@ -1,4 +1,4 @@
-#include "client/cli/cluster/topic_settings.h"
+#include "client/cli/core/topic_settings.h"
 
 #include "common/str.h"
 
