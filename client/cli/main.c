@@ -107,7 +107,7 @@ static int report_unknown_command(const char *word)
             fprintf(stderr, ": that is penstock %s here", modes[i][1]);
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++)
         names[count++] = command->name;
-    guess = cli_guess(word, names, count);
+    guess = word[0] == '-' ? NULL : cli_guess(word, names, count);
     if (text_starts_with(word, "backup"))
         fputs(
             ": a broker backs itself up with the settings penstock.tier.url and penstock.tier.backup=true.\n"

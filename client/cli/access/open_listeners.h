@@ -1,4 +1,4 @@
-/* The warning of `penstock users add` that clients can still connect without a login. */
+/* The warning of `penstock users create` that clients can still connect without a login. */
 #ifndef PENSTOCK_CLIENT_CLI_ACCESS_OPEN_LISTENERS_H
 #define PENSTOCK_CLIENT_CLI_ACCESS_OPEN_LISTENERS_H
 

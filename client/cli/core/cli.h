@@ -32,7 +32,6 @@ struct cli_verb {
     const char *words;
     int (*run)(void *arg); /* returns the exit status */
 };
-#define CLI_VERBS_MAX 16
 
 /* The flags, verbs and help of one command. */
 struct cli_syntax {

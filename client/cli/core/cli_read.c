@@ -461,12 +461,13 @@ const char *cli_guess(const char *word, const char *const *names, size_t count)
 
 static int unknown_verb(const struct cli *cli)
 {
-    const char *names[CLI_VERBS_MAX];
+    const char *names[32];
     const char *guess;
-    char list[256] = "";
+    char list[512] = "";
     size_t count = 0;
 
-    for (const struct cli_verb *verb = cli->syntax->verbs; verb->name != NULL; verb++) {
+    for (const struct cli_verb *verb = cli->syntax->verbs;
+         verb->name != NULL && count < sizeof names / sizeof names[0]; verb++) {
         size_t length = strlen(list);
 
         snprintf(list + length, sizeof list - length, "%s%s",

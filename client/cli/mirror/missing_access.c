@@ -158,7 +158,7 @@ static void print_missing_user(const struct cli *cli, struct str name, bool is_f
         return;
     }
     if (is_first)
-        puts("missing users; passwords cannot be copied, so add each one with penstock users add:");
+        puts("missing users; passwords cannot be copied, so add each one with penstock users create:");
     cli_printf(stdout, "  %.*s\n", STR_FORMAT(name));
 }
 

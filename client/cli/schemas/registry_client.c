@@ -143,7 +143,7 @@ void registry_report(const struct registry_client *client, const char *path,
         cli_printf(stderr, "  %.*s\n", STR_FORMAT(line));
     if (reply->status == 401)
         fprintf(stderr, "Set basic.auth.user.info=USER:PASSWORD %s.\n",
-                client->is_source ? "in the file of --source-config, which may name no other URL"
+                client->is_source ? "in the file of --source, which may name no other URL"
                                   : "with -X, -F or a profile");
 }
 

@@ -16,7 +16,8 @@ from tests.harness.transactions import Producer
 from tests.integration.cli.actions import ACTIONS, PLACE, penstock
 
 READING = r"Describe.*|.*Describe|List.*|ApiVersions|Metadata|FindCoordinator|Fetch|OffsetFetch|OffsetForLeaderEpoch"
-VALIDATING = r"CreateTopics|CreatePartitions|IncrementalAlterConfigs|AlterClientQuotas"  # a real one shows in the metadata log
+# These can be mere checks: apply probes with a DeleteTopics that names no topic. A real change shows in the metadata log.
+VALIDATING = r"CreateTopics|CreatePartitions|IncrementalAlterConfigs|AlterClientQuotas|UpdateFeatures|DeleteTopics"
 # What the dry run of an action's example prints, if it counts something.
 COUNTS = {"topics delete": "orders: 30 records", "records delete": "orders: 10 records", "queues purge": "mail: 3 jobs", "queues delete": "mail: 4 jobs",
           "queues discard": "mail: 1 job", "queues redrive": "would send 1", "queues send": "mail: 1 job", "queues receive": "mail: 1 record",
@@ -34,7 +35,7 @@ OFFLINE = {"restore file:///mnt/backup restored": "would restore", "recover /var
            "users create bob --data new/data --password-file password.txt": "would create",
            "certs tls --user admin --host localhost --data /var/lib/penstock": "would create the user",
            "certs tls --user admin --nodes 127.0.0.1,127.0.0.2,127.0.0.3": "would write tls/node3.pem"}
-STOPPED = {"bucket forget", "bucket erase", "cluster promote", "cluster recover-quorum", "cluster join", "cluster replace"}
+STOPPED = {"bucket erase", "cluster promote", "cluster recover-quorum", "cluster join", "cluster replace"}
 # A single node refuses these, so here they only show that they take the flag. test_cli_move_refusals.py has a cluster for the moves,
 # and test_promote_files.py has a file for join.
 NEED_A_CLUSTER = {"cluster add-voter", "cluster remove-voter", "cluster recover-quorum", "cluster join", "partitions replicate",
@@ -83,10 +84,16 @@ def check_example(name: str, **more) -> None:
     check_dry_run(name + " " + unchecked.pop(name).example, COUNTS.get(name, ""), status=int(name in NEED_A_CLUSTER), **more)
 
 
-def prepare() -> None:
+def a_discarded_disk_stays_in_the_bucket() -> None:
     broker.start().stop()
     (names["5f0c2a9e41d7b863-12"],) = broker.heads()
     broker.lose_disk()
+    broker.start().stop()
+    check_example("bucket forget")
+    assert changes_of("bucket forget file:///mnt/backup 5f0c2a9e41d7b863-12 --execute")[0]
+
+
+def prepare() -> None:
     broker.start()
     names["https://registry.example.com"] = "http://127.0.0.1:%d/registry" % broker.http_port
     (PLACE / "empty").mkdir()
@@ -156,9 +163,7 @@ def the_checks_notice_real_changes() -> None:
 
 def a_stopped_broker_and_its_bucket_stay_the_same() -> None:
     broker.stop()
-    check_example("bucket forget")
-    assert changes_of("bucket forget file:///mnt/backup 5f0c2a9e41d7b863-12 --execute")[0]
-    for name in sorted(STOPPED & set(unchecked)):
+    for name in sorted(STOPPED):
         check_example(name)
     shutil.copytree(broker.dir + "/orders-0", STRAY)
     for line, expected in OFFLINE.items():
@@ -169,8 +174,8 @@ def a_stopped_broker_and_its_bucket_stay_the_same() -> None:
 
 
 try:
-    run(prepare, the_other_actions_refuse_the_flag, a_running_broker_stays_the_same, a_dry_run_fails_like_the_real_one, a_mirror_stays_the_same,
-        the_checks_notice_real_changes, a_stopped_broker_and_its_bucket_stay_the_same)
+    run(a_discarded_disk_stays_in_the_bucket, prepare, the_other_actions_refuse_the_flag, a_running_broker_stays_the_same,
+        a_dry_run_fails_like_the_real_one, a_mirror_stays_the_same, the_checks_notice_real_changes, a_stopped_broker_and_its_bucket_stay_the_same)
 finally:
     if broker.process is not None:
         broker.kill()

@@ -142,7 +142,7 @@ def the_service_is_secured_and_keeps_its_data():
 
 
 def a_user_connects_with_only_the_copied_directory():
-    shell(block("users add alice"))
+    shell(block("users create alice"))
     assert {access(path)[1] for path in tree(HOME + "/alice")} == {OPERATOR[0]}
     assert access(HOME + "/alice/alice.kcat")[0] == 0o600
     os.rename(ETC + "/tls", ETC + "/elsewhere")
@@ -172,7 +172,7 @@ def an_old_librdkafka_connects_with_a_certificate():
 
 
 def prometheus_scrapes_with_its_own_user():
-    shell(block("users add prometheus"))
+    shell(block("users create prometheus"))
     check, config = block("curl -fsS"), block("scrape_configs")
     if has_program("curl"):
         assert "penstock_build_info" in shell(check)
@@ -210,7 +210,7 @@ def offline_commands_leave_files_to_the_owner():
     fresh = HOME + "/fresh"
     os.mkdir(fresh)
     os.chown(fresh, *SERVICE)
-    shell("umask 022; echo secret | penstock users add admin --data fresh\n"
+    shell("umask 022; echo secret | penstock users create admin --data fresh\n"
           "penstock certs safe --user admin --host broker.example.com,10.0.0.2\n"
           "penstock certs own --user admin --data fresh")
     assert "advertised.listeners=SASL_SSL://broker.example.com:9093\n" in read(HOME + "/safe/broker.properties")

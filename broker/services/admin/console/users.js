@@ -54,7 +54,7 @@ export function Users({ values }) {
     <${SecurityHead} tab="Users" actions=${mayAlter && html`<button type="button" class="main" onClick=${() => open({})}>Create user</button>`} />
     <p class="intro">These users have SCRAM passwords. Users of PLAIN, tokens and certificates are defined elsewhere, and are not listed.</p>
     <div class="stacked"><${Listing} from=${polled} field="users" noun="user" caption="Users" columns=${columns(daemon, mayAlter && open)} id=${(u) => u.name} values=${values}
-      empty="No user has a SCRAM password." command="penstock users add alice" /></div>
+      empty="No user has a SCRAM password." command="penstock users create alice" /></div>
     ${user && !user.deletes && html`<${Password} user=${user.name} isOwn=${user.name === daemon.user} ...${dialog} />`}
     ${user?.deletes && html`<${Confirm} title="Delete user" button="Delete" word=${user.name} act=${remove} onClose=${dialog.onClose}>
       <p>The user can no longer log in, and its console sessions end. Its ACLs and quotas stay, and so do the connections that its clients have open.</p>
