@@ -847,16 +847,19 @@ static bool make_nodes(struct certs *certs, const struct node_files *files)
 
     for (unsigned i = 0; i < files->nodes->count && is_made; i++) {
         char name[NODE_FILES_NAME_BYTES];
+        bool is_new;
 
         node_files_name(&files->nodes->at[i], name);
         /* A promoted node also has the names that its clients used before, and keeps them unless it moves. */
         if (!read_known_hosts(certs, out_dir_read(&certs->dir, name, ".pem"), files->nodes->at[i].host))
             buf_reset(&certs->known_hosts);
-        if (certs->replace || !out_dir_has(&certs->dir, name, ".pem"))
+        is_new = certs->replace || !out_dir_has(&certs->dir, name, ".pem");
+        if (is_new)
             is_made = make_node_identity(certs, name, files->nodes->at[i].host);
         if (!is_made || out_dir_has(&certs->dir, name, ".properties"))
             continue;
-        if (node_files_use_internal_ca(files) && !has_internal_key(certs, name)) {
+        if (!(is_new && certs->cli.dry_run) && node_files_use_internal_ca(files) &&
+            !has_internal_key(certs, name)) {
             cli_error(&certs->cli,
                       "%s/%s.pem has no key for the connections between nodes; use --replace to renew it",
                       certs->dir.path, name);
