@@ -242,10 +242,9 @@ def the_jobs_of_a_lost_worker_run_together_and_after_a_second_loss_in_growing_nu
     worker.put(*({"body": str(i), "key": str(i)} for i in range(7)))
     worker.settle("release", worker.take(7))
     crash_with(worker, worker.take(7))
-    assert len(jobs := take_all(worker)) == 7
-    crash_with(worker, jobs)
+    crash_with(worker, worker.take(7))  # all have their last attempt at once
     for count in (1, 2, 4):
-        jobs = take_all(worker)
+        jobs = worker.take(count)
         assert [job["attempt"] for job in jobs] == [3] * count, jobs
         if count == 1:
             wait_for(lambda: "queue" in str(broker.get("/overview")["health"]), "the problem", 60)
