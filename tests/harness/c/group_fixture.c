@@ -153,6 +153,12 @@ static void end_turn(struct group_fixture *fixture)
 {
     enum kafka_error error = shard_flush(fixture->shard);
 
+    if (error == KAFKA_NONE && fixture->syncs_at_once && fixture->shard->wants_sync) {
+        fixture->sync_count++;
+        fixture->shard->wants_sync = false;
+        shard_committed(fixture->shard, fixture->shard->awaited_end, shard_flushed_turn(fixture->shard));
+        error = shard_flush(fixture->shard);
+    }
     if (error == KAFKA_NONE)
         return;
     shard_free(fixture->shard, error);

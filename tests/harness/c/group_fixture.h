@@ -27,6 +27,8 @@ struct group_fixture {
     bool replicas_lag;      /* later writes wait for group_fixture_commit */
     struct list tasks;      /* started tasks; they finish in the next group_fixture_wait */
     struct principal *user; /* of later requests; may be NULL */
+    unsigned sync_count;    /* of the turns that have asked for a sync, if syncs_at_once */
+    bool syncs_at_once;     /* such a turn needs no group_fixture_commit */
     bool tasks_wait;        /* while true, tasks do not finish */
 };
 

@@ -90,7 +90,7 @@ def a_purge_passes_an_open_transaction() -> None:
     broker.restart()
     assert not worker.join().receive()
     producer.client = broker.client()
-    producer.end(True)
+    wait_for(lambda: producer.end(True) == 0, "the commit", 60)
     assert worker.finish(1) == ["after"]
 
 
@@ -143,7 +143,7 @@ def the_progress_of_redrives_is_a_part_of_its_queue() -> None:
     assert all("admin" in line for line in broker.text().splitlines() if " queue.redrive " in line and "kept" in line)
     for line in ("delete " + group, "delete-offsets %s -t kept.dead" % group):
         assert "sent back or discarded" in refusal(line, command="groups"), line
-    assert len(letters("kept")) == 1
+    assert len(letters("kept")) == 1 and broker.get("/groups/" + group)["queue"] == "kept"
     broker.cli("groups", "reset-offsets", group, "-t", "kept.dead", "--to-earliest", "--execute")
     assert len(letters("kept")) == 3
     queues("delete kept")

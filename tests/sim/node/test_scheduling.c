@@ -1,5 +1,6 @@
 /* Delayed delivery from the topic w to the topic t, step by step (broker/services/relay/README.md). */
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/services/relay/progress.h"
 #include "common/os/memory_budget.h"
 #include "tests/sim/node/faults.h"
@@ -189,6 +190,34 @@ static void deleted_records_are_left_out_even_of_an_announced_batch(void **state
     node_pass_ms(RETRY_MS_MAX);
     assert_int_equal(network_pending(), 0);
     assert_problem("w", "none");
+}
+
+static void a_record_that_is_deleted_while_it_moves_stays_deleted(void **state)
+{
+    struct uuid id = node_topic_id("w");
+    char id_text[UUID_TEXT_LENGTH + 1];
+    long long sent_ms = node_wall_ms();
+    int64_t start;
+
+    (void)state;
+    uuid_format(&id, id_text);
+    node_produce("w", 0, "a" IN_MS(500) "|b" IN_MS(500));
+    assert_int_equal(partition_raise_start(node_partition("w", 0), 1, &start), PST_OK);
+    for (int i = 0; i < 2; i++) {
+        const char *copy = arena_printf(
+            node.arena, "moved%d;penstock-moved-from=%d/%lld;penstock-topic-id=%s;penstock-deliver-at=%lld",
+            i, i, sent_ms, id_text, sent_ms + 500);
+        struct wire_records batch = records_at(0, -1, copy);
+        struct log_append append = {.bytes = (uint8_t *)(uintptr_t)batch.at,
+                                    .size_bytes = (uint32_t)batch.length,
+                                    .origin = APPEND_FROM_COORDINATOR,
+                                    .leader_epoch = PARTITION_ANY_EPOCH};
+
+        partition_append_blocking(node_partition("w", 0), &append);
+        assert_int_equal(append.outcome, APPEND_OK);
+    }
+    node_pass_ms(1000);
+    assert_log("t", 0, "moved1");
 }
 
 static int64_t outgoing_from(void)
@@ -518,6 +547,7 @@ int main(void)
         TEST(a_batch_is_sent_after_its_announcement_is_committed_and_again_by_the_next_leader),
         TEST(a_failed_batch_keeps_its_sequence_unless_the_target_cannot_have_it),
         TEST(deleted_records_are_left_out_even_of_an_announced_batch),
+        TEST(a_record_that_is_deleted_while_it_moves_stays_deleted),
         TEST(a_purge_can_see_a_batch_until_it_has_arrived_or_its_task_has_ended),
         TEST(records_follow_the_target_when_it_is_replaced_or_grows),
         TEST(a_record_that_the_target_refuses_does_not_hold_up_the_others),

@@ -74,7 +74,7 @@ export function Group({ names: [group] }) {
     await send('DELETE', groupPath(group));
     go('#/groups');
   };
-  const actions = can_write && about.data && !about.data.queue && html`
+  const actions = can_write && about.data && about.data.queue !== group && html`
     ${topics.length > 0 && about.data.can_reset && html`
       <a class="button" href=${link(['groups', group, 'reset'])}>Reset offsets…</a>
       ${about.data.can_delete && html`<button type="button" onClick=${() => setDialog('offsets')}>Delete offsets…</button>`}

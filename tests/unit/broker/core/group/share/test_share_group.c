@@ -32,6 +32,7 @@ static int setup(void **state)
 {
     (void)state;
     group_fixture_init(&fixture);
+    fixture.syncs_at_once = true;
     topic_set(&fixture, "foo", 4);
     return 0;
 }
@@ -128,6 +129,15 @@ static void leave(struct worker *worker)
 {
     worker->epoch = -1;
     assert_int_equal(beat(worker), KAFKA_NONE);
+}
+
+static void both_steps_of_an_initialization_are_synced_and_no_heartbeat_is(void **state)
+{
+    struct worker a = first_worker();
+
+    (void)state;
+    leave(&a);
+    assert_int_equal(fixture.sync_count, 2);
 }
 
 static void only_initialized_partitions_are_assigned(void **state)
@@ -304,6 +314,7 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
+        TEST(both_steps_of_an_initialization_are_synced_and_no_heartbeat_is),
         TEST(only_initialized_partitions_are_assigned),
         TEST(a_member_that_joins_early_returns_for_the_next_assignment),
         TEST(members_and_partitions_survive_a_restart),
