@@ -81,7 +81,8 @@ static const struct {
                              "errors from the object store, so uploads or reads of old records wait: check "
                              "the store, the network and the credentials"},
     [CHECK_MIRROR_STOPPED] = {"mirror_stopped", HEALTH_LEVEL_DEGRADED, NULL, NULL,
-                              "the mirror has stopped a copy that could not stay exact: `penstock mirror "
+                              "the mirror has stopped a copy that could not stay exact, or a promoted topic "
+                              "has new records at the source: `penstock mirror "
                               "status` gives the reason and the remedy"},
     [CHECK_MIRROR_UNPROTECTED] =
         {"mirror_unprotected", HEALTH_LEVEL_DEGRADED, NULL, NULL,

@@ -9,7 +9,7 @@ message DescribeLogDirsRequest request 35 0-5 flexible 2+ {
     WantsSourceAccess bool 2+ tag 1002 ignorable # with WantsMirror: asks for the source's ACLs and users
     OnlyMirrorPartitions bool 2+ tag 1003 ignorable # with WantsMirror: asks only for the states and offsets of MirrorPartitions
     WantsAttachable bool 2+ tag 1004 ignorable # with WantsMirror: asks for MirrorAttachable
-    WantsSettings bool 2+ tag 1005 ignorable # with WantsMirror: asks for MirrorSettings
+    WantsSettings bool 2+ tag 1005 ignorable # with WantsMirror: asks for MirrorSettings and NeedsReset
 }
 
 message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
@@ -126,7 +126,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         ResourceType int8 2+
         ResourceName string 2+ # empty: all groups
         Name string 2+
-        Value string 2+ null 2+ # null: the source has removed the setting
+        Value string 2+
         Problem string 2+ # why a promotion does not carry it over; empty: it does
     }
     MirrorTopicsAgeMs int64 2+ tag 1036 default -1 ignorable # of the last list of the source's topics that was worked through; one broker has it

@@ -280,6 +280,14 @@ class Target(Broker):
             source.fixed_port = source.port
         self.settings += mirror_settings(self.dir + ".source.properties", source, topics, properties)
 
+    def share_producer_ids(self) -> "Target":
+        """Runs once without its source and gives out an id, so that a promotion must end the source's first 1,000 producers with a record."""
+        settings, self.settings = self.settings, [one for one in self.settings if not one.startswith("penstock.mirror.")]
+        assert self.start().client().init_producer_id() == (0, 0)
+        self.stop()
+        self.settings = settings
+        return self
+
     def mirror(self, *arguments: str, status: int | None = 0) -> subprocess.CompletedProcess:
         """Runs `penstock mirror`, which must end with `status` unless that is None."""
         done = subprocess.run([Path(BUILD, "penstock"), "mirror", *arguments, "-b", "127.0.0.1:%d" % self.port],

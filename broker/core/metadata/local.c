@@ -464,7 +464,7 @@ void metadata_skip_producer_ids(struct metadata *md, int64_t highest_logged)
     if (!metadata_is_standalone(md))
         return;
     local = local_metadata_of(md);
-    local->producer_id_min = highest_logged + 1;
+    local->producer_id_min = max_i64(local->producer_id_min, highest_logged + 1);
     if (local->epoch > 1) /* every start but the very first may be that of a restored backup */
         local->producer_id_min =
             unused_producer_id(first_free_producer_id(local), clock_wall_ms(md->settings.clock));

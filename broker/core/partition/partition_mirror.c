@@ -94,6 +94,7 @@ struct promotion {
     struct log *log; /* pinned */
     int32_t leader_epoch;
     int64_t now_ms;
+    struct shared_producers shared;
 };
 
 static enum append_outcome append_at_end(const struct promotion *promotion, uint8_t *batch, size_t size_bytes)
@@ -142,7 +143,7 @@ static bool ends_without_producers(const struct promotion *promotion, int64_t of
         before = reader.offset;
         status = batch_reader_open(&reader, SEARCH_SLICE_BYTES);
         while (status == PST_OK && (status = batch_reader_next(&reader)) == PST_OK && batches_left-- > 0) {
-            if (reader.batch.producer_id >= 0)
+            if (reader.batch.producer_id >= 0 && reader.batch.producer_id < promotion->shared.id_end)
                 has_none = false;
             else if (batch_may_reset_producers(&reader.batch) &&
                      batch_reader_bytes(&reader, &bytes) == PST_OK)
@@ -154,45 +155,96 @@ static bool ends_without_producers(const struct promotion *promotion, int64_t of
     return has_none && reader.offset >= end_offset;
 }
 
-/* A few old clients hand control records to the application, so a log without producers is spared the record.
- * It is not enough that the producers have expired here: a replica that reads their batches knows them again.
+/* It is not enough that the producers have expired here: a replica that reads their batches knows them again.
  */
-static bool needs_reset(const struct promotion *promotion)
+static bool has_expired_producers(const struct promotion *promotion)
 {
     struct log_offsets offsets = log_offsets(promotion->log);
 
-    return offsets.start < offsets.end && !ends_without_producers(promotion, offsets.end - 1, false) &&
+    return !ends_without_producers(promotion, offsets.end - 1, false) &&
            !ends_without_producers(promotion, offsets.local_start, offsets.local_start <= offsets.start);
+}
+
+enum sharing { SHARES_NONE, SHARES_MAYBE, SHARES_SOME };
+
+/* Of a producer whose last batch is a marker, the log's state has no offset. */
+static enum sharing find_shared_producers(struct log *log, struct shared_producers shared)
+{
+    struct log_offsets offsets = log_offsets(log);
+    enum sharing found =
+        shared.id_end == ALL_PRODUCER_IDS && offsets.start < offsets.end ? SHARES_MAYBE : SHARES_NONE;
+    struct log_producer *producers = NULL;
+    unsigned count = 0;
+
+    if (log_producers(log, &producers, &count) != PST_OK)
+        return SHARES_SOME;
+    for (unsigned i = 0; i < count && found != SHARES_SOME; i++) {
+        const struct log_producer *one = &producers[i];
+        bool is_hashed = one->producer_id >= PRODUCER_IDS_OF_OUTBOXES;
+
+        if (is_hashed ? producer_outlasts_reset(one->producer_id, one->coordinator_epoch)
+                      : one->producer_id >= shared.id_end)
+            continue;
+        if (is_hashed || shared.first_offset == 0 || one->last_offset >= shared.first_offset)
+            found = SHARES_SOME;
+        else if (one->last_offset < 0)
+            found = SHARES_MAYBE;
+    }
+    free(producers);
+    return found;
+}
+
+/* Some clients hand control records to the application, so only a log that needs the record gets it. */
+static bool needs_reset(const struct promotion *promotion)
+{
+    enum sharing found = find_shared_producers(promotion->log, promotion->shared);
+
+    if (found != SHARES_MAYBE)
+        return found == SHARES_SOME;
+    return promotion->shared.id_end == ALL_PRODUCER_IDS
+               ? has_expired_producers(promotion)
+               : !ends_without_producers(
+                     promotion, max_i64(promotion->shared.first_offset, log_offsets(promotion->log).start),
+                     true);
+}
+
+bool partition_may_need_reset(struct partition *partition, struct shared_producers shared)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    bool may_need = log == NULL || find_shared_producers(log, shared) != SHARES_NONE;
+
+    if (log != NULL)
+        partition_unpin_log(partition, pin);
+    return may_need;
 }
 
 static enum append_outcome end_copied_producers(const struct promotion *promotion, size_t *aborted_count)
 {
     struct log_producer *producers = NULL;
     uint8_t reset[PRODUCER_RESET_BYTES];
-    bool has_producers = false;
     unsigned count = 0;
     enum append_outcome outcome = outcome_of_status(log_producers(promotion->log, &producers, &count));
 
     for (unsigned i = 0; i < count && outcome == APPEND_OK; i++) {
-        has_producers |= !producer_outlasts_reset(producers[i].producer_id, producers[i].coordinator_epoch);
         if (producers[i].txn_first_offset < 0)
             continue;
         outcome = abort_copied_txn(promotion, &producers[i]);
         *aborted_count += outcome == APPEND_OK;
     }
     free(producers);
-    if (outcome != APPEND_OK || (!has_producers && !needs_reset(promotion)))
+    if (outcome != APPEND_OK || !needs_reset(promotion))
         return outcome;
     producer_reset_encode(promotion->now_ms, reset);
     return append_at_end(promotion, reset, sizeof reset);
 }
 
 enum append_outcome partition_promote(struct partition *partition, int32_t leader_epoch,
-                                      struct partition_promotion *ret)
+                                      struct shared_producers shared, struct partition_promotion *ret)
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
-    const struct promotion promotion = {partition, log, leader_epoch, clock_wall_ms(&real_clock)};
+    const struct promotion promotion = {partition, log, leader_epoch, clock_wall_ms(&real_clock), shared};
     enum append_outcome outcome = check_copy(partition, log, leader_epoch, LOG_WRITER_HANDOVER);
 
     *ret = (struct partition_promotion){.copied_end_offset = -1};

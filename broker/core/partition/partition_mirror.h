@@ -34,6 +34,17 @@ MUST_CHECK enum append_outcome partition_append_mirrored(struct partition *parti
 MUST_CHECK enum append_outcome partition_begin_mirrored(struct partition *partition, int32_t leader_epoch,
                                                         int64_t offset);
 
+/* The copied producers whose ids a producer of this cluster may have too. */
+struct shared_producers {
+    int64_t id_end;       /* only those below this id; ALL_PRODUCER_IDS if any id may be given out here */
+    int64_t first_offset; /* and only those that have written from here on, where the copying began */
+};
+
+#define ALL_PRODUCER_IDS INT64_MAX
+
+/* Whether partition_promote may append the record that ends the producers. It reads nothing from the disk. */
+bool partition_may_need_reset(struct partition *partition, struct shared_producers shared);
+
 struct partition_promotion {
     int64_t copied_end_offset; /* the log's end before this call */
     size_t aborted_count;      /* of the transactions that this call has aborted */
@@ -43,8 +54,9 @@ struct partition_promotion {
 
 /* In MIRROR_STAGE_PROMOTING: aborts the open transactions, and appends the record that makes all replicas
  * forget the source's producers (log/files/producer_reset.h). It leaves that record out if it finds that no
- * producer has written since the last one, so a second call appends nothing. */
+ * shared producer has written since the last one, so a second call appends nothing. */
 MUST_CHECK enum append_outcome partition_promote(struct partition *partition, int32_t leader_epoch,
+                                                 struct shared_producers shared,
                                                  struct partition_promotion *ret);
 
 #endif

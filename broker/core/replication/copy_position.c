@@ -52,3 +52,15 @@ enum pst_status copy_position_read(struct partition *derived, const struct copy_
     free(producers);
     return PST_OK;
 }
+
+bool copy_position_exists(struct partition *derived)
+{
+    struct log_producer *producers = NULL;
+    unsigned count = 0;
+    bool exists = partition_producers(derived, &producers, &count) != PST_OK;
+
+    for (unsigned i = 0; i < count; i++)
+        exists |= producers[i].producer_id >= PRODUCER_IDS_PERMANENT;
+    free(producers);
+    return exists;
+}

@@ -26,5 +26,7 @@ void copy_position_write(struct record_batch_builder *builder, const struct copy
  * partition_producers does. */
 MUST_CHECK enum pst_status copy_position_read(struct partition *derived, const struct copy_source *source,
                                               int32_t epoch_max, struct copy_position *ret);
+/* Whether the partition knows a position in any source, or cannot tell. */
+bool copy_position_exists(struct partition *derived);
 
 #endif

@@ -6,7 +6,9 @@
 #include "broker/core/request/call.h"
 #include "broker/services/mirror/access.h"
 #include "broker/services/mirror/groups.h"
+#include "broker/services/mirror/notes.h"
 #include "broker/services/mirror/partition_rows.h"
+#include "broker/services/mirror/settings.h"
 #include "broker/services/mirror/topics.h"
 #include "common/array.h"
 #include "protocol/message_array.h"
@@ -23,6 +25,7 @@ struct mirror_description {
     const struct describe_log_dirs_request *request;
     struct describe_log_dirs_response *response;
     struct arena *arena;
+    const struct metadata_image *image;
     struct describe_log_dirs_response_mirror_refused_topic *refused; /* malloc'ed */
     size_t refused_capacity;
     bool has_failed; /* for lack of memory */
@@ -41,6 +44,7 @@ static struct str keep_mirror_text(struct mirror_description *description, struc
 /* A partition whose producers cannot be listed gets an unknown end, so that no promotion passes over them. */
 static void list_open_transactions(struct mirror_description *description, partition_row *row)
 {
+    const struct metadata_topic *topic = metadata_topic_find(description->image, row->topic);
     struct log_producer *producers = NULL;
     struct partition *partition = NULL;
     unsigned count = 0, open = 0;
@@ -52,6 +56,10 @@ static void list_open_transactions(struct mirror_description *description, parti
     }
     if (partition_is_stalled(partition) || partition_producers(partition, &producers, &count) != PST_OK)
         row->end_offset = -1;
+    else if (description->request->wants_settings && topic != NULL)
+        row->needs_reset = partition_may_need_reset(
+            partition, mirror_shared_producers(description->mirror, description->image, &topic->id,
+                                               row->partition_index));
     partition_unref(partition);
     for (unsigned i = 0; i < count; i++)
         if (producers[i].txn_first_offset >= 0)
@@ -82,13 +90,13 @@ static void describe_source(void *arg)
             response->mirror_partitions[i].source_partition_count = topic->partition_count;
     }
     response->mirror_topics_age_ms = mirror_topics_age_ms(description->mirror->topics);
-    if (description->request->refreshes_mirror && description->request->wants_attachable)
-        mirror_topics_refresh_attachable(description->mirror->topics);
-    if (description->request->refreshes_mirror)
+    if (description->request->refreshes_mirror) {
+        mirror_topics_refresh(description->mirror->topics, description->request->wants_attachable);
         source_refresh(source, str_null());
+    }
 }
 
-static void add_refused_topic(void *arg, struct str topic, const char *reason)
+static void add_refused_topic(void *arg, struct str topic, enum mirror_refusal kind, const char *reason)
 {
     struct mirror_description *description = arg;
     int32_t *count = &description->response->mirror_refused_topics_count;
@@ -99,42 +107,9 @@ static void add_refused_topic(void *arg, struct str topic, const char *reason)
     }
     description->refused[(*count)++] = (struct describe_log_dirs_response_mirror_refused_topic){
         .name = keep_mirror_text(description, topic),
-        .reason = keep_mirror_text(description, str_of(reason))};
+        .reason = keep_mirror_text(description, str_of(reason)),
+        .kind = (int8_t)kind};
     description->response->mirror_refused_topics = description->refused;
-}
-
-static bool add_attachable_topic(void *arg, const struct metadata_topic *topic)
-{
-    struct mirror_description *description = arg;
-    struct describe_log_dirs_response *response = description->response;
-    struct buf value;
-    bool is_related;
-
-    buf_init(&value, MIRROR_SETTING_BYTES_MAX + 1);
-    if (mirror_topics_attach_value(description->mirror->topics, metadata_topic_name(topic), &value,
-                                   &is_related))
-        response->mirror_attachable[response->mirror_attachable_count++] =
-            (struct describe_log_dirs_response_mirror_attachable){
-                .name = keep_mirror_text(description, metadata_topic_name(topic)),
-                .setting = keep_mirror_text(description, buf_view(&value)),
-                .is_related = is_related};
-    description->has_failed |= value.status != PST_OK;
-    buf_free(&value);
-    return true;
-}
-
-static void list_attachable_topics(struct mirror_description *description)
-{
-    const struct metadata_image *image = metadata_acquire(description->mirror->api->metadata);
-    struct describe_log_dirs_response *response = description->response;
-
-    response->mirror_attachable =
-        arena_array(description->arena, metadata_topic_count(image), sizeof *response->mirror_attachable);
-    if (response->mirror_attachable != NULL)
-        metadata_topic_each(image, add_attachable_topic, description);
-    else
-        description->has_failed = true;
-    metadata_release(image);
 }
 
 static void describe_whole_mirror(struct mirror_description *description)
@@ -144,13 +119,17 @@ static void describe_whole_mirror(struct mirror_description *description)
 
     for (int32_t i = 0; i < response->mirror_partitions_count; i++)
         list_open_transactions(description, &response->mirror_partitions[i]);
+    if (description->request->wants_settings)
+        description->has_failed |=
+            !source_settings_describe(description->image, description->arena, response);
     if (mirror->source == NULL)
         return;
     response->mirror_source = str_of(source_address(mirror->source));
     reactor_run(&mirror->reactor, describe_source, description);
     mirror_topics_each_problem(mirror->topics, add_refused_topic, description);
     if (description->request->wants_attachable)
-        list_attachable_topics(description);
+        description->has_failed |=
+            !mirror_topics_list_attachable(mirror->topics, description->arena, response);
     if (description->request->refreshes_mirror)
         mirror_groups_refresh(mirror->groups);
     /* A promotion asks for new rounds, and must not rely on the rows of one that has failed. */
@@ -165,6 +144,7 @@ void mirror_describe(struct call *call)
     CALL_RESPONSE(describe_log_dirs_response, response);
     response.reports_mirror = true;
     description.response = &response;
+    description.image = metadata_acquire(call->env->metadata);
     if (description.mirror != NULL) {
         description.has_failed = !mirror_list_partition_rows(description.mirror, call->arena, &response);
         if (!description.has_failed && !description.request->only_mirror_partitions)
@@ -177,4 +157,5 @@ void mirror_describe(struct call *call)
     else
         call_respond(call, &response);
     free(description.refused);
+    metadata_release(description.image);
 }

@@ -1,5 +1,6 @@
 #include "broker/services/mirror/lifecycle.h"
 
+#include "broker/core/metadata/image/unused_producer_id.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/services/mirror/groups.h"
@@ -11,6 +12,18 @@
 
 /* ---- the parts ---- */
 
+/* The source counts its producer ids up from 0, or from the time. A single node gives out ids at a random
+ * distance above both, so that a promotion need not end the copied producers with a record. */
+static void avoid_source_producer_ids(struct mirror *mirror)
+{
+    const struct metadata_image *image = metadata_acquire(mirror->api->metadata);
+    int64_t now_ms = clock_wall_ms(mirror->api->clock);
+
+    mirror->next_producer_id = metadata_next_producer_id(image);
+    metadata_release(image);
+    metadata_skip_producer_ids(mirror->api->metadata, unused_producer_id(now_ms * 1000, now_ms));
+}
+
 /* Creates the parts that need a source. The thread does not run yet. */
 static enum pst_status create_parts(struct mirror *mirror, struct buf *messages)
 {
@@ -20,6 +33,8 @@ static enum pst_status create_parts(struct mirror *mirror, struct buf *messages)
 
     if (status != PST_OK)
         return status;
+    if (metadata_is_standalone(api->metadata))
+        avoid_source_producer_ids(mirror);
     mirror->topics = mirror_topics_new(api, &mirror->reactor, mirror->source, api->options->mirror_topics);
     mirror->groups = mirror_groups_new(mirror);
     return mirror->topics == NULL || mirror->groups == NULL ? PST_NOMEM : PST_OK;
@@ -64,8 +79,8 @@ static void take_new_image(struct mail *mail)
     mirror->image = metadata_acquire(mirror->api->metadata);
     if (before == NULL && mirror->source != NULL)
         start_mirror_parts(mirror);
+    mirror_plan_image(mirror, before);
     metadata_release(before);
-    mirror_plan_image(mirror);
 }
 
 enum pst_status mirror_new(const struct api_env *api, struct buf *messages, struct mirror **ret)
@@ -76,6 +91,7 @@ enum pst_status mirror_new(const struct api_env *api, struct buf *messages, stru
     if (mirror == NULL)
         return PST_NOMEM;
     mirror->api = api;
+    mirror->next_producer_id = -1;
     mirror->reactor = (struct reactor){.clock = api->clock, .thread_name = "mirror", .epoll_fd = -1};
     mirror->new_image.deliver = take_new_image;
     mirror->pending_count = 1; /* until the stop */

@@ -43,6 +43,7 @@ struct mirror {
     struct mirror_source *source; /* NULL without penstock.mirror.source, like the next two */
     struct mirror_topics *topics;
     struct mirror_groups *groups;
+    int64_t next_producer_id; /* of a single node with a source, when it started; otherwise -1 */
 
     const struct metadata_image *image; /* this cluster's; NULL until the broker serves */
     bool is_stopping;                   /* no part may begin new work */

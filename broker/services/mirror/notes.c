@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/services/mirror/settings.h"
 #include "broker/services/mirror/source.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -11,7 +12,9 @@
 #include <stdlib.h>
 
 #define NOTE_PREFIX         "penstock.config.topic.mirror."
-#define NOTE_KEY_BYTES      (sizeof NOTE_PREFIX + UUID_TEXT_LENGTH + sizeof ".-2147483648")
+#define ATTACHED_PREFIX     "penstock.config.topic.attached."
+#define PRODUCER_IDS_KEY    "penstock.config.topic.producer.ids"
+#define COUNTED_IDS_END     INT64_C(1000000000000000) /* higher producer ids come from the time */
 #define PROMOTED_PREFIX     "penstock.config.topic.promoted."
 #define WRITES_MAX          500
 #define WRITE_BYTES_MAX     (4u << 20)
@@ -31,15 +34,6 @@ struct note_write {
 static const struct metadata_configs *all_notes(const struct metadata_image *image)
 {
     return metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
-}
-
-static struct str note_key_of(const struct uuid *topic_id, int32_t index, char room[NOTE_KEY_BYTES])
-{
-    char id[UUID_TEXT_LENGTH + 1];
-
-    uuid_format(topic_id, id);
-    snprintf(room, NOTE_KEY_BYTES, NOTE_PREFIX "%s.%d", id, index);
-    return str_of(room);
 }
 
 static struct str promotion_key_of(struct str topic, char room[EXTRA_KEY_BYTES_MAX])
@@ -79,9 +73,9 @@ struct mirror_note mirror_note_parse(struct str *value)
 void mirror_note_load(struct mirror_task *task, bool is_new_task)
 {
     const struct clock *clock = task->mirror->api->clock;
-    char key[NOTE_KEY_BYTES];
-    struct str value =
-        metadata_config_get(all_notes(task->mirror->image), note_key_of(&task->topic_id, task->index, key));
+    char key[EXTRA_KEY_BYTES_MAX];
+    struct str value = metadata_config_get(all_notes(task->mirror->image),
+                                           mirror_note_key(NOTE_PREFIX, &task->topic_id, task->index, key));
     int64_t age_ms;
 
     task->note = (struct mirror_note){0};
@@ -110,14 +104,46 @@ struct mirror_setting mirror_noted_promotion(const struct metadata_image *image,
     return noted;
 }
 
+bool mirror_has_noted_promotions(const struct metadata_image *image)
+{
+    const struct metadata_configs *all = all_notes(image);
+    unsigned first = metadata_config_index(all, STR_LITERAL(PROMOTED_PREFIX));
+
+    return all != NULL && first < all->count && str_starts_with(all->configs[first].name, PROMOTED_PREFIX);
+}
+
+bool mirror_note_has_cut(const struct mirror_task *task)
+{
+    int64_t noted = mirror_noted_offset(task->mirror->image, MIRROR_CUT_PREFIX, &task->topic_id, task->index);
+
+    return noted >= 0 && noted <= task->cut_offset;
+}
+
+/* A cluster's controller counts from 0, as the source may. A single node has done so only before it had a
+ * source, and a producer or a transactional id may still have such an id. */
+struct shared_producers mirror_shared_producers(const struct mirror *mirror,
+                                                const struct metadata_image *image,
+                                                const struct uuid *topic_id, int32_t index)
+{
+    struct str noted = metadata_config_get(all_notes(image), STR_LITERAL(PRODUCER_IDS_KEY));
+    int64_t id_end;
+
+    if (!metadata_is_standalone(mirror->api->metadata) || noted.length == 0 || !str_parse_i64(noted, &id_end))
+        return (struct shared_producers){ALL_PRODUCER_IDS, 0};
+    return (struct shared_producers){
+        min_i64(id_end, COUNTED_IDS_END),
+        max_i64(mirror_noted_offset(image, ATTACHED_PREFIX, topic_id, index), 0)};
+}
+
 /* ---- writing ---- */
 
 bool mirror_note_make_stop(const struct metadata_image *image, const struct uuid *topic_id, int32_t index,
                            enum mirror_stop stop, const char *reason, struct arena *arena,
                            struct metadata_config *ret)
 {
-    char room[NOTE_KEY_BYTES];
-    struct str key = note_key_of(topic_id, index, room), value = metadata_config_get(all_notes(image), key);
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct str key = mirror_note_key(NOTE_PREFIX, topic_id, index, room),
+               value = metadata_config_get(all_notes(image), key);
     enum mirror_stop before = str_is_null(value) ? MIRROR_STOP_NONE : mirror_note_parse(&value).stop;
 
     if (before != MIRROR_STOP_NONE && before != MIRROR_STOP_SOURCE_CHANGED)
@@ -184,7 +210,7 @@ static void add_task_note(const struct mirror_task *task, struct note_write **wr
 {
     const struct clock *clock = task->mirror->api->clock;
     int64_t retention_ms = task->compaction.delete_retention_ms, complete_ms = 0;
-    char key[NOTE_KEY_BYTES], value[MIRROR_REASON_BYTES + 80];
+    char key[EXTRA_KEY_BYTES_MAX], value[MIRROR_REASON_BYTES + 80];
     int length;
 
     if (mirror_task_notes_time(task) && task->complete_us != MIRROR_NEVER_US)
@@ -201,24 +227,53 @@ static void add_task_note(const struct mirror_task *task, struct note_write **wr
     /* A reason can quote the source, and Kafka's nodes would resolve a "${" in it. */
     for (char *dollar; (dollar = strchr(value, '$')) != NULL;)
         *dollar = '?';
-    add_note(task->mirror, write, note_key_of(&task->topic_id, task->index, key), str_of(value));
+    add_note(task->mirror, write, mirror_note_key(NOTE_PREFIX, &task->topic_id, task->index, key),
+             str_of(value));
 }
 
-static void add_stale_notes(struct mirror *mirror, struct note_write **write)
+static void add_number_note(struct mirror *mirror, struct note_write **write, struct str key, int64_t number)
+{
+    char value[24];
+
+    snprintf(value, sizeof value, "%" PRId64, number);
+    if (!str_equal_text(metadata_config_get(all_notes(mirror->image), key), value))
+        add_note(mirror, write, key, str_of(value));
+}
+
+static void add_offset_notes(const struct mirror_task *task, struct note_write **write)
+{
+    char key[EXTRA_KEY_BYTES_MAX];
+
+    if (task->attached_offset > 0)
+        add_number_note(task->mirror, write,
+                        mirror_note_key(ATTACHED_PREFIX, &task->topic_id, task->index, key),
+                        task->attached_offset);
+    if (task->cut_offset >= 0 && !mirror_note_has_cut(task))
+        add_number_note(task->mirror, write,
+                        mirror_note_key(MIRROR_CUT_PREFIX, &task->topic_id, task->index, key),
+                        task->cut_offset);
+}
+
+static bool is_stage_cut(enum mirror_stage stage)
+{
+    return stage >= MIRROR_STAGE_PROMOTING;
+}
+
+static void add_stale_notes(struct mirror *mirror, const char *prefix,
+                            bool (*is_kept)(enum mirror_stage stage), struct note_write **write)
 {
     const struct metadata_configs *all = all_notes(mirror->image);
 
-    for (unsigned i = metadata_config_index(all, STR_LITERAL(NOTE_PREFIX)); all != NULL && i < all->count;
-         i++) {
+    for (unsigned i = metadata_config_index(all, str_of(prefix)); all != NULL && i < all->count; i++) {
         struct str rest = all->configs[i].name, id_text;
         const struct metadata_topic *topic = NULL;
         struct uuid id;
 
-        if (!str_take_prefix(&rest, NOTE_PREFIX))
+        if (!str_take_prefix(&rest, prefix))
             return;
         if (str_next_part(&rest, '.', &id_text) && uuid_parse(id_text, &id))
             topic = metadata_topic_find_by_id(mirror->image, &id);
-        if (topic == NULL || !topic_is_mirror_copy(mirror->image, metadata_topic_name(topic)))
+        if (topic == NULL || !is_kept(topic_mirror_setting(mirror->image, metadata_topic_name(topic)).stage))
             add_note(mirror, write, all->configs[i].name, str_null());
     }
 }
@@ -291,13 +346,24 @@ void mirror_notes_store(struct mirror *mirror)
     LIST_FOR_EACH (link, &mirror->tasks) {
         const struct mirror_task *task = CONTAINER_OF(link, struct mirror_task, link);
 
-        if (!task->is_retired)
-            add_task_note(task, &write);
+        if (task->is_retired)
+            continue;
+        add_task_note(task, &write);
+        add_offset_notes(task, &write);
     }
+    if (mirror->next_producer_id >= 0 &&
+        str_is_null(metadata_config_get(all_notes(mirror->image), STR_LITERAL(PRODUCER_IDS_KEY))))
+        add_number_note(mirror, &write, STR_LITERAL(PRODUCER_IDS_KEY), mirror->next_producer_id);
     if (metadata_is_first_active(mirror->api->metadata, mirror->image)) {
+        struct str key;
+
         add_promotion_notes(mirror, &write);
         add_stale_promotion_notes(mirror, &write);
-        add_stale_notes(mirror, &write);
+        add_stale_notes(mirror, NOTE_PREFIX, mirror_stage_is_copy, &write);
+        add_stale_notes(mirror, ATTACHED_PREFIX, mirror_stage_is_copy, &write);
+        add_stale_notes(mirror, MIRROR_CUT_PREFIX, is_stage_cut, &write);
+        for (unsigned cursor = 0; source_settings_next_stale(mirror->image, &cursor, &key);)
+            add_note(mirror, &write, key, str_null());
     }
     if (write == NULL)
         return;

@@ -1,6 +1,7 @@
 #include "broker/services/mirror/plan.h"
 
 #include "broker/core/metadata/configs/mirrored_topics.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/services/mirror/fetch.h"
 #include "broker/services/mirror/jobs.h"
 #include "broker/services/mirror/notes.h"
@@ -22,6 +23,7 @@ struct mirror_plan {
     struct hashmap *by_key; /* the tasks, by struct plan_key */
     bool is_outdated;       /* the tasks do not match the image */
     bool is_watching;
+    const struct metadata_image *before; /* the previous image, only during mirror_plan_image */
     struct source_watcher watcher;
     struct mirror_jobs promotions;
 };
@@ -84,6 +86,9 @@ static struct mirror_task *add_task(struct mirror_plan *plan, const struct metad
     struct plan_key key = {topic->id, index};
 
     if (task != NULL && hashmap_put(plan->by_key, str_of_bytes(&key, sizeof key), task) == PST_OK) {
+        task->is_just_attached = plan->before != NULL &&
+                                 metadata_is_standalone(plan->mirror->api->metadata) &&
+                                 !topic_is_mirror_copy(plan->before, metadata_topic_name(topic));
         list_push_back(&plan->mirror->tasks, &task->link);
         return task;
     }
@@ -269,8 +274,11 @@ static bool route_task(struct mirror_task *task, int64_t now_us)
 static void promote_task(struct mirror_plan *plan, struct mirror_task *task, int64_t now_us)
 {
     if (mirror_noted_promotion(plan->mirror->image, str_of(task->topic)).stage != MIRROR_STAGE_NONE &&
-        mirror_task_begin_promotion(task, now_us))
+        mirror_task_cut(task, now_us) && mirror_note_has_cut(task)) {
+        mirror_task_begin_promotion(
+            task, mirror_shared_producers(plan->mirror, plan->mirror->image, &task->topic_id, task->index));
         mirror_jobs_add(&plan->promotions, task, NULL);
+    }
     mirror_plan_after(plan->mirror, RETRY_US);
 }
 
@@ -305,7 +313,7 @@ static void plan_for_source(struct source_watcher *watcher)
     mirror_plan_after(CONTAINER_OF(watcher, struct mirror_plan, watcher)->mirror, 0);
 }
 
-void mirror_plan_image(struct mirror *mirror)
+void mirror_plan_image(struct mirror *mirror, const struct metadata_image *before)
 {
     struct mirror_plan *plan = mirror->plan;
 
@@ -313,7 +321,9 @@ void mirror_plan_image(struct mirror *mirror)
         source_watch(mirror->source, &plan->watcher);
     plan->is_watching = true;
     plan->is_outdated = true;
+    plan->before = before;
     run_plan(plan);
+    plan->before = NULL;
 }
 
 enum pst_status mirror_plan_new(struct mirror *mirror)

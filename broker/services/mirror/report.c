@@ -5,6 +5,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/health.h"
 #include "broker/services/mirror/groups.h"
+#include "broker/services/mirror/notes.h"
 #include "broker/services/mirror/progress.h"
 #include "broker/services/mirror/source.h"
 #include "broker/services/mirror/topics.h"
@@ -39,6 +40,16 @@ static struct source_check check_source(struct mirror *mirror)
     return check;
 }
 
+/* Once all copies are promoted, the operator may turn the source off. */
+static bool is_move_finished(struct metadata *md)
+{
+    const struct metadata_image *image = metadata_acquire(md);
+    bool is_finished = mirror_has_noted_promotions(image) && !image_has_mirror_copy(image);
+
+    metadata_release(image);
+    return is_finished;
+}
+
 /* A task whose lag is unknown counts too, because nothing shows that it copies. */
 static bool is_task_waiting(const struct mirror_progress *task)
 {
@@ -62,10 +73,12 @@ static void report_task_health(const struct mirror_progress *task, struct node_h
                          task->partition);
 }
 
-static void report_topic_health(void *health, struct str topic, const char *reason)
+static void report_topic_health(void *health, struct str topic, enum mirror_refusal kind, const char *reason)
 {
-    node_problem_add(health, CHECK_MIRROR_INCOMPLETE, "the mirror: %.*s%s%s", STR_FORMAT(topic),
-                     topic.length > 0 ? ": " : "", reason);
+    if (kind != MIRROR_REFUSAL_LEFT_OUT)
+        node_problem_add(health,
+                         kind == MIRROR_REFUSAL_GROWN ? CHECK_MIRROR_STOPPED : CHECK_MIRROR_INCOMPLETE,
+                         "the mirror: %.*s%s%s", STR_FORMAT(topic), topic.length > 0 ? ": " : "", reason);
 }
 
 static void report_source_health(struct mirror *mirror, struct node_health *health)
@@ -74,8 +87,9 @@ static void report_source_health(struct mirror *mirror, struct node_health *heal
     char problem[MIRROR_REASON_BYTES];
 
     if (check.problem[0] != '\0') {
-        node_problem_add(health, CHECK_MIRROR_WAITING, "the mirror's source %s: %s",
-                         source_address(mirror->source), check.problem);
+        if (!is_move_finished(mirror->api->metadata))
+            node_problem_add(health, CHECK_MIRROR_WAITING, "the mirror's source %s: %s",
+                             source_address(mirror->source), check.problem);
         return;
     }
     mirror_topics_each_problem(mirror->topics, report_topic_health, health);
@@ -210,10 +224,13 @@ void mirror_report_metrics(const struct api_env *api, struct buf *to)
         write_copy_family(tasks, count, figure, to);
     free(tasks);
     metric_family(to, "penstock_mirror_source_up", "gauge",
-                  "1 if the source cluster responds; absent without penstock.mirror.source.");
+                  "1 if the source cluster responds; absent without penstock.mirror.source, or if it is off "
+                  "and all copies are promoted.");
     if (mirror != NULL && mirror->source != NULL) {
         struct source_check check = check_source(mirror);
 
+        if (check.problem[0] != '\0' && is_move_finished(api->metadata))
+            return;
         metric_name(to, "penstock_mirror_source_up");
         metric_value(to, check.problem[0] == '\0');
     }

@@ -223,6 +223,11 @@ bool mirror_task_is_ready(struct mirror_task *task, int64_t now_us)
         task->dir = log.dir;
         task->offsets = log.offsets;
         task->is_unused |= log.offsets.end == 0;
+        if (task->is_just_attached) {
+            task->is_just_attached = false;
+            task->attached_offset = log.offsets.end;
+            mirror_plan_after(task->mirror, 0);
+        }
         return true;
     }
     return false;
@@ -445,15 +450,19 @@ void mirror_task_take_listed(struct mirror_task *task, int16_t error, int64_t of
 
 /* ---- the results of work ---- */
 
-bool mirror_task_begin_promotion(struct mirror_task *task, int64_t now_us)
+bool mirror_task_cut(struct mirror_task *task, int64_t now_us)
 {
     if (!mirror_task_is_ready(task, now_us) || task->promoted_offset >= 0)
         return false;
-    task->work = (struct mirror_work){.partition = task->partition,
-                                      .leader_epoch = task->leader_epoch,
-                                      .promotes = true,
-                                      .promotion.copied_end_offset = -1};
+    if (task->cut_offset < 0)
+        task->cut_offset = task->offsets.end;
     return true;
+}
+
+void mirror_task_begin_promotion(struct mirror_task *task, struct shared_producers shared)
+{
+    task->work = (struct mirror_work){
+        .partition = task->partition, .leader_epoch = task->leader_epoch, .promotes = true, .shared = shared};
 }
 
 static void take_work_stop(struct mirror_task *task, enum mirror_stop stop, int64_t offset)
@@ -514,8 +523,6 @@ void mirror_task_end_work(struct mirror_task *task)
     task->copied_bytes += work->copied_bytes;
     task->newest_ms = work->newest_ms;
     task->aborted_count += (int32_t)work->promotion.aborted_count;
-    if (work->promotes && task->cut_offset < 0)
-        task->cut_offset = work->promotion.copied_end_offset;
     if (work->skipped.end_offset > 0 && !task->is_unused)
         report_skipped(task, work->skipped);
     task->is_unused &= work->copied_bytes == 0;

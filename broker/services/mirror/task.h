@@ -77,6 +77,8 @@ struct mirror_task {
     struct log_dir *dir;
     struct log_offsets offsets; /* as mirror_task_is_ready last saw them */
     bool is_unused;             /* the log has never had a record */
+    bool is_just_attached;      /* on a single node: the log has only records from before it became a copy */
+    int64_t attached_offset;    /* the log's end at that time; 0 if it is not known */
     int64_t promoted_offset;    /* the log's end after the step of the promotion, or -1 */
     int64_t cut_offset;         /* this and the next two are as in struct mirror_progress */
     int32_t aborted_count;
@@ -145,8 +147,10 @@ bool mirror_task_take_fetched(struct mirror_task *task, const struct fetch_respo
 void mirror_task_expect_fetched(struct mirror_task *task, int64_t sent_us, int64_t now_us);
 /* Takes the response of ListOffsets to its question. */
 void mirror_task_take_listed(struct mirror_task *task, int16_t error, int64_t offset);
-/* Returns true if `work` must run, for the leader's step of a promotion. */
-bool mirror_task_begin_promotion(struct mirror_task *task, int64_t now_us);
+/* Returns true, and sets cut_offset once, if the leader's step of a promotion is due. */
+bool mirror_task_cut(struct mirror_task *task, int64_t now_us);
+/* Prepares `work` for that step. */
+void mirror_task_begin_promotion(struct mirror_task *task, struct shared_producers shared);
 /* Takes the result of `work`. */
 void mirror_task_end_work(struct mirror_task *task);
 /* Drops the samples that the copy's high watermark has reached. */

@@ -11,7 +11,6 @@
 
 #include "msg/create_partitions.h"
 #include "msg/incremental_alter_configs.h"
-#include "msg/list_offsets.h"
 
 #define BATCH_ARENA_BYTES ((size_t)64 << 20)
 #define PEER_TIMEOUT_MS   15000
@@ -32,6 +31,8 @@ struct topic_call {
 
     struct mail mail;
     struct source_request to_source;
+    int32_t source_broker;
+    link_err_t source_error;
     struct peer_request to_peer;
 };
 
@@ -107,26 +108,30 @@ static void keep_topic_response(struct topic_call *call, int16_t api_key, int16_
 static void take_source_topic_response(struct source_request *request, link_err_t error, const char *text,
                                        const void *response)
 {
-    keep_topic_response(CONTAINER_OF(request, struct topic_call, to_source), request->api_key,
-                        request->version, error == LINK_ERR_NONE ? response : NULL, text);
+    struct topic_call *call = CONTAINER_OF(request, struct topic_call, to_source);
+
+    call->source_error = error;
+    keep_topic_response(call, request->api_key, request->version, error == LINK_ERR_NONE ? response : NULL,
+                        text);
 }
 
 static void send_source_topic_request(struct mail *mail)
 {
     struct topic_call *call = CONTAINER_OF(mail, struct topic_call, mail);
 
-    source_send(call->batch->source, SOURCE_ANY_BROKER, &call->to_source);
+    source_send(call->batch->source, call->source_broker, &call->to_source);
 }
 
 /* Returns the call that has ended, or NULL. `request` has the API, the versions and the body. */
-static struct topic_call *ask_topic_source(struct topic_batch *batch, struct source_request request,
-                                           const char **ret_fault)
+static struct topic_call *ask_topic_source(struct topic_batch *batch, int32_t broker_id,
+                                           struct source_request request, const char **ret_fault)
 {
     struct topic_call *call = begin_topic_call(batch);
 
     if (call == NULL)
         return NULL;
     call->to_source = request;
+    call->source_broker = broker_id;
     call->to_source.on_response = take_source_topic_response;
     call->mail.deliver = send_source_topic_request;
     reactor_post(batch->reactor, &call->mail);
@@ -138,7 +143,7 @@ bool topic_batch_describe(struct topic_batch *batch, const struct describe_confi
 {
     struct source_request sent = {
         .api_key = API_DESCRIBE_CONFIGS, .version_min = 1, .version_max = 4, .body = request};
-    const struct topic_call *call = ask_topic_source(batch, sent, ret_fault);
+    const struct topic_call *call = ask_topic_source(batch, SOURCE_ANY_BROKER, sent, ret_fault);
 
     *ret = call == NULL ? NULL : call->response;
     return call != NULL;
@@ -151,7 +156,36 @@ bool topic_batch_look_up(struct topic_batch *batch, const struct metadata_reques
                                   .version_min = SOURCE_METADATA_VERSION_MIN,
                                   .version_max = message_version_max(&metadata_request_schema),
                                   .body = request};
-    const struct topic_call *call = ask_topic_source(batch, sent, ret_fault);
+    const struct topic_call *call = ask_topic_source(batch, SOURCE_ANY_BROKER, sent, ret_fault);
+
+    *ret = call == NULL ? NULL : call->response;
+    return call != NULL;
+}
+
+bool topic_batch_list_configured(struct topic_batch *batch,
+                                 const struct list_config_resources_request *request,
+                                 const struct list_config_resources_response **ret, const char **ret_fault)
+{
+    static const struct list_config_resources_response nothing;
+    struct source_request sent = {
+        .api_key = API_LIST_CONFIG_RESOURCES, .version_min = 1, .version_max = 1, .body = request};
+    const struct topic_call *call = ask_topic_source(batch, SOURCE_ANY_BROKER, sent, ret_fault);
+
+    *ret = call == NULL ? NULL : call->response;
+    if (call != NULL && call->source_error == LINK_ERR_UNSUPPORTED) {
+        *ret = &nothing;
+        *ret_fault = NULL;
+    }
+    return call != NULL;
+}
+
+bool topic_batch_list_offsets(struct topic_batch *batch, int32_t source_broker,
+                              const struct list_offsets_request *request,
+                              const struct list_offsets_response **ret, const char **ret_fault)
+{
+    struct source_request sent = {
+        .api_key = API_LIST_OFFSETS, .version_min = 1, .version_max = 7, .body = request};
+    const struct topic_call *call = ask_topic_source(batch, source_broker, sent, ret_fault);
 
     *ret = call == NULL ? NULL : call->response;
     return call != NULL;
@@ -184,10 +218,10 @@ static struct topic_call *ask_topic_peer(struct topic_batch *batch, int32_t brok
     return await_topic_call(call, &fault) ? call : NULL;
 }
 
-/* ---- whether a topic has records ---- */
+/* ---- the offsets of a topic here ---- */
 
-static const char *read_own_end(const struct api_env *api, const struct metadata_topic *topic, int32_t index,
-                                int64_t *ret_end)
+static const char *read_own_offset(const struct api_env *api, const struct metadata_topic *topic,
+                                   int32_t index, int64_t time, int64_t *ret_offset)
 {
     struct log_offsets offsets;
     struct partition *partition;
@@ -197,15 +231,15 @@ static const char *read_own_end(const struct api_env *api, const struct metadata
         return "a partition is not open yet";
     error = partition_check_leader(partition, -1);
     if (error == KAFKA_NONE && partition_offsets(partition, &offsets))
-        *ret_end = offsets.end;
+        *ret_offset = time == TIME_EARLIEST ? offsets.start : offsets.end;
     else if (error == KAFKA_NONE)
         error = KAFKA_KAFKA_STORAGE_ERROR;
     partition_unref(partition);
     return error == KAFKA_NONE ? NULL : kafka_error_text(error);
 }
 
-static bool ask_leader_for_end(struct topic_batch *batch, const struct metadata_topic *topic, int32_t index,
-                               int64_t *ret_end, const char **ret_fault)
+static bool ask_leader_for_offset(struct topic_batch *batch, const struct metadata_topic *topic,
+                                  int32_t index, int64_t time, int64_t *ret_offset, const char **ret_fault)
 {
     struct list_offsets_request *body = arena_alloc_zero(batch->arena, sizeof *body);
     const struct list_offsets_response *response;
@@ -217,7 +251,7 @@ static bool ask_leader_for_end(struct topic_batch *batch, const struct metadata_
     body->replica_id = -1;
     body->topics->name = str_of(arena_str_dup(batch->arena, metadata_topic_name(topic)));
     *body->topics->partitions = (struct list_offsets_request_partition){
-        .partition_index = index, .current_leader_epoch = -1, .timestamp = TIME_LATEST, .max_num_offsets = 1};
+        .partition_index = index, .current_leader_epoch = -1, .timestamp = time, .max_num_offsets = 1};
     call = ask_topic_peer(batch, topic->partitions[index]->leader,
                           (struct peer_request){.api_key = API_LIST_OFFSETS, .version_min = 5, .body = body});
     if (call == NULL)
@@ -230,7 +264,22 @@ static bool ask_leader_for_end(struct topic_batch *batch, const struct metadata_
     else if (response->topics->partitions->error_code != KAFKA_NONE)
         *ret_fault = kafka_error_text(response->topics->partitions->error_code);
     else
-        *ret_end = response->topics->partitions->offset;
+        *ret_offset = response->topics->partitions->offset;
+    return true;
+}
+
+bool topic_batch_find_offset(struct topic_batch *batch, const struct metadata_topic *topic, int32_t index,
+                             int64_t time, int64_t *ret_offset, const char **ret_fault)
+{
+    int32_t leader = topic->partitions[index]->leader;
+
+    *ret_fault = NULL;
+    if (leader == batch->api->node_id)
+        *ret_fault = read_own_offset(batch->api, topic, index, time, ret_offset);
+    else if (leader == METADATA_NO_LEADER || batch->api->peers == NULL)
+        *ret_fault = "a partition has no leader";
+    else
+        return ask_leader_for_offset(batch, topic, index, time, ret_offset, ret_fault);
     return true;
 }
 
@@ -241,13 +290,7 @@ bool topic_batch_find_records(struct topic_batch *batch, const struct metadata_t
 
     *ret_fault = NULL;
     for (int32_t i = 0; i < topic->partition_count && end == 0 && *ret_fault == NULL; i++) {
-        int32_t leader = topic->partitions[i]->leader;
-
-        if (leader == batch->api->node_id)
-            *ret_fault = read_own_end(batch->api, topic, i, &end);
-        else if (leader == METADATA_NO_LEADER || batch->api->peers == NULL)
-            *ret_fault = "a partition has no leader";
-        else if (!ask_leader_for_end(batch, topic, i, &end, ret_fault))
+        if (!topic_batch_find_offset(batch, topic, i, TIME_LATEST, &end, ret_fault))
             return false;
     }
     *ret_has_records = end != 0;

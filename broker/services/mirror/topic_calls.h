@@ -12,6 +12,8 @@
 #include "broker/services/mirror/source.h"
 
 #include "msg/describe_configs.h"
+#include "msg/list_config_resources.h"
+#include "msg/list_offsets.h"
 #include "msg/metadata.h"
 
 struct topic_batch {
@@ -29,12 +31,24 @@ void topic_batch_release(struct topic_batch *batch); /* any thread */
 
 /* In these functions, *ret_fault is NULL after a success, and otherwise says why the call has failed. */
 
-/* These two send the request to any broker of the source. */
+/* These three send the request to any broker of the source. */
 MUST_CHECK bool topic_batch_describe(struct topic_batch *batch,
                                      const struct describe_configs_request *request,
                                      const struct describe_configs_response **ret, const char **ret_fault);
 MUST_CHECK bool topic_batch_look_up(struct topic_batch *batch, const struct metadata_request *request,
                                     const struct metadata_response **ret, const char **ret_fault);
+/* A source without this request lists nothing. */
+MUST_CHECK bool topic_batch_list_configured(struct topic_batch *batch,
+                                            const struct list_config_resources_request *request,
+                                            const struct list_config_resources_response **ret,
+                                            const char **ret_fault);
+MUST_CHECK bool topic_batch_list_offsets(struct topic_batch *batch, int32_t source_broker,
+                                         const struct list_offsets_request *request,
+                                         const struct list_offsets_response **ret, const char **ret_fault);
+/* Asks the partition's leader here for its offset at TIME_EARLIEST or TIME_LATEST. */
+MUST_CHECK bool topic_batch_find_offset(struct topic_batch *batch, const struct metadata_topic *topic,
+                                        int32_t index, int64_t time, int64_t *ret_offset,
+                                        const char **ret_fault);
 /* Asks the leaders here whether a partition of the topic has ever had a record. */
 MUST_CHECK bool topic_batch_find_records(struct topic_batch *batch, const struct metadata_topic *topic,
                                          bool *ret_has_records, const char **ret_fault);

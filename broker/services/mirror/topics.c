@@ -6,13 +6,18 @@
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/own_topics.h"
 #include "broker/core/options/options.h"
+#include "broker/services/mirror/ends.h"
 #include "broker/services/mirror/notes.h"
+#include "broker/services/mirror/settings.h"
 #include "broker/services/mirror/topic_calls.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/text/regex.h"
 #include "protocol/access/topic_name.h"
 #include "protocol/message_array.h"
+#include "protocol/ops/part_list.h"
+
+#include "msg/describe_log_dirs.h"
 
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -22,12 +27,13 @@
 #define BATCH_TOPICS          200
 #define BATCH_PARTITIONS      2000  /* a controller takes at most 10,000 records in one operation */
 #define DESCRIBE_PER_TOPIC_US 10000 /* so the settings of 10,000 topics are compared every 100 seconds */
+#define GROUP_SETTINGS_US     30000000
 #define PASS_ARENA_BYTES      ((size_t)1 << 30)
 #define PROBLEM_BYTES         700
 #define ATTACH_HINT           "to continue it from the source, run penstock mirror attach %.*s"
 #define HIDDEN_REASON                                                                                        \
     "the source's topic has got penstock.ttl.ms, which hides records from the mirror. Remove that setting "  \
-    "and delete the topic here to copy it again, or promote it with --force"
+    "and delete the topic here after saving the records that the source lacks, or promote it with --force"
 
 /* The source's values in effect replace the defaults of this cluster, which could delete records sooner, or
  * refuse what the source's producers send. The last four are only read. */
@@ -52,11 +58,15 @@ static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
 
 /* What is remembered between passes about a topic of the source. Only the pass changes it. */
 struct topic_note {
-    char *problem;      /* NULL if there is none. The lock guards this and the next two. */
+    char *problem; /* NULL if there is none. The lock guards this and the next five. */
+    enum mirror_refusal refusal;
     char *attach_value; /* NULL unless the local topic may be attached */
     bool is_related;    /* one of the two topics was promoted as a copy of the other */
+    bool is_missing;    /* the local topic must be created before it is attached */
+    char *objection;    /* NULL, or why it may have records that the source lacks */
     uint64_t pass;
     int64_t described_us;
+    bool was_copied_last;   /* this broker has seen the local topic as a copy, and the source's not since */
     struct uuid written_id; /* of a local topic in which records were found */
     char name[];
 };
@@ -73,7 +83,8 @@ struct mirror_topics {
     struct topic_batch model;
     struct regex *pattern; /* NULL for the default */
     _Atomic bool is_stopping;
-    _Atomic bool wants_attachable; /* a command has asked since the latest pass began */
+    _Atomic bool wants_all;        /* a command has asked since the latest pass began */
+    _Atomic bool wants_attachable; /* that command was attach */
     _Atomic int64_t compared_us;   /* listed_us of the last complete pass; 0 if there is none */
 
     struct workers *thread;
@@ -87,7 +98,9 @@ struct mirror_topics {
     struct listed_topic *listed;
     size_t listed_count;
     int64_t listed_us; /* the reactor's time before the source was asked */
+    bool renews_all;
     bool renews_attachable;
+    int64_t groups_due_us; /* when the groups' settings are read again */
     uint64_t pass;
 
     pthread_mutex_t lock; /* guards the rest, for which the pass needs no lock to read */
@@ -113,6 +126,11 @@ struct topic_plan {
     bool is_new; /* it became a copy in this batch */
     bool may_attach;
     bool is_related;
+    bool is_watched; /* it was promoted from the source, where producers could still write */
+    bool keeps_note; /* the source has not told enough to change it */
+    struct topic_ends ends;
+    const char *objection;
+    enum mirror_refusal refusal;
     char problem[PROBLEM_BYTES];
 };
 
@@ -159,17 +177,25 @@ static void note_plan(struct mirror_topics *topics, const struct topic_plan *pla
     char room[MIRROR_SETTING_BYTES_MAX];
 
     pthread_mutex_lock(&topics->lock);
-    plan->note->is_related = plan->is_related;
+    if (topics->renews_attachable)
+        plan->note->is_related = plan->is_related && plan->objection == NULL;
+    if (!plan->keeps_note)
+        plan->note->refusal = plan->refusal;
+    plan->note->is_missing = plan->ends.local == NULL;
     pthread_mutex_unlock(&topics->lock);
+    if (topics->renews_attachable)
+        replace_noted_text(topics, &plan->note->objection, str_of(plan->objection));
     replace_noted_text(topics, &plan->note->attach_value,
                        plan->may_attach ? copying_value(topics, plan->listed, room) : str_null());
-    if (replace_noted_text(topics, &plan->note->problem, str_of(plan->problem)) && plan->problem[0] != '\0')
+    if (!plan->keeps_note && replace_noted_text(topics, &plan->note->problem, str_of(plan->problem)) &&
+        plan->problem[0] != '\0')
         LOG_WARN("mirror.topic_problem", "topic=%.*s reason=\"%s\"", STR_FORMAT(plan->name), plan->problem);
 }
 
 static void free_topic_note(struct topic_note *note)
 {
     free(note->problem);
+    free(note->objection);
     free(note->attach_value);
     free(note);
 }
@@ -210,7 +236,9 @@ static void drop_old_topic_notes(struct mirror_topics *topics)
 }
 
 void mirror_topics_each_problem(struct mirror_topics *topics,
-                                void (*fn)(void *arg, struct str topic, const char *reason), void *arg)
+                                void (*fn)(void *arg, struct str topic, enum mirror_refusal kind,
+                                           const char *reason),
+                                void *arg)
 {
     size_t cursor = 0;
     struct str name;
@@ -218,12 +246,12 @@ void mirror_topics_each_problem(struct mirror_topics *topics,
 
     pthread_mutex_lock(&topics->lock);
     if (topics->problem != NULL)
-        fn(arg, str_null(), topics->problem);
+        fn(arg, str_null(), MIRROR_REFUSAL_PROBLEM, topics->problem);
     while (hashmap_next(topics->notes, &cursor, &name, &value)) {
         const struct topic_note *note = value;
 
         if (note->problem != NULL)
-            fn(arg, name, note->problem);
+            fn(arg, name, note->refusal, note->problem);
     }
     pthread_mutex_unlock(&topics->lock);
 }
@@ -235,25 +263,41 @@ int64_t mirror_topics_age_ms(const struct mirror_topics *topics)
     return compared_us == 0 ? -1 : (reactor_now_us(topics->model.reactor) - compared_us + 999) / 1000;
 }
 
-void mirror_topics_refresh_attachable(struct mirror_topics *topics)
+void mirror_topics_refresh(struct mirror_topics *topics, bool for_attach)
 {
-    topics->wants_attachable = true;
+    topics->wants_all = true;
+    if (for_attach)
+        topics->wants_attachable = true;
 }
 
-bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, struct buf *out,
-                                bool *ret_is_related)
+bool mirror_topics_list_attachable(struct mirror_topics *topics, struct arena *arena,
+                                   struct describe_log_dirs_response *response)
 {
-    const struct topic_note *note;
-    bool may_attach;
+    struct describe_log_dirs_response_mirror_attachable *row;
+    struct str name;
+    void *value;
+    bool fits;
 
     pthread_mutex_lock(&topics->lock);
-    note = hashmap_get(topics->notes, topic);
-    may_attach = note != NULL && note->attach_value != NULL;
-    *ret_is_related = may_attach && note->is_related;
-    if (may_attach)
-        buf_append_text(out, note->attach_value);
+    row = response->mirror_attachable = arena_array(arena, hashmap_count(topics->notes), sizeof *row);
+    fits = row != NULL;
+    for (size_t cursor = 0; fits && hashmap_next(topics->notes, &cursor, &name, &value);) {
+        const struct topic_note *note = value;
+
+        if (note->attach_value == NULL)
+            continue;
+        *row = (struct describe_log_dirs_response_mirror_attachable){
+            .name = str_of(arena_str_dup(arena, name)),
+            .setting = str_of(arena_str_dup(arena, str_of(note->attach_value))),
+            .is_related = note->is_related,
+            .objection = str_of(note->objection == NULL ? "" : arena_str_dup(arena, str_of(note->objection))),
+            .is_missing = note->is_missing};
+        fits = !str_is_null(row->name) && !str_is_null(row->setting) && !str_is_null(row->objection);
+        response->mirror_attachable_count++;
+        row++;
+    }
     pthread_mutex_unlock(&topics->lock);
-    return may_attach;
+    return fits;
 }
 
 /* ---- the source's settings ---- */
@@ -267,12 +311,21 @@ static struct str described_value(const struct topic_plan *plan, enum config_id 
     return str_null();
 }
 
-/* Each cluster decides when it syncs. Only for _schemas does flush.messages=1 say more: it marks the topic as
- * the built-in registry's. */
+/* No producer waits for a copy, so it need not sync. Only for _schemas does flush.messages=1 say more: it
+ * marks the topic as the built-in registry's. */
 static bool is_taken_value(const struct topic_plan *plan, enum config_id which, struct str value)
 {
     return which != TOPIC_FLUSH_MESSAGES ||
            (str_equal_text(plan->name, SCHEMAS_TOPIC) && str_equal_text(value, "1"));
+}
+
+static bool is_followed_setting(struct str name)
+{
+    for (size_t i = 0; i < FOLLOWED_COUNT; i++) {
+        if (described[i] != TOPIC_FLUSH_MESSAGES && str_equal_text(name, config_rows[described[i]].name))
+            return true;
+    }
+    return false;
 }
 
 static void read_described_topic(struct topic_plan *plan,
@@ -330,20 +383,25 @@ static bool describe_plans(struct topic_batch *batch, struct topic_plan *plans, 
     return true;
 }
 
-static bool shows_listed_topic(const struct metadata_response *response, const struct listed_topic *listed)
+/* Returns NULL unless the response has that very topic. */
+static const struct metadata_response_topic *find_listed_topic(const struct metadata_response *response,
+                                                               const struct listed_topic *listed)
 {
     for (int32_t i = 0; i < response->topics_count; i++) {
-        if (str_equal(response->topics[i].name, listed->name))
-            return response->topics[i].error_code == KAFKA_NONE &&
-                   uuid_equal(&response->topics[i].topic_id, &listed->id);
+        const struct metadata_response_topic *topic = &response->topics[i];
+
+        if (str_equal(topic->name, listed->name))
+            return topic->error_code == KAFKA_NONE && uuid_equal(&topic->topic_id, &listed->id) ? topic
+                                                                                                : NULL;
     }
-    return false;
+    return NULL;
 }
 
 /* DescribeConfigs knows only names. If a topic was replaced after the listing, the new one's retention could
  * empty the copy of the old one. So the ids are read once more. */
 static bool confirm_described_plans(const struct mirror_topics *topics, struct topic_batch *batch,
-                                    struct topic_plan *plans, unsigned count)
+                                    struct topic_plan *plans, unsigned count,
+                                    const struct metadata_response **ret_listing)
 {
     struct metadata_request *body = arena_alloc_zero(batch->arena, sizeof *body);
     const struct metadata_response *response;
@@ -356,10 +414,11 @@ static bool confirm_described_plans(const struct mirror_topics *topics, struct t
         body->topics[i].name = plans[i].name;
     if (!topic_batch_look_up(batch, body, &response, &fault))
         return false;
+    *ret_listing = response;
     for (unsigned i = 0; i < count; i++) {
-        if (plans[i].problem[0] == '\0' &&
-            (fault != NULL || !str_equal(response->cluster_id, topics->cluster_id) ||
-             !shows_listed_topic(response, plans[i].listed)))
+        if (fault == NULL && str_equal(response->cluster_id, topics->cluster_id))
+            plans[i].ends.theirs = find_listed_topic(response, plans[i].listed);
+        if (plans[i].problem[0] == '\0' && plans[i].ends.theirs == NULL)
             refuse_plan(&plans[i], "its settings cannot be read at the source: %s",
                         fault != NULL ? fault : "the topic has just been deleted or replaced");
     }
@@ -382,22 +441,45 @@ static bool source_hides_records(const struct topic_plan *plan)
     return str_parse_i64(described_value(plan, TOPIC_TTL_MS), &ttl_ms) && ttl_ms > 0;
 }
 
-/* Returns NULL, or why the source's topic cannot have a copy. */
-static const char *source_topic_fault(const struct topic_batch *batch, const struct topic_plan *plan)
+/* Returns NULL, or why no topic of this kind has a copy. */
+static const char *left_out_reason(const struct topic_plan *plan)
+{
+    struct str queue = described_value(plan, TOPIC_QUEUE);
+
+    if (part_owner_of_topic(plan->name, queue, str_null()).kind == OWNER_QUEUE)
+        return "it is part of a queue, and queues are not mirrored; finish its jobs at the source, and "
+               "create the queue here";
+    if (described_value(plan, TOPIC_DELIVER_TO).length > 0)
+        return "it is a delay topic, and delay topics are not mirrored; its waiting records stay at the "
+               "source";
+    return queue.length > 0 ? "it has penstock.queue, and queues are not mirrored" : NULL;
+}
+
+static struct mirror_setting source_mirror_setting(const struct topic_plan *plan)
 {
     struct mirror_setting theirs;
 
-    if (described_value(plan, TOPIC_QUEUE).length > 0)
-        return "it is part of a queue, and queues cannot be mirrored; leave it out of penstock.mirror.topics";
-    if (described_value(plan, TOPIC_DELIVER_TO).length > 0)
-        return "it is a delay topic, and delay topics cannot be mirrored; leave it out of "
-               "penstock.mirror.topics";
+    mirror_setting_parse(described_value(plan, TOPIC_MIRROR), &theirs);
+    return theirs;
+}
+
+static bool is_copied_from_here(const struct topic_batch *batch, const struct topic_plan *plan)
+{
+    struct mirror_setting theirs = source_mirror_setting(plan);
+
+    return mirror_stage_is_copy(theirs.stage) &&
+           str_equal_text(theirs.cluster_id, metadata_cluster_id(batch->api->metadata));
+}
+
+/* Returns NULL, or why the source's topic cannot have a copy. */
+static const char *source_topic_fault(const struct topic_batch *batch, const struct topic_plan *plan)
+{
+    if (left_out_reason(plan) != NULL)
+        return left_out_reason(plan);
     if (source_hides_records(plan))
         return "it has penstock.ttl.ms, which hides records and transaction markers from the mirror; remove "
                "that setting at the source, or leave the topic out of penstock.mirror.topics";
-    if (mirror_setting_parse(described_value(plan, TOPIC_MIRROR), &theirs) &&
-        mirror_stage_is_copy(theirs.stage) &&
-        str_equal_text(theirs.cluster_id, metadata_cluster_id(batch->api->metadata)))
+    if (is_copied_from_here(batch, plan))
         return "the source's topic is itself a copy from this cluster; promote it there first";
     return NULL;
 }
@@ -407,9 +489,8 @@ static const char *local_topic_fault(const struct metadata_image *image, const s
                                      const struct topic_plan *plan)
 {
     if (extra_config_stored(image, EXTRA_TOPIC_QUEUE, plan->name).length > 0 ||
-        extra_config_stored(image, EXTRA_TOPIC_DELIVER_TO, plan->name).length > 0 ||
-        extra_config_stored(image, EXTRA_TOPIC_COPY_OF, plan->name).length > 0)
-        return "is part of a queue, a delay topic or a filtered topic";
+        extra_config_stored(image, EXTRA_TOPIC_DELIVER_TO, plan->name).length > 0)
+        return "is part of a queue, or a delay topic";
     if (extra_topic_is_closed(image, plan->name))
         return "is being undeleted";
     return local->partition_count > plan->listed->partition_count ? "has more partitions than the source's"
@@ -423,6 +504,8 @@ static const char *local_topic_use(const struct metadata_image *image, struct st
 
     if (extra_config_number(image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, name) != 0)
         return "accepts dead letters";
+    if (extra_config_stored(image, EXTRA_TOPIC_COPY_OF, name).length > 0)
+        return "is a filtered topic";
     for (unsigned cursor = 0; extra_relay_link_next(image, &cursor, &link);) {
         if (link.which == EXTRA_TOPIC_DELIVER_TO && str_equal(link.value, name) &&
             !str_is_null(extra_entry_owner(image, &link)))
@@ -449,7 +532,7 @@ static bool plan_existing_topic(struct topic_batch *batch, const struct metadata
         plan->may_attach = true;
         refuse_plan(plan,
                     "a topic of this name %s here; " ATTACH_HINT
-                    "; or delete it, or leave it out of penstock.mirror.topics",
+                    "; or save its records and delete it, or leave it out of penstock.mirror.topics",
                     use, STR_FORMAT(plan->name));
     } else if (was_promoted) {
         plan->may_attach = plan->is_related = true;
@@ -483,28 +566,44 @@ static bool was_promoted_from(struct mirror_setting setting, struct str cluster_
            uuid_equal(&setting.topic_id, topic_id);
 }
 
+static bool was_promoted_from_here(const struct topic_batch *batch, const struct topic_plan *plan)
+{
+    return was_promoted_from(source_mirror_setting(plan), str_of(metadata_cluster_id(batch->api->metadata)),
+                             &plan->ends.local->id);
+}
+
+static void plan_promoted_topic(const struct mirror_topics *topics, const struct topic_batch *batch,
+                                const struct metadata_image *image, struct topic_plan *plan)
+{
+    bool is_same_source = str_equal(topic_mirror_setting(image, plan->name).cluster_id, topics->cluster_id);
+
+    plan->keeps_note = plan->problem[0] != '\0';
+    if (plan->keeps_note)
+        return;
+    plan->may_attach =
+        source_topic_fault(batch, plan) == NULL && local_topic_fault(image, plan->ends.local, plan) == NULL;
+    plan->note->was_copied_last &= !is_copied_from_here(batch, plan);
+    plan->is_watched = is_same_source && !is_copied_from_here(batch, plan);
+    if (plan->may_attach && !is_same_source)
+        refuse_plan(plan, "the topic here was promoted from another source; " ATTACH_HINT,
+                    STR_FORMAT(plan->name));
+}
+
 static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *batch,
                        const struct metadata_image *image, struct topic_plan *plan)
 {
     const struct metadata_topic *local = metadata_topic_find(image, plan->name);
     struct mirror_setting setting = topic_mirror_setting(image, plan->name);
-    struct mirror_setting theirs;
     bool was_promoted =
         was_promoted_from(mirror_noted_promotion(image, plan->name), topics->cluster_id, &plan->listed->id);
     const char *fault;
 
-    mirror_setting_parse(described_value(plan, TOPIC_MIRROR), &theirs);
-    plan->is_related =
-        local != NULL &&
-        (was_promoted_from(setting, topics->cluster_id, &plan->listed->id) ||
-         was_promoted_from(theirs, str_of(metadata_cluster_id(batch->api->metadata)), &local->id));
+    plan->ends.local = local;
+    plan->is_related = local == NULL ? was_promoted
+                                     : was_promoted_from(setting, topics->cluster_id, &plan->listed->id) ||
+                                           was_promoted_from_here(batch, plan);
     if (setting.stage == MIRROR_STAGE_PROMOTED) {
-        plan->may_attach = plan->problem[0] == '\0' && source_topic_fault(batch, plan) == NULL &&
-                           local_topic_fault(image, local, plan) == NULL;
-        plan->problem[0] = '\0';
-        if (plan->may_attach && !str_equal(setting.cluster_id, topics->cluster_id))
-            refuse_plan(plan, "the topic here was promoted from another source; " ATTACH_HINT,
-                        STR_FORMAT(plan->name));
+        plan_promoted_topic(topics, batch, image, plan);
         return true;
     }
     if (plan->problem[0] != '\0')
@@ -514,11 +613,15 @@ static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *b
     if (is_copy_of_listed(topics, setting, plan->listed) && source_hides_records(plan) &&
         !stop_hidden_copy(batch, image, local))
         return false;
-    if ((fault = source_topic_fault(batch, plan)) != NULL)
+    if (setting.stage == MIRROR_STAGE_NONE && left_out_reason(plan) != NULL)
+        plan->refusal = MIRROR_REFUSAL_LEFT_OUT;
+    fault = source_topic_fault(batch, plan);
+    plan->may_attach = fault == NULL && local == NULL && was_promoted;
+    if (fault != NULL)
         refuse_plan(plan, "%s", fault);
-    else if (local == NULL && was_promoted)
+    else if (plan->may_attach)
         refuse_plan(plan,
-                    "it was promoted and then deleted here; to copy it again, create it, and run penstock "
+                    "it was promoted and then deleted here; to copy it again, run penstock "
                     "mirror attach %.*s",
                     STR_FORMAT(plan->name));
     else if (local == NULL)
@@ -527,11 +630,64 @@ static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *b
         plan->step = is_copy_of_listed(topics, setting, plan->listed) ? STEP_FOLLOW : STEP_NONE;
     else if ((fault = local_topic_fault(image, local, plan)) != NULL)
         refuse_plan(plan,
-                    "the topic of this name here %s; delete it, or leave it out of penstock.mirror.topics",
+                    "the topic of this name here %s; delete it after saving its records, or leave it out of "
+                    "penstock.mirror.topics",
                     fault);
     else
         return plan_existing_topic(batch, image, local, was_promoted, plan);
     return true;
+}
+
+/* ---- records that only one side has ---- */
+
+static bool judge_planned_ends(const struct mirror_topics *topics, struct topic_batch *batch,
+                               const struct metadata_image *image, struct topic_plan *plan)
+{
+    bool is_original =
+        was_promoted_from(topic_mirror_setting(image, plan->name), topics->cluster_id, &plan->listed->id);
+    bool has_returned = was_promoted_from_here(batch, plan);
+    const char *late = NULL;
+
+    if (plan->is_watched &&
+        !topic_ends_find_late(batch, image, &plan->ends, !is_original && !has_returned, &late))
+        return false;
+    plan->keeps_note = plan->is_watched && late == NULL && !plan->ends.is_complete;
+    if (late != NULL) {
+        plan->refusal = MIRROR_REFUSAL_GROWN;
+        refuse_plan(plan,
+                    "%s; stop its producers, and save those records; or, if this cluster is the standby, run "
+                    "penstock mirror attach %.*s",
+                    late, STR_FORMAT(plan->name));
+    } else if (plan->is_watched && has_returned && !plan->note->was_copied_last) {
+        /* Neither cluster can tell which promotion was the later one. */
+        refuse_plan(
+            plan,
+            "both clusters have promoted it, so it is not copied; if your clients use this cluster, remove "
+            "penstock.mirror.source here; if it is the standby, run penstock mirror attach %.*s",
+            STR_FORMAT(plan->name));
+    }
+    return !topics->renews_attachable || !plan->may_attach || !plan->is_related ||
+           topic_ends_find_own(batch, image, &plan->ends, is_original && !has_returned, &plan->objection);
+}
+
+static bool compare_planned_ends(const struct mirror_topics *topics, struct topic_batch *batch,
+                                 const struct metadata_image *image, const struct metadata_response *listing,
+                                 struct topic_plan *plans, unsigned count)
+{
+    struct topic_ends *compared[BATCH_TOPICS] = {0};
+    unsigned used = 0;
+    bool goes_on;
+
+    for (unsigned i = 0; i < count; i++) {
+        if (plans[i].is_watched ||
+            (topics->renews_attachable && plans[i].may_attach && plans[i].ends.local != NULL))
+            compared[used++] = &plans[i].ends;
+    }
+    goes_on = topic_ends_read(batch, listing, compared, used);
+    for (unsigned i = 0; i < used && goes_on; i++)
+        goes_on =
+            judge_planned_ends(topics, batch, image, CONTAINER_OF(compared[i], struct topic_plan, ends));
+    return goes_on;
 }
 
 /* ---- changes ---- */
@@ -707,6 +863,35 @@ static bool update_planned_copies(struct topic_batch *batch, struct topic_plan *
     return true;
 }
 
+static bool note_planned_settings(struct topic_batch *batch, const struct topic_plan *plans, unsigned count)
+{
+    struct str names[BATCH_TOPICS] = {{0}};
+    unsigned used = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        if (plans[i].step == STEP_FOLLOW)
+            names[used++] = plans[i].name;
+    }
+    return source_settings_note_topics(batch, names, used, is_followed_setting);
+}
+
+static bool note_group_settings(struct mirror_topics *topics)
+{
+    const struct metadata_image *image = metadata_acquire(topics->model.api->metadata);
+    bool is_due = (topics->renews_all || topics->listed_us >= topics->groups_due_us) &&
+                  image_has_mirror_copy(image),
+         is_noted;
+    struct topic_batch *batch = is_due ? topic_batch_new(&topics->model) : NULL;
+
+    metadata_release(image);
+    if (batch == NULL)
+        return !is_due;
+    is_noted = source_settings_note_groups(batch);
+    topic_batch_release(batch);
+    topics->groups_due_us = is_noted ? topics->listed_us + GROUP_SETTINGS_US : 0;
+    return is_noted;
+}
+
 /* ---- a pass ---- */
 
 static bool is_matching_topic(struct mirror_topics *topics, struct str name)
@@ -729,6 +914,7 @@ static struct topic_note *select_listed_topic(struct mirror_topics *topics,
         (note = find_topic_note(topics, listed->name)) == NULL)
         return NULL;
     note->pass = topics->pass;
+    note->was_copied_last |= mirror_stage_is_copy(setting.stage);
     /* The partitions' tasks report a copy whose source has gone or has been replaced. */
     if (listed->error != KAFKA_NONE || listed->partition_count == 0 ||
         (mirror_stage_is_copy(setting.stage) && !is_copy)) {
@@ -739,9 +925,9 @@ static struct topic_note *select_listed_topic(struct mirror_topics *topics,
     if (is_copy)
         is_settled = note->problem == NULL && local->partition_count >= listed->partition_count;
     else
-        is_settled = local != NULL && !topics->renews_attachable &&
+        is_settled = local != NULL &&
                      (setting.stage == MIRROR_STAGE_PROMOTED || uuid_equal(&note->written_id, &local->id));
-    if (is_settled && note->described_us != 0 &&
+    if (is_settled && !topics->renews_all && note->described_us != 0 &&
         now_us < note->described_us + DESCRIBE_PER_TOPIC_US * (int64_t)hashmap_count(topics->notes))
         return NULL;
     note->described_us = now_us;
@@ -774,17 +960,20 @@ static bool run_topic_batch(struct mirror_topics *topics, struct topic_batch *ba
 {
     struct topic_plan *plans = arena_alloc(batch->arena, BATCH_TOPICS * sizeof *plans);
     unsigned count = plans == NULL ? 0 : select_topic_plans(topics, batch, next, plans);
+    const struct metadata_response *listing;
     const struct metadata_image *image;
     bool goes_on;
 
     if (count == 0)
         return plans != NULL;
-    if (!describe_plans(batch, plans, count) || !confirm_described_plans(topics, batch, plans, count))
+    if (!describe_plans(batch, plans, count) ||
+        !confirm_described_plans(topics, batch, plans, count, &listing))
         return false;
     image = metadata_acquire(batch->api->metadata);
     goes_on = metadata_is_first_active(batch->api->metadata, image);
     for (unsigned i = 0; i < count && goes_on; i++)
         goes_on = plan_topic(topics, batch, image, &plans[i]);
+    goes_on = goes_on && compare_planned_ends(topics, batch, image, listing, plans, count);
     metadata_release(image);
     /* A creation can take seconds, in which an empty topic could get a record. So those are closed first. */
     if (!goes_on || !reserve_for_plans(batch, plans, count) ||
@@ -793,7 +982,7 @@ static bool run_topic_batch(struct mirror_topics *topics, struct topic_batch *ba
         return false;
     for (unsigned i = 0; i < count; i++)
         note_plan(topics, &plans[i]);
-    return true;
+    return note_planned_settings(batch, plans, count);
 }
 
 /* Returns false if the pass has ended early. */
@@ -809,7 +998,7 @@ static bool run_topic_batches(struct mirror_topics *topics)
         goes_on = run_topic_batch(topics, batch, &next);
         topic_batch_release(batch);
     }
-    return goes_on;
+    return goes_on && note_group_settings(topics);
 }
 
 /* The id becomes a part of penstock.mirror. */
@@ -894,6 +1083,7 @@ static void begin_topic_pass(struct source_watcher *watcher)
         arena_clear(topics->arena);
         return;
     }
+    topics->renews_all = atomic_exchange(&topics->wants_all, false);
     topics->renews_attachable = atomic_exchange(&topics->wants_attachable, false);
     topics->is_busy = true;
     workers_submit(topics->thread, &topics->job);

@@ -6,8 +6,11 @@
 #define PENSTOCK_BROKER_SERVICES_MIRROR_TOPICS_H
 
 #include "broker/services/mirror/source.h"
+#include "protocol/mirror_state.h"
 
 struct api_env;
+struct arena;
+struct describe_log_dirs_response;
 struct mirror_topics;
 
 /* Starts to work when the source's metadata arrives. Borrows all but the pattern. Returns NULL if memory
@@ -24,15 +27,17 @@ void mirror_topics_free(struct mirror_topics *topics);
  * partitions or settings do not follow the source. A null name stands for all topics. Other brokers than
  * the one with the lowest id report nothing. `fn` runs under a lock. Any thread. */
 void mirror_topics_each_problem(struct mirror_topics *topics,
-                                void (*fn)(void *arg, struct str topic, const char *reason), void *arg);
+                                void (*fn)(void *arg, struct str topic, enum mirror_refusal kind,
+                                           const char *reason),
+                                void *arg);
 /* Returns the age of the source's last listing that this broker has worked through, or -1. */
 int64_t mirror_topics_age_ms(const struct mirror_topics *topics);
-/* Makes the next pass read the source's settings of every topic that may be attached. Any thread. */
-void mirror_topics_refresh_attachable(struct mirror_topics *topics);
-/* Appends the value of penstock.mirror with which a local topic that has records, or was promoted, would
- * become a copy. Returns false if it cannot, and on other brokers than the one with the lowest id.
- * *ret_is_related says whether one of the two topics was promoted as a copy of the other. Any thread. */
-bool mirror_topics_attach_value(struct mirror_topics *topics, struct str topic, struct buf *out,
-                                bool *ret_is_related);
+/* Makes the next pass look at every topic and group. With `for_attach`, it also compares the ends of the
+ * topics that may be attached. Any thread. */
+void mirror_topics_refresh(struct mirror_topics *topics, bool for_attach);
+/* Fills in MirrorAttachable, which is empty on other brokers than the one with the lowest id. Returns false
+ * if the arena is full. Any thread. */
+MUST_CHECK bool mirror_topics_list_attachable(struct mirror_topics *topics, struct arena *arena,
+                                              struct describe_log_dirs_response *response);
 
 #endif

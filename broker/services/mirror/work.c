@@ -302,7 +302,7 @@ static void copy_fetched(struct mirror_work *work, int64_t end_offset)
 /* The metadata will say that the topic is writable, and a power loss must not take these records back. */
 static void promote_partition(struct mirror_work *work)
 {
-    work->outcome = partition_promote(work->partition, work->leader_epoch, &work->promotion);
+    work->outcome = partition_promote(work->partition, work->leader_epoch, work->shared, &work->promotion);
     if (work->outcome == APPEND_OK && partition_flush(work->partition) != PST_OK)
         work->outcome = APPEND_OFFLINE;
 }

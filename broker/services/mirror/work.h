@@ -30,7 +30,8 @@ struct mirror_work {
     struct partition *partition;
     const struct clock *clock;
     int32_t leader_epoch;
-    bool promotes;    /* the leader's step of a promotion, which needs no further input */
+    bool promotes; /* the leader's step of a promotion, whose only input is `shared` */
+    struct shared_producers shared;
     bool checks;      /* the records were fetched from the copy's last offset */
     bool begins_anew; /* the source has none of the log's records, so the log begins where the source does */
     bool has_old_settings; /* the source's settings must be read before a missing record is accepted */

@@ -3,7 +3,7 @@
 #include "broker/services/relay/copy.h"
 
 #include "broker/core/log/files/log_dir.h"
-#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/chunk_wait.h"
@@ -65,6 +65,35 @@ static void count_waiting_copies(struct relay_task *task)
 
 /* ---- the position ---- */
 
+/* If a mirror has brought both topics from another cluster, the copies from there name the source by its id
+ * in that cluster. If none does, because that cluster has copied nothing, the source's cut is the position.
+ */
+static enum pst_status skip_mirrored_copies(const struct topic_copy *copy, struct copy_position *last)
+{
+    const struct metadata_image *image = metadata_acquire(copy->task.context->env.metadata);
+    struct partition *own = copy->task.own.partition;
+    struct copy_source source = source_of_copy(copy);
+    struct mirror_setting origin = topic_mirror_setting(image, str_of(copy->source));
+    int64_t cut = mirror_noted_offset(image, MIRROR_CUT_PREFIX, &source.topic_id, source.partition);
+    bool is_mirrored = origin.stage != MIRROR_STAGE_NONE &&
+                       topic_mirror_setting(image, partition_topic(own)).stage != MIRROR_STAGE_NONE;
+    struct copy_position theirs;
+    enum pst_status status;
+
+    metadata_release(image);
+    if (!is_mirrored)
+        return PST_OK;
+    source.topic_id = origin.topic_id;
+    status = copy_position_read(own, &source, INT32_MAX, &theirs);
+    if (status != PST_OK)
+        return status;
+    if (cut >= 0 && (theirs.offset >= cut || (theirs.offset < 0 && copy_position_exists(own))))
+        theirs.offset = cut - 1;
+    if (theirs.offset > last->offset)
+        *last = (struct copy_position){-1, theirs.offset};
+    return PST_OK;
+}
+
 /* Continues after the last copy from a leader epoch up to epoch_max. Returns NULL, or the problem. */
 static const char *load_copy_position(struct topic_copy *copy)
 {
@@ -74,7 +103,8 @@ static const char *load_copy_position(struct topic_copy *copy)
 
     if (!partition_log_config(copy->task.own.partition, &config))
         return relay_offline_problem;
-    if (copy_position_read(copy->task.own.partition, &source, copy->epoch_max, &last) != PST_OK)
+    if (copy_position_read(copy->task.own.partition, &source, copy->epoch_max, &last) != PST_OK ||
+        skip_mirrored_copies(copy, &last) != PST_OK)
         return relay_read_problem(PST_NOMEM);
     /* This broker's metadata is behind, and the leader that it names would seem to have lost the record. */
     if (last.leader_epoch > copy->source_epoch)

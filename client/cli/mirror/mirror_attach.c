@@ -3,14 +3,56 @@
 #include "client/cli/core/print.h"
 #include "client/cli/mirror/mirror_command.h"
 #include "client/cli/mirror/promote_waits.h"
+#include "client/cli/mirror/topic_stages.h"
 #include "client/cli/ops/cli_sender.h"
 
 #define LOOK_PAUSE_US 100000
 #define LOOK_MAX_US   60000000
 
+typedef struct describe_log_dirs_response_mirror_attachable attach_offer;
+
+/* Iterates, from *cursor = 0, over the offers of the named topics that were promoted and then deleted here.
+ */
+static const attach_offer *next_missing_topic(const struct cli *cli, const struct mirror_view *view,
+                                              int32_t *cursor)
+{
+    const struct describe_log_dirs_response *response = &mirror_view_planner(view)->response;
+
+    while (*cursor < response->mirror_attachable_count) {
+        const attach_offer *offer = &response->mirror_attachable[(*cursor)++];
+
+        if (offer->is_missing && mirror_names_topic(cli, offer->name) &&
+            mirror_view_find(view, offer->name) == NULL)
+            return offer;
+    }
+    return NULL;
+}
+
+/* The mirror adds the other partitions, and replaces the size limit that keeps producers out until the topic
+ * is a copy. Returns false after printing an error. */
+static bool create_missing_topic(const struct cli *cli, const attach_offer *offer)
+{
+    char name[256], value[MIRROR_SETTING_BYTES_MAX];
+    const struct pst_setting settings[] = {{MIRROR_SETTING, value}, {SIZE_LIMIT_SETTING, "0"}};
+    struct pst_new_topic topic = {name, 1, -1, settings, 2};
+    struct pst_error error;
+
+    snprintf(name, sizeof name, "%.*s", STR_FORMAT(offer->name));
+    snprintf(value, sizeof value, "%.*s", STR_FORMAT(offer->setting));
+    if (pst_create_topics(cli->client, &topic, 1, !cli->execute, CLI_TIMEOUT_MS, &error) != 0) {
+        cli_report_error(cli, name, &error);
+        return false;
+    }
+    if (topic.outcome.code != 0)
+        cli_error(cli, "%s: %s", name, topic.outcome.text);
+    else
+        cli_print_done(cli, cli->execute ? "attached" : "would attach", "topic", name);
+    return topic.outcome.code == 0;
+}
+
 /* Chooses the topics that a broker has listed as attachable, and gives them the setting that they need.
  *
- * A topic gets the source's retention before its records are compared. So a topic that may share only its
+ * A topic gets the source's compaction before its records are compared. So a topic that may share only its
  * name with the source's needs --force. Returns false after printing an error. */
 static bool choose_attachable_topics(const struct mirror_command *command, struct mirror_view *view,
                                      size_t *ret_count)
@@ -22,8 +64,7 @@ static bool choose_attachable_topics(const struct mirror_command *command, struc
         const struct describe_log_dirs_response *response = &view->brokers[i].response;
 
         for (int32_t k = 0; k < response->mirror_attachable_count; k++) {
-            const struct describe_log_dirs_response_mirror_attachable *offer =
-                &response->mirror_attachable[k];
+            const attach_offer *offer = &response->mirror_attachable[k];
             struct viewed_topic *topic = mirror_view_find(view, offer->name);
 
             if (topic == NULL || mirror_stage_is_copy(topic->setting.stage))
@@ -32,6 +73,14 @@ static bool choose_attachable_topics(const struct mirror_command *command, struc
                 topic->is_chosen = mirror_setting_parse(offer->setting, &topic->setting);
                 *ret_count += topic->is_chosen;
                 continue;
+            }
+            if (offer->objection.length > 0) {
+                cli_error(
+                    cli,
+                    "nothing is attached, because this may be the only copy of records of %.*s: %.*s; check "
+                    "that -b names the standby, and if so, save those records and delete the topic there",
+                    STR_FORMAT(topic->name), STR_FORMAT(offer->objection));
+                return false;
             }
             cli_error(
                 cli,
@@ -71,13 +120,19 @@ static bool check_attached_topics(const struct cli *cli, const struct mirror_vie
 {
     bool is_valid = true;
 
-    for (size_t i = 0; cli->argc > 1 && i < view->topic_count; i++) {
-        if (mirror_stage_is_copy(view->topics[i].setting.stage))
+    for (int i = 1; i < cli->argc; i++) {
+        const struct viewed_topic *topic = mirror_view_find(view, str_of(cli->argv[i]));
+        bool is_offered = topic != NULL && mirror_stage_is_copy(topic->setting.stage);
+        const attach_offer *offer;
+
+        for (int32_t cursor = 0; !is_offered && (offer = next_missing_topic(cli, view, &cursor)) != NULL;)
+            is_offered = str_equal_text(offer->name, cli->argv[i]);
+        if (is_offered)
             continue;
-        cli_error(cli,
-                  "%.*s cannot be attached: the source must have a topic of that name that matches "
-                  "penstock.mirror.topics and is no copy itself; see penstock mirror status",
-                  STR_FORMAT(view->topics[i].name));
+        cli_error(cli, "%s cannot be attached: %s; see penstock mirror status", cli->argv[i],
+                  topic == NULL ? "there is no such topic, or you may not describe it"
+                                : "the source must have a topic of that name that matches "
+                                  "penstock.mirror.topics and is no copy itself");
         is_valid = false;
     }
     return is_valid;
@@ -88,18 +143,24 @@ static int attach_viewed_topics(const struct mirror_command *command, struct mir
     const struct cli *cli = &command->cli;
     enum view_outcome outcome;
     size_t count;
+    const attach_offer *offer;
 
     if (!choose_attachable_topics(command, view, &count) || !check_attached_topics(cli, view))
         return CLI_FAILED;
-    if (count == 0 && !cli->quiet && !cli->json)
-        puts("There is no topic to attach.");
-    if (count == 0)
-        return CLI_OK;
     outcome = mirror_view_set_stage(cli, view, MIRROR_STAGE_COPYING, !command->cli.execute);
     if (outcome == VIEW_RETRY)
         cli_error(cli, "%s; run the command again", view->problem);
     if (outcome != VIEW_DONE)
         return CLI_FAILED;
+    /* A filtered topic must have lost its link before its source fills again. */
+    for (int32_t cursor = 0; (offer = next_missing_topic(cli, view, &cursor)) != NULL; count++) {
+        if (!create_missing_topic(cli, offer))
+            return CLI_FAILED;
+    }
+    if (count == 0 && !cli->quiet && !cli->json)
+        puts("There is no topic to attach.");
+    if (count == 0)
+        return CLI_OK;
     for (size_t i = 0; i < view->topic_count; i++) {
         char name[256];
 

@@ -18,8 +18,8 @@ static const char usage[] =
     "by batch.  It names each partition's first difference, and then exits with 1.  It exits with 3 if\n"
     "a copy has no difference, but does not reach the source's end within ten seconds.\n"
     "promote switches over.  It waits until the copies have all records, no transaction is open and the\n"
-    "groups have left the source.  It then copies the groups' offsets once more, and makes the topics\n"
-    "writable.  If it is interrupted, run it again.\n"
+    "groups have left the source.  It then copies the groups' offsets once more, applies the\n"
+    "source's settings, and makes the topics writable.  If it is interrupted, run it again.\n"
     "attach is for the way back.  It makes topics that both clusters have into copies, which get only the\n"
     "source's newer records.  Both only show their plan unless --execute is given.\n";
 
@@ -32,7 +32,8 @@ static const char examples[] = "  penstock mirror status\n"
 
 static const struct cli_flag flags[] = {
     {0, "max-lag", "DURATION", CLI_DURATION(struct mirror_command, max_lag_ms, 0, INT32_MAX), "status",
-     "exit with 3 if a copy is this far behind; with 0s, every copy must have caught up"},
+     "exit with 3 if a copy is this far behind; with 0s, every copy and the offsets of stopped groups must "
+     "have caught up"},
     {0, "source", "FILE", CLI_TEXT(struct mirror_command, source_file), "verify",
      "the client settings for the source, such as the file of penstock.mirror.source"},
     {0, "idle", "DURATION", CLI_DURATION(struct mirror_command, idle_ms, 0, INT32_MAX), "promote",

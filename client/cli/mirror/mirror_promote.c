@@ -4,6 +4,7 @@
  * takes the next step, so a second run goes on where the first has ended. */
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/mirror/carried_settings.h"
 #include "client/cli/mirror/mirror_command.h"
 #include "client/cli/mirror/promote_waits.h"
 #include "client/cli/ops/cli_sender.h"
@@ -12,7 +13,7 @@
 
 #define TURN_PAUSE_US   200000
 #define WAIT_REPEAT_US  10000000 /* a wait is printed again after this time */
-#define FIRST_LOOK_US   3000000  /* the plan waits this long at most for the source's groups */
+#define FIRST_LOOK_US   3000000  /* the plan waits this long at most for the source's groups and topics */
 #define IDLE_DEFAULT_MS 5000
 
 typedef struct describe_log_dirs_response_mirror_partition partition_row;
@@ -162,8 +163,11 @@ static bool may_groups_be_hidden(const struct mirror_view *view)
     return false;
 }
 
-static void warn_of_refused_topics(const struct cli *cli, const struct mirror_view *view)
+/* Returns whether a promoted topic has got records at the source. */
+static bool warn_of_refused_topics(const struct cli *cli, const struct mirror_view *view)
 {
+    bool has_grown = false;
+
     for (size_t i = 0; i < view->broker_count; i++) {
         const struct describe_log_dirs_response *response = &view->brokers[i].response;
 
@@ -171,10 +175,13 @@ static void warn_of_refused_topics(const struct cli *cli, const struct mirror_vi
             const struct describe_log_dirs_response_mirror_refused_topic *topic =
                 &response->mirror_refused_topics[k];
 
-            if (topic->name.length > 0 && (cli->argc <= 1 || mirror_view_find(view, topic->name) != NULL))
-                cli_error(cli, "warning: %.*s: %.*s", STR_FORMAT(topic->name), STR_FORMAT(topic->reason));
+            if (topic->name.length == 0 || !mirror_names_topic(cli, topic->name))
+                continue;
+            cli_error(cli, "warning: %.*s: %.*s", STR_FORMAT(topic->name), STR_FORMAT(topic->reason));
+            has_grown |= topic->kind == MIRROR_REFUSAL_GROWN;
         }
     }
+    return has_grown;
 }
 
 /* Warns of what the promotion does not wait for, although the operator may expect it. */
@@ -221,6 +228,39 @@ static void warn_of_moved_groups(const struct cli *cli, const struct mirror_view
                     STR_FORMAT(group->group_id), STR_FORMAT(group->topic));
         }
     }
+}
+
+static void warn_of_reset_records(const struct cli *cli, const struct mirror_view *view)
+{
+    struct str first = str_null();
+    size_t count = 0;
+
+    for (size_t i = 0; i < view->topic_count; i++) {
+        const struct viewed_topic *topic = &view->topics[i];
+
+        for (int32_t k = 0; topic->is_chosen && k < topic->partition_count; k++)
+            if (topic->partitions[k].row != NULL && topic->partitions[k].row->needs_reset && count++ == 0)
+                first = topic->name;
+    }
+    if (count > 0)
+        cli_error(cli,
+                  "warning: up to %zu of the partitions, first those of %.*s, get a marker, because "
+                  "both clusters give out the same producer ids; the Reader of kafka-go and kafka-python 2.0 "
+                  "give it to the application, which must skip the key 00 00 00 07",
+                  count, STR_FORMAT(first));
+}
+
+/* Lists all that the chosen topics will not have as it is at the source. */
+static enum view_outcome warn_of_differences(const struct cli *cli, struct mirror_view *view)
+{
+    enum view_outcome outcome = carried_settings_check(cli, view);
+
+    if (outcome != VIEW_DONE)
+        return outcome;
+    warn_of_refused_topics(cli, view);
+    warn_of_moved_groups(cli, view);
+    warn_of_reset_records(cli, view);
+    return VIEW_DONE;
 }
 
 static void print_topic_names(const struct promotion *promotion, const char *what)
@@ -326,10 +366,11 @@ static enum view_outcome cut_copies(struct promotion *promotion)
         find_planned_waits(promotion);
     if (promotion->waits.total > 0)
         return VIEW_DONE;
-    outcome = mirror_view_set_stage(promotion->cli, &promotion->view, MIRROR_STAGE_PROMOTING, false);
+    outcome =
+        promotion->at_cut.arena == NULL ? warn_of_differences(promotion->cli, &promotion->view) : VIEW_DONE;
+    if (outcome == VIEW_DONE)
+        outcome = mirror_view_set_stage(promotion->cli, &promotion->view, MIRROR_STAGE_PROMOTING, false);
     if (outcome == VIEW_DONE && promotion->at_cut.arena == NULL) {
-        warn_of_refused_topics(promotion->cli, &promotion->view);
-        warn_of_moved_groups(promotion->cli, &promotion->view);
         promotion->at_cut = promotion->view;
         promotion->view = (struct mirror_view){0};
     }
@@ -362,6 +403,8 @@ static enum view_outcome open_copies(struct promotion *promotion)
     if ((promotion->command->force || has_aborted) && !promotion->has_shown_result)
         print_cuts(promotion, true);
     promotion->has_shown_result = true;
+    if (carried_settings_apply(promotion->cli, view) != VIEW_DONE)
+        return VIEW_RETRY;
     return mirror_view_set_stage(promotion->cli, view, MIRROR_STAGE_PROMOTED, false);
 }
 
@@ -395,8 +438,11 @@ static int preview_promotion(struct promotion *promotion)
         }
         print_waits(promotion);
         warn_of_omissions(promotion);
-        warn_of_refused_topics(promotion->cli, &promotion->view);
-        warn_of_moved_groups(promotion->cli, &promotion->view);
+        if (warn_of_differences(promotion->cli, &promotion->view) != VIEW_DONE)
+            cli_error(promotion->cli, "warning: the plan is incomplete: %s", promotion->view.problem);
+        if (!promotion->cli->json && !promotion->cli->quiet)
+            puts("ACLs, quotas and users are not carried over; penstock mirror status lists the missing ACLs "
+                 "and users.");
     }
     cli_executes(promotion->cli, false);
     return CLI_OK;
@@ -405,16 +451,17 @@ static int preview_promotion(struct promotion *promotion)
 /* Returns the exit status, or -1 if another turn is needed. */
 static int take_promotion_turn(struct promotion *promotion)
 {
-    struct describe_log_dirs_request request = {.wants_mirror = true, .refreshes_mirror = true};
+    struct describe_log_dirs_request request = {
+        .wants_mirror = true, .refreshes_mirror = true, .wants_settings = true};
     struct mirror_view *view = &promotion->view;
     enum view_outcome outcome = mirror_view_take(promotion->cli, &request, view);
 
     if (outcome == VIEW_DONE) {
         if (!check_named_topics(promotion))
             return CLI_FAILED;
-        if (choose_stage(view, MIRROR_STAGE_COPYING) > 0 && !promotion->has_shown_plan &&
-            cli_now_us() - promotion->began_us < FIRST_LOOK_US &&
-            are_groups_pending(view, promotion->began_us))
+        if (choose_stage(view, MIRROR_STAGE_PROMOTING) == 0 && !promotion->has_shown_result &&
+            !promotion->has_shown_plan && cli_now_us() - promotion->began_us < FIRST_LOOK_US &&
+            is_source_look_pending(view, promotion->began_us))
             return -1;
         if (choose_stage(view, MIRROR_STAGE_COPYING) + choose_stage(view, MIRROR_STAGE_PROMOTING) > 0 &&
             !promotion->command->cli.execute)
@@ -426,6 +473,9 @@ static int take_promotion_turn(struct promotion *promotion)
         } else {
             choose_stage(view, MIRROR_STAGE_PROMOTED);
             find_closed_partitions(promotion);
+            if (promotion->waits.total == 0 && !promotion->has_shown_result &&
+                warn_of_refused_topics(promotion->cli, view))
+                return CLI_FAILED;
             if (promotion->waits.total == 0) {
                 print_topic_names(promotion, "promoted");
                 return CLI_OK;

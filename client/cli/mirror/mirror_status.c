@@ -3,6 +3,8 @@
 
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/mirror/fresh_look.h"
+#include "client/cli/mirror/mirror_view.h"
 #include "client/cli/mirror/missing_access.h"
 #include "client/cli/mirror/topic_stages.h"
 #include "client/cli/ops/cli_sender.h"
@@ -24,16 +26,8 @@ struct status_run {
     size_t older_count;
     bool has_problem;
     bool is_behind;
+    const char *unconfirmed; /* with --max-lag 0s: why the facts may be out of date, or NULL */
 };
-
-static bool is_topic_asked_for(const struct status_run *run, struct str topic)
-{
-    for (int i = 1; i < run->cli->argc; i++) {
-        if (str_equal_text(topic, run->cli->argv[i]))
-            return true;
-    }
-    return run->cli->argc == 1;
-}
 
 /* ---- reading ---- */
 
@@ -123,6 +117,8 @@ static bool read_mirror_status(struct status_run *run)
 {
     const struct cli *cli = run->cli;
 
+    if (run->command->max_lag_ms == 0)
+        run->unconfirmed = fresh_look_await(cli);
     if (!ask_brokers_about_mirror(run) || !topic_stages_read(cli, run->mirroring_broker, &run->topics))
         return false;
     for (size_t i = 0; i < run->topics.count; i++)
@@ -140,11 +136,11 @@ static void narrow_to_named_topics(struct status_run *run)
     size_t copies = 0, refused = 0;
 
     for (size_t i = 0; i < status->copy_count; i++) {
-        if (is_topic_asked_for(run, status->copies[i].topic))
+        if (mirror_names_topic(run->cli, status->copies[i].topic))
             status->copies[copies++] = status->copies[i];
     }
     for (size_t i = 0; i < status->refused_count; i++) {
-        if (status->refused[i].name.length == 0 || is_topic_asked_for(run, status->refused[i].name))
+        if (status->refused[i].name.length == 0 || mirror_names_topic(run->cli, status->refused[i].name))
             status->refused[refused++] = status->refused[i];
     }
     status->copy_count = copies;
@@ -166,13 +162,26 @@ static bool is_topic_in_status(const struct mirror_status *status, const char *t
     return false;
 }
 
+/* Once all copies are promoted, the operator may turn the source off. */
+static bool is_source_retired(const struct mirror_status *status)
+{
+    for (size_t i = 0; i < status->copy_count; i++) {
+        if (status->copies[i].state != COPY_PROMOTED)
+            return false;
+    }
+    return status->copy_count > 0 && (status->source.length == 0 || status->source_problem.length > 0);
+}
+
 static void judge_mirror_status(struct status_run *run)
 {
     const struct mirror_status *status = &run->status;
     int64_t max_lag_ms = run->command->max_lag_ms;
 
-    run->has_problem |= status->source_problem.length > 0 || status->groups_problem.length > 0 ||
-                        status->refused_count > 0 || status->copy_count == 0;
+    if (!is_source_retired(status))
+        run->has_problem |=
+            status->source_problem.length > 0 || status->groups_problem.length > 0 || status->copy_count == 0;
+    for (size_t i = 0; i < status->refused_count; i++)
+        run->has_problem |= status->refused[i].kind != MIRROR_REFUSAL_LEFT_OUT || run->cli->argc > 1;
     for (size_t i = 0; i < status->copy_count; i++) {
         const struct copy_status *copy = &status->copies[i];
 
@@ -185,6 +194,10 @@ static void judge_mirror_status(struct status_run *run)
         cli_error(run->cli, "%s is not a copy; check that the source has it, and penstock.mirror.topics",
                   run->cli->argv[i]);
         run->has_problem = true;
+    }
+    if (run->unconfirmed != NULL && !run->has_problem && !run->is_behind && !is_source_retired(status)) {
+        cli_error(run->cli, "%s; run the command again", run->unconfirmed);
+        run->is_behind = true;
     }
 }
 

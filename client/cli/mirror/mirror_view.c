@@ -4,6 +4,7 @@
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/api.h"
 #include "protocol/message_array.h"
+#include "protocol/ops/part_list.h"
 
 #include "msg/incremental_alter_configs.h"
 #include "msg/metadata.h"
@@ -13,12 +14,10 @@
 #define VIEW_ARENA_BYTES         (1u << 30)
 #define VIEW_WAIT_MS             5000 /* for one request */
 #define VIEW_METADATA_VERSION    9
-#define VIEW_ALTER_VERSION       1
 #define VIEW_OPERATION_DELETE    1
 #define VIEW_RESOURCE_TYPE_TOPIC 2
 
-/* Returns NULL if there is a response, and otherwise the reason. */
-static const char *send_for_view(const struct cli *cli, const struct outgoing_request *outgoing)
+const char *mirror_view_send(const struct cli *cli, const struct outgoing_request *outgoing)
 {
     struct cli_sender sender = cli_sender_of(cli, VIEW_WAIT_MS);
     enum kafka_error error = sender.base.send(&sender.base, outgoing);
@@ -54,7 +53,19 @@ struct viewed_topic *mirror_view_find(const struct mirror_view *view, struct str
                : bsearch(&name, view->topics, view->topic_count, sizeof *view->topics, compare_viewed_topics);
 }
 
-static bool is_topic_named(const struct cli *cli, struct str topic)
+const struct viewed_broker *mirror_view_planner(const struct mirror_view *view)
+{
+    const struct viewed_broker *found = NULL;
+
+    for (size_t i = 0; i < view->broker_count; i++) {
+        if (view->brokers[i].problem == NULL &&
+            (found == NULL || view->brokers[i].response.mirror_topics_age_ms >= 0))
+            found = &view->brokers[i];
+    }
+    return found;
+}
+
+bool mirror_names_topic(const struct cli *cli, struct str topic)
 {
     for (int i = 1; i < cli->argc; i++)
         if (str_equal_text(topic, cli->argv[i]))
@@ -79,13 +90,14 @@ static bool add_viewed_topic(struct mirror_view *view, const struct metadata_res
     return true;
 }
 
-static enum view_outcome view_topics_and_brokers(const struct cli *cli, struct mirror_view *view)
+static enum view_outcome view_topics_and_brokers(const struct cli *cli, bool needs_named,
+                                                 struct mirror_view *view)
 {
     struct metadata_request request = {.topics_count = -1};
     struct metadata_response response;
     const char *problem =
-        send_for_view(cli, &(struct outgoing_request){TO_ANY_BROKER, API_METADATA, VIEW_METADATA_VERSION,
-                                                      &request, &response, view->arena});
+        mirror_view_send(cli, &(struct outgoing_request){TO_ANY_BROKER, API_METADATA, VIEW_METADATA_VERSION,
+                                                         &request, &response, view->arena});
 
     if (problem != NULL)
         return retry_view(view, problem);
@@ -96,11 +108,11 @@ static enum view_outcome view_topics_and_brokers(const struct cli *cli, struct m
     for (int32_t i = 0; i < response.brokers_count; i++)
         view->brokers[view->broker_count++].id = response.brokers[i].node_id;
     for (int32_t i = 0; i < response.topics_count; i++)
-        if (!response.topics[i].is_internal && is_topic_named(cli, response.topics[i].name) &&
+        if (!response.topics[i].is_internal && mirror_names_topic(cli, response.topics[i].name) &&
             !add_viewed_topic(view, &response.topics[i]))
             return view_lacks_memory(cli);
     qsort(view->topics, view->topic_count, sizeof *view->topics, compare_viewed_topics);
-    for (int i = 1; i < cli->argc; i++) {
+    for (int i = 1; needs_named && i < cli->argc; i++) {
         if (mirror_view_find(view, str_of(cli->argv[i])) == NULL) {
             cli_error(cli, "%s: there is no such topic, or you may not describe it", cli->argv[i]);
             return VIEW_FAILED;
@@ -155,9 +167,9 @@ static enum view_outcome view_broker(const struct cli *cli, struct describe_log_
     struct describe_log_dirs_response *response = &broker->response;
 
     broker->asked_us = cli_now_us();
-    broker->problem = send_for_view(cli, &(struct outgoing_request){broker->id, API_DESCRIBE_LOG_DIRS,
-                                                                    MIRROR_DESCRIBE_VERSION, request,
-                                                                    response, view->arena});
+    broker->problem = mirror_view_send(cli, &(struct outgoing_request){broker->id, API_DESCRIBE_LOG_DIRS,
+                                                                       MIRROR_DESCRIBE_VERSION, request,
+                                                                       response, view->arena});
     if (broker->problem == NULL && response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
         cli_error(cli, "you need DESCRIBE on the cluster");
         return VIEW_FAILED;
@@ -195,7 +207,7 @@ enum view_outcome mirror_view_take(const struct cli *cli, struct describe_log_di
     view->arena = arena_new(VIEW_ARENA_BYTES);
     if (view->arena == NULL)
         return view_lacks_memory(cli);
-    outcome = view_topics_and_brokers(cli, view);
+    outcome = view_topics_and_brokers(cli, !request->wants_attachable, view);
     if (outcome == VIEW_DONE && view->topic_count > 0)
         outcome = view_mirror_settings(cli, view);
     for (size_t i = 0; i < view->broker_count && outcome == VIEW_DONE; i++)
@@ -220,14 +232,21 @@ static bool add_stage_change(struct arena *arena, const struct viewed_topic *top
     setting.stage = stage;
     ret->resource_type = VIEW_RESOURCE_TYPE_TOPIC;
     ret->resource_name = topic->name;
-    if (room == NULL || !MESSAGE_ARRAY(arena, ret->configs, removes_limit ? 2 : 1))
+    if (room == NULL || !MESSAGE_ARRAY(arena, ret->configs,
+                                       stage == MIRROR_STAGE_COPYING ? 3
+                                       : removes_limit               ? 2
+                                                                     : 1))
         return false;
     ret->configs[0].name = STR_LITERAL(MIRROR_SETTING);
     ret->configs[0].value = mirror_setting_format(&setting, room);
-    if (removes_limit) {
+    if (removes_limit)
         ret->configs[1].name = STR_LITERAL(SIZE_LIMIT_SETTING);
-        ret->configs[1].config_operation = VIEW_OPERATION_DELETE;
+    if (stage == MIRROR_STAGE_COPYING) {
+        ret->configs[1].name = STR_LITERAL(FILTERED_TOPIC_SETTING);
+        ret->configs[2].name = STR_LITERAL(FILTER_SETTING);
     }
+    for (int32_t i = 1; i < ret->configs_count; i++)
+        ret->configs[i].config_operation = VIEW_OPERATION_DELETE;
     return true;
 }
 
@@ -248,9 +267,9 @@ enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_vie
             return view_lacks_memory(cli);
     if (request.resources_count == 0)
         return VIEW_DONE;
-    problem =
-        send_for_view(cli, &(struct outgoing_request){TO_ANY_BROKER, API_INCREMENTAL_ALTER_CONFIGS,
-                                                      VIEW_ALTER_VERSION, &request, &response, view->arena});
+    problem = mirror_view_send(cli, &(struct outgoing_request){TO_ANY_BROKER, API_INCREMENTAL_ALTER_CONFIGS,
+                                                               VIEW_ALTER_VERSION, &request, &response,
+                                                               view->arena});
     if (problem != NULL)
         return retry_view(view, problem);
     for (int32_t i = 0; i < response.responses_count; i++)

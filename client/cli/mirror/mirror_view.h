@@ -6,10 +6,13 @@
 #include "client/cli/core/cli.h"
 #include "protocol/mirror_setting.h"
 #include "protocol/mirror_state.h"
+#include "protocol/ops/sender.h"
 
 #include "msg/describe_log_dirs.h"
 
 #define VIEW_PROBLEM_BYTES 400
+#define VIEW_ALTER_VERSION 1
+#define FILTER_SETTING     "penstock.copy.filter"
 
 struct viewed_partition {
     int32_t leader; /* -1: none */
@@ -50,14 +53,23 @@ enum view_outcome {
     VIEW_FAILED, /* trying again does not help, and an error was printed */
 };
 
-/* Replaces the view. A broker that does not respond is no failure. `request` goes to each broker. */
+/* Returns NULL if there is a response, and otherwise the reason. */
+const char *mirror_view_send(const struct cli *cli, const struct outgoing_request *outgoing);
+/* Whether the command line names the topic, or none at all. */
+bool mirror_names_topic(const struct cli *cli, struct str topic);
+
+/* Replaces the view. A broker that does not respond is no failure. `request` goes to each broker. A named
+ * topic must exist, unless it asks for the attachable ones. */
 enum view_outcome mirror_view_take(const struct cli *cli, struct describe_log_dirs_request *request,
                                    struct mirror_view *view);
 void mirror_view_free(struct mirror_view *view);
 /* Returns NULL if the view lacks the topic. */
 struct viewed_topic *mirror_view_find(const struct mirror_view *view, struct str name);
+/* Returns the broker that compares the topics with the source's, or else any that has responded, or NULL. */
+const struct viewed_broker *mirror_view_planner(const struct mirror_view *view);
 /* Gives each chosen topic its `setting` with this stage. With `only_checks`, it changes nothing. After a
- * failure, some of the topics may have changed. MIRROR_STAGE_PROMOTED also removes a size limit of zero. */
+ * failure, some of the topics may have changed. MIRROR_STAGE_PROMOTED also removes a size limit of zero, and
+ * MIRROR_STAGE_COPYING a filtered topic's link. */
 enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_view *view,
                                         enum mirror_stage stage, bool only_checks);
 

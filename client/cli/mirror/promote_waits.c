@@ -126,7 +126,7 @@ bool find_copy_waits(const struct mirror_view *view, const struct mirror_view *b
 }
 
 /* The broker has measured the age after it was asked, so the fact is at least as new as this assumes. */
-static bool is_fact_as_new(int64_t asked_us, int64_t age_ms, int64_t since_us)
+bool is_fact_as_new(int64_t asked_us, int64_t age_ms, int64_t since_us)
 {
     return age_ms >= 0 && (asked_us - since_us) / 1000 >= age_ms && asked_us >= since_us;
 }
@@ -172,13 +172,14 @@ void find_stale_facts(const struct mirror_view *view, int64_t since_us, struct p
                          "the source has to confirm that it has no new topics or partitions");
 }
 
-bool are_groups_pending(const struct mirror_view *view, int64_t since_us)
+bool is_source_look_pending(const struct mirror_view *view, int64_t since_us)
 {
     for (size_t i = 0; i < view->broker_count; i++) {
         const struct describe_log_dirs_response *response = &view->brokers[i].response;
 
         if (response->mirror_source.length > 0 && response->mirror_source_problem.length == 0 &&
-            !is_fact_as_new(view->brokers[i].asked_us, response->mirror_groups_age_ms, since_us))
+            (!is_fact_as_new(view->brokers[i].asked_us, response->mirror_groups_age_ms, since_us) ||
+             !are_topics_compared(view, since_us)))
             return true;
     }
     return false;

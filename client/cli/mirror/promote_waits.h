@@ -40,10 +40,13 @@ bool find_copy_waits(const struct mirror_view *view, const struct mirror_view *b
  * later.
  */
 void find_stale_facts(const struct mirror_view *view, int64_t since_us, struct promote_waits *waits);
+/* Whether a fact that had this age in the response to a request of `asked_us` is from `since_us` or later. */
+bool is_fact_as_new(int64_t asked_us, int64_t age_ms, int64_t since_us);
 /* Returns true if the cluster has compared its topics with a list that the source gave at `since_us` or
  * later. */
 bool are_topics_compared(const struct mirror_view *view, int64_t since_us);
-/* Returns true if a broker that reaches the source has not yet looked at its groups since `since_us`. */
-bool are_groups_pending(const struct mirror_view *view, int64_t since_us);
+/* Returns true if a broker that reaches the source has not yet looked at its groups and topics since
+ * `since_us`. */
+bool is_source_look_pending(const struct mirror_view *view, int64_t since_us);
 
 #endif

@@ -58,11 +58,11 @@ class Case:
         eventually(lambda: end_offsets(self.source, topic))
         return topic
 
-    def target(self, kind: type[Target] = Target, topics: str = "") -> Target:
+    def target(self, kind: type[Target] = Target, topics: str = "", starts: bool = True) -> Target:
         target = kind(self.source.mirror_ports, "%starget%d" % (self.prefix, len(self.brokers)),
                       ["node.id=1", ageing.FREQUENT_CHECKS, "log.cleaner.backoff.ms=100"], topics or self.prefix + ".*", self.source.properties)
         self.brokers.append(target)
-        return target.start()
+        return target.start() if starts else target
 
     def producer(self, name: str, side: Brokers | None = None) -> Producer:
         return Producer(side or self.source, self.prefix + name, bool(side) or self.source.release != OLD_RELEASE, LONG_MS)
@@ -365,7 +365,9 @@ def an_open_transaction_outlives_restarts_and_a_restore(case: Case) -> None:
             assert await_copy(source, target, topic)[0].stable == 0
             time.sleep(1)
 
-    source, topic, target = case.source, case.topic("payments"), case.target(BackedUpTarget)
+    source, topic, target = case.source, case.topic("payments"), case.target(BackedUpTarget, starts=False)
+    settings, target.settings = target.settings, [one for one in target.settings if not one.startswith("penstock.mirror.")]
+    target.start()  # with a source, it would give out other ids
     theirs, local, client = case.producer("theirs"), routes_to(target), target.client()
     for _ in range(theirs.id):
         client.init_producer_id()
@@ -374,6 +376,8 @@ def an_open_transaction_outlives_restarts_and_a_restore(case: Case) -> None:
     admin.create(client, "local")
     ours.send("local", 0, [b"ours"])
     theirs.send(topic, 0, [b"theirs"])
+    target.settings = settings
+    target.restart()
     hold_open()
     target.restart()
     hold_open()
@@ -545,7 +549,7 @@ def new_producers_write_after_a_promotion(case: Case) -> None:
     source, topic, table, group = case.source, case.topic("orders"), case.topic("table", settings=COMPACTED), case.prefix + "group"
     for one in topic, table:
         write_as_old_producers(case, one, range(100))
-    target = case.target()
+    target = case.target(starts=False).share_producer_ids().start()
     copy = routes_to(target)
     for offset in 50, 10:
         commit(source, group, topic, offset, "at %d" % offset)
@@ -564,7 +568,7 @@ def new_producers_write_after_a_promotion(case: Case) -> None:
         producer = case.producer("new %d" % number, copy)
         producer.send(topic, 0, [b"committed %d" % number])
         case.end(producer)
-        assert max(producer_id, producer.id) < 40, "the new ids must be among the old ones"
+        assert min(producer_id, producer.id) >= 100, "the new ids must be above the old ones"
     assert values_of(target, topic)[101:] == [b"%s %d" % (word, number) for number in range(20) for word in (b"plain", b"committed")]
     case.write(topic, b"too late")
     target.restart()

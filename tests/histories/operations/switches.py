@@ -15,14 +15,10 @@ MIRRORED = [name for name in (*TOPICS, "_schemas") if name not in NOT_MIRRORED]
 
 
 def await_caught_up(case: Case, standby: Installation) -> None:
-    """The operator attaches or deletes the standby's topics if the status asks for that."""
-    end, deleted = time.monotonic() + max(30, case.options.patience), set()
+    """The operator attaches the standby's topics if the status asks for that."""
+    end = time.monotonic() + max(30, case.options.patience)
     while (result := case.execute(["mirror", "status", "--max-lag", "0s"], standby)).status or set(MIRRORED) - set(standby.leaders()):
         assert time.monotonic() < end, "the standby does not catch up: " + result.text
-        for topic in re.findall(r"^ +(\w+): the topic of this name here .*; delete it", result.text, re.M):
-            if topic not in deleted:
-                deleted.add(topic)
-                case.execute(["topics", "delete", topic], standby)
         if topics := set(re.findall(r"mirror attach (\w+)", result.text)).intersection(MIRRORED):
             case.run("mirror", "attach", *sorted(topics), "--execute", site=standby)
         time.sleep(0.3)
@@ -32,7 +28,7 @@ def start_standby(case: Case) -> Installation:
     standby = case.standby or case.new_installation("penstock.tier.backup=true")
     source = standby.folder / "source.properties"
     source.write_text("bootstrap.servers=%s\nmetadata.max.age.ms=500\n" % case.site.address)
-    standby.node.configure("penstock.mirror.source=%s" % source, "penstock.mirror.topics=" + "|".join(MIRRORED))
+    standby.node.configure("penstock.mirror.source=%s" % source, "penstock.mirror.topics=" + "|".join([*MIRRORED, *QUEUES, "delayed"]))
     standby.node.start()
     await_caught_up(case, standby)
     case.must("apply", "-", "--execute", site=standby, stdin=case.execute(["export", "acls", "quotas"]).text)
@@ -64,7 +60,6 @@ def move_applications(case: Case, standby: Installation) -> None:
     standby.node.configure("penstock.mirror.source", "penstock.mirror.topics")
     case.standby, case.apps.site = case.site, standby
     case.start_node()
-    case.must("configs", "set", "-t", "_schemas", "flush.messages=1")
     case.expected.destroyed.clear()
 
 

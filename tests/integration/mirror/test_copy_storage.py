@@ -106,7 +106,7 @@ def old_producers_hide_nothing_after_compaction_and_a_kill():
             send(old, topic, key)
         if commit is not None:
             end(old, commit)
-    target = Target(source, "table", [*SMALL, "log.cleaner.backoff.ms=50", UNVERIFIED], "table|mixed").start()
+    target = Target(source, "table", [*SMALL, "log.cleaner.backoff.ms=50", UNVERIFIED], "table|mixed").share_producer_ids().start()
     await_copy(source, target, *topics)
     opens_at = [promote_with_an_open_transaction(target, topic) for topic in topics]
     # The new producer has the old one's id and a lower epoch, which the log would fence if it remembered the old one.
@@ -127,7 +127,7 @@ def a_tiered_copy_can_be_promoted():
     old = Producer(writer, "tiered")
     target = TieredBroker("tiered", [*SMALL, UNVERIFIED])
     target.settings += mirror_settings(target.dir + ".properties", source, "tiered")
-    await_copy(source, target.start(), "tiered")
+    await_copy(source, Target.share_producer_ids(target).start(), "tiered")
     assert alter(target.client(), TOPIC, "tiered", TIERED)[0] == 0
     for index in range(12):
         assert patient(lambda index=index: old.send("tiered", [value_at(index)]), "a record")[0] == 0
@@ -142,6 +142,28 @@ def a_tiered_copy_can_be_promoted():
     target.stop()
 
 
+def a_tiered_copy_goes_on_where_the_source_starts():
+    def fill(first: int) -> None:
+        for index in range(first, first + 12):
+            assert writer.produce("overtaken", batch([value_at(index)]))[0] == 0
+
+    create(writer, "overtaken")
+    target = TieredBroker("overtaken", SMALL)
+    target.settings += mirror_settings(target.dir + ".properties", source, "overtaken")
+    await_copy(source, target.start(), "overtaken")
+    assert alter(target.client(), TOPIC, "overtaken", TIERED)[0] == 0
+    fill(0)
+    target.wait_for_offset("overtaken", EARLIEST_LOCAL, 4)
+    target.stop()
+    fill(12)
+    assert writer.delete_records("overtaken", 14) == (0, 14)
+    target.start().wait_for_offset("overtaken", EARLIEST_LOCAL, 16)
+    target.kill()
+    target.start()
+    when_available(lambda: values_of(target, "overtaken") == list(map(value_at, range(14, 24))), "the records from the bucket")
+    target.stop()
+
+
 run(a_lost_end_is_fetched_again, the_mirror_goes_on_after_a_restore_with_an_open_transaction, old_producers_hide_nothing_after_compaction_and_a_kill,
-    a_tiered_copy_can_be_promoted)
+    a_tiered_copy_can_be_promoted, a_tiered_copy_goes_on_where_the_source_starts)
 source.stop()

@@ -118,7 +118,7 @@ def the_step_of_a_promotion_needs_no_source_and_can_be_repeated():
     for _ in range(2):
         await_row(target, "moved", lambda row: row["state"] == READY)
         log = read_log(target, "moved")
-        assert log.stable == log.end == 5, "an abort marker and the reset record follow the three copied offsets"
+        assert log.stable == log.end == 4, "an abort marker follows the three copied offsets"
         target.restart()
     assert [one.value for one in committed_records(target, "moved")] == [b"committed"]
     assert_exact(source, target, "moved", until={0: 3}, committed=False)

@@ -65,9 +65,11 @@ def each_state_reaches_the_operator():
 
     source.cli("queues", "create", "jobs")
     wait_for(lambda: any(line["type"] == "refused" and line["topic"] == "jobs" for line in status_lines(target)[1]), "the refusal", 60)
-    assert "jobs: it is part of a queue" in target.mirror("status", status=1).stdout
-    assert "mirror_incomplete" in failed_checks(target) and "jobs" in [topic["topic"] for topic in target.get("/mirror")["refused"]]
-    wait_for(lambda: status_lines(target, "orders")[0] == 0, "a good status of the other topic")
+    assert "jobs: it is part of a queue" in target.mirror("status", "jobs", status=1).stdout
+    assert "mirror_incomplete" not in failed_checks(target) and "jobs" in [topic["topic"] for topic in target.get("/mirror")["refused"]]
+    wait_for(lambda: status_lines(target)[0] == 0, "a good status of the other topics")
+    create(source.client(), "expiring", {"penstock.ttl.ms": "60000"})
+    wait_for(lambda: "mirror_incomplete" in failed_checks(target) and status_lines(target)[0] == 1, "the refusal that can be corrected", 60)
 
     source.cli("topics", "delete", "gone")
     create(source.client(), "gone")

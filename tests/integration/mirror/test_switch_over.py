@@ -16,7 +16,7 @@ from tests.harness.transactions import Producer
 
 POLICY_VIOLATION = 44
 source = Broker("source", FAST_GROUPS).start()
-target = Target(source, settings=FAST_GROUPS, properties=FAST_SOURCE).start()
+target = Target(source, settings=FAST_GROUPS, properties=FAST_SOURCE).share_producer_ids().start()
 target.fixed_port = target.port
 
 
@@ -65,6 +65,7 @@ def a_planned_switch_waits_for_transactions_and_members():
     producer = Producer(source.client(), "pay", timeout_ms=600000)
     assert producer.send("orders", [b"debit"], 0)[0] == 0 and producer.send("orders", [b"credit"], 1)[0] == 0
     await_copy(source, target, "orders")
+    assert "kafka-go and kafka-python" in target.mirror("promote", "orders").stderr
     promotion = Promotion(target.port, "orders", *NOW)
     assert "since offset 10" in promotion.waits_for("transaction")
     promotion.process.send_signal(signal.SIGINT)

@@ -20,6 +20,9 @@ NOT_YET_COMPACTED = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "0"}
 SETTINGS = ["log.cleaner.backoff.ms=20", "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1"]
 source = Broker("source", SETTINGS).start()
+unmirrored = Broker("target", SETTINGS).start()  # with a source, it would give out other producer ids than that one
+assert Producer(source.client(), "writer").id == Producer(unmirrored.client(), "writer").id
+unmirrored.stop()
 target = Target(source, settings=SETTINGS, topics="live.*", properties=("metadata.max.age.ms=200",)).start()
 SOURCE_FILE = target.dir + ".source.properties"
 
@@ -173,7 +176,7 @@ def the_replacing_record_may_not_be_copied_yet():
 
 
 def compaction_may_remove_aborted_records():
-    """Each broker's first producer gets the same id."""
+    """The producer has the same id on both brokers."""
     for broker, settings in (source, COMPACTED), (target, NOT_YET_COMPACTED):
         producer = Producer(broker.client(), "writer")
         for topic, commits in ("aborted", False), ("disputed", broker is target):

@@ -2,12 +2,36 @@
 
 #include "broker/core/metadata/image/record.h"
 
+#include <stdio.h>
+
 struct mirror_setting topic_mirror_setting(const struct metadata_image *image, struct str topic)
 {
     struct mirror_setting setting;
 
     mirror_setting_parse(extra_config_stored(image, EXTRA_TOPIC_MIRROR, topic), &setting);
     return setting;
+}
+
+struct str mirror_note_key(const char *prefix, const struct uuid *topic_id, int32_t index,
+                           char room[EXTRA_KEY_BYTES_MAX])
+{
+    char id[UUID_TEXT_LENGTH + 1];
+
+    uuid_format(topic_id, id);
+    snprintf(room, EXTRA_KEY_BYTES_MAX, "%s%s.%d", prefix, id, index);
+    return str_of(room);
+}
+
+int64_t mirror_noted_offset(const struct metadata_image *image, const char *prefix,
+                            const struct uuid *topic_id, int32_t index)
+{
+    const struct metadata_configs *all =
+        metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+    char key[EXTRA_KEY_BYTES_MAX];
+    struct str value = metadata_config_get(all, mirror_note_key(prefix, topic_id, index, key));
+    int64_t offset;
+
+    return value.length > 0 && str_parse_i64(value, &offset) && offset >= 0 ? offset : -1;
 }
 
 static bool is_mirror_setting_row(enum extra_config which)

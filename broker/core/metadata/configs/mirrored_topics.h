@@ -13,6 +13,16 @@ static inline bool topic_is_mirror_copy(const struct metadata_image *image, stru
     return mirror_stage_is_copy(topic_mirror_setting(image, topic).stage);
 }
 
+/* The mirror notes facts about a partition as cluster-wide broker settings, named PREFIX TOPIC_ID.PARTITION.
+ * This one is the end of the copy when its promotion began. */
+#define MIRROR_CUT_PREFIX "penstock.config.topic.cut."
+
+struct str mirror_note_key(const char *prefix, const struct uuid *topic_id, int32_t index,
+                           char room[EXTRA_KEY_BYTES_MAX]);
+/* Returns the offset that such a note holds, or -1. */
+int64_t mirror_noted_offset(const struct metadata_image *image, const char *prefix,
+                            const struct uuid *topic_id, int32_t index);
+
 bool image_has_mirror_copy(const struct metadata_image *image);
 
 /* Returns the id of a registered broker that would let clients write to a copy, because it runs Apache Kafka

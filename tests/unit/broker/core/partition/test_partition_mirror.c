@@ -215,7 +215,9 @@ static struct partition_promotion promote(void)
     struct partition_promotion promotion;
 
     set_stage(MIRROR_STAGE_PROMOTING);
-    assert_int_equal(partition_promote(leader(), assigned.leader_epoch, &promotion), APPEND_OK);
+    assert_int_equal(partition_promote(leader(), assigned.leader_epoch,
+                                       (struct shared_producers){ALL_PRODUCER_IDS, 0}, &promotion),
+                     APPEND_OK);
     assert_int_equal(promotion.ack.end_offset, offsets_of(assigned.leader).end);
     return promotion;
 }
@@ -261,7 +263,9 @@ static void each_writer_has_its_own_stage_and_epoch(void **state)
     (void)state;
     assert_int_equal(mirror(0, PRODUCER, 0, true), APPEND_OK);
     assert_int_equal(partition_append_mirrored(leader(), &nothing), APPEND_STALE_LEADER);
-    assert_int_equal(partition_promote(leader(), assigned.leader_epoch, &promotion), APPEND_STALE_LEADER);
+    assert_int_equal(partition_promote(leader(), assigned.leader_epoch,
+                                       (struct shared_producers){ALL_PRODUCER_IDS, 0}, &promotion),
+                     APPEND_STALE_LEADER);
     for (int stage = MIRROR_STAGE_COPYING; stage <= MIRROR_STAGE_PROMOTING; stage++) {
         set_stage((enum mirror_stage)stage);
         assert_int_equal(produce(0, 0), APPEND_READ_ONLY);

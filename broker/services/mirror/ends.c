@@ -1,0 +1,160 @@
+#include "broker/services/mirror/ends.h"
+
+#include "broker/core/metadata/configs/mirrored_topics.h"
+#include "common/minmax.h"
+#include "protocol/message_array.h"
+#include "protocol/offset_times.h"
+
+#include <inttypes.h>
+
+/* ---- reading ---- */
+
+static bool add_led_partitions(struct arena *arena, struct list_offsets_request *body,
+                               const struct metadata_response_topic *topic, int32_t broker, int64_t time)
+{
+    struct list_offsets_request_topic *to = &body->topics[body->topics_count];
+
+    *to = (struct list_offsets_request_topic){
+        .name = topic->name,
+        .partitions = arena_array(arena, (size_t)topic->partitions_count, sizeof *to->partitions)};
+    for (int32_t i = 0; to->partitions != NULL && i < topic->partitions_count; i++) {
+        if (topic->partitions[i].leader_id == broker)
+            to->partitions[to->partitions_count++] = (struct list_offsets_request_partition){
+                .partition_index = topic->partitions[i].partition_index,
+                .current_leader_epoch = -1,
+                .timestamp = time,
+                .max_num_offsets = 1};
+    }
+    body->topics_count += to->partitions_count > 0;
+    return to->partitions != NULL;
+}
+
+static void take_source_bounds(struct topic_ends *ends,
+                               const struct list_offsets_response_topic_response *topic, int64_t time)
+{
+    for (int32_t i = 0; i < topic->partitions_count; i++) {
+        int32_t index = topic->partitions[i].partition_index;
+
+        if (topic->partitions[i].error_code != KAFKA_NONE || index < 0 ||
+            index >= ends->theirs->partitions_count)
+            continue;
+        if (time == TIME_EARLIEST)
+            ends->bounds[index].start = topic->partitions[i].offset;
+        else
+            ends->bounds[index].end = topic->partitions[i].offset;
+    }
+}
+
+static bool ask_source_bounds(struct topic_batch *batch, int32_t broker, int64_t time,
+                              struct topic_ends *const *topics, unsigned count)
+{
+    struct list_offsets_request *body = arena_alloc_zero(batch->arena, sizeof *body);
+    struct list_offsets_request_topic *asked = arena_array(batch->arena, count, sizeof *asked);
+    const struct list_offsets_response *response;
+    const char *fault;
+
+    if (body == NULL || asked == NULL)
+        return false;
+    message_init(&list_offsets_request_schema, body);
+    body->topics = asked;
+    body->replica_id = -1;
+    for (unsigned i = 0; i < count; i++) {
+        if (!add_led_partitions(batch->arena, body, topics[i]->theirs, broker, time))
+            return false;
+    }
+    if (body->topics_count == 0)
+        return true;
+    if (!topic_batch_list_offsets(batch, broker, body, &response, &fault))
+        return false;
+    for (int32_t k = 0; fault == NULL && k < response->topics_count; k++) {
+        for (unsigned i = 0; i < count; i++) {
+            if (str_equal(topics[i]->theirs->name, response->topics[k].name))
+                take_source_bounds(topics[i], &response->topics[k], time);
+        }
+    }
+    return true;
+}
+
+bool topic_ends_read(struct topic_batch *batch, const struct metadata_response *listing,
+                     struct topic_ends *const *topics, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        topics[i]->bounds =
+            arena_array(batch->arena, (size_t)topics[i]->theirs->partitions_count, sizeof *topics[i]->bounds);
+        if (topics[i]->bounds == NULL)
+            return false;
+        for (int32_t k = 0; k < topics[i]->theirs->partitions_count; k++)
+            topics[i]->bounds[k] = (struct source_bounds){-1, -1};
+    }
+    for (int32_t i = 0; count > 0 && i < listing->brokers_count; i++) {
+        if (!ask_source_bounds(batch, listing->brokers[i].node_id, TIME_EARLIEST, topics, count) ||
+            !ask_source_bounds(batch, listing->brokers[i].node_id, TIME_LATEST, topics, count))
+            return false;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        topics[i]->is_complete = true;
+        for (int32_t k = 0; k < topics[i]->theirs->partitions_count; k++)
+            topics[i]->is_complete &= topics[i]->bounds[k].start >= 0 && topics[i]->bounds[k].end >= 0;
+    }
+    return true;
+}
+
+/* ---- comparing ---- */
+
+/* A partition that was added after the promotion has the cut 0. A topic that 0.6.0 has promoted has -1. */
+static int64_t cut_of_partition(const struct metadata_image *image, const struct metadata_topic *local,
+                                int32_t index)
+{
+    bool has_cuts = mirror_noted_offset(image, MIRROR_CUT_PREFIX, &local->id, 0) >= 0;
+
+    return max_i64(mirror_noted_offset(image, MIRROR_CUT_PREFIX, &local->id, index),
+                   has_cuts || index >= local->partition_count ? 0 : -1);
+}
+
+bool topic_ends_find_late(struct topic_batch *batch, const struct metadata_image *image,
+                          const struct topic_ends *ends, bool is_replaced, const char **ret_text)
+{
+    *ret_text = NULL;
+    for (int32_t i = 0; i < ends->theirs->partitions_count; i++) {
+        int64_t first = is_replaced ? 0 : cut_of_partition(image, ends->local, i);
+        const char *fault = NULL;
+
+        if (first < 0 && !topic_batch_find_offset(batch, ends->local, i, TIME_LATEST, &first, &fault))
+            return false;
+        first = max_i64(first, ends->bounds[i].start);
+        if (fault == NULL && ends->bounds[i].end > first) {
+            *ret_text = arena_printf(
+                batch->arena,
+                "the source has got records since the promotion, in partition %d from offset %" PRId64, i,
+                first);
+            return *ret_text != NULL;
+        }
+    }
+    return true;
+}
+
+bool topic_ends_find_own(struct topic_batch *batch, const struct metadata_image *image,
+                         const struct topic_ends *ends, bool ends_at_cut, const char **ret_text)
+{
+    *ret_text = ends->is_complete && ends->local->partition_count <= ends->theirs->partitions_count
+                    ? NULL
+                    : "the source has not told the ends of its partitions";
+    for (int32_t i = 0; *ret_text == NULL && i < ends->local->partition_count; i++) {
+        int64_t cut = ends_at_cut ? cut_of_partition(image, ends->local, i) : -1, start = 0, end = 0;
+        int64_t shared_end = cut < 0 ? ends->bounds[i].end : min_i64(cut, ends->bounds[i].end);
+
+        if (!topic_batch_find_offset(batch, ends->local, i, TIME_EARLIEST, &start, ret_text) ||
+            (*ret_text == NULL &&
+             !topic_batch_find_offset(batch, ends->local, i, TIME_LATEST, &end, ret_text)))
+            return false;
+        if (*ret_text != NULL || (end <= shared_end && (start == end || ends->bounds[i].start < end)))
+            continue;
+        *ret_text = arena_printf(batch->arena,
+                                 "partition %d has the offsets %" PRId64 " to %" PRId64
+                                 " here, whose records the source %s",
+                                 i, end > shared_end ? shared_end : start, end - 1,
+                                 end > shared_end ? "lacks" : "has deleted, or never had");
+        return *ret_text != NULL;
+    }
+    return true;
+}

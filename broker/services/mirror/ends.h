@@ -1,0 +1,36 @@
+/* Compares the ends of topics that both clusters have, and that are no copies, to find records that only one
+ * side has.
+ *
+ * The thread, the memory and the results are those of topic_calls.h. */
+#ifndef PENSTOCK_BROKER_SERVICES_MIRROR_ENDS_H
+#define PENSTOCK_BROKER_SERVICES_MIRROR_ENDS_H
+
+#include "broker/services/mirror/topic_calls.h"
+
+struct source_bounds {
+    int64_t start; /* -1 if the source has not told it, like `end` */
+    int64_t end;
+};
+
+struct topic_ends {
+    /* in */
+    const struct metadata_topic *local;
+    const struct metadata_response_topic *theirs;
+    /* out */
+    struct source_bounds *bounds; /* for each of the source's partitions */
+    bool is_complete;             /* the source has told them all */
+};
+
+/* `listing` has the source's brokers. */
+MUST_CHECK bool topic_ends_read(struct topic_batch *batch, const struct metadata_response *listing,
+                                struct topic_ends *const *topics, unsigned count);
+/* Says which records the source has got since the local topic was promoted, or sets *ret_text to NULL.
+ * `is_replaced` means that the source's topic is another one by now. */
+MUST_CHECK bool topic_ends_find_late(struct topic_batch *batch, const struct metadata_image *image,
+                                     const struct topic_ends *ends, bool is_replaced, const char **ret_text);
+/* Says why the local topic may have records that the source lacks, or sets *ret_text to NULL. `ends_at_cut`
+ * means that the source has got nothing from here since the local topic was promoted. */
+MUST_CHECK bool topic_ends_find_own(struct topic_batch *batch, const struct metadata_image *image,
+                                    const struct topic_ends *ends, bool ends_at_cut, const char **ret_text);
+
+#endif

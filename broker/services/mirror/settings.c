@@ -1,0 +1,326 @@
+#include "broker/services/mirror/settings.h"
+
+#include "broker/core/api/admin/config_entries.h"
+#include "broker/core/metadata/configs/mirrored_topics.h"
+#include "protocol/message_array.h"
+
+#include "msg/describe_log_dirs.h"
+
+#include <stdio.h>
+
+#define SETTINGS_PREFIX    "penstock.config.topic.source."
+#define ALL_SETTINGS       STR_LITERAL("all settings")
+#define GROUPS_PER_REQUEST 200
+#define NOTES_PER_WRITE    500
+
+typedef struct describe_log_dirs_response_mirror_setting setting_row;
+
+/* Brings the notes of some resources of one type up to date. */
+struct settings_update {
+    struct topic_batch *batch;
+    enum metadata_resource type;
+    bool (*is_followed)(struct str name); /* may be NULL */
+    const struct metadata_image *image;
+    struct hashmap *kept;            /* the keys of the notes that stay */
+    struct metadata_config *changes; /* NOTES_PER_WRITE of them, in the batch's arena */
+    unsigned count;
+    bool has_failed;
+};
+
+/* ---- reading ---- */
+
+static const struct metadata_configs *all_setting_notes(const struct metadata_image *image)
+{
+    return metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+}
+
+/* Iterates, from *cursor = 0, over the notes whose keys begin with `prefix`. Returns NULL at the end. */
+static const struct metadata_config *next_setting_note(const struct metadata_image *image, const char *prefix,
+                                                       unsigned *cursor)
+{
+    const struct metadata_configs *all = all_setting_notes(image);
+
+    if (*cursor == 0)
+        *cursor = metadata_config_index(all, str_of(prefix));
+    return all != NULL && *cursor < all->count && str_starts_with(all->configs[*cursor].name, prefix)
+               ? &all->configs[(*cursor)++]
+               : NULL;
+}
+
+bool source_setting_parse(struct str key, struct str value, setting_row *ret)
+{
+    const char *slash;
+
+    *ret = (setting_row){.value = STR_LITERAL(""), .problem = STR_LITERAL("")};
+    if (str_take_prefix(&key, SETTINGS_PREFIX "2/"))
+        ret->resource_type = METADATA_RESOURCE_TOPIC;
+    else if (str_take_prefix(&key, SETTINGS_PREFIX "32/"))
+        ret->resource_type = METADATA_RESOURCE_GROUP;
+    if (ret->resource_type == 0 || (slash = memrchr(key.at, '/', key.length)) == NULL)
+        return false;
+    ret->resource_name = str_of_bytes(key.at, (size_t)(slash - key.at));
+    ret->name = str_of_bytes(slash + 1, key.length - ret->resource_name.length - 1);
+    if (str_take_prefix(&value, "="))
+        ret->value = value;
+    else if (str_take_prefix(&value, "!") && value.length > 0)
+        ret->problem = value;
+    else
+        return false;
+    return true;
+}
+
+bool source_settings_next_stale(const struct metadata_image *image, unsigned *cursor, struct str *ret_key)
+{
+    const struct metadata_config *note = next_setting_note(image, SETTINGS_PREFIX, cursor);
+    bool has_copy = note != NULL && image_has_mirror_copy(image);
+    setting_row row;
+
+    for (; note != NULL; note = next_setting_note(image, SETTINGS_PREFIX, cursor)) {
+        *ret_key = note->name;
+        if (!has_copy || !source_setting_parse(note->name, note->value, &row) ||
+            (row.resource_type == METADATA_RESOURCE_TOPIC && !topic_is_mirror_copy(image, row.resource_name)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns false if this cluster has the same value. */
+static bool compare_noted_setting(const struct metadata_image *image, setting_row *row)
+{
+    const struct config_row *known = config_row_find(row->resource_type, row->name);
+
+    if (row->problem.length > 0)
+        return true;
+    if (known == NULL)
+        row->problem = STR_LITERAL("Penstock has no such setting");
+    else if (str_equal(config_stored(image, known, row->resource_name), row->value))
+        return false;
+    else if (known == &config_rows[TOPIC_MIN_INSYNC_REPLICAS] || known->type == CONFIG_REPLICA_LIST)
+        row->problem = STR_LITERAL("it depends on the replicas, which each cluster chooses");
+    else if (known == &config_rows[TOPIC_COPY_OF] && row->value.length > 0 &&
+             topic_mirror_setting(image, row->value).stage == MIRROR_STAGE_NONE)
+        row->problem = STR_LITERAL("that topic is not mirrored");
+    else if (row->resource_type == METADATA_RESOURCE_GROUP &&
+             extra_config_stored(image, EXTRA_GROUP_QUEUE_STATE, row->resource_name).length > 0)
+        row->problem = STR_LITERAL("the group belongs to a queue here");
+    return true;
+}
+
+bool source_settings_describe(const struct metadata_image *image, struct arena *arena,
+                              struct describe_log_dirs_response *response)
+{
+    const struct metadata_config *note;
+    size_t count = 0;
+
+    for (unsigned cursor = 0; next_setting_note(image, SETTINGS_PREFIX, &cursor) != NULL;)
+        count++;
+    response->mirror_settings = arena_array(arena, count, sizeof *response->mirror_settings);
+    if (response->mirror_settings == NULL)
+        return false;
+    for (unsigned cursor = 0; (note = next_setting_note(image, SETTINGS_PREFIX, &cursor)) != NULL;) {
+        setting_row *row = &response->mirror_settings[response->mirror_settings_count];
+
+        response->mirror_settings_count +=
+            source_setting_parse(note->name, note->value, row) && compare_noted_setting(image, row);
+    }
+    return true;
+}
+
+/* ---- writing ---- */
+
+static void write_setting_notes(struct settings_update *update)
+{
+    const char *fault;
+
+    if (!update->has_failed)
+        update->has_failed =
+            !topic_batch_store_extras(update->batch, update->changes, update->count, &fault) || fault != NULL;
+    update->count = 0;
+}
+
+/* Both strings are in the batch's arena. A value of NULL removes the note. */
+static void change_setting_note(struct settings_update *update, const char *key, const char *value)
+{
+    update->has_failed |= key == NULL;
+    if (update->has_failed)
+        return;
+    update->changes[update->count++] = (struct metadata_config){str_of(key), str_of(value)};
+    if (update->count == NOTES_PER_WRITE)
+        write_setting_notes(update);
+}
+
+static void keep_setting_note(struct settings_update *update, struct str resource, struct str name, char kind,
+                              struct str text)
+{
+    const char *key, *value;
+
+    if (update->has_failed)
+        return;
+    key = arena_printf(update->batch->arena, SETTINGS_PREFIX "%d/%.*s/%.*s", update->type,
+                       STR_FORMAT(resource), STR_FORMAT(name));
+    value = str_is_null(text) || text.length > EXTRA_VALUE_BYTES_MAX || extra_value_has_reference(text)
+                ? "!its value is hidden, or cannot be stored"
+                : arena_printf(update->batch->arena, "%c%.*s", kind, STR_FORMAT(text));
+    update->has_failed =
+        key == NULL || value == NULL || hashmap_put(update->kept, str_of(key), update) != PST_OK;
+    if (!update->has_failed &&
+        !str_equal_text(metadata_config_get(all_setting_notes(update->image), str_of(key)), value))
+        change_setting_note(update, key, value);
+}
+
+/* Removes the notes that were not kept: those of one resource, or of all if it is null. */
+static void drop_setting_notes(struct settings_update *update, struct str resource)
+{
+    char prefix[EXTRA_KEY_BYTES_MAX];
+    const struct metadata_config *note;
+
+    if (str_is_null(resource))
+        snprintf(prefix, sizeof prefix, SETTINGS_PREFIX "%d/", update->type);
+    else
+        snprintf(prefix, sizeof prefix, SETTINGS_PREFIX "%d/%.*s/", update->type, STR_FORMAT(resource));
+    for (unsigned cursor = 0;
+         !update->has_failed && (note = next_setting_note(update->image, prefix, &cursor)) != NULL;) {
+        if (hashmap_get(update->kept, note->name) == NULL)
+            change_setting_note(update, arena_str_dup(update->batch->arena, note->name), NULL);
+    }
+}
+
+static bool is_own_setting(const struct describe_configs_response_resource_result *config)
+{
+    return config->config_source == SOURCE_TOPIC || config->config_source == SOURCE_GROUP;
+}
+
+static bool is_left_to_promotion(const struct settings_update *update, struct str name)
+{
+    return !str_equal_text(name, MIRROR_SETTING) && !str_equal_text(name, config_rows[TOPIC_UNDELETE].name) &&
+           (update->is_followed == NULL || !update->is_followed(name));
+}
+
+/* Producers rely on synced writes, also if the source's brokers have them as their default. */
+static bool is_setting_noted(const struct settings_update *update,
+                             const struct describe_configs_response_resource_result *config)
+{
+    if (str_equal_text(config->name, config_rows[TOPIC_FLUSH_MESSAGES].name) &&
+        str_equal_text(config->value, "1"))
+        return true;
+    return is_own_setting(config) && is_left_to_promotion(update, config->name);
+}
+
+/* Such a setting may be the operator's choice for this cluster, or be left from before an earlier switch. */
+static void note_local_settings(struct settings_update *update,
+                                const struct describe_configs_response_result *result)
+{
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
+        bool is_local = row->resource == update->type &&
+                        config_stored(update->image, row, result->resource_name).length > 0 &&
+                        is_left_to_promotion(update, str_of(row->name));
+
+        for (int32_t i = 0; is_local && i < result->configs_count; i++)
+            is_local = !str_equal_text(result->configs[i].name, row->name) ||
+                       !is_setting_noted(update, &result->configs[i]);
+        if (is_local)
+            keep_setting_note(
+                update, result->resource_name, str_of(row->name), '!',
+                STR_LITERAL("the source uses the default, but the value that is set here stays"));
+    }
+}
+
+static void note_described_resource(struct settings_update *update,
+                                    const struct describe_configs_response_result *result)
+{
+    for (int32_t i = 0; i < result->configs_count; i++) {
+        if (is_own_setting(&result->configs[i]) &&
+            str_equal_text(result->configs[i].name, config_rows[GROUP_QUEUE_STATE].name))
+            return; /* the whole queue stays behind */
+    }
+    for (int32_t i = 0; i < result->configs_count; i++) {
+        if (is_setting_noted(update, &result->configs[i]))
+            keep_setting_note(update, result->resource_name, result->configs[i].name, '=',
+                              result->configs[i].value);
+    }
+    if (result->error_code != KAFKA_NONE) {
+        keep_setting_note(
+            update, result->resource_name, ALL_SETTINGS, '!',
+            STR_LITERAL("the source does not show them; the mirror's user needs DESCRIBE_CONFIGS"));
+        return;
+    }
+    note_local_settings(update, result);
+    if (update->type == METADATA_RESOURCE_TOPIC)
+        drop_setting_notes(update, result->resource_name);
+}
+
+static void note_source_resources(struct settings_update *update, const struct str *names, size_t count)
+{
+    struct describe_configs_request *body =
+        update->has_failed ? NULL : arena_alloc_zero(update->batch->arena, sizeof *body);
+    const struct describe_configs_response *response = NULL;
+    const char *fault;
+
+    if (body == NULL || !MESSAGE_ARRAY(update->batch->arena, body->resources, count)) {
+        update->has_failed = true;
+        return;
+    }
+    for (size_t i = 0; i < count; i++)
+        body->resources[i] =
+            (struct describe_configs_request_resource){(int8_t)update->type, names[i], NULL, -1};
+    update->has_failed = !topic_batch_describe(update->batch, body, &response, &fault) || fault != NULL;
+    for (int32_t i = 0; !update->has_failed && i < response->results_count; i++)
+        note_described_resource(update, &response->results[i]);
+}
+
+static void begin_settings_update(struct settings_update *update)
+{
+    update->image = metadata_acquire(update->batch->api->metadata);
+    update->kept = hashmap_new();
+    update->changes = arena_array(update->batch->arena, NOTES_PER_WRITE, sizeof *update->changes);
+    update->has_failed = update->kept == NULL || update->changes == NULL;
+}
+
+static bool end_settings_update(struct settings_update *update)
+{
+    write_setting_notes(update);
+    hashmap_free(update->kept);
+    metadata_release(update->image);
+    return !update->has_failed;
+}
+
+bool source_settings_note_topics(struct topic_batch *batch, const struct str *topics, unsigned count,
+                                 bool (*is_followed)(struct str name))
+{
+    struct settings_update update = {batch, METADATA_RESOURCE_TOPIC, is_followed};
+
+    if (count == 0)
+        return true;
+    begin_settings_update(&update);
+    note_source_resources(&update, topics, count);
+    return end_settings_update(&update);
+}
+
+bool source_settings_note_groups(struct topic_batch *batch)
+{
+    static int8_t type = METADATA_RESOURCE_GROUP;
+    static const struct list_config_resources_request body = {&type, 1};
+    struct settings_update update = {batch, METADATA_RESOURCE_GROUP};
+    const struct list_config_resources_response *listed;
+    const char *fault;
+
+    if (!topic_batch_list_configured(batch, &body, &listed, &fault) || fault != NULL)
+        return false;
+    begin_settings_update(&update);
+    for (int32_t next = 0; next < listed->config_resources_count;) {
+        struct str names[GROUPS_PER_REQUEST];
+        size_t count = 0;
+
+        while (next < listed->config_resources_count && count < GROUPS_PER_REQUEST)
+            names[count++] = listed->config_resources[next++].resource_name;
+        note_source_resources(&update, names, count);
+    }
+    if (listed->error_code == KAFKA_NONE)
+        drop_setting_notes(&update, str_null());
+    else
+        keep_setting_note(
+            &update, STR_LITERAL(""), ALL_SETTINGS, '!',
+            STR_LITERAL(
+                "the source does not list them; the mirror's user needs DESCRIBE_CONFIGS on the cluster"));
+    return end_settings_update(&update);
+}

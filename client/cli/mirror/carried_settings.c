@@ -1,0 +1,187 @@
+#include "client/cli/mirror/carried_settings.h"
+
+#include "protocol/api.h"
+#include "protocol/ops/part_list.h"
+
+#include "msg/incremental_alter_configs.h"
+
+#define SETTINGS_PER_REQUEST 200
+#define DEAD_LETTER_SETTINGS "errors.deadletterqueue."
+
+typedef struct describe_log_dirs_response_mirror_setting carried_row;
+
+struct carrier {
+    const struct cli *cli;
+    struct mirror_view *view;
+    bool only_checks;
+    const struct viewed_broker *broker;
+    bool must_retry; /* view->problem says why */
+};
+
+static void warn_of_setting(const struct carrier *carrier, const carried_row *row, struct str reason)
+{
+    const char *kind = row->resource_type == PST_RESOURCE_TOPIC ? "topic "
+                       : row->resource_name.length > 0          ? "group "
+                                                                : "groups";
+
+    cli_error(carrier->cli, "warning: %s: %.*s%s%.*s of the %s%.*s: %.*s",
+              carrier->only_checks ? "not carried over" : "could not set", STR_FORMAT(row->name),
+              row->value.length > 0 ? "=" : "", STR_FORMAT(row->value), kind, STR_FORMAT(row->resource_name),
+              STR_FORMAT(reason));
+}
+
+/* Returns why the cluster refuses one of the settings, or a null string. */
+static struct str send_carried_rows(struct carrier *carrier, const carried_row *rows, size_t count)
+{
+    struct incremental_alter_configs_request_alter_configs_resource resources[SETTINGS_PER_REQUEST];
+    struct incremental_alter_configs_request_alterable_config configs[SETTINGS_PER_REQUEST];
+    struct incremental_alter_configs_request request = {.resources = resources,
+                                                        .validate_only = carrier->only_checks};
+    struct incremental_alter_configs_response response;
+    const char *problem;
+
+    if (count == 0 || carrier->must_retry)
+        return str_null();
+    for (size_t i = 0; i < count; i++) {
+        configs[i] = (struct incremental_alter_configs_request_alterable_config){.name = rows[i].name,
+                                                                                 .value = rows[i].value};
+        if (i == 0 || !str_equal(rows[i].resource_name, rows[i - 1].resource_name))
+            resources[request.resources_count++] =
+                (struct incremental_alter_configs_request_alter_configs_resource){
+                    rows[i].resource_type, rows[i].resource_name, &configs[i], 0};
+        resources[request.resources_count - 1].configs_count++;
+    }
+    problem = mirror_view_send(carrier->cli,
+                               &(struct outgoing_request){carrier->broker->id, API_INCREMENTAL_ALTER_CONFIGS,
+                                                          VIEW_ALTER_VERSION, &request, &response,
+                                                          carrier->view->arena});
+    for (int32_t i = 0; problem == NULL && i < response.responses_count; i++) {
+        enum kafka_error error = response.responses[i].error_code;
+        struct str text = response.responses[i].error_message;
+
+        if (kafka_error_is_retriable(error))
+            problem = kafka_error_text(error);
+        else if (error != KAFKA_NONE)
+            return text.length > 0 ? text : str_of(kafka_error_text(error));
+    }
+    carrier->must_retry = problem != NULL;
+    if (problem != NULL)
+        snprintf(carrier->view->problem, sizeof carrier->view->problem, "%s", problem);
+    return str_null();
+}
+
+/* A broker refuses all settings of a resource for the sake of one, which halving finds. */
+static void carry_rows(struct carrier *carrier, const carried_row *rows, size_t count)
+{
+    struct str refusal = send_carried_rows(carrier, rows, count);
+
+    if (str_is_null(refusal))
+        return;
+    if (count == 1) {
+        warn_of_setting(carrier, rows, refusal);
+        return;
+    }
+    carry_rows(carrier, rows, count / 2);
+    carry_rows(carrier, rows + count / 2, count - count / 2);
+}
+
+static bool is_row_chosen(const struct carrier *carrier, const carried_row *row)
+{
+    const struct viewed_topic *topic = mirror_view_find(carrier->view, row->resource_name);
+
+    return row->resource_type != PST_RESOURCE_TOPIC || (topic != NULL && topic->is_chosen);
+}
+
+/* A group's topic for dead letters has its settings only after the check, which would therefore fail. */
+static bool is_row_sent(const struct carrier *carrier, const carried_row *row)
+{
+    if (row->resource_type != PST_RESOURCE_TOPIC)
+        return !carrier->only_checks || !str_starts_with(row->name, DEAD_LETTER_SETTINGS);
+    return !str_equal_text(row->name, FILTERED_TOPIC_SETTING) && !str_equal_text(row->name, FILTER_SETTING);
+}
+
+static void carry_rows_of_type(struct carrier *carrier, int8_t type)
+{
+    const struct describe_log_dirs_response *response = &carrier->broker->response;
+    carried_row rows[SETTINGS_PER_REQUEST] = {{0}};
+    size_t count = 0;
+
+    for (int32_t i = 0; i < response->mirror_settings_count; i++) {
+        const carried_row *row = &response->mirror_settings[i];
+
+        if (row->resource_type != type || !is_row_chosen(carrier, row))
+            continue;
+        if (row->problem.length > 0 && carrier->only_checks)
+            warn_of_setting(carrier, row, row->problem);
+        else if (row->problem.length == 0 && is_row_sent(carrier, row))
+            rows[count++] = *row;
+        if (count == SETTINGS_PER_REQUEST) {
+            carry_rows(carrier, rows, count);
+            count = 0;
+        }
+    }
+    carry_rows(carrier, rows, count);
+}
+
+/* Without its filter, a link would reveal all records. So the topic gets both or neither. `filter` may be
+ * NULL. */
+static void carry_link(struct carrier *carrier, const carried_row *link, const carried_row *filter)
+{
+    struct mirror_setting setting = mirror_view_find(carrier->view, link->resource_name)->setting;
+    carried_row rows[] = {*link, *link, filter != NULL ? *filter : *link};
+    char room[MIRROR_SETTING_BYTES_MAX];
+    struct str refusal;
+
+    setting.stage = MIRROR_STAGE_PROMOTED;
+    rows[0].name = STR_LITERAL(MIRROR_SETTING);
+    rows[0].value = mirror_setting_format(&setting, room);
+    refusal = rows[2].problem.length > 0 ? STR_LITERAL("its filter is not carried over")
+                                         : send_carried_rows(carrier, rows, filter != NULL ? 3 : 2);
+    if (!str_is_null(refusal))
+        warn_of_setting(carrier, link, refusal);
+}
+
+/* The settings of a topic are sorted by name, so its filter comes before its link. */
+static void carry_links(struct carrier *carrier)
+{
+    const struct describe_log_dirs_response *response = &carrier->broker->response;
+    const carried_row *filter = NULL;
+
+    for (int32_t i = 0; i < response->mirror_settings_count; i++) {
+        const carried_row *row = &response->mirror_settings[i];
+
+        if (row->resource_type != PST_RESOURCE_TOPIC || !is_row_chosen(carrier, row))
+            continue;
+        if (str_equal_text(row->name, FILTER_SETTING))
+            filter = row;
+        else if (str_equal_text(row->name, FILTERED_TOPIC_SETTING) && row->problem.length == 0)
+            carry_link(carrier, row,
+                       filter != NULL && str_equal(filter->resource_name, row->resource_name) ? filter
+                                                                                              : NULL);
+    }
+}
+
+static enum view_outcome carry_settings(const struct cli *cli, struct mirror_view *view, bool only_checks)
+{
+    struct carrier carrier = {cli, view, only_checks, mirror_view_planner(view), false};
+
+    if (carrier.broker == NULL) {
+        snprintf(view->problem, sizeof view->problem, "no broker reports the source's settings");
+        return VIEW_RETRY;
+    }
+    carry_rows_of_type(&carrier, PST_RESOURCE_TOPIC);
+    carry_rows_of_type(&carrier, PST_RESOURCE_GROUP);
+    if (!only_checks)
+        carry_links(&carrier);
+    return carrier.must_retry ? VIEW_RETRY : VIEW_DONE;
+}
+
+enum view_outcome carried_settings_check(const struct cli *cli, struct mirror_view *view)
+{
+    return carry_settings(cli, view, true);
+}
+
+enum view_outcome carried_settings_apply(const struct cli *cli, struct mirror_view *view)
+{
+    return carry_settings(cli, view, false);
+}
