@@ -64,7 +64,7 @@ static int open_own_proc(void)
 
 /* Returns whether any process got the signal.  The list is made first, to spare the processes that a trap
  * starts for its cleanup. */
-static bool signal_descendants(int number)
+static bool signal_descendants(int number, pid_t spared_group)
 {
     pid_t found[SIGNALLED_MAX], self = getpid();
     struct dirent entries[16];
@@ -79,7 +79,7 @@ static bool signal_descendants(int number)
             const struct dirent *entry = (const void *)((const char *)entries + at);
             pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
 
-            if (is_descendant(pid, self))
+            if (is_descendant(pid, self) && (spared_group < 0 || getpgid(pid) != spared_group))
                 found[count++] = pid;
             at += entry->d_reclen;
         }
@@ -108,9 +108,9 @@ static bool await_descendants(const sigset_t *signals, int64_t timeout_ms)
 
 static void end_descendants(const sigset_t *signals)
 {
-    if (!signal_descendants(SIGTERM) || await_descendants(signals, TERMINATE_MS))
+    if (!signal_descendants(SIGTERM, -1) || await_descendants(signals, TERMINATE_MS))
         return;
-    while (signal_descendants(SIGKILL) && !await_descendants(signals, KILL_MS))
+    while (signal_descendants(SIGKILL, -1) && !await_descendants(signals, KILL_MS))
         continue;
 }
 
@@ -137,8 +137,12 @@ static _Noreturn void supervise_shell(pid_t shell, pid_t worker, const sigset_t 
         siginfo_t info;
         int status;
 
-        if (sigwaitinfo(signals, &info) > 0 && info.si_code == SI_USER && info.si_pid == shell)
-            kill(worker, info.si_signo); /* kill $PPID */
+        if (sigwaitinfo(signals, &info) < 0)
+            continue;
+        if (info.si_code == SI_USER && info.si_pid == shell) /* kill $PPID */
+            kill(worker, info.si_signo);
+        else if (info.si_signo == SIGINT) /* Ctrl-C has reached only this process group */
+            signal_descendants(SIGINT, getpgrp());
         for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;) {
             if (ended != shell)
                 continue;

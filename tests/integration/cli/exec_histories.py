@@ -7,14 +7,15 @@ from tests.harness.penstock import TMP, wait_for
 from tests.integration.cli.pipelines import ASSIGNORS, command, penstock
 
 SECONDS = 180
+TURN_JOBS = 8
 # A long job lasts until the test has made its next disturbance. A flaky one fails at its first run.
 JOB = """read -r number seconds kind
 note() { echo "$1 $WORKER $PENSTOCK_RECORD_KEY $number" >> runs; }
 note began
 sleep $seconds
-if [ $kind = long ]; then flock -s gate.$((number / 8)) true; fi
+if [ $kind = long ]; then flock -s gate.$((number / %d)) true; fi
 if [ $kind = flaky ] && mkdir failed.$number; then note failed; exit 1; fi
-note succeeded"""
+note succeeded""" % TURN_JOBS
 
 
 class History:
@@ -78,7 +79,7 @@ class History:
     def disturb(self, turn, disturbance):
         with open(self.folder / ("gate.%d" % turn), "w") as gate:
             fcntl.flock(gate, fcntl.LOCK_EX)
-            long = self.send(8)
+            long = self.send(TURN_JOBS)
             self.wait(lambda: long in self.numbers("began"), "the long job")
             disturbance()
             time.sleep(self.random.random() / 2)  # varies how much the workers have noticed when the job ends
@@ -106,7 +107,8 @@ class History:
     def is_finished(self):
         done = subprocess.run(command("groups describe -J " + self.name), capture_output=True, timeout=SECONDS)
         rows = [json.loads(line) for line in done.stdout.splitlines()]
-        return sum(max(row.get("committed") or row.get("start") or 0, 0) for row in rows) == self.sent
+        (self.folder / "progress").write_bytes(done.stdout)
+        return sum(row["end"] or 0 for row in rows if row["lag"] == 0) == self.sent
 
     def run(self, rounds=1):
         plan = [self.join, self.replace, self.restart or self.replace] * rounds

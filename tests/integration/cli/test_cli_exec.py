@@ -243,6 +243,14 @@ def a_whole_process_tree_ends():
             assert next_line(process.stdout) == b"began\n" and is_locked("tree.alive")
             process.kill()
             wait_for(lambda: not is_locked("tree.alive"), "the end of the orphan", SECONDS)
+        line = "queues receive tree" + executing("timeout 1h sh -c '(echo began; exec %s)'; exit 1" % wait)
+        with subprocess.Popen(command(line), stdout=subprocess.PIPE, cwd=TMP, start_new_session=True) as process:
+            try:
+                assert next_line(process.stdout) == b"began\n"
+                os.killpg(process.pid, signal.SIGINT)  # as Ctrl-C does
+                assert process.wait(SECONDS) == 0
+            finally:
+                process.kill()
     assert penstock("queues receive tree" + executing("kill $PPID; " + PRINT)) == b"0\n"
 
 
