@@ -163,7 +163,7 @@ BUCKET_BUGS = {
         "node/test_tier_uploads", "broker/services/tier/remote/catalog.c",
         "end_of_adjoining(entries, offset, true)", "end_of_adjoining(entries, offset, false)"),
     "a clone's object fills a gap": (
-        "node/test_tier_uploads", "broker/services/tier/listing.c", "catalog_named_end(", "catalog_covered_end("),
+        "node/test_tier_uploads", "broker/services/tier/listing.c", "(catalog_named_end(", "(catalog_covered_end("),
 }
 
 # description: (source file, original code, mutated code)

@@ -72,7 +72,7 @@ def test_an_erasure_takes_a_whole_queue_and_no_namesake():
         assert broker.client().delete_topic(topic) == 0
     broker.cli("queues", "delete", "mail")
     broker.stop_completely()
-    assert has(broker.bucket, b"private")
+    assert "up to 2 records of mail" in broker.look("erase", "mail").errors and has(broker.bucket, b"private")
     assert [len(broker.look("erase", name, "--execute").lines) for name in ("mail", "plain")] == [3, 1]
     assert not has(broker.bucket, b"private") and has(broker.bucket, b"in plain.dead")
 
