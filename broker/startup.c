@@ -399,12 +399,14 @@ static enum pst_status load_logs(struct broker *broker)
 
     if (status != PST_OK)
         return status;
-    if (loss->is_same_boot)
-        log_manager_set_has_all_writes(broker->api.logs);
+    log_manager_set_last_run(broker->api.logs, loss->is_same_boot,
+                             log_ends_begin_start(&broker->api, broker->log_env.files, home));
     status = replica_manager_load(&broker->replicas);
     broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
     if (status == PST_OK)
         status = log_ends_settle(&broker->api, loss->may_have_lost_writes, &has_loss);
+    if (status == PST_OK)
+        status = log_ends_finish_start(broker->log_env.files, home);
     if (has_loss)
         power_loss_assume(loss, broker->api.clock);
     return status == PST_OK ? power_loss_save(loss, &broker->api, broker->log_env.files, home) : status;

@@ -138,6 +138,7 @@ struct log_opening {
     enum log_folder folder;
     bool is_only_replica;            /* with log_env.replicated: no other broker has the partition */
     bool is_being_restored;          /* the caller decides where the log ends, so it is never short */
+    bool has_exact_end;              /* only an interrupted start has followed the clean stop */
     bool has_all_writes;             /* the process has ended, but the machine has kept its unsynced writes */
     _Atomic int64_t *verified_bytes; /* recovery adds the bytes it has verified; may be NULL */
 };

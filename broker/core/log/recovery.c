@@ -842,7 +842,7 @@ static struct end_evidence gather_evidence(const struct scan *scan)
         .folder = opening->folder,
         .supplier =
             scan->log->end.is_only_copy && !opening->is_being_restored ? SUPPLIER_NONE : SUPPLIER_LEADER,
-        .was_stopped_cleanly = opening->clean,
+        .was_stopped_cleanly = opening->clean || opening->has_exact_end,
         .lacks_last_segment = scan->bounds.lost_offset >= 0,
         .is_marked_unknown = scan->listing.has_unknown_end};
 }

@@ -1,6 +1,7 @@
 #include "broker/core/server/log_ends.h"
 
 #include "broker/core/group/core/table.h"
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/metadata.h"
@@ -394,4 +395,32 @@ enum pst_status log_ends_settle(const struct api_env *api, bool may_have_lost_wr
     arena_free(search.scratch);
     free(search.short_at);
     return search.status;
+}
+
+/* ---- an interrupted start ---- */
+
+#define CLEAN_START_FILE ".clean-start"
+
+/* Without a backup, a short log gets its gap in any case. If the disk refuses the file, a kill costs only a
+ * needless gap. */
+bool log_ends_begin_start(const struct api_env *api, const struct file_ops *files, const char *dir)
+{
+    struct buf text;
+
+    if (in_cluster(api->peers) || !api->options->tier_backup)
+        return false;
+    if (text_file_find(dir, CLEAN_START_FILE) == PST_OK)
+        return true;
+    if (log_manager_was_closed(api->logs)) {
+        buf_init(&text, 1);
+        (void)!text_file_save(files, dir, CLEAN_START_FILE, &text);
+    }
+    return false;
+}
+
+enum pst_status log_ends_finish_start(const struct file_ops *files, const char *dir)
+{
+    return text_file_find(dir, CLEAN_START_FILE) == PST_NOT_FOUND
+               ? PST_OK
+               : text_file_remove(files, dir, CLEAN_START_FILE);
 }

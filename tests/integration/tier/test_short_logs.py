@@ -58,6 +58,24 @@ def test_lost_folders_come_back() -> None:
     broker.stop()
 
 
+def test_a_killed_start_loses_nothing() -> None:
+    """The first start hangs at a FIFO while it opens the logs."""
+    broker = BackedUpBroker("interrupted", SETTINGS).start()
+    for topic in "t", "hangs":
+        create(broker.client(), topic)
+    broker.fill("t", 3)
+    broker.stop()
+    lose_folder(broker, "t")
+    with changed(fifo := broker.dir + "/hangs-0/partition.metadata", lambda data: None):
+        os.mkfifo(fifo)
+        broker.launch()
+        wait_for(lambda: not Path(broker.dir, ".kafka_cleanshutdown").exists(), "the opening of the logs")
+        broker.kill()
+        os.unlink(fifo)
+    assert produce_when_online(broker.start(), "t") == 3 and not broker.has_logged("log.loss")
+    broker.kill()
+
+
 def test_aborted_records_stay_hidden() -> None:
     broker = BackedUpBroker("aborts", SETTINGS).start()
     create(broker.client(), "t")
@@ -327,7 +345,8 @@ def test_a_power_loss_needs_no_store() -> None:
     broker.kill()
 
 
-run(test_a_gap_in_the_store_expires_only_with_a_later_record,
+run(test_a_killed_start_loses_nothing,
+    test_a_gap_in_the_store_expires_only_with_a_later_record,
     test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,

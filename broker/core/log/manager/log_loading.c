@@ -84,6 +84,7 @@ static struct log_opening describe_opening(struct load_job *job, char path[PATH_
                                 .leader_epoch = job->known.leader_epoch,
                                 .folder = job->had_folder ? LOG_FOLDER_FOUND : job->if_missing,
                                 .is_only_replica = job->known.is_only_replica,
+                                .has_exact_end = job->manager->has_exact_ends,
                                 .has_all_writes = job->manager->has_all_writes};
 }
 
@@ -134,9 +135,10 @@ static bool finish_marked_deletion(struct log_manager *manager, struct log_dir *
     return is_renamed;
 }
 
-void log_manager_set_has_all_writes(struct log_manager *manager)
+void log_manager_set_last_run(struct log_manager *manager, bool has_all_writes, bool has_exact_ends)
 {
-    manager->has_all_writes = true;
+    manager->has_all_writes = has_all_writes;
+    manager->has_exact_ends = has_exact_ends;
 }
 
 /* Renames a directory that this broker no longer serves, to free its name for a new topic. */

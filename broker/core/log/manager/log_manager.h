@@ -58,9 +58,8 @@ MUST_CHECK enum pst_status log_manager_new(const struct log_manager_settings *se
                                            struct log_manager **ret, char **ret_text);
 /* Declares the broker standalone, whatever the settings say. Call it before the first log is opened. */
 void log_manager_set_standalone(struct log_manager *manager);
-/* Declares that the machine has kept the unsynced writes of the last run. Call it before the first log is
- * opened. */
-void log_manager_set_has_all_writes(struct log_manager *manager);
+/* Declares these fields of struct log_opening for all logs. Call it before the first log is opened. */
+void log_manager_set_last_run(struct log_manager *manager, bool has_all_writes, bool has_exact_ends);
 /* Announces the shutdown, so that long work on all logs ends early. Any thread. */
 void log_manager_begin_shutdown(struct log_manager *manager);
 /* Closes all logs in parallel, writes the checkpoints and, in each directory without errors, the

@@ -197,8 +197,8 @@ struct log_manager {
     bool awaits_disk;          /* some logs are offline because an empty directory may lack its disk */
     _Atomic bool has_begun;    /* logs have been opened */
     struct cleaner *cleaner;   /* NULL: compaction is disabled */
-    bool has_all_writes;       /* as in struct log_opening */
-    _Atomic bool wants_recovery_points; /* see log_manager_hasten_recovery_points */
+    bool has_all_writes, has_exact_ends; /* as in struct log_opening */
+    _Atomic bool wants_recovery_points;  /* see log_manager_hasten_recovery_points */
 };
 
 /* The part of log_manager_new that opens, locks and reads the directories. */
