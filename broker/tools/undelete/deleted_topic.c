@@ -15,7 +15,9 @@
 
 #include <stdlib.h>
 
-#define ROUND_GAP_MS       5000 /* a broker brings no round forward beyond this after the last one */
+#define ROUND_GAP_MS       5000 /* the least time between two rounds of a broker */
+#define USUAL_ROUND_MS     3000
+#define SLOW_ROUND_MS      15000
 #define POSITION_KEY_BYTES (INT16_MAX + 16) /* a record's key holds no longer group id */
 
 /* ---- positions ---- */
@@ -183,11 +185,30 @@ static bool read_old_positions(struct deleted_topic *deleted, const struct parti
 
 /* ---- the topic ---- */
 
-static bool may_round_follow(const struct deleted_topic *deleted, int64_t last_round_ms)
+/* A broker that does not say counts as behind. */
+static bool is_backup_complete(const struct cli *cli, int32_t node_id)
 {
-    return deleted->patience_ms > 0 && last_round_ms < deleted->started_ms &&
-           clock_wall_ms(&real_clock) <
-               max_i64(deleted->started_ms, last_round_ms + ROUND_GAP_MS) + deleted->patience_ms;
+    const struct pst_broker_health *health;
+    struct pst_error error;
+    bool is_complete;
+
+    if (pst_describe_broker_health(cli->client, node_id, CLI_TIMEOUT_MS, &health, &error) != 0)
+        return false;
+    is_complete = !health->has_backup || health->backup_age_ms == 0;
+    pst_result_free(health);
+    return is_complete;
+}
+
+/* A topic may have been created and deleted since the broker's last round. The next one then follows soon. */
+static bool may_round_follow(const struct deleted_topic *deleted, int32_t node_id, int64_t last_round_ms)
+{
+    int64_t late_ms = clock_wall_ms(&real_clock) - max_i64(deleted->started_ms, last_round_ms + ROUND_GAP_MS);
+
+    if (last_round_ms >= deleted->started_ms)
+        return false;
+    return deleted->was_missing
+               ? late_ms < SLOW_ROUND_MS
+               : late_ms < USUAL_ROUND_MS && !is_backup_complete(deleted->bucket.cli, node_id);
 }
 
 /* Sets *ret if the newest head of this broker may be from before the deletion. */
@@ -207,7 +228,7 @@ static enum pst_status check_head_of_broker(const struct deleted_topic *deleted,
             (head == NULL || series->last->name.time_ms > head->last->name.time_ms))
             head = series;
     }
-    *ret |= may_round_follow(deleted, head != NULL ? head->last->name.time_ms : 0);
+    *ret |= may_round_follow(deleted, node_id, head != NULL ? head->last->name.time_ms : 0);
     if (*ret || head == NULL || !head->header.has_backup)
         return PST_OK;
     status = manifest_index_get(&bucket->index, head->last->name.id, &round, error);
@@ -322,7 +343,7 @@ void deleted_topic_close(struct deleted_topic *deleted)
     bucket_histories_free(&deleted->histories);
     bucket_close(&deleted->bucket);
     *deleted = (struct deleted_topic){deleted->flags, deleted->running, deleted->accepts_loss,
-                                      deleted->started_ms, deleted->patience_ms};
+                                      deleted->started_ms, deleted->was_missing};
 }
 
 struct str deleted_topic_setting(const struct deleted_topic *deleted, const struct config_row *row)

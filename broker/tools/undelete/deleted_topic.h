@@ -27,10 +27,8 @@ struct deleted_topic {
     struct store_flags flags;
     const struct pst_cluster *running; /* borrowed */
     bool accepts_loss;
-    /* No round may have seen the topic yet. So the search waits for one from after started_ms, by the wall
-     * clock, until patience_ms after a deletion would have caused it. */
-    int64_t started_ms;
-    int64_t patience_ms;
+    int64_t started_ms; /* of the command, by the wall clock; 0 if a round is known to have the topic */
+    bool was_missing;   /* in an earlier search, so this one waits longer for a round */
     struct bucket_contents bucket;
     const struct bucket_topic *topic;
     struct bucket_histories histories;          /* also of the coordinators' topics */

@@ -12,10 +12,6 @@
 
 #include <stdlib.h>
 
-/* The command waits longer for a round if it has found no topic without that. */
-#define USUAL_PATIENCE_MS 3000
-#define LAST_PATIENCE_MS  15000
-
 static const char usage[] =
     "usage: penstock undelete [OPTION]... URL TOPIC\n"
     "\n"
@@ -39,7 +35,6 @@ struct undelete {
     const char *id_text;
     struct uuid wanted_id; /* zero: the last deleted topic */
     int64_t started_ms;
-    int64_t patience_ms; /* as in struct deleted_topic */
     bool has_suspended_queue;
     bool accepts_loss;
     bool merges;
@@ -71,9 +66,9 @@ static bool find_source(struct undelete *command, struct deleted_topic *source, 
 {
     if (!deleted_topic_find(source, &command->cli, command->cli.argv[0], name))
         return false;
-    if (source->topic == NULL && source->flags.at == NULL && source->patience_ms < LAST_PATIENCE_MS) {
+    if (source->topic == NULL && source->flags.at == NULL && !source->was_missing) {
         deleted_topic_close(source);
-        source->patience_ms = LAST_PATIENCE_MS;
+        source->was_missing = true;
         return find_source(command, source, name);
     }
     if (source->topic == NULL && command->id_text != NULL)
@@ -114,8 +109,8 @@ static bool read_first_source(struct undelete *command, struct topic_import *imp
 
     if (!live_topic_describe(&command->cli, name, false, &existing))
         return false;
-    *first = (struct deleted_topic){command->flags, command->cluster, command->accepts_loss,
-                                    command->started_ms, command->patience_ms};
+    *first =
+        (struct deleted_topic){command->flags, command->cluster, command->accepts_loss, command->started_ms};
     first->flags.names_others = import == command->imports && uuid_is_zero(wanted_id);
     first->flags.existing_id = existing.id;
     first->flags.deleted_topic = command->flags.at == NULL ? name : NULL;
@@ -402,24 +397,6 @@ static bool plan_further_part(struct undelete *command, enum part_id part)
     return read_first_source(command, import, name, &id) && check_import(command, import);
 }
 
-/* A broker that does not say counts as behind. */
-static bool is_backup_complete(const struct undelete *command)
-{
-    bool is_complete = true;
-
-    for (size_t i = 0; i < command->cluster->broker_count && is_complete; i++) {
-        const struct pst_broker_health *health;
-        struct pst_error error;
-
-        if (pst_describe_broker_health(command->cli.client, command->cluster->brokers[i].id, CLI_TIMEOUT_MS,
-                                       &health, &error) != 0)
-            return false;
-        is_complete = !health->has_backup || health->backup_age_ms == 0;
-        pst_result_free(health);
-    }
-    return is_complete;
-}
-
 /* The groups among the parts come back with the topics in which they have their positions. */
 static bool plan_undelete(struct undelete *command, const char *name)
 {
@@ -432,7 +409,6 @@ static bool plan_undelete(struct undelete *command, const char *name)
         return false;
     }
     command->started_ms = clock_wall_ms(&real_clock);
-    command->patience_ms = is_backup_complete(command) ? 0 : USUAL_PATIENCE_MS;
     command->import_count = 1;
     if (!begin_import(command, command->new_name, first) ||
         !read_first_source(command, first, name, &command->wanted_id))

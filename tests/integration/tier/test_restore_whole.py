@@ -147,7 +147,7 @@ def test_no_lost_offset_is_given_out_again():
     found = read_committed(broker.client(), "orders")
     assert found[:3] == [*values, b"new"] and found[-1] == b"new"
     broker.wait_for_round()
-    assert next_offset_after_restore("--at", before) == 2000000
+    assert next_offset_after_restore("--at", before) == 5000000
     assert read_committed(broker.client(), "orders") == [*values, b"new", b"new"], "the start takes no later record from the bucket"
     broker.kill()
 
