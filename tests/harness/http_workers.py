@@ -49,6 +49,7 @@ class HttpWorker:
     timeout: float = 120
     context: ssl.SSLContext | None = None  # for HTTPS
     more_headers: tuple[tuple[str, str], ...] = ()
+    address: str | None = None  # the client's own
 
     def source(self) -> dict[str, str]:
         return {"topic": self.topic}
@@ -62,6 +63,7 @@ class HttpWorker:
             connection = http.client.HTTPConnection("127.0.0.1", self.broker.http_port, timeout=self.timeout)
         else:
             connection = http.client.HTTPSConnection("127.0.0.1", self.broker.http_port, timeout=self.timeout, context=self.context)
+        connection.source_address = (self.address, 0) if self.address else None
         connection.request("POST", "/api/v1/%s/%s/%s" % (self.ROOT, self.group, action), json.dumps(body), headers)
         return connection
 

@@ -423,6 +423,7 @@ static void on_input_end(struct conn *conn)
         return;
     share_connection_close(session->share);
     session->share = NULL;
+    sasl_session_end_input(session);
 }
 
 /* Produce requests can arrive faster than the user workers append them. Other requests must not wait for

@@ -11,6 +11,7 @@
 #include "msg/sasl_authenticate.h"
 #include "msg/sasl_handshake.h"
 
+#include <openssl/crypto.h>
 #include <stdlib.h>
 
 #define REPLY_BYTES_MAX    (2u << 20)         /* an error message may quote what the client sent */
@@ -18,6 +19,7 @@
 #define NAME_BYTES_MAX     (64u << 10)
 #define REAUTH_INTERVAL_US 1000000 /* a client may re-authenticate once a second */
 #define STEP_TIMEOUT_MS    10000   /* for a step on a worker */
+#define HOLD_MS            250     /* a held answer is tried again after one to two times this */
 
 enum sasl_session_state {
     AUTH_AT_START,     /* expects ApiVersions or SaslHandshake */
@@ -45,12 +47,25 @@ struct pending_step {
     char token[];
 };
 
+/* A step of a mechanism with passwords, whose answer may have to wait; see logins_may_answer. */
+struct password_step {
+    struct token_origin origin;
+    struct sasl_step step;
+    enum sasl_outcome outcome;
+    struct loop *loop;
+    struct loop_timer timer;
+    struct buf reply;
+    size_t token_length;
+    char token[]; /* step.user may point into it */
+};
+
 struct sasl_session {
     enum sasl_session_state state;
     const struct listener_logins *rules;
     const struct login_mechanism *mechanism; /* the most recently chosen */
     struct sasl_exchange *exchange;          /* NULL if none is in progress */
     struct pending_step *pending;            /* NULL unless the worker has the exchange */
+    struct password_step *held;              /* NULL unless an answer waits */
     int64_t ends_us;                         /* when the client must re-authenticate; 0: never */
     int64_t reauth_us;                       /* when the last re-authentication began; 0: none yet */
 };
@@ -127,12 +142,22 @@ static void abandon_step(struct pending_step *pending)
     sasl_job_abandon(&pending->job);
 }
 
+static void free_password_step(struct password_step *held)
+{
+    loop_timer_stop(held->loop, &held->timer);
+    OPENSSL_cleanse(held->token, held->token_length);
+    buf_free(&held->reply);
+    free(held);
+}
+
 void sasl_session_free(struct sasl_session *auth)
 {
     if (auth == NULL)
         return;
     if (auth->pending != NULL)
         abandon_step(auth->pending);
+    if (auth->held != NULL)
+        free_password_step(auth->held);
     end_exchange(auth);
     free(auth);
 }
@@ -246,7 +271,7 @@ static enum sasl_outcome apply_sasl_step(struct session *session, const struct s
         *ret_lifetime_ms = begin_lifetime(session, step);
         auth->state = AUTH_COMPLETE;
         session->open = true;
-        conn_set_frame_max(session->conn, 0);
+        conn_set_logged_in(session->conn);
     }
     if (outcome == SASL_REFUSED && reply->length == 0) /* Kafka's text, which reveals nothing */
         buf_printf(reply, "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
@@ -381,6 +406,66 @@ static void step_on_worker(struct token_origin origin, struct str token)
         call_set_cancel(origin.call, call_discard);
 }
 
+/* ---- passwords ---- */
+
+/* Returns false if the answer has to wait. The waits vary, so that no client always gets its address's turn.
+ */
+static bool answer_password_step(struct password_step *held)
+{
+    struct session *session = held->origin.session;
+    bool is_result =
+        held->step.user.length > 0 && (held->outcome == SASL_DONE || held->outcome == SASL_REFUSED);
+
+    if (is_result && !logins_may_answer(session->env->logins, str_of(conn_host(session->conn)),
+                                        held->step.user, held->outcome == SASL_DONE)) {
+        session->auth->held = held;
+        loop_timer_start(held->loop, &held->timer, HOLD_MS + now_us(session) % HOLD_MS);
+        return false;
+    }
+    session->auth->held = NULL;
+    respond_to_token(held->origin, &held->step, held->outcome);
+    free_password_step(held);
+    return true;
+}
+
+static void retry_held_answer(struct loop_timer *timer)
+{
+    struct password_step *held = CONTAINER_OF(timer, struct password_step, timer);
+    struct conn *conn = held->origin.session->conn;
+
+    if (answer_password_step(held))
+        conn_resume(conn);
+}
+
+static void step_with_password(struct token_origin origin, struct str token)
+{
+    struct session *session = origin.session;
+    struct sasl_exchange *exchange = session->auth->exchange;
+    struct password_step *held = calloc(1, sizeof *held + token.length);
+
+    if (held == NULL) {
+        make_client_retry(origin, "out of memory");
+        return;
+    }
+    if (token.length > 0)
+        memcpy(held->token, token.at, token.length);
+    held->token_length = token.length;
+    held->origin = origin;
+    held->loop = conn_loop(session->conn);
+    loop_timer_init(&held->timer, retry_held_answer);
+    buf_init(&held->reply, REPLY_BYTES_MAX);
+    held->step = (struct sasl_step){.response = &held->reply, .now_ms = clock_wall_ms(session->env->clock)};
+    held->outcome = exchange->step(exchange, str_of_bytes(held->token, token.length), &held->step);
+    if (!answer_password_step(held) && origin.call != NULL)
+        call_set_cancel(origin.call, call_discard);
+}
+
+void sasl_session_end_input(struct session *session)
+{
+    if (session->auth != NULL && session->auth->held != NULL)
+        conn_close(session->conn, NULL);
+}
+
 /* ---- requests ---- */
 
 static void process_sasl_token(struct token_origin origin, struct str token)
@@ -393,6 +478,10 @@ static void process_sasl_token(struct token_origin origin, struct str token)
         step_on_worker(origin, token);
         return;
     }
+    if (auth->mechanism->sasl->has_passwords) {
+        step_with_password(origin, token);
+        return;
+    }
     buf_init(&reply, REPLY_BYTES_MAX);
     respond_to_token(origin, &step, auth->exchange->step(auth->exchange, token, &step));
     buf_free(&reply);
@@ -400,7 +489,7 @@ static void process_sasl_token(struct token_origin origin, struct str token)
 
 enum frame_verdict sasl_session_handle_token(struct session *session, struct str token)
 {
-    if (session->auth->pending != NULL)
+    if (session->auth->pending != NULL || session->auth->held != NULL)
         return FRAME_WAIT;
     if (session->auth->state == AUTH_MECHANISM_CHANGED)
         sasl_session_refuse(session,

@@ -32,6 +32,10 @@ enum frame_verdict sasl_session_handle_token(struct session *session, struct str
  * connection is then closed. */
 void sasl_session_refuse(struct session *session, struct str why);
 
+/* The client has stopped sending. If its password waits for a turn, it is probably gone, and must not take
+ * the turn of another client. */
+void sasl_session_end_input(struct session *session);
+
 /* Records a successful ApiVersions request. Only one is allowed before authentication. */
 void sasl_session_note_versions(struct session *session);
 

@@ -14,12 +14,13 @@
 static _Atomic uint64_t conns_opened;
 
 void conn_open(struct loop *loop, struct transport transport, const struct sockaddr_storage *peer,
-               const struct conn_context *context, void *data)
+               const struct conn_context *context, void *data, struct pending_login *login)
 {
     struct conn *conn = calloc(1, sizeof *conn);
 
     ASSERT_OWNER(loop);
     if (conn == NULL) {
+        pending_login_abandon(login);
         transport_close(&transport);
         gate_leave(context->gate, peer, CONN_CAUSE_ERROR);
         return;
@@ -28,10 +29,13 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
     conn->transport = transport;
     conn->context = context;
     conn->data = data;
+    conn->login = login;
     memcpy(conn->peer, peer, sizeof conn->peer);
     conn->id = atomic_fetch_add(&conns_opened, 1) + 1;
     conn->active_us = clock_monotonic_us(loop->clock);
     conn->opened_us = conn->active_us;
+    if (login != NULL) /* a TLS handshake was no silence */
+        pending_login_set_bytes(login, 0, conn->opened_us);
     peer_text(peer, conn->peer_text);
     peer_host(peer, conn->host);
     conn->frame_bytes_max = context->limits.sasl_frame_bytes_max != 0 ? context->limits.sasl_frame_bytes_max
@@ -73,6 +77,10 @@ void conn_close(struct conn *conn, const char *why)
     ASSERT_OWNER(conn->loop);
     if (conn->closing)
         return;
+    if (conn->cause == CONN_CAUSE_NONE && pending_login_is_evicted(conn->login)) {
+        conn->cause = CONN_CAUSE_LIMIT;
+        why = "too many connections have not logged in, or their requests are too large";
+    }
     conn_set_close_cause(conn, why == NULL ? CONN_CAUSE_CLIENT : CONN_CAUSE_ERROR);
     conn->closing = true;
     conn->close_reason = why;
@@ -105,6 +113,7 @@ static void close_now(struct conn *conn)
     if (conn->pause == CONN_LEAVING)
         conn_discard_input(conn);
     loop_remove_socket(conn->loop, &conn->socket);
+    pending_login_abandon(conn->login);
     transport_close(&conn->transport);
     leave_gate(conn);
     conn_drop_pending(conn);
@@ -158,6 +167,22 @@ static void close_for(struct conn *conn, enum conn_close_cause cause, const char
     conn_close(conn, why);
 }
 
+void conn_check_login(struct conn *conn, int64_t now_us)
+{
+    if (pending_login_is_evicted(conn->login))
+        conn_close(conn, NULL);
+    else if (pending_login_is_overdue(conn->login, now_us))
+        close_for(conn, CONN_CAUSE_SLOW, "the client takes too long to log in");
+}
+
+void conn_set_logged_in(struct conn *conn)
+{
+    conn->frame_bytes_max = conn->context->limits.frame_bytes_max;
+    if (conn->login != NULL)
+        pending_login_succeed(conn->login, clock_monotonic_us(conn->loop->clock));
+    conn->login = NULL;
+}
+
 /* Closes the least recently used connection while max.connections is exceeded. It then pauses, so that
  * other loops can close some of theirs. */
 static void make_room(struct loop_timer *timer)
@@ -201,6 +226,8 @@ static void idle_check(struct loop_timer *timer)
         else if (conn->slots_count == 0 && conn->starved_bytes == 0 &&
                  now_us - conn->active_us > limits->idle_ms_max * 1000)
             close_for(conn, CONN_CAUSE_IDLE, NULL);
+        if (conn->login != NULL)
+            conn_check_login(conn, now_us);
     }
     if (overrun)
         loop_timer_start(loop, &loop->overrun_timer, 0);

@@ -57,7 +57,7 @@ struct conn_limits {
     uint64_t unsent_bytes_max;         /* reading stops above this much memory in the response queue */
     int64_t send_stall_ms_max;         /* closes a connection whose peer reads nothing for this long */
     struct frame_memory *frame_memory; /* shared by all listeners, and outlives them */
-    /* For listeners that require SASL: the frame size limit until conn_set_frame_max. A larger frame
+    /* For listeners that require SASL: the frame size limit until conn_set_logged_in. A larger frame
      * closes the connection after the delay. If 0, frame_bytes_max applies from the start. */
     int64_t sasl_frame_bytes_max;  /* sasl.server.max.receive.size */
     int64_t auth_failure_delay_ms; /* connection.failed.authentication.delay.ms */
@@ -137,8 +137,8 @@ void conn_resume(struct conn *conn);
 /* Throttles the client: for this long, nothing is read and no buffered frame is offered. Responses are
  * still sent at once. After several calls, the latest end applies. */
 void conn_mute(struct conn *conn, int64_t mute_ms);
-/* Sets the frame size limit. 0 selects the listener's frame_bytes_max. */
-void conn_set_frame_max(struct conn *conn, int64_t frame_bytes_max);
+/* Ends the limits that apply before a login. */
+void conn_set_logged_in(struct conn *conn);
 /* After delay_ms, sends the responses that are ready and closes the connection. Input is ignored
  * meanwhile. `why` is logged unless it is NULL, and is not copied. */
 void conn_end(struct conn *conn, int64_t delay_ms, const char *why);

@@ -6,6 +6,7 @@
 #include "broker/core/net/conn.h"
 #include "broker/core/net/listener.h"
 #include "broker/core/net/loop_internal.h"
+#include "broker/core/net/pending_logins.h"
 #include "common/list.h"
 #include "common/os/transport.h"
 
@@ -26,9 +27,12 @@ struct conn_context {
     struct gate *gate; /* counts the connections; NULL for the broker's internal ones */
 };
 
-/* Runs on the loop's thread. Takes over the transport, even on failure. `data` is the initial conn_data. */
+/* Runs on the loop's thread. Takes over the transport and `login`, which may be NULL, even on failure. `data`
+ * is the initial conn_data. */
 void conn_open(struct loop *loop, struct transport transport, const struct sockaddr_storage *peer,
-               const struct conn_context *context, void *data);
+               const struct conn_context *context, void *data, struct pending_login *login);
+/* Closes a connection that has not logged in, if it is evicted or its time is over. */
+void conn_check_login(struct conn *conn, int64_t now_us);
 /* Frees the connection once nothing refers to it. */
 void conn_destroy(struct conn *conn);
 
@@ -61,6 +65,7 @@ struct conn {
     struct loop_socket socket;
     const struct conn_context *context;
     void *data;
+    struct pending_login *login; /* NULL unless the client has yet to log in */
     struct event read_event;
     struct event write_event;
     struct list lru_link;

@@ -81,8 +81,3 @@ void conn_discard_input(struct conn *conn)
         if (recv(conn->transport.fd, conn->loop->read_buffer, LOOP_READ_BYTES, MSG_DONTWAIT) <= 0)
             return;
 }
-
-void conn_set_frame_max(struct conn *conn, int64_t frame_bytes_max)
-{
-    conn->frame_bytes_max = frame_bytes_max != 0 ? frame_bytes_max : conn->context->limits.frame_bytes_max;
-}

@@ -458,6 +458,14 @@ static bool owner_has_room(struct conn *conn)
     return owner->has_room_for == NULL || owner->has_room_for(conn, begun);
 }
 
+/* A mechanism may keep the earlier requests of a login, and a large frame reserves memory before it has
+ * arrived. So both count. */
+static void count_login_bytes(struct conn *conn)
+{
+    pending_login_set_bytes(conn->login, conn->received_bytes + missing_bytes(conn), conn->active_us);
+    conn_check_login(conn, conn->active_us);
+}
+
 static void receive_input(struct conn *conn)
 {
     size_t missing;
@@ -493,6 +501,8 @@ static void receive_input(struct conn *conn)
         receive_another_large(conn);
     else
         receive_small(conn, room);
+    if (conn->login != NULL && !conn->closing)
+        count_login_bytes(conn);
 }
 
 void conn_on_readable(evutil_socket_t fd, short what, void *arg)

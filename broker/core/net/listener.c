@@ -1,6 +1,7 @@
 #include "broker/core/net/conn_internal.h"
 #include "broker/core/net/loop_internal.h"
 #include "common/auth/tls.h"
+#include "common/minmax.h"
 #include "common/os/congestion.h"
 #include "common/os/logger.h"
 
@@ -11,6 +12,7 @@
 
 #define ACCEPTS_PER_TURN 64
 #define PAUSE_MS         100      /* after running out of descriptors or connections */
+#define LOGIN_PAUSE_MS   10       /* while too many connections have not logged in */
 #define SILENT_US        60000000 /* time without being full before that is logged again */
 
 struct listener {
@@ -20,6 +22,7 @@ struct listener {
     struct loop *const *loops;
     _Atomic unsigned loop_count; /* storing it publishes `loops` */
     struct gate gate;
+    struct pending_logins *logins; /* NULL if clients need not log in */
     int32_t (*admit)(void *arg, const struct sockaddr_storage *peer);
     void *admit_arg;
     struct list rejected;
@@ -53,12 +56,17 @@ struct arrival {
     struct sockaddr_storage peer;
     struct tls_context *tls; /* a reference, until `transport` takes it over */
     struct handshake handshake;
+    struct pending_login *login; /* may be NULL */
 };
 
 static void refuse_arrival(struct arrival *arrival)
 {
+    enum conn_close_cause cause =
+        pending_login_is_evicted(arrival->login) ? CONN_CAUSE_LIMIT : CONN_CAUSE_REFUSED;
+
+    pending_login_abandon(arrival->login);
     transport_close(&arrival->transport);
-    gate_leave(arrival->context->gate, &arrival->peer, CONN_CAUSE_REFUSED);
+    gate_leave(arrival->context->gate, &arrival->peer, cause);
     free(arrival);
 }
 
@@ -71,7 +79,8 @@ static void arrive(struct mail *mail)
         refuse_arrival(arrival);
         return;
     }
-    conn_open(arrival->loop, arrival->transport, &arrival->peer, arrival->context, arrival->data);
+    conn_open(arrival->loop, arrival->transport, &arrival->peer, arrival->context, arrival->data,
+              arrival->login);
     free(arrival);
 }
 
@@ -169,12 +178,27 @@ static bool admit_connection(struct listener *listener, int fd, const struct soc
     return true;
 }
 
+/* Returns false if out of memory. */
+static bool begin_arrival_login(struct listener *listener, struct arrival *arrival, int fd,
+                                const struct sockaddr_storage *peer)
+{
+    char host[PEER_HOST_BYTES];
+
+    if (listener->logins == NULL)
+        return true;
+    peer_host(peer, host);
+    arrival->login = pending_login_begin(listener->logins, fd, str_of(host),
+                                         clock_monotonic_us(listener->acceptor->clock));
+    return arrival->login != NULL;
+}
+
 static void dispatch_connection(struct listener *listener, int fd, const struct sockaddr_storage *peer)
 {
     struct arrival *arrival = calloc(1, sizeof *arrival);
 
     congestion_restore(&listener->congestion, fd, peer);
-    if (arrival == NULL) {
+    if (arrival == NULL || !begin_arrival_login(listener, arrival, fd, peer)) {
+        free(arrival);
         close(fd);
         gate_leave(&listener->gate, peer, CONN_CAUSE_ERROR);
         return;
@@ -238,17 +262,24 @@ static void pause_over(struct loop_timer *timer)
     accept_on(CONTAINER_OF(timer, struct listener, pause_timer));
 }
 
-static bool listener_is_full(struct listener *listener)
+static bool pause_if_listener_is_full(struct listener *listener)
 {
     int64_t now_us = clock_monotonic_us(listener->acceptor->clock);
-    bool crowded = listener->tls != NULL && handshakes_are_full(listener->handshakes);
+    bool awaits_logins = listener->logins != NULL && !pending_logins_make_room(listener->logins, now_us);
+    const char *limit;
 
-    if (!crowded && gate_has_room(&listener->gate))
+    if (awaits_logins)
+        limit = "logins";
+    else if (listener->tls != NULL && handshakes_are_full(listener->handshakes))
+        limit = "handshakes";
+    else if (!gate_has_room(&listener->gate))
+        limit = "max.connections";
+    else
         return false;
     if (now_us >= listener->silent_until_us)
-        LOG_WARN("listener.full", "limit=%s connections=%u", crowded ? "handshakes" : "max.connections",
-                 listener->gate.connections);
+        LOG_WARN("listener.full", "limit=%s connections=%u", limit, listener->gate.connections);
     listener->silent_until_us = now_us + SILENT_US;
+    pause_accepting(listener, awaits_logins ? LOGIN_PAUSE_MS : PAUSE_MS);
     return true;
 }
 
@@ -263,10 +294,8 @@ static void on_acceptable(evutil_socket_t fd, short what, void *arg)
         int64_t pause_ms;
         int accepted;
 
-        if (listener_is_full(listener)) {
-            pause_accepting(listener, PAUSE_MS);
+        if (pause_if_listener_is_full(listener))
             return;
-        }
         accepted = accept4(fd, (struct sockaddr *)&peer, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
         if (accepted >= 0) {
@@ -324,6 +353,13 @@ enum pst_status listener_open(const struct listener_settings *settings, struct l
 
     if (listener == NULL || start == NULL)
         goto fail;
+    if (settings->pending_logins_max > 0) {
+        int64_t bytes_max = max_i64(PENDING_LOGIN_BYTES_MAX, 2 * settings->limits.sasl_frame_bytes_max);
+
+        listener->logins = pending_logins_new(settings->pending_logins_max, (uint64_t)bytes_max);
+        if (listener->logins == NULL)
+            goto fail;
+    }
     listener->gate.admission = settings->admission;
     listener->gate.privileged = settings->privileged;
     status = gate_open(&listener->gate);
@@ -362,8 +398,10 @@ enum pst_status listener_open(const struct listener_settings *settings, struct l
     return PST_OK;
 
 fail:
-    if (listener != NULL)
+    if (listener != NULL) {
         gate_close(&listener->gate);
+        pending_logins_free(listener->logins);
+    }
     free(listener);
     free(start);
     return status;
@@ -395,6 +433,7 @@ void listener_close(struct listener *listener)
         close_rejected_conn(rejected);
     }
     gate_close(&listener->gate);
+    pending_logins_free(listener->logins);
     free(listener);
 }
 

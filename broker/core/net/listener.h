@@ -29,6 +29,7 @@ struct listener_settings {
      * on the accepting thread and must not block. If NULL, all connections are admitted. */
     int32_t (*admit)(void *arg, const struct sockaddr_storage *peer);
     void *admit_arg;
+    unsigned pending_logins_max; /* 0 if clients need not log in */
     struct conn_limits limits;
     const struct conn_owner *owner;
     void *data;              /* returned by conn_listener_data */

@@ -39,7 +39,8 @@ enum pst_status logins_new(const struct broker_options *options, const struct li
     if (logins == NULL)
         return PST_NOMEM;
     logins->scram = scram_accounts_new();
-    if (logins->scram != NULL)
+    logins->throttle = login_throttle_new();
+    if (logins->scram != NULL && logins->throttle != NULL)
         status = logins_set_up(logins, options, listeners, messages);
     if (status == PST_OK)
         status = check_http_auth_listener(options, listeners, messages);
@@ -106,6 +107,7 @@ void logins_free(struct logins *logins)
                 mechanism->sasl->free(mechanism->sasl);
         }
     }
+    login_throttle_free(logins->throttle);
     scram_accounts_free(logins->scram);
     free(logins);
 }
@@ -134,7 +136,22 @@ const struct login_mechanism *logins_find(const struct listener_logins *logins, 
     return NULL;
 }
 
+bool logins_may_answer(struct logins *logins, struct str host, struct str user, bool is_right)
+{
+    struct login_key key = login_key_of(host, user);
+    int64_t now_us = clock_monotonic_us(&real_clock);
+
+    if (login_throttle_knows(logins->throttle, key))
+        return true;
+    if (login_throttle_ask(logins->throttle, key, 0, now_us) == LOGIN_WAIT)
+        return false;
+    login_throttle_note(logins->throttle, key, 0, is_right, now_us);
+    return true;
+}
+
 /* ---- HTTP, which has no SASL exchange ---- */
+
+const char logins_throttled[] = "too many logins from this address have failed";
 
 static struct principal *principal_of(struct str user, struct str host, const char **ret_refusal)
 {
@@ -222,15 +239,28 @@ struct principal *logins_check_password(struct logins *logins, unsigned listener
     const struct listener_logins *rules = logins_of_listener(logins, listener);
     const struct login_mechanism *plain = logins_find(rules, STR_LITERAL("PLAIN"));
     unsigned scram = scram_mechanisms_of(rules);
+    struct login_key key = login_key_of(host, user);
+    enum login_turn turn;
+    uint64_t hash;
+    bool is_right;
 
     *ret_refusal = plain == NULL && scram == 0 ? "the listener has neither PLAIN nor SCRAM"
                                                : "wrong user name or password";
-    if (user.length == 0 || password.length == 0)
+    if (user.length == 0 || password.length == 0 || (plain == NULL && scram == 0))
         return NULL;
-    if ((plain != NULL && sasl_plain_check(plain->sasl, user, password)) ||
-        (scram != 0 && scram_accounts_check(logins->scram, scram, user, password)))
+    is_right = (plain != NULL && sasl_plain_check(plain->sasl, user, password)) ||
+               scram_accounts_is_cached(logins->scram, scram, user, password);
+    if (is_right && login_throttle_knows(logins->throttle, key))
         return principal_of(user, host, ret_refusal);
-    return NULL;
+    hash = str_hash(password) ^ logins_password_stamp(logins, user);
+    turn = login_throttle_ask(logins->throttle, key, hash, clock_monotonic_us(&real_clock));
+    if (turn == LOGIN_WAIT)
+        *ret_refusal = logins_throttled;
+    if (turn != LOGIN_CHECK)
+        return NULL;
+    is_right = is_right || (scram != 0 && scram_accounts_check(logins->scram, scram, user, password));
+    login_throttle_note(logins->throttle, key, hash, is_right, clock_monotonic_us(&real_clock));
+    return is_right ? principal_of(user, host, ret_refusal) : NULL;
 }
 
 bool logins_takes_passwords(const struct logins *logins, unsigned listener)

@@ -56,7 +56,14 @@ static inline bool is_valid_user_name(struct str user)
     return !str_equal_text(user, "*");
 }
 
+/* For a password that a mechanism has checked. Returns false if the client must not learn the result yet,
+ * because its address has failed too often; ask again later. Otherwise records the result. */
+bool logins_may_answer(struct logins *logins, struct str host, struct str user, bool is_right);
+
 /* ---- for HTTP, which has no SASL exchange ---- */
+
+/* The refusal of a password that was not checked. Compare the pointer. */
+extern const char logins_throttled[];
 
 /* Finds the index of the listener whose authentication HTTP uses. Returns PST_INVALID, with a `reason`, if
  * penstock.http.auth.listener names no listener. */

@@ -3,6 +3,7 @@
 #define PENSTOCK_BROKER_CORE_SASL_LOGINS_INTERNAL_H
 
 #include "broker/core/sasl/jwks_source.h"
+#include "broker/core/sasl/login_throttle.h"
 #include "broker/core/sasl/logins.h"
 #include "broker/core/sasl/scram_accounts.h"
 
@@ -22,6 +23,7 @@ struct kerberos_login {
 
 struct logins {
     struct scram_accounts *scram;
+    struct login_throttle *throttle;
     struct login_keys keys[LISTENERS_MAX];
     unsigned keys_count;
     struct kerberos_login kerberos[LISTENERS_MAX];

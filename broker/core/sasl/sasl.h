@@ -48,6 +48,7 @@ struct sasl_mechanism {
     const char *name;                                                 /* "PLAIN" */
     struct sasl_exchange *(*begin)(struct sasl_mechanism *mechanism); /* NULL if out of memory */
     void (*free)(struct sasl_mechanism *mechanism);
+    bool has_passwords; /* which a client could guess */
 };
 
 #endif

@@ -123,7 +123,7 @@ enum pst_status sasl_plain_new(const struct jaas_module *accounts, struct sasl_m
 
     if (plain == NULL)
         return PST_NOMEM;
-    plain->base = (struct sasl_mechanism){"PLAIN", plain_begin, plain_free};
+    plain->base = (struct sasl_mechanism){"PLAIN", plain_begin, plain_free, .has_passwords = true};
     plain->exchange = (struct sasl_exchange){plain_step, plain_end};
     BUG_ON(getrandom(plain->key, sizeof plain->key, 0) != sizeof plain->key); /* never short (getrandom(2)) */
     plain->digests = hashmap_new();

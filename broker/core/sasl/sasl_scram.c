@@ -101,7 +101,8 @@ enum pst_status sasl_scram_new(enum scram_mechanism kind, struct scram_accounts 
 
     if (scram == NULL)
         return PST_NOMEM;
-    *scram = (struct sasl_scram){{scram_mechanism_name(kind), scram_begin, scram_free}, kind, accounts};
+    *scram = (struct sasl_scram){
+        {scram_mechanism_name(kind), scram_begin, scram_free, .has_passwords = true}, kind, accounts};
     *ret = &scram->base;
     return PST_OK;
 }

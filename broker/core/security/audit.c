@@ -92,6 +92,13 @@ void audit_change(const struct principal *principal, const char *event, const ch
 
 /* ---- refusals ---- */
 
+static _Atomic uint64_t refused_logins;
+
+uint64_t audit_refused_logins(void)
+{
+    return refused_logins;
+}
+
 void audit_login_refused(const char *peer, const char *mechanism, struct str user, struct str reason)
 {
     static struct logger_site sites[LOGIN_SITES];
@@ -99,6 +106,7 @@ void audit_login_refused(const char *peer, const char *mechanism, struct str use
     struct str host = colon == NULL ? str_of(peer) : str_of_bytes(peer, (size_t)(colon - peer));
     struct audit_text escaped_user, escaped_reason;
 
+    refused_logins++;
     logger_event(&sites[str_hash(host) % LOGIN_SITES], LOGGER_WARN, "login.refused",
                  "peer=%s mechanism=%s user=\"%s\" reason=\"%s\"", peer, mechanism,
                  audit_escape(user, &escaped_user), audit_escape(reason, &escaped_reason));

@@ -35,5 +35,7 @@ void audit_change(const struct principal *principal, const char *event, const ch
 /* Logs login.refused at level warn, at most LOGGER_LINES_PER_SECOND times a second for each host. `peer`
  * is "host:port". `user` is the name that the client claimed, or null. Escapes `user` and `reason` itself. */
 void audit_login_refused(const char *peer, const char *mechanism, struct str user, struct str reason);
+/* Counts those calls since the process started, whether they were logged or not. */
+uint64_t audit_refused_logins(void);
 
 #endif

@@ -1,5 +1,6 @@
 #include "broker/core/server/socket_server.h"
 
+#include "broker/core/net/pending_logins.h"
 #include "broker/core/options/listener_options.h"
 #include "broker/core/partition/partition_reader.h"
 #include "broker/core/quota/quotas.h"
@@ -115,6 +116,15 @@ static struct conn_limits connection_limits(struct socket_server *network,
     };
 }
 
+static unsigned count_sasl_listeners(const struct listener_addresses *listeners)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < listeners->count; i++)
+        count += listener_has_sasl(&listeners->at[i]);
+    return count;
+}
+
 static enum pst_status open_listener(struct socket_server *network, unsigned index, bool privileged)
 {
     const struct broker_options *options = network->api->options;
@@ -132,6 +142,8 @@ static enum pst_status open_listener(struct socket_server *network, unsigned ind
         .privileged = privileged,
         .admit = admit_by_quotas,
         .admit_arg = network,
+        .pending_logins_max =
+            listener_has_sasl(address) ? pending_logins_limit(count_sasl_listeners(&network->listen)) : 0,
         .limits = connection_limits(network, address),
         .owner = &api_conn_owner,
         .data = &network->contexts[index],

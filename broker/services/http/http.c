@@ -224,6 +224,8 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
                                        &server->login_rules, reason);
     if (status != PST_OK)
         return status;
+    if (!server->login_rules.allows_anonymous)
+        http_connections_require_logins(server->connections);
     status = open_http_sockets(server, at, &sockets);
     if (status != PST_OK) {
         buf_printf(reason, "'%s': %s", address,

@@ -1,6 +1,7 @@
 #include "broker/services/http/http_connections.h"
 
 #include "broker/core/net/listen_sockets.h"
+#include "broker/core/net/pending_logins.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "common/hashmap.h"
@@ -27,6 +28,7 @@
 #define SENDER_TURNS_MAX    2u
 #define SENDER_HEAD_BYTES   1024u /* see guess_sender */
 #define RESERVE_USERS_MAX   64u   /* see leave_descriptors_for_files */
+#define ADDRESS_BUCKETS     1024u /* see find_busiest_address */
 #define SWEEP_US            100000
 #define SECOND_US           INT64_C(1000000)
 
@@ -40,6 +42,8 @@ struct http_connection {
     size_t input_bytes;     /* received and not yet part of a complete request */
     size_t body_bytes;      /* of a large request that is being handled */
     struct list pause_link; /* in all->paused while the server does not read */
+    bool lacks_login;       /* no request has logged in, although the server requires that */
+    unsigned address;       /* 1 to ADDRESS_BUCKETS; 0 until an eviction needs it */
     bool has_sent;          /* any byte of any request */
     bool was_paused;        /* during this request */
     bool has_turn;          /* is in all->turns */
@@ -58,7 +62,9 @@ struct http_connections {
     int descriptor_max;
     size_t input_bytes; /* the sum of input_bytes and body_bytes over all connections */
     size_t input_bytes_max;
-    struct list paused;                             /* oldest first */
+    bool requires_logins;
+    size_t bytes_without_login; /* the sum of input_bytes over the connections that lack one */
+    struct list paused;         /* oldest first */
     struct http_connection *turns[INPUT_TURNS_MAX]; /* NULL: free */
     struct http_connection at[];
 };
@@ -73,6 +79,8 @@ static struct str key_of_socket(struct bufferevent *const *socket)
 static void set_input_bytes(struct http_connection *connection, size_t bytes)
 {
     connection->all->input_bytes += bytes - connection->input_bytes;
+    if (connection->lacks_login)
+        connection->all->bytes_without_login += bytes - connection->input_bytes;
     connection->input_bytes = bytes;
 }
 
@@ -212,12 +220,17 @@ static void close_slot(struct http_connection *connection, const char *reason)
 
 static bool lacks_input_memory(const struct http_connection *connection)
 {
-    size_t all_max = connection->all->input_bytes_max;
+    const struct http_connections *all = connection->all;
+    size_t all_max = all->input_bytes_max, without_login_max = min_size(all_max / 4, PENDING_LOGIN_BYTES_MAX);
 
-    if (connection->input_bytes <= SMALL_INPUT_BYTES)
+    if (connection->has_turn || connection->input_bytes <= PROBE_INPUT_BYTES)
+        return false;
+    if (connection->input_bytes <= SMALL_INPUT_BYTES) {
         all_max += all_max / 2;
-    return !connection->has_turn && connection->input_bytes > PROBE_INPUT_BYTES &&
-           connection->all->input_bytes > all_max;
+        without_login_max += without_login_max / 2;
+    }
+    return all->input_bytes > all_max || (connection->lacks_login && connection->phase == HTTP_RECEIVING &&
+                                          all->bytes_without_login > without_login_max);
 }
 
 /* Limits the input, because libevent keeps reading while it writes, and buffers a chunk-size line of any
@@ -303,13 +316,41 @@ static struct http_connection *take_unused_slot(struct http_connections *connect
     return CONTAINER_OF(link, struct http_connection, link);
 }
 
+/* Returns the `address` with the most connections that lack a login, or 0 if all such connections together
+ * take at most a quarter of the room. */
+static unsigned find_busiest_address(struct http_connections *connections)
+{
+    unsigned counts[ADDRESS_BUCKETS + 1] = {0};
+    unsigned total = 0, busiest = 0;
+
+    LIST_FOR_EACH (link, &connections->open) {
+        struct http_connection *connection = CONTAINER_OF(link, struct http_connection, link);
+
+        if (!connection->lacks_login || connection->phase == HTTP_HANDLING)
+            continue;
+        if (connection->address == 0) {
+            struct http_peer peer;
+
+            find_peer(connection->socket, &peer);
+            connection->address = 1 + (unsigned)(str_hash(str_of(peer.host)) % ADDRESS_BUCKETS);
+        }
+        if (++counts[connection->address] > counts[busiest])
+            busiest = connection->address;
+        total++;
+    }
+    return total > connections->count_max / 4 ? busiest : 0;
+}
+
 static void evict_oldest(struct http_connections *connections)
 {
+    unsigned busiest = connections->requires_logins ? find_busiest_address(connections) : 0;
     struct http_connection *oldest = NULL;
 
     LIST_FOR_EACH (link, &connections->open) {
         struct http_connection *connection = CONTAINER_OF(link, struct http_connection, link);
 
+        if (busiest != 0 && (!connection->lacks_login || connection->address != busiest))
+            continue;
         if (connection->phase != HTTP_HANDLING && (oldest == NULL || connection->since_us < oldest->since_us))
             oldest = connection;
     }
@@ -361,8 +402,11 @@ bool http_connections_add(struct http_connections *connections, struct buffereve
     if (is_full)
         evict_oldest(connections);
     connection = take_unused_slot(connections);
-    *connection = (struct http_connection){
-        .all = connections, .socket = socket, .since_us = now_us, .input_us = now_us};
+    *connection = (struct http_connection){.all = connections,
+                                           .socket = socket,
+                                           .since_us = now_us,
+                                           .input_us = now_us,
+                                           .lacks_login = connections->requires_logins};
     list_init(&connection->pause_link);
     list_push_back(&connections->open, &connection->link);
     bufferevent_incref(socket);
@@ -417,7 +461,16 @@ void http_connections_set_phase(struct http_connections *connections, struct buf
     }
     if (connection->phase == HTTP_RECEIVING || phase == HTTP_RECEIVING)
         connection->since_us = connection->input_us = clock_monotonic_us(connections->clock);
+    if (connection->lacks_login && phase == HTTP_SENDING_TO_USER) {
+        connections->bytes_without_login -= connection->input_bytes;
+        connection->lacks_login = false;
+    }
     connection->phase = phase;
+}
+
+void http_connections_require_logins(struct http_connections *connections)
+{
+    connections->requires_logins = true;
 }
 
 unsigned http_connections_limit(void)

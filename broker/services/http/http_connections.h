@@ -32,6 +32,7 @@ enum http_phase {
     HTTP_RECEIVING,
     HTTP_HANDLING, /* never evicted to make room */
     HTTP_SENDING,
+    HTTP_SENDING_TO_USER, /* the same after a login, which the connection keeps */
 };
 
 struct http_peer {
@@ -46,6 +47,8 @@ unsigned http_connections_limit(void);
 struct http_connections *http_connections_new(struct event_base *base, const struct clock *clock,
                                               unsigned count_max);
 void http_connections_free(struct http_connections *connections); /* accepts NULL */
+/* From now on, new connections get only a part of the room and of the memory until they have logged in. */
+void http_connections_require_logins(struct http_connections *connections);
 
 /* Starts to track a new connection in phase HTTP_RECEIVING. Fewer than count_max connections
  * may be in HTTP_HANDLING. Returns true if another connection was evicted; that one is closed when the

@@ -49,9 +49,10 @@ struct http_exchange {
     bool is_for_registry;
     bool encrypted;   /* the client uses TLS, to the broker or to a proxy */
     bool from_script; /* has X-Requested-With, which a page of another origin cannot send */
-    bool in_session;  /* a session cookie has authenticated the request */
-    bool head_only;   /* the method is HEAD */
-    bool counted;     /* the request is charged to quotas */
+    bool has_logged_in;
+    bool in_session; /* a session cookie has authenticated the request */
+    bool head_only;  /* the method is HEAD */
+    bool counted;    /* the request is charged to quotas */
     struct quota_client *quota_client;
     int64_t charged_cpu_us;          /* the handler thread's CPU time at the last charge, or -1 */
     size_t body_bytes;               /* size of the response before compression */

@@ -482,6 +482,12 @@ static bool fail_login_for_memory(struct http_call *call)
     return false;
 }
 
+static void respond_throttled(struct http_call *call)
+{
+    http_header(call, "Retry-After", "1");
+    http_problem(call, 429, NULL, NULL, "%s; try again in a second", logins_throttled);
+}
+
 static bool admit_request(struct http_exchange *exchange, const struct login_form *form)
 {
     struct http_call *call = &exchange->call;
@@ -492,13 +498,17 @@ static bool admit_request(struct http_exchange *exchange, const struct login_for
     if (attempt.refusal != NULL) {
         log_attempt(&attempt);
         http_delay_response(call);
-        respond_refused(exchange, attempt.checked_login, attempt.advice);
+        if (attempt.refusal == logins_throttled)
+            respond_throttled(call);
+        else
+            respond_refused(exchange, attempt.checked_login, attempt.advice);
         return false;
     }
     if (attempt.principal == NULL)
         return admit_anonymous(exchange);
     principal_unref(call->principal);
     call->principal = attempt.principal;
+    exchange->has_logged_in = true;
     exchange->in_session = attempt.in_session;
     return !attempt.in_session || require_own_page(exchange);
 }
@@ -532,12 +542,12 @@ bool http_login_is_quick(struct http_call *call)
            (has_scheme(exchange->authorization, "Basic", &encoded) && !http_login_may_hash(call));
 }
 
-static bool repeat_login(struct http_call *call, bool *ret_lacks_memory)
+static bool repeat_login(struct http_call *call, struct attempt *ret)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
     struct attempt attempt = authenticate(exchange, NULL, call->arena);
 
-    *ret_lacks_memory = attempt.lacks_memory;
+    *ret = (struct attempt){.lacks_memory = attempt.lacks_memory, .refusal = attempt.refusal};
     if (attempt.lacks_memory)
         return false;
     if (attempt.refusal != NULL) {
@@ -552,21 +562,24 @@ static bool repeat_login(struct http_call *call, bool *ret_lacks_memory)
 
 bool http_login_is_still_valid(struct http_call *call)
 {
-    bool lacks_memory;
+    struct attempt attempt;
 
-    return repeat_login(call, &lacks_memory);
+    return repeat_login(call, &attempt);
 }
 
 bool http_login_again(struct http_call *call)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
-    bool lacks_memory;
+    struct attempt attempt;
 
-    if (repeat_login(call, &lacks_memory))
+    if (repeat_login(call, &attempt))
         return true;
-    if (lacks_memory)
+    if (attempt.lacks_memory)
         return fail_login_for_memory(call);
-    respond_refused(exchange, uses_sasl(exchange), "the credentials are no longer valid");
+    if (attempt.refusal == logins_throttled)
+        respond_throttled(call);
+    else
+        respond_refused(exchange, uses_sasl(exchange), "the credentials are no longer valid");
     return false;
 }
 

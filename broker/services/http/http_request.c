@@ -144,7 +144,8 @@ void http_exchange_handled(struct http_exchange *exchange)
         exchange->pool->requests--;
     exchange->pool = NULL;
     if (exchange->request != NULL)
-        http_connections_set_phase(exchange->server->connections, socket_of(exchange->request), HTTP_SENDING);
+        http_connections_set_phase(exchange->server->connections, socket_of(exchange->request),
+                                   exchange->has_logged_in ? HTTP_SENDING_TO_USER : HTTP_SENDING);
 }
 
 static void on_response_sent(struct evhttp_request *request, void *arg)

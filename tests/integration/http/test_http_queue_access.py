@@ -170,7 +170,8 @@ def wrong_passwords_do_not_delay_acknowledgements() -> None:
     worker.add(1)
     receipts = [worker.take(1)[0]["receipt"]]
     flooded.process.send_signal(signal.SIGSTOP)
-    wrong = [replace(worker, login="nobody:wrong").begin("accept", receipts=receipts) for _ in range(400)]
+    # The broker hashes only a few wrong passwords of one address.
+    wrong = [replace(worker, login="nobody:wrong", address="127.0.1.%d" % (1 + i // 2)).begin("accept", receipts=receipts) for i in range(400)]
     flooded.process.send_signal(signal.SIGCONT)
     assert answer_of(worker.begin("accept", receipts=receipts))[0] == 200
     used = flooded.cpu_seconds("http-queue")

@@ -123,7 +123,8 @@ def password_changes_and_failed_authentications_are_logged():
 
 def a_client_cannot_flood_the_log():
     began = time.monotonic()
-    lines = lines_of(lambda: [connect_as("PLAIN", b"\0eve\0guess") for _ in range(300)], "login.refused")
+    # The token is malformed, because the broker would answer only one wrong password a second.
+    lines = lines_of(lambda: [connect_as("PLAIN", b"eve\0guess") for _ in range(300)], "login.refused")
     assert len(lines) <= 10 * (time.monotonic() - began + 2), len(lines)
     topics = [{"name": "t", "partitions": [{"partitionIndex": 0, "offset": 3}] * 1000}]
     began = time.monotonic()

@@ -8,6 +8,7 @@
 #include "broker/core/request/health.h"
 #include "broker/core/request/request_errors.h"
 #include "broker/core/request/session.h"
+#include "broker/core/security/audit.h"
 #include "broker/core/server/socket_server.h"
 #include "broker/core/service/service.h"
 #include "broker/core/txn/txn_snapshot.h"
@@ -146,6 +147,8 @@ static void write_connections(const struct socket_server *network, struct buf *t
         metric_value(to, (int64_t)listener_opened(network->listeners[i]));
     }
     write_closed(network, to);
+    metric_single(to, "penstock_failed_logins_total", "counter",
+                  "Refused logins, on the Kafka listeners and over HTTP.", (int64_t)audit_refused_logins());
 }
 
 static void write_traffic(struct socket_server *network, struct buf *to)

@@ -155,7 +155,7 @@ static void open_conn(struct mail *mail)
     struct sockaddr_storage peer = {0};
 
     conn_open(fixture->loop, (struct transport){&hoard_kind, fixture->server, &fixture->hoard}, &peer,
-              &fixture->context, NULL);
+              &fixture->context, NULL, NULL);
 }
 
 static void resume(struct mail *mail)

@@ -71,7 +71,7 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
     if (frame[0] == 'X')
         conn_end(conn, frame[1], NULL);
     if (frame[0] == 'F')
-        conn_set_frame_max(conn, 0);
+        conn_set_logged_in(conn);
     if (frame[0] == 'T')
         conn_measure(conn, frame[1] != 0);
     return FRAME_TAKEN;
@@ -133,7 +133,7 @@ static void let_turns_pass(void)
 
 static void open_conn(void)
 {
-    conn_open(fixture.loop, transport_plain(fixture.server), &fixture.peer, &fixture.context, NULL);
+    conn_open(fixture.loop, transport_plain(fixture.server), &fixture.peer, &fixture.context, NULL, NULL);
     fixture.conn = CONTAINER_OF(fixture.loop->conns.previous, struct conn, lru_link);
 }
 
@@ -488,6 +488,35 @@ static void hosts_are_written_as_java_does(void **state)
     }
 }
 
+static struct pending_logins *logins;
+
+static void open_conn_without_login(void)
+{
+    open_conn();
+    fixture.conn->login = pending_login_begin(logins, fixture.server, str_of("a"), fixture.conn->opened_us);
+}
+
+static void requests_do_not_extend_the_time_for_a_login(void **state)
+{
+    char byte;
+
+    (void)state;
+    logins = pending_logins_new(1, 1000);
+    fixture.context.limits.idle_ms_max = CONN_IDLE_MS_NEVER;
+    on_loop(open_conn_without_login);
+    manual_clock_advance_ms(&fixture.clock, LOGIN_SECONDS_MAX * 1000);
+    assert_int_equal(send(fixture.client, "", 1, MSG_NOSIGNAL), 1);
+    let_turns_pass();
+    expect_silence();
+    manual_clock_advance_ms(&fixture.clock, 2000);
+    let_turns_pass();
+    assert_int_equal(recv(fixture.client, &byte, 1, 0), 0);
+    let_turns_pass();
+    assert_int_equal(fixture.gate.closed[CONN_CAUSE_SLOW], 1);
+    assert_true(pending_logins_make_room(logins, 0));
+    pending_logins_free(logins);
+}
+
 #define PAUSE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -502,6 +531,7 @@ int main(void)
         PAUSE_TEST(an_unfilled_slot_does_not_delay_the_close),
         PAUSE_TEST(frames_are_small_until_authentication),
         PAUSE_TEST(a_larger_frame_closes_after_the_delay),
+        PAUSE_TEST(requests_do_not_extend_the_time_for_a_login),
         PAUSE_TEST(sending_is_measured_on_request),
         PAUSE_TEST(a_connection_reports_its_statistics),
         PAUSE_TEST(hosts_are_written_as_java_does),

@@ -76,7 +76,7 @@ static void open_conn(struct mail *mail)
     struct sockaddr_storage peer = {0};
 
     (void)mail;
-    conn_open(loop, (struct transport){&kind, server, NULL}, &peer, &context, NULL);
+    conn_open(loop, (struct transport){&kind, server, NULL}, &peer, &context, NULL, NULL);
 }
 
 static void count_release(void *slice_owner)

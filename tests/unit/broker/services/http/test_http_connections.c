@@ -173,6 +173,25 @@ static void the_oldest_connection_without_a_handler_makes_room(void **state)
         assert_true((f->sockets[i] == NULL) == (i == 1 || i == 2));
 }
 
+static void a_flood_without_logins_leaves_room_and_memory_to_a_user(void **state)
+{
+    struct fixture *f = *state;
+
+    http_connections_require_logins(f->connections);
+    open_socket(f, 0, HTTP_SENDING_TO_USER);
+    http_connections_set_phase(f->connections, f->sockets[0], HTTP_RECEIVING);
+    for (unsigned i = 1; i <= CONNECTIONS; i++)
+        open_socket(f, i, HTTP_RECEIVING);
+    assert_non_null(f->sockets[0]);
+    assert_null(f->sockets[1]);
+    for (unsigned i = 0; i < 20; i++) {
+        receive_bytes(f, 2 + i, 1u << 20);
+        assert_int_equal(is_read(f, 2 + i), i < 16 + TURNS);
+    }
+    receive_bytes(f, 0, 1u << 20);
+    assert_true(is_read(f, 0));
+}
+
 static int set_up(void **state)
 {
     struct fixture *f = calloc(1, sizeof *f);
@@ -201,6 +220,8 @@ static int tear_down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_flood_without_logins_leaves_room_and_memory_to_a_user, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(each_phase_has_a_deadline, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_request_of_a_connection_has_its_own_limits, set_up, tear_down),
         cmocka_unit_test_setup_teardown(large_requests_share_64_mb_and_small_ones_still_fit, set_up,
