@@ -125,9 +125,6 @@ class Move:
         operator.start()
         self.old.process.terminate()
         self.site.wait(lambda: not self.old.is_alive(), "the old node to stop")
-        for topic, flags in TOPICS.items():  # the mirror leaves out the settings that concern a machine's disks
-            if settings := re.findall(r"-c (\S+)", flags):
-                operator.must("penstock configs set -t %s %s" % (topic, " ".join(settings)))
         operator.create_queues()
         if self.site.has_backup:
             operator.backups = [self.site.bucket]

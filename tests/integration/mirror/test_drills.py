@@ -47,7 +47,8 @@ def work(active: Broker) -> None:
 def assert_nothing_is_dropped_or_invented(active: Broker) -> None:
     for kind, name, wanted in (TOPIC, "ledger", LEDGER), (TOPIC, "urgent", FILTERED), (GROUP, "workers", WORKERS):
         assert wanted.items() <= own_settings(active.client(), kind, name).items(), name
-    assert not [raw for topic in ("orders", "urgent", "ledger") for raw in read_log(active, topic).batches if raw.attributes & CONTROL and raw.producer < 0]
+    for topic in "orders", "urgent", "ledger":
+        assert not [raw for raw in read_log(active, topic).batches if raw.attributes & CONTROL and raw.producer < 0]
 
 
 def the_plan_lists_what_stays_behind():
