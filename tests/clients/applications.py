@@ -23,9 +23,9 @@ class Processes:
             process.kill()
             process.wait()
 
-    def start(self, arguments):
+    def start(self, arguments, stdin=subprocess.DEVNULL):
         with open(self.suite.log, "ab") as log:
-            self.running.append(subprocess.Popen(arguments, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+            self.running.append(subprocess.Popen(arguments, stdin=stdin, stdout=log, stderr=log))
         return self.running[-1]
 
     def end(self, process, how):

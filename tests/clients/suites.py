@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from tests import ROOT
 from tests.clients import applications, cleaners, comparisons, decoders, exactly_once, members, old_clients, own_settings, queues, secured, sign_on, turns
-from tests.clients import gaps, moving, streams_groups
+from tests.clients import gaps, moving, moving_cluster, streams_groups
 from tests.clients.connect_guide import connect_guide
 from tests.clients.generated_clients import generated_python, generated_typescript
 from tests.clients.install import INSTALL, Failure, Skip, command, go, java, librdkafka, need, node, python, tail
@@ -526,6 +526,7 @@ KAFKA_SUITES = {
     "cleaners": cleaners.cleaners,
     "gaps-kafka": gaps.gaps_in_kafka,
     "mirror-kafka": moving.moving,
+    "mirror-kafka-cluster": moving_cluster.moving_cluster,
     **queues.KAFKA_SUITES,
     "streams-kafka": streams_groups.interchange,
     "streams-tool": streams_groups.tool,

@@ -8,15 +8,14 @@ from tests.clients.kafka import START_SECONDS, KafkaProcess
 from tests.cluster.nodes import COMMON, TOPICS, eventually, free_ports
 from tests.cluster.releases import java_of
 from tests.cluster.testbed import accepts_connections
-from tests.harness import seeding
+from tests.harness import penstock, seeding
 from tests.harness.client import kafka_responds
 from tests.harness.mirroring import describe
-from tests.harness.penstock import BUILD, TMP
 from tests.harness.permissions import acl_filter, creation
 
 CLUSTER_ID = "sourceAAAAAAAAAAAAAAAA"
 PASSWORD = "reads-only"
-RIGHTS = ("READ Topic *", "DESCRIBE_CONFIGS Topic *", "DESCRIBE Group *")  # all that the manual asks for
+RIGHTS = ("READ Topic *", "DESCRIBE_CONFIGS Topic *", "DESCRIBE Group *")  # all that a copy of records and offsets needs
 DENIAL = re.compile(r"Principal = User:mirror is Denied operation = (\w+) .* on resource = (\w+):.*")
 INTERNAL_TOPICS = ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
 PREFERRED, UNCLEAN = 0, 1
@@ -43,7 +42,7 @@ class Source(seeding.Brokers):
 
     def __init__(self, release: str, name: str) -> None:
         super().__init__({})
-        self.release, self.folder, self.helpers = release, Path(TMP, name), []
+        self.release, self.folder, self.helpers = release, Path(penstock.TMP, name), []
         self.folder.mkdir()
         self.properties: tuple[str, ...] = ("metadata.max.age.ms=500",)  # of the mirror
 
@@ -82,7 +81,7 @@ class KRaftSource(Source):
     node_ids = 1, 2, 3
 
     def set_up(self) -> None:
-        subprocess.run([Path(BUILD, "penstock"), "certs", self.folder / "tls", "--host", "127.0.0.1", "-q"], check=True)
+        subprocess.run([Path(penstock.BUILD, "penstock"), "certs", self.folder / "tls", "--host", "127.0.0.1", "-q"], check=True)
         (controller_port,) = free_ports(1)
         for node_id in self.node_ids:
             self.add(node_id, controller_port)
@@ -111,8 +110,9 @@ class KRaftSource(Source):
             "metadata.max.idle.interval.ms=0", "log.retention.check.interval.ms=1000", "log.cleaner.backoff.ms=500"])
         node.port, node.sasl_port, node.tls_port = ports
 
-    def grant_rights(self) -> None:
-        results = self.ask_any("CreateAcls", 3, {"creations": [creation(right, "*") | {"principal": "User:mirror"} for right in RIGHTS]})["results"]
+    def grant_rights(self, *more: str) -> None:
+        creations = [creation(right, "*") | {"principal": "User:mirror"} for right in (*RIGHTS, *more)]
+        results = self.ask_any("CreateAcls", 3, {"creations": creations})["results"]
         assert not any(one["errorCode"] for one in results), results
 
     def revoke_rights(self) -> None:

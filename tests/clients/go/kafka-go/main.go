@@ -2,6 +2,8 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -131,6 +133,23 @@ func member(stop context.Context, as trip.Membership) {
 	trip.Check(consumer.Close())
 }
 
+// write produces the lines KEY<tab>VALUE of the standard input, and fails if one is not acknowledged.
+func write(bootstrap, topic string) {
+	writer := &kafka.Writer{Addr: kafka.TCP(bootstrap), Topic: topic, RequiredAcks: kafka.RequireAll, BatchSize: 1,
+		WriteTimeout: time.Minute}
+	lines := bufio.NewScanner(os.Stdin)
+	for lines.Scan() {
+		key, value, _ := bytes.Cut(lines.Bytes(), []byte("\t"))
+		trip.Check(writer.WriteMessages(context.Background(), kafka.Message{Key: key, Value: value}))
+	}
+	trip.Check(lines.Err())
+	trip.Check(writer.Close())
+}
+
 func main() {
+	if os.Args[1] == "write" {
+		write(os.Args[2], os.Args[3])
+		return
+	}
 	trip.Client{Produce: produce, Read: read, Member: member}.Main()
 }
