@@ -37,7 +37,7 @@ OFFLINE = {"restore file:///mnt/backup restored": "would restore", "recover /var
            "certs tls --user admin --nodes 127.0.0.1,127.0.0.2,127.0.0.3": "would write tls/node3.pem"}
 STOPPED = {"bucket erase", "cluster promote", "cluster recover-quorum", "cluster join", "cluster replace"}
 # A single node refuses these, so here they only show that they take the flag. test_cli_move_refusals.py has a cluster for the moves,
-# and test_promote_files.py has a file for join.
+# and test_promote_files.py has the files for join and replace.
 NEED_A_CLUSTER = {"cluster add-voter", "cluster remove-voter", "cluster recover-quorum", "cluster join", "partitions replicate",
                   "partitions move", "cluster replace"}
 
@@ -60,6 +60,8 @@ def files(*folders) -> dict[Path, bytes | None]:
 
 
 def state_of(node) -> dict:
+    if node is not broker:  # a mirror writes metadata by itself
+        return {"stage": command("configs describe -t orders penstock.mirror", node).stdout}
     if not node.is_alive():
         return files(PLACE, node.dir, node.bucket)
     return files(PLACE) | {path: path.read_bytes().rstrip(b"\0") for name in ("__cluster_metadata", "_schemas") for path in Path(node.dir).glob(name + "-0/*.log")}
