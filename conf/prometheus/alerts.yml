@@ -130,7 +130,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} shares its bucket with a clone, an old copy or a restored broker"
-          action: Stop the broker that you do not need, and run `penstock bucket forget` for its head. `penstock bucket show` lists the heads.
+          action: Stop the broker that you do not need, and run `penstock bucket forget` for its head. `penstock bucket describe` lists the heads.
       - alert: PenstockStoreFailing
         expr: penstock_store_problem{check="store_failing"} == 1
         for: 5m
@@ -158,7 +158,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The bucket holds records that a partition of {{ $labels.instance }} no longer has"
-          action: Find the kept round with `penstock bucket show`, save what you need, then run `penstock bucket forget`.
+          action: Find the kept round with `penstock bucket describe`, save what you need, then run `penstock bucket forget`.
       - alert: PenstockDiskFullSoon
         expr: >-
           predict_linear(penstock_log_dir_free_bytes[6h], 86400) < 0

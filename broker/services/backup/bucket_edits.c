@@ -23,7 +23,7 @@ enum pst_status bucket_forget(const struct manifest_index *index, struct run_id 
     enum pst_status status;
 
     if (series == NULL)
-        return store_fail(error, PST_NOT_FOUND, "run penstock bucket show to see the heads",
+        return store_fail(error, PST_NOT_FOUND, "run penstock bucket describe to see the heads",
                           "the bucket lacks the manifest %s", run_id_text(id).text);
     if (run_ids_add(&header->kept, id) && run_ids_add(&header->ancestors, id) &&
         run_ids_raise_all(&header->ancestors, &series->header.ancestors) &&

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define SHOW_ADVICE "run penstock bucket show to see the heads and their rounds"
+#define SHOW_ADVICE "run penstock bucket describe to see the heads and their rounds"
 
 enum pst_status manifests_lack_memory(struct store_error *error)
 {

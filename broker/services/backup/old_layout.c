@@ -117,7 +117,8 @@ void old_layout_convert(struct old_layout *layout, int64_t now_ms, int64_t horiz
         LOG_WARN(
             "backup.metadata.kept",
             "reason=\"an earlier release has backed up topics that this broker lacks\" help=\"the bucket "
-            "keeps %s/metadata/; run penstock bucket show, and restore the legacy head if you need them\"",
+            "keeps %s/metadata/; run penstock bucket describe, and restore the legacy head if you need "
+            "them\"",
             layout->index->cluster_id);
 }
 

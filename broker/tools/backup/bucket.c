@@ -35,8 +35,8 @@ static const char usage[] =
     "15 seconds.  With --wait, it waits as long as that takes.\n"
     "\n" STORE_KEYS_HELP;
 
-static const char examples[] = "  penstock bucket show file:///mnt/backup\n"
-                               "  penstock bucket show --rounds --at -2h file:///mnt/backup\n"
+static const char examples[] = "  penstock bucket describe file:///mnt/backup\n"
+                               "  penstock bucket describe --rounds --at -2h file:///mnt/backup\n"
                                "  penstock bucket verify -q file:///mnt/backup orders\n"
                                "  penstock bucket forget file:///mnt/backup 5f0c2a9e41d7b863-12 --execute\n"
                                "  penstock bucket erase file:///mnt/backup orders --wait --execute\n";
@@ -217,7 +217,8 @@ static const struct manifest_series *find_head_to_forget(const struct bucket_con
         cli_error(bucket->cli,
                   "the brokers remove an earlier release's backup by themselves, once it no longer changes");
     else if (series == NULL || (!manifest_series_is_head(series) && !series->is_kept))
-        cli_error(bucket->cli, "the bucket has no head %s; run penstock bucket show to see the heads", text);
+        cli_error(bucket->cli, "the bucket has no head %s; run penstock bucket describe to see the heads",
+                  text);
     else if (!series->is_kept && id.number < series->last->name.id.number)
         cli_error(bucket->cli, "the broker on %s has written %s since; stop it first", series->header.host,
                   run_id_text(series->last->name.id).text);

@@ -146,7 +146,7 @@ static const struct manifest_series *next_timeline(const struct manifest_index *
 static enum pst_status parse_wanted_heads(const struct bucket_contents *bucket, struct run_ids *wanted,
                                           struct store_error *error)
 {
-    static const char advice[] = "run penstock bucket show to see the heads";
+    static const char advice[] = "run penstock bucket describe to see the heads";
     const struct manifest_series *head = next_timeline(&bucket->index, NULL);
     struct str rest = str_of(bucket->flags->heads), word;
     struct run_id id;
@@ -530,7 +530,7 @@ static bool require_later_rounds(const struct topic_search *search, const struct
     cli_error(
         bucket->cli,
         "the round of %s cannot be read, and may be the last one with %s; list the rounds with penstock "
-        "bucket show --rounds, and choose one with --at",
+        "bucket describe --rounds, and choose one with --at",
         bucket_round_time(search->damaged_ms, when), search->topic);
     return false;
 }

@@ -146,7 +146,7 @@ static enum pst_status choose_legacy_head(struct bucket_contents *bucket, struct
     }
     if (flags->heads == NULL || bucket->heads.count > 0)
         return PST_OK;
-    return store_fail(error, PST_INVALID, "run penstock bucket show to see the heads",
+    return store_fail(error, PST_INVALID, "run penstock bucket describe to see the heads",
                       "the bucket has no head %s", flags->heads);
 }
 

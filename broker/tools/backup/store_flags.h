@@ -37,7 +37,7 @@ struct store_flags {
     {0, "at", "TIME", CLI_TEXT(owner, field.at), at_verbs, \
      "use the last round up to this time, such as 2024-05-01T13:00 (UTC) or -2h"}, \
     {0, "head", "ID[,ID]", CLI_TEXT(owner, field.heads), head_verbs, \
-     "choose one of several histories, by an id that penstock bucket show prints"}, \
+     "choose one of several histories, by an id that penstock bucket describe prints"}, \
     {0, "cluster", "ID", CLI_TEXT(owner, field.cluster_id), NULL, "choose one of several clusters in the bucket"}, \
     STORE_ACCESS_FLAGS(owner, field)
 #define STORE_ACCESS_FLAGS(owner, field) \

@@ -21,15 +21,19 @@ VALIDATING = r"CreateTopics|CreatePartitions|IncrementalAlterConfigs|AlterClient
 # What the dry run of an action's example prints, if it counts something.
 COUNTS = {"topics delete": "orders: 30 records", "records delete": "orders: 10 records", "queues purge": "mail: 3 jobs", "queues delete": "mail: 4 jobs",
           "queues discard": "mail: 1 job", "queues redrive": "would send 1", "queues send": "mail: 1 job", "queues receive": "mail: 1 record",
-          "queues cancel": "1 record", "scheduled cancel": "1 record", "perf produce": "1000 records", "schemas delete": "1 version"}
-ONLINE = {"produce fresh -l three.txt -X transactional.id=import": "fresh: 3 records", "consume -G billing orders --exec 'touch ran'": "billing: 25 records",
-          "consume -G new orders -o beginning": "new: 30 records", "consume --share mail mail": "mail: 2 records", "redrive mail.dead mail": "would send 1",
+          "bucket erase": "up to 3 records", "queues cancel": "1 record", "scheduled cancel": "1 record", "perf produce": "1000 records",
+          "schemas delete": "1 version"}
+ONLINE = {"produce fresh -l three.txt -X transactional.id=import": "fresh: 3 records",
+          "consume -G billing orders --exec 'touch ran'": "billing: 25 records",
+          "consume -G new orders -o beginning": "new: 30 records", "consume --share mail mail": "mail: 2 records",
+          "redrive mail.dead mail": "would send 1",
           "consume orders -o stored -X group.id=billing": "25 records", "groups delete-offsets mail -t mail": "would delete",
           "topics delete mail.dead": "part of the queue mail",
           "apply empty.yaml --delete topics --execute": "orders with 30 records", "undelete file:///mnt/backup visits": "visits",
           "users create bob --client-files bob": "would write bob/bob.properties", "schemas compatibility counts-value --set default": "would",
           "configs set -t tiered remote.storage.enable=false remote.log.delete.on.disable=true": "up to 3 records"}
-OFFLINE = {"restore file:///mnt/backup restored": "would restore", "recover /var/lib/penstock": "", "recover --set-aside /var/lib/penstock/orders-0": "would",
+OFFLINE = {"restore file:///mnt/backup restored": "would restore", "recover /var/lib/penstock": "",
+           "recover --set-aside /var/lib/penstock/orders-0": "would",
            "recover --discard STRAY": "30 records", "recover --adopt STRAY --accept-loss": "would adopt",
            "recover --move-metadata empty /var/lib/penstock": "would move", "users delete alice --data /var/lib/penstock": "would delete",
            "users create bob --data new/data --password-file password.txt": "would create",
@@ -60,11 +64,13 @@ def files(*folders) -> dict[Path, bytes | None]:
 
 
 def state_of(node) -> dict:
-    if node is not broker:  # a mirror writes metadata by itself
-        return {"stage": command("configs describe -t orders penstock.mirror", node).stdout}
     if not node.is_alive():
         return files(PLACE, node.dir, node.bucket)
-    return files(PLACE) | {path: path.read_bytes().rstrip(b"\0") for name in ("__cluster_metadata", "_schemas") for path in Path(node.dir).glob(name + "-0/*.log")}
+    paths = sorted(path for name in ("__cluster_metadata", "_schemas") for path in Path(node.dir).glob(name + "-0/*.log"))
+    logs = {path: path.read_bytes().rstrip(b"\0") for path in paths}
+    if node is not broker:  # a mirror writes metadata by itself, so only the topic's latest stage counts
+        return {"stage": re.findall(rb"(promoting:|promoted:|)shop/", b"".join(logs.values()))[-1]}
+    return files(PLACE) | logs
 
 
 def changes_of(line: str, node=broker, status: int = 0) -> tuple[list, str]:
@@ -107,7 +113,8 @@ def prepare() -> None:
                  "groups reset-offsets billing -t orders --to-offset 5 --execute", "topics create orders.later -c penstock.deliver.to=orders",
                  "produce orders.later three.txt --delay 1d -H penstock-id=order-17", "queues create mail", "queues send mail bad",
                  "queues receive mail -c 1 --ack reject", "queues send mail a b", "queues send mail c --id remind-ann --delay 1d",
-                 "schemas register counts-value int.avsc", "schemas compatibility counts-value --set BACKWARD", "users create alice --password-file password.txt",
+                 "schemas register counts-value int.avsc", "schemas compatibility counts-value --set BACKWARD",
+                 "users create alice --password-file password.txt",
                  "acls allow alice read topic orders", "quotas set -u alice consumer_byte_rate=5000000"):
         command(line)
     assert Producer(broker.client(), "import", timeout_ms=900_000).send("stock", [b"open"])[0] == 0
@@ -131,7 +138,8 @@ def a_running_broker_stays_the_same() -> None:
             check_example(name)
     for line, expected in ONLINE.items():
         check_dry_run(line, expected)
-    assert json.loads(command("-J --dry-run topics delete orders").stdout) == {"topic": "orders", "outcome": "would delete", "records": 30, "dry_run": True}
+    preview = json.loads(command("-J --dry-run topics delete orders").stdout)
+    assert preview == {"topic": "orders", "outcome": "would delete", "records": 30, "dry_run": True}
     for flags in "--validate-only", "--dry-run --execute", "--execute --dry-run":
         assert not changes_of("topics delete orders " + flags)[0] and not changes_of("transactions abort import " + flags)[0]
 
@@ -153,13 +161,15 @@ def a_mirror_stays_the_same() -> None:
         assert changes_of("mirror promote orders --force --execute", target)[0]
         wait_for(lambda: "would attach" in target.mirror("attach", "orders", status=None).stdout, "the offer", 60)
         check_example("mirror attach", node=target)
+        assert changes_of("mirror attach orders --execute", target)[0]
     finally:
         target.kill()
 
 
 def the_checks_notice_real_changes() -> None:
     for line in ("queues pause mail", "queues purge mail", "topics create payments", "quotas delete -u alice", "schemas next-id 5000",
-                 "produce stock three.txt", "transactions abort import --execute", "groups reset-offsets billing -t orders --to-earliest --dry-run --execute"):
+                 "produce stock three.txt", "transactions abort import --execute",
+                 "groups reset-offsets billing -t orders --to-earliest --dry-run --execute"):
         assert changes_of(line)[0], line
 
 
