@@ -1,6 +1,5 @@
 /* penstock consume: prints records from chosen partitions, or as a member of a group. */
 #include "client/cli/consume/consume.h"
-#include "client/cli/consume/consume_preview.h"
 #include "client/cli/consume/exec_pool.h"
 #include "client/cli/core/interrupt.h"
 #include "common/array.h"

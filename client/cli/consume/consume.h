@@ -122,6 +122,11 @@ bool consume_must_stop(struct consume *consume);
  * are a failure. */
 void consume_note_response(struct consume *consume, pst_err_t code, const struct pst_error *error);
 
+/* consume_preview.c: --dry-run. */
+
+/* Prints how many records wait for the group, without joining it.  The client must be connected. */
+int consume_preview(const struct consume *consume);
+
 /* consume_read.c: polling and printing. */
 
 int consume_read(struct consume *consume);

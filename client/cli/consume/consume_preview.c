@@ -1,4 +1,5 @@
-#include "client/cli/consume/consume_preview.h"
+/* The dry run of a command that reads as a group. */
+#include "client/cli/consume/consume.h"
 
 #include "client/cli/core/record_counts.h"
 #include "common/minmax.h"

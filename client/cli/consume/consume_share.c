@@ -1,7 +1,6 @@
 /* penstock consume as a member of a share group. It acknowledges a record only when the reader of standard
  * output has taken it. */
 #include "client/cli/consume/consume.h"
-#include "client/cli/consume/consume_preview.h"
 #include "client/cli/core/interrupt.h"
 #include "client/share/share_worker.h"
 #include "common/minmax.h"
