@@ -5,15 +5,13 @@
 
 Needs valgrind.  One connection sends small records one at a time, so the counts hardly change from run to run."""
 import argparse
-import re
-import subprocess
-from pathlib import Path
 from typing import Any
 
+from tests.bench import callgrind
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.messages import ask
-from tests.harness.penstock import TMP, Broker
+from tests.harness.penstock import Broker
 
 
 AUTHORIZER = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]
@@ -36,17 +34,8 @@ def allow(client: Client, count: int) -> None:
     assert ask(client, "CreateAcls", 3, {"creations": [own]})["results"][0]["errorCode"] == 0
 
 
-def instructions(broker: Broker) -> int:
-    """Returns the instructions executed since the last call."""
-    before = set(Path(TMP).glob("callgrind.*"))
-    subprocess.run(["callgrind_control", "--dump", str(broker.process.pid)], check=True, capture_output=True)
-    newest = max(set(Path(TMP).glob("callgrind.*")) - before, key=lambda path: path.stat().st_mtime)
-    return int(re.findall(r"^(?:totals|summary): (\d+)", newest.read_text(), re.M)[-1])
-
-
 def per_request(name: str, settings: list[str], entries: int | None, requests: int) -> float:
-    valgrind = ["valgrind", "--tool=callgrind", "--callgrind-out-file=%s/callgrind.%s" % (TMP, name)]
-    broker = Broker(name, settings, wrapper=valgrind).start()
+    broker = Broker(name, settings, wrapper=callgrind.command(name)).start()
     try:
         return measure(broker, entries, requests)
     finally:
@@ -63,7 +52,7 @@ def measure(broker: Broker, entries: int | None, requests: int) -> float:
     for _ in range(2):  # the first round absorbs one-time costs
         for _ in range(requests):
             assert client.produce("t", data, acks=1)[0] == 0
-        total = instructions(broker)
+        total = callgrind.totals(callgrind.dump(broker)).instructions
     return total / requests
 
 

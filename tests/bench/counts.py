@@ -1,0 +1,156 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""Counts the broker's instructions, allocations and system calls for small requests.  Needs valgrind, but no idle machine.
+
+  tests/bench/counts.py                          this build
+  tests/bench/counts.py --previous               beside the previous release
+  tests/bench/counts.py --also old=FILE          beside another penstockd
+  tests/bench/counts.py --only fetch --profile   with the functions that take the most instructions"""
+import argparse
+import http.client
+import itertools
+import json
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Callable
+
+from tests import ROOT
+from tests.bench import callgrind
+from tests.bench.tables import number, record, table
+from tests.harness.batches import batch
+from tests.harness.client import fetch_request, fetch_result, produce_request, produce_results
+from tests.harness.groups import GroupClient
+from tests.harness.messages import ask
+from tests.harness.penstock import TMP, Broker
+from tests.harness.queue_client import create_queue
+from tests.harness.releases import PREVIOUS_RELEASE, build_commit
+
+CONSUMERS = 20
+PRODUCE_VERSION, FETCH_VERSION = 10, 16
+SETTINGS = ["num.network.threads=1", "group.initial.rebalance.delay.ms=0",
+            *(topic + ".num.partitions=1" for topic in ("offsets.topic", "share.coordinator.state.topic", "transaction.state.log"))]
+Step = Callable[[], object]
+
+
+def producing(broker: Broker, topic: str = "produced") -> Step:
+    client, request = broker.client(600), produce_request(topic, batch([b"x" * 100]))
+    assert client.create_topic(topic)[0] == 0
+
+    def step() -> None:
+        assert produce_results(ask(client, "Produce", PRODUCE_VERSION, request))[0]["errorCode"] == 0
+
+    return step
+
+
+def fetching(broker: Broker) -> Step:
+    produce, consumers, offsets = producing(broker, "fetched"), [broker.client(600) for _ in range(CONSUMERS)], itertools.count()
+    topic_id = ask(consumers[0], "Metadata", 12, {"topics": [{"name": "fetched"}]})["topics"][0]["topicId"]
+
+    def step() -> None:
+        request = fetch_request("", next(offsets), max_wait=60000) | {"isolationLevel": 1}
+        request["topics"][0]["topicId"] = topic_id
+        for consumer in consumers:
+            consumer.send_request("Fetch", FETCH_VERSION, request)
+        produce()
+        for consumer in consumers:
+            assert fetch_result(consumer.receive_response("Fetch", FETCH_VERSION))["records"]
+
+    return step
+
+
+def join(broker: Broker, group: str) -> tuple[GroupClient, int, str]:
+    client = GroupClient(broker.port, 600)
+    assert client.create_topic(group)[0] == client.find_coordinator(group)[0] == 0
+    _, generation, _, _, member, _ = client.join(group, session=600000)
+    assert client.sync(group, generation, member)[0] == 0
+    return client, generation, member
+
+
+def committing(broker: Broker) -> Step:
+    (client, generation, member), offsets = join(broker, "committed"), itertools.count()
+
+    def step() -> None:
+        assert client.commit("committed", {("committed", 0): next(offsets)}, generation, member, version=9) == 0
+
+    return step
+
+
+def heartbeating(broker: Broker) -> Step:
+    client, generation, member = join(broker, "alive")
+
+    def step() -> None:
+        assert ask(client, "Heartbeat", 3, {"groupId": "alive", "generationId": generation, "memberId": member})["errorCode"] == 0
+
+    return step
+
+
+def working(broker: Broker) -> Step:
+    create_queue(broker, "mail", partitions=1).join()
+    connection, receipts = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=600), []
+
+    def post(action: str, **body: object) -> dict:
+        connection.request("POST", "/api/v1/queues/mail/" + action, json.dumps(body).encode(), {"Content-Type": "application/json"})
+        response = connection.getresponse()
+        assert response.status == 200, response.read()
+        return json.load(response)
+
+    def step() -> None:
+        post("jobs", jobs=[{"body": "x" * 100}])
+        (job,) = post("receive", accept=receipts, wait_ms=60000)["jobs"]
+        receipts[:] = [job["receipt"]]
+
+    return step
+
+
+# Each load has the function that prepares its step, the number of steps, and the counted requests in one step.
+LOADS = {"a small produce": (producing, 2000, 1), "a fetch at the tail": (fetching, 150, CONSUMERS), "a commit": (committing, 1000, 1),
+         "a heartbeat": (heartbeating, 2000, 1), "a queue's job": (working, 200, 1)}
+
+
+def measure(name: str, program: str, loads: list[str], shows_profile: bool) -> dict[str, list[float]]:
+    broker = Broker(name, SETTINGS, wrapper=callgrind.command(name), http=True)
+    broker.program, broker.patience, found = os.path.abspath(program), 600, {}
+    broker.start()
+    for load in loads:
+        prepare, steps, requests = LOADS[load]
+        step = prepare(broker)
+        for count in steps // 4, steps:  # the first round absorbs one-time costs
+            for _ in range(count):
+                step()
+            profile = callgrind.dump(broker)
+        found[load] = [total / steps / requests for total in callgrind.totals(profile)]
+        if shows_profile:
+            print("\n%s, %s: %d requests in %s" % (name, load, steps * requests, profile), flush=True)
+            subprocess.run(["callgrind_annotate", "--auto=no", "--show=Ir", "--threshold=80", profile], check=True)
+    broker.stop()
+    return found
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", default=os.path.join(ROOT, "build/release"), help="an optimised build")
+    parser.add_argument("--previous", action="store_true", help="build the previous release from git, and count it too")
+    parser.add_argument("--also", action="append", default=[], metavar="NAME=FILE", help="another penstockd")
+    parser.add_argument("--only", default="", help="a regular expression for the names of the loads")
+    parser.add_argument("--profile", action="store_true", help="print callgrind's profiles, and keep their files")
+    parser.add_argument("--record", action="store_true", help="rewrite the table in tests/bench/README.md")
+    options = parser.parse_args()
+    if not shutil.which("valgrind"):
+        parser.error("valgrind is missing: install the package of that name")
+    programs = {"this build": os.path.join(options.build, "penstockd"), **dict(also.split("=", 1) for also in options.also)}
+    if options.previous:
+        programs[PREVIOUS_RELEASE] = os.path.join(build_commit(PREVIOUS_RELEASE, optimized=True), "penstockd")
+    loads = [load for load in LOADS if re.search(options.only, load)]
+    found = [measure(name.replace(" ", "-"), program, loads, options.profile) for name, program in programs.items()]
+    text = table([[" / ".join(programs), "instructions", "allocations", "system calls"],
+                  *([load, *(" / ".join(number(round(one[load][column], 1)) for one in found) for column in range(3))] for load in loads)])
+    print(text)
+    if options.record:
+        record(os.path.join(ROOT, "tests/bench/README.md"), "counts", text, "tests/bench/counts.py")
+    if not options.profile:
+        shutil.rmtree(TMP)
+
+
+if __name__ == "__main__":
+    main()
