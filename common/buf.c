@@ -130,6 +130,7 @@ void buf_append_double(struct buf *buf, double v)
 
 void buf_printf(struct buf *buf, const char *format, ...)
 {
+    char text[BUF_FIRST_BYTES]; /* most results fit here, and are then formatted only once */
     va_list arguments;
     va_list again;
     uint8_t *to;
@@ -137,11 +138,14 @@ void buf_printf(struct buf *buf, const char *format, ...)
 
     va_start(arguments, format);
     va_copy(again, arguments);
-    length = vsnprintf(NULL, 0, format, arguments);
+    length = vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     to = length < 0 ? NULL : buf_reserve(buf, (size_t)length + 1);
     if (to != NULL) {
-        vsnprintf((char *)to, (size_t)length + 1, format, again);
+        if ((size_t)length < sizeof text)
+            memcpy(to, text, (size_t)length + 1);
+        else
+            vsnprintf((char *)to, (size_t)length + 1, format, again);
         buf->length += (size_t)length;
     }
     va_end(again);
@@ -179,14 +183,19 @@ void buf_put_be64(struct buf *buf, uint64_t v)
         store_be64(to, v);
 }
 
-void buf_put_uvarint(struct buf *buf, uint64_t v)
+static __attribute__((noinline)) void put_long_uvarint(struct buf *buf, uint64_t v)
 {
     uint8_t raw[VARINT_BYTES_MAX];
 
+    buf_append(buf, raw, uvarint_store(raw, v));
+}
+
+void buf_put_uvarint(struct buf *buf, uint64_t v)
+{
     if (v < 0x80) /* most lengths and counts */
         buf_put_u8(buf, (uint8_t)v);
     else
-        buf_append(buf, raw, uvarint_store(raw, v));
+        put_long_uvarint(buf, v);
 }
 
 void buf_put_varint(struct buf *buf, int64_t v)

@@ -78,59 +78,9 @@ static size_t element_wire_bytes_min(const struct message_field *field)
 
 /* ---- defaults ---- */
 
-static ALWAYS_INLINE void set_default(const struct message_field *field, void *message)
-{
-    void *at = member(field, message);
-
-    if (field->array) {
-        *(void **)at = NULL;
-        *count_member(field, message) = field->default_null ? NULL_COUNT : 0;
-        return;
-    }
-    switch (field->type) {
-    case MESSAGE_BOOL:
-        *(bool *)at = field->default_value != 0;
-        return;
-    case MESSAGE_INT8:
-        *(int8_t *)at = (int8_t)field->default_value;
-        return;
-    case MESSAGE_INT16:
-    case MESSAGE_UINT16:
-        *(uint16_t *)at = (uint16_t)field->default_value;
-        return;
-    case MESSAGE_INT32:
-    case MESSAGE_UINT32:
-        *(uint32_t *)at = (uint32_t)field->default_value;
-        return;
-    case MESSAGE_INT64:
-        *(int64_t *)at = field->default_value;
-        return;
-    case MESSAGE_FLOAT64:
-        *(double *)at = (double)field->default_value;
-        return;
-    case MESSAGE_UUID:
-        memset(at, 0, sizeof(struct uuid));
-        return;
-    case MESSAGE_STRING:
-    case MESSAGE_BYTES:
-        *(struct str *)at = field->default_null ? str_null() : STR_LITERAL("");
-        return;
-    case MESSAGE_RECORDS:
-        *(struct wire_records *)at = (struct wire_records){NULL, 0, NULL};
-        return;
-    case MESSAGE_STRUCT:
-        if (is_pointer_struct(field))
-            *(void **)at = NULL;
-        else
-            message_init(field->of, at);
-        return;
-    }
-}
-
 void message_init(const struct message_schema *schema, void *message)
 {
-    for (unsigned i = 0; i < schema->field_count; i++)
-        set_default(&schema->fields[i], message);
+    memcpy(message, schema->defaults, schema->size_bytes);
 }
 
 static bool is_default_struct(const struct message_schema *schema, const void *message);
@@ -421,15 +371,15 @@ static void set_default_struct(struct decoding *d, const struct message_field *f
 
 static void decode_struct(struct decoding *d, const struct message_schema *schema, void *message)
 {
-    for (unsigned i = 0; i < schema->field_count; i++) {
-        const struct message_field *field = &schema->fields[i];
+    const struct message_field *field = schema->fields;
+    int16_t version = d->version;
 
-        if (is_struct_when_absent(field))
-            set_default_struct(d, field, message);
-        else if (field->tag >= 0 || !in(&field->versions, d->version))
-            set_default(field, message);
-        else
+    message_init(schema, message);
+    for (unsigned left = schema->field_count; left > 0; left--, field++) {
+        if (field->tag < 0 && in(&field->versions, version))
             decode_field(d, field, message);
+        else if (is_struct_when_absent(field))
+            set_default_struct(d, field, message);
     }
     if (d->flexible)
         decode_tags(d, schema, message);
@@ -637,10 +587,11 @@ static void encode_tags(struct encoding *e, const struct message_schema *schema,
 
 static void encode_struct(struct encoding *e, const struct message_schema *schema, const void *message)
 {
-    for (unsigned i = 0; i < schema->field_count; i++) {
-        const struct message_field *field = &schema->fields[i];
+    const struct message_field *field = schema->fields;
+    int16_t version = e->version;
 
-        if (!in(&field->versions, e->version)) {
+    for (unsigned left = schema->field_count; left > 0; left--, field++) {
+        if (!in(&field->versions, version)) {
             if (!field->ignorable && !is_default(field, message))
                 fail_encoding(e, PST_UNSUPPORTED);
         } else if (field->tag < 0) {

@@ -53,6 +53,7 @@ struct message_schema {
     uint16_t field_count;
     uint16_t tag_count;
     const struct message_field *fields;
+    const void *defaults; /* the C struct with the default of each field */
     const uint16_t *tags; /* indexes of tagged fields, ascending by tag */
 };
 

@@ -477,22 +477,43 @@ static int version_bound(int version)
     return version > VERSION_OPEN ? VERSION_OPEN : version;
 }
 
-static void write_default(FILE *out, const struct field *field)
+static bool is_null_by_default(const struct field *field)
+{
+    return strcmp(field->default_text, "null") == 0;
+}
+
+/* Returns the default of a number or a bool as a C constant. */
+static const char *default_number(const struct field *field)
 {
     const char *text = field->default_text;
 
-    if (text[0] == '\0')
-        return;
-    if (strcmp(text, "null") == 0)
-        fprintf(out, ", .default_null = true");
-    else if (strcmp(text, "true") == 0)
-        fprintf(out, ", .default_value = 1");
-    else if (strcmp(text, "false") == 0)
-        return;
-    else if (strcmp(text, "-9223372036854775808") == 0)
-        fprintf(out, ", .default_value = INT64_MIN");
-    else
-        fprintf(out, ", .default_value = INT64_C(%s)", text);
+    if (text[0] == '\0' || is_null_by_default(field))
+        return "0";
+    return strcmp(text, "-9223372036854775808") == 0 ? "INT64_MIN" : text;
+}
+
+/* Writes an initializer for the type's C struct. */
+static void write_defaults(FILE *out, const struct message *message, const struct type *type)
+{
+    fprintf(out, "{%s", type->field_count == 0 ? "0" : "");
+    for (const struct field *field = type->fields; field < type->fields + type->field_count; field++) {
+        bool is_struct = primitive_index(field->type) < 0;
+
+        if (field->array)
+            fprintf(out, "NULL, %d", is_null_by_default(field) ? -1 : 0);
+        else if (is_struct && field->null_versions.low <= field->null_versions.high)
+            fprintf(out, "NULL");
+        else if (is_struct)
+            write_defaults(out, message, find_type(message, field->type));
+        else if (strcmp(field->type, "string") == 0 || strcmp(field->type, "bytes") == 0)
+            fprintf(out, "{.at = %s}", is_null_by_default(field) ? "NULL" : "\"\"");
+        else if (strcmp(field->type, "records") == 0)
+            fprintf(out, "{.at = NULL}");
+        else
+            fprintf(out, "%s", strcmp(field->type, "uuid") == 0 ? "{{0}}" : default_number(field));
+        fprintf(out, ", ");
+    }
+    fprintf(out, "}");
 }
 
 static void write_field(FILE *out, const struct message *message, const struct type *type,
@@ -516,7 +537,8 @@ static void write_field(FILE *out, const struct message *message, const struct t
         fprintf(out, ", .inflexible = true");
     fprintf(out, ", .tag = %d, .versions = {%d, %d}, .null_versions = {%d, %d}", field->tag, versions.low,
             version_bound(versions.high), field->null_versions.low, version_bound(field->null_versions.high));
-    write_default(out, field);
+    fprintf(out, ", .default_null = %d, .default_value = %s", is_null_by_default(field),
+            default_number(field));
     if (primitive < 0)
         fprintf(out, ", .of = &%s_schema", find_type(message, field->type)->c_name);
     fprintf(out, "},\n");
@@ -560,6 +582,9 @@ static void write_type(FILE *out, const struct message *message, const struct ty
         fprintf(out, "};\n");
     }
     tags = write_tags(out, type);
+    fprintf(out, "static const struct %s %s_defaults = ", type->c_name, type->c_name);
+    write_defaults(out, message, type);
+    fprintf(out, ";\n");
     fprintf(out, "const struct message_schema %s_schema = {\n", type->c_name);
     fprintf(out, "    .name = \"%s\", .size_bytes = sizeof(struct %s), .wire_bytes_min = %d,\n", type->name,
             type->c_name, min > 0 ? min : 1);
@@ -568,6 +593,7 @@ static void write_type(FILE *out, const struct message *message, const struct ty
     fprintf(out, "    .field_count = %d, .tag_count = %d,\n", type->field_count, tags);
     if (type->field_count > 0)
         fprintf(out, "    .fields = %s_fields,\n", type->c_name);
+    fprintf(out, "    .defaults = &%s_defaults,\n", type->c_name);
     if (tags > 0)
         fprintf(out, "    .tags = %s_tags,\n", type->c_name);
     fprintf(out, "};\n\n");

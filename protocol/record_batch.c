@@ -201,7 +201,7 @@ static uint8_t source_byte(struct record_source *source)
     return *source->at++;
 }
 
-static int64_t source_varint(struct record_source *source, size_t bytes_max)
+static int64_t source_long_varint(struct record_source *source, size_t bytes_max)
 {
     uint64_t v = 0;
 
@@ -223,6 +223,13 @@ static int64_t source_varint(struct record_source *source, size_t bytes_max)
     }
     source_fail(source, PST_CORRUPT);
     return 0;
+}
+
+static inline int64_t source_varint(struct record_source *source, size_t bytes_max)
+{
+    if (source->at != source->end && *source->at < 0x80)
+        return zigzag_decode(*source->at++);
+    return source_long_varint(source, bytes_max);
 }
 
 static void source_skip(struct record_source *source, size_t length)

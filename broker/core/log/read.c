@@ -43,8 +43,8 @@ static bool is_recent_offset(const struct log *log, int64_t offset)
 
 static bool find_in_tail(const struct log *log, int64_t offset, struct scan_start *origin)
 {
-    for (unsigned i = 0; log->tail != NULL && i < LOG_TAIL_BATCHES; i++) {
-        const struct tail_batch *batch = &log->tail[i];
+    for (unsigned age = 1; log->tail != NULL && age <= LOG_TAIL_BATCHES; age++) {
+        const struct tail_batch *batch = &log->tail[(log->tail_next - age) % LOG_TAIL_BATCHES];
 
         if (batch->size_bytes > 0 && batch->base_offset <= offset && offset <= batch->last_offset &&
             batch->segment_base_offset == origin->segment->base_offset) {

@@ -10,6 +10,7 @@
 #define WORD_BITS  64
 
 static _Atomic uint64_t counts[REQUEST_KEYS][ERRORS_MAX];
+static _Atomic uint64_t totals[ERRORS_MAX]; /* of all keys */
 
 struct errors_seen {
     uint64_t bits[ERRORS_MAX / WORD_BITS];
@@ -34,8 +35,10 @@ static void see_error(void *arg, enum kafka_error error)
 
 void request_errors_add(int16_t key, enum kafka_error error)
 {
-    if (is_countable(key, error))
-        atomic_fetch_add_explicit(&counts[key][error + 1], 1, memory_order_relaxed);
+    if (!is_countable(key, error))
+        return;
+    atomic_fetch_add_explicit(&counts[key][error + 1], 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&totals[error + 1], 1, memory_order_relaxed);
 }
 
 void request_errors_note(int16_t key, const struct message_schema *schema, int16_t version,
@@ -62,11 +65,9 @@ uint64_t request_errors_total(bool only_broker_errors)
 {
     uint64_t total = 0;
 
-    for (int16_t key = 0; key < (int)REQUEST_KEYS; key++) {
-        for (enum kafka_error error = -1; error < ERRORS_MAX - 1; error++) {
-            if (!only_broker_errors || request_error_is_broker_fault(error))
-                total += request_errors_count(key, error);
-        }
+    for (enum kafka_error error = -1; error < ERRORS_MAX - 1; error++) {
+        if (!only_broker_errors || request_error_is_broker_fault(error))
+            total += atomic_load_explicit(&totals[error + 1], memory_order_relaxed);
     }
     return total;
 }

@@ -216,6 +216,8 @@ static bool fill_aborted(const struct fetch_part *part, struct fetch_response_pa
         data->aborted_transactions_count = -1;
         return true;
     }
+    if (read->aborted_count == 0)
+        return true;
     data->aborted_transactions =
         arena_array(part->fetch->call->arena, read->aborted_count, sizeof *data->aborted_transactions);
     if (data->aborted_transactions == NULL)
@@ -265,7 +267,7 @@ static bool fill_endpoints(const struct fetch *fetch, struct fetch_response *res
 {
     const struct leader_hints *hints = &fetch->hints;
 
-    if (fetch->replica_id >= 0)
+    if (fetch->replica_id >= 0 || hints->count == 0)
         return true;
     response->node_endpoints =
         arena_array(fetch->call->arena, hints->count, sizeof *response->node_endpoints);

@@ -14,8 +14,11 @@
 
 static bool has_txn_batch(const void *bytes, size_t length, struct record_batch_info *ret)
 {
-    return bytes != NULL && record_batch_read_header(bytes, length, ret) == PST_OK &&
-           (ret->attributes & RECORD_BATCH_TRANSACTIONAL) != 0;
+    const struct record_batch_header *header = bytes;
+
+    return bytes != NULL && length >= RECORD_BATCH_HEADER_BYTES &&
+           (load_be16(header->attributes.bytes) & RECORD_BATCH_TRANSACTIONAL) != 0 &&
+           record_batch_read_header(bytes, length, ret) == PST_OK;
 }
 
 static bool may_write_txn(const struct call *call, struct str txn_id)
