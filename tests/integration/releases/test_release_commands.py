@@ -194,7 +194,8 @@ def run_lines(site, script):
 
 
 def check_families(site, lines):
-    families = re.findall(r"(?m)^  ([a-z]+) ", site.shell("penstock help all 2>/dev/null || penstock --help")["output"].decode().partition("Options")[0])
+    overview = site.shell("penstock help all")["output"] or site.shell("penstock --help")["output"]  # up to 0.6.0
+    families = re.findall(r"(?m)^  ([a-z]+) ", overview.decode().partition("Options")[0])
     missing = set(families) - {line.split()[0] for line in lines}
     assert families and not missing, "add a line for each of %s" % missing
 
