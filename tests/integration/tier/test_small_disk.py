@@ -11,12 +11,12 @@ from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST
 
 try:
     enter_mount_namespace()
-    disk = Disk("disk", 32)
+    disk = Disk("disk", 48)
 except Unavailable as why:
     print(why)
     sys.exit(77)
 
-COUNT = 80
+COUNT = 110
 VALUE = bytes(500000)
 BATCH = batch([VALUE])
 broker = BackedUpBroker("large", [*FREQUENT, "penstock.tier.chunk.bytes=1000000"]).start()

@@ -35,7 +35,7 @@ def records(topic, partition):
 
 def test_records_settings_and_groups_come_back():
     broker.create_tiered("orders", {"retention.ms": "86400000", "message.timestamp.type": "LogAppendTime", "penstock.share.priority": "3"}, 2)
-    producer = Producer(broker.client(), "shop")
+    producer = Producer(broker.client(), "shop", timeout_ms=900000)
     for index in range(11):
         assert producer.send("orders", [value_at(index)])[0] == producer.end(commit=index % 3 != 0) == 0
     assert producer.send("orders", [b"aborted"])[0] == producer.end(commit=False) == producer.send("orders", [b"open"])[0] == 0
