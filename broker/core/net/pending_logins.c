@@ -29,6 +29,7 @@ struct pending_login {
     struct list address_link;
     struct login_address *_Atomic address; /* NULL once evicted */
     int fd;
+    bool is_open; /* past any TLS handshake, which has limits of its own */
     int64_t begun_us;
     int64_t input_us;
     uint64_t bytes;
@@ -145,13 +146,14 @@ static struct pending_login *find_stalled_login(struct login_address *address, i
     LIST_FOR_EACH (link, &address->logins) {
         struct pending_login *login = CONTAINER_OF(link, struct pending_login, address_link);
 
-        if (spared == 0 || now_us - login->input_us >= LOGIN_SILENCE_SECONDS * SECOND_US) {
+        if ((spared == 0 && login->is_open) ||
+            now_us - login->input_us >= LOGIN_SILENCE_SECONDS * SECOND_US) {
             if (!awaits_first_read(login))
                 return login;
             login->input_us = now_us;
             break;
         }
-        spared--;
+        spared -= spared > 0;
     }
     return NULL;
 }
@@ -261,6 +263,7 @@ void pending_login_set_bytes(struct pending_login *login, uint64_t bytes, int64_
     if (!pending_login_is_evicted(login)) {
         all->bytes += bytes - login->bytes;
         login->bytes = bytes;
+        login->is_open = true;
         login->input_us = now_us;
     }
     while (all->bytes > all->bytes_max)

@@ -33,7 +33,8 @@ struct pending_login *pending_login_begin(struct pending_logins *all, int fd, st
                                           int64_t now_us);
 void pending_login_succeed(struct pending_login *login, int64_t now_us);
 void pending_login_abandon(struct pending_login *login); /* accepts NULL */
-/* After a read, sets the size of all requests of the connection so far. That may evict it or others. */
+/* Once a loop has the connection, and after each read, sets the size of all requests of the connection so
+ * far. That may evict it or others. */
 void pending_login_set_bytes(struct pending_login *login, uint64_t bytes, int64_t now_us);
 bool pending_login_is_evicted(const struct pending_login *login); /* false for NULL */
 bool pending_login_is_overdue(const struct pending_login *login, int64_t now_us);

@@ -25,6 +25,9 @@ static void the_busiest_address_makes_room_once_it_has_stalled(void **state)
 {
     int64_t now_us = LOGIN_STALL_SECONDS * SECOND_US;
 
+    assert_false(pending_logins_make_room(*state, now_us)); /* all are in their handshakes */
+    for (unsigned i = 0; i < COUNT; i++)
+        pending_login_set_bytes(logins[i], 0, 0);
     assert_false(pending_logins_make_room(*state, now_us - 1));
     assert_int_equal(evicted_bits(), 0);
     for (int i = 0; i < 2; i++) {
@@ -78,7 +81,7 @@ static void a_client_that_waits_for_the_broker_stays(void **state)
     assert_false(pending_logins_make_room(all, now_us));
     assert_false(pending_login_is_evicted(login));
     assert_int_equal(read(fds[0], &byte, 1), 1);
-    assert_false(pending_logins_make_room(all, now_us));
+    assert_false(pending_logins_make_room(all, 2 * now_us));
     assert_int_equal(read(fds[1], &byte, 1), 0);
     pending_logins_free(all);
     close(fds[0]);
