@@ -52,7 +52,7 @@ finish() {
     for script in preinst postinst prerm postrm; do
         [ ! -e "$here/debian/$1.$script" ] || install -m 755 "$here/debian/$1.$script" "$root/DEBIAN/$script"
     done
-    for file in triggers conffiles shlibs; do
+    for file in triggers shlibs; do
         [ ! -e "$here/debian/$1.$file" ] || install -m 644 "$here/debian/$1.$file" "$root/DEBIAN/$file"
     done
     [ ! -e "$root/DEBIAN/shlibs" ] || sed -i "s/@VERSION@/$version/" "$root/DEBIAN/shlibs"
@@ -82,6 +82,9 @@ find "$tree" -name '*.a' -exec "$strip" --strip-debug --enable-deterministic-arc
 # Debian has its own locations for the licence and for zsh completions
 rm "$tree/usr/share/doc/penstock/LICENSE"
 mv "$tree/usr/share/zsh/site-functions" "$tree/usr/share/zsh/vendor-completions"
+# If an edited conffile also changes in the package, dpkg interrupts the upgrade and offers to replace the file.
+# So the settings are no conffile, and penstock.postinst copies them on the first installation.
+mv "$tree/etc/penstock/penstock.properties" "$tree/usr/share/penstock/"
 
 libdir=$(cd "$tree" && echo usr/lib/*-linux-*)
 chmod 644 "$tree/$libdir/libpenstock.so.0"
