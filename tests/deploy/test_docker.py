@@ -54,7 +54,7 @@ def an_ordinary_user_starts_the_secured_file_next():
     folder = "cd /tmp/conf/compose; "
     assert request_published_ports(host, "-F /tmp/conf/compose/secrets/admin.properties") == [9092]
     assert host.run(folder + ROUND_TRIP.format("-F secrets/admin.properties")) == "hello\n"
-    for topic, is_allowed in (("orders", True), ("trip", False)):
+    for topic, is_allowed in (("payouts", True), ("trip", False)):
         assert host.succeeds(folder + "cd alice; echo one | penstock produce -F alice.properties -t " + topic) == is_allowed, topic
     assert host.run(folder + "docker compose -f secured.yaml exec penstock ls /etc/kafka/secrets") == "broker.pem\n"
     log = host.run(folder + "docker compose -f secured.yaml logs; docker compose -f secured.yaml down")
@@ -86,10 +86,21 @@ def a_compose_file_for_kafka_needs_only_another_image():
     assert "clean=true" in host.run(compose + "stop; " + compose + "logs kafka")
 
 
+def the_manuals_service_in_place_of_redpanda_works():
+    (host.work / "redpanda.yaml").write_text(manual_block("replace-kafka.md", "redpanda:"))
+    compose = "docker compose -f redpanda.yaml "
+    host.run(compose + "up -d --wait")
+    assert request_published_ports(host) == [19092]
+    host.run("echo hello | penstock produce -t clicks -b localhost:19092")
+    assert host.run(compose + "run --rm --entrypoint penstock redpanda consume clicks -o beginning -e -b redpanda:9092") == "hello\n"
+    host.run(compose + "down --volumes")
+
+
 with Host() as host:
     host.start_docker()
     host.install_command()
     host.run("mkdir -p conf/compose; cp {0}/conf/compose/*.yaml conf/compose; ln -s {0}/conf/packages conf".format(ROOT))
     run(the_manuals_first_path_works, a_killed_broker_comes_back_with_its_records, the_manuals_docker_run_works,
         without_the_variable_the_refusal_names_it, the_volume_of_another_user_is_explained, an_ordinary_user_starts_the_secured_file_next,
-        the_dockerfile_puts_the_same_broker_on_another_base, a_compose_file_for_kafka_needs_only_another_image)
+        the_dockerfile_puts_the_same_broker_on_another_base, a_compose_file_for_kafka_needs_only_another_image,
+        the_manuals_service_in_place_of_redpanda_works)

@@ -48,13 +48,14 @@ def the_controllers_jars_get_a_package_of_their_own() -> None:
             assert [name in files for name in wanted] == [os.path.basename(path).startswith("penstock-controller")] * 3, (path, files)
 
 
-def copy_of_the_system():
+def copy_of_the_system(name="system"):
     """Writes go to a scratch folder. /run is empty, so that no script finds this machine's service manager. dpkg's database is
     copied, because this machine may install something meanwhile."""
-    for name in ("changes", "work", "root"):
-        os.makedirs(os.path.join(TMP, name))
-    subprocess.run(["cp", "-a", os.path.join(SYSTEM, "var/lib/dpkg"), TMP], check=True)
-    return chroot.Chroot(os.path.join(TMP, "root"), """
+    folder = os.path.join(TMP, name)
+    for part in ("changes", "work", "root"):
+        os.makedirs(os.path.join(folder, part))
+    subprocess.run(["cp", "-a", os.path.join(SYSTEM, "var/lib/dpkg"), folder], check=True)
+    return chroot.Chroot(os.path.join(folder, "root"), """
 mount -t overlay overlay -o lowerdir=%s,upperdir=%s/changes,workdir=%s/work $ROOT
 mount --bind %s/dpkg $ROOT/var/lib/dpkg
 mount -t tmpfs tmpfs $ROOT/run
@@ -62,7 +63,7 @@ mount -t tmpfs tmpfs $ROOT/tmp
 rm -f $ROOT/var/lib/man-db/auto-update # its index takes longer than all the rest
 inside() { DEBIAN_FRONTEND=noninteractive chroot $ROOT "$@"; }
 install_packages() { for package in "$@"; do cp $package $ROOT/tmp/; done; inside sh -c 'dpkg -i /tmp/*.deb'; }
-""" % (SYSTEM, TMP, TMP, TMP))
+""" % (SYSTEM, folder, folder, folder), seconds=300)
 
 
 def an_installed_daemon_serves_this_machine(sandbox):
@@ -71,6 +72,7 @@ install_packages $PACKAGES
 inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
 inside ls /etc/systemd/system/multi-user.target.wants/penstock.service
 inside sh -c 'ldconfig -p | grep -c libpenstock.so.0'
+cmp conf/installed.properties $ROOT/etc/penstock/penstock.properties
 # as the unit does it
 inside install -d -m 750 -o penstock -g penstock /var/lib/penstock
 echo "secret" >$ROOT/etc/penstock/key.pem
@@ -116,6 +118,37 @@ ls -d $ROOT/var/lib/penstock/orders-0
     assert "num.partitions=7\n" in out and "stay in /var/lib/penstock" in out and "/orders-0\n" in out, out
 
 
+def an_upgrade_from_an_edited_conffile_asks_nothing(sandbox):
+    """Up to 0.6.0, the package had the whole sample configuration as a conffile."""
+    out = sandbox.run("""
+old=$ROOT/tmp/old
+install -D -m 644 conf/penstock.properties $old$FILE
+install -d -m 755 $old/DEBIAN
+echo $FILE >$old/DEBIAN/conffiles
+printf '%s\\n' 'Package: penstock' 'Version: 0.6.0' 'Architecture: all' 'Maintainer: nobody' 'Description: old' >$old/DEBIAN/control
+dpkg-deb --build $old $old.package
+inside dpkg -i /tmp/old.package
+echo num.partitions=7 >$ROOT$FILE
+install_packages $PACKAGE
+cat $ROOT$FILE
+inside dpkg --purge penstock
+test ! -e $ROOT$FILE
+""", FILE=CONFIGURATION, PACKAGE=make(VERSION)[-1])
+    assert "num.partitions=7" in out.splitlines(), out
+
+
+def one_page_takes_a_node_to_production():
+    if subprocess.run(["chroot", SYSTEM, "/usr/bin/python3", "-c", "import kafka"], capture_output=True).returncode != 0:
+        left_out("no python3-kafka: production.md is not followed")
+        return
+    copy_of_the_system("production").run("""
+mount --bind /dev $ROOT/dev
+mkdir -p $ROOT/var/lib/penstock
+mount -t tmpfs -o size=1t tmpfs $ROOT/var/lib/penstock # the alert must not depend on this machine's free space
+$PYTHON -m tests.harness.production_guide $ROOT $PACKAGE
+""", PYTHON=sys.executable, PACKAGE=make(VERSION)[-1])
+
+
 def rpm_installs_the_same(sandbox):
     if shutil.which("rpmbuild") is None:
         left_out("no rpm: that package is not tried")
@@ -152,8 +185,9 @@ if missing:
     print("not installed:", missing)
 else:
     for test in (an_installed_daemon_serves_this_machine, an_upgrade_keeps_what_the_administrator_wrote,
-                 only_a_purge_removes_the_configuration_and_data_always_stays, rpm_installs_the_same):
+                 only_a_purge_removes_the_configuration_and_data_always_stays, an_upgrade_from_an_edited_conffile_asks_nothing, rpm_installs_the_same):
         step = lambda test=test: test(sandbox)
         step.__name__ = test.__name__
         tests.append(step)
+    tests.append(one_page_takes_a_node_to_production)
 run(*tests)

@@ -13,7 +13,7 @@ OPERATOR = (61002, 61002) if IS_ROOT else SERVICE
 ROOT = os.path.realpath(tempfile.mkdtemp(prefix="penstock-root-", dir="/tmp" if IS_ROOT else None))  # the service's user must be able to reach it
 ETC, DATA, HOME = ROOT + "/etc/penstock", ROOT + "/var/lib/penstock", ROOT + "/home"
 CONFIG, ADMIN = ETC + "/penstock.properties", ETC + "/tls/admin.properties"
-ENVIRONMENT = dict(os.environ, PATH=ROOT + "/usr/bin:" + os.environ["PATH"], no_proxy="*")
+ENVIRONMENT = dict(os.environ, PATH=ROOT + "/usr/bin:" + os.environ["PATH"], no_proxy="*", XDG_CONFIG_HOME=ROOT + "/profiles")
 
 
 def read(path):
@@ -109,8 +109,8 @@ def has_program(name, report=left_out):
     return shutil.which(name) is not None
 
 
-def orders():
-    return shell("penstock consume orders -o beginning -e -F " + ADMIN).splitlines()
+def payouts():
+    return shell("penstock consume payouts -o beginning -e -F " + ADMIN).splitlines()
 
 
 def the_installed_service_holds_a_record():
@@ -134,6 +134,7 @@ def the_installed_service_holds_a_record():
 def the_service_is_secured_and_keeps_its_data():
     assert "FAILED" not in shell(block("--user admin"))
     assert shell("penstock consume old -o beginning -e -F " + ADMIN) == "kept\n"
+    assert "broker 1" in shell("sudo penstock cluster status")
     assert {access(path)[1] for path in tree(DATA)} == {SERVICE[0]}
     modes = {name: access(ETC + "/tls/" + name)[0] for name in os.listdir(ETC + "/tls")}
     assert modes == {"ca.pem": 0o644, "ca-key.pem": 0o600, "broker.pem": 0o640, "broker.properties": 0o644,
@@ -151,24 +152,24 @@ def a_user_connects_with_only_the_copied_directory():
     if has_program("kafka-console-consumer.sh", report=print):
         assert "for Java" in shell(java)
     else:  # the same group must find the record that the block produces
-        script = java.split("kafka-console-consumer.sh")[0] + "penstock consume -G billing orders -e -F alice.properties"
+        script = java.split("kafka-console-consumer.sh")[0] + "penstock consume -G payroll payouts -e -F alice.properties"
         assert shell(script) == "for Java\n"
     if not run_python("kafka", python, HOME + "/alice"):
-        shell("cd alice; echo from kafka-python | penstock produce -t orders -F alice.properties")
-    assert shell("cd alice; penstock topics list -F alice.kcat") == "orders\n"
+        shell("cd alice; echo from kafka-python | penstock produce -t payouts -F alice.properties")
+    assert shell("cd alice; penstock topics list -F alice.kcat") == "payouts\n"
     os.rename(ETC + "/elsewhere", ETC + "/tls")
-    assert orders() == ["from penstock", "for Java", "from kafka-python"]
+    assert payouts() == ["from penstock", "for Java", "from kafka-python"]
 
 
 def an_old_librdkafka_connects_with_a_certificate():
     shell(block("--client bob"))
     assert ROOT not in read(HOME + "/bob/bob.kcat")
-    assert shell("cd bob; penstock topics list -F bob.properties") == "orders\n"
+    assert shell("cd bob; penstock topics list -F bob.properties") == "payouts\n"
     kcat, python = block("kcat -F bob.kcat"), block("confluent_kafka")
     if has_program("kcat"):
-        assert "from penstock\n" in shell(kcat) and orders()[-1] == "from kcat"
+        assert "from penstock\n" in shell(kcat) and payouts()[-1] == "from kcat"
     if run_python("confluent_kafka", python, HOME + "/bob"):
-        assert orders()[-1] == "from confluent-kafka"
+        assert payouts()[-1] == "from confluent-kafka"
 
 
 def prometheus_scrapes_with_its_own_user():
@@ -202,7 +203,7 @@ def a_renewed_certificate_is_served_and_the_settings_stay():
     shell(block("--replace"))
     assert read(ETC + "/tls/broker.properties") == settings and access(ETC + "/tls/broker.pem")[0] == 0o640
     wait_for(lambda: served() != before, "the new certificate", 60)
-    assert orders() and BLOCKS == [], BLOCKS
+    assert payouts() and BLOCKS == [], BLOCKS
 
 
 def offline_commands_leave_files_to_the_owner():
