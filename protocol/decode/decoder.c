@@ -437,8 +437,8 @@ static bool decode_with_schema(const struct decoding *it, const struct schema_fr
                          : it->decoder->cache == NULL
                              ? it->decoder->no_registry
                              : "it was not looked up, because too many others were not found");
-        it->result->is_registry_problem =
-            it->result->problem != NULL && schema != NULL && schema->kind != SCHEMA_UNKNOWN;
+        it->result->is_registry_problem = it->result->problem != NULL && schema != NULL &&
+                                          schema->kind != SCHEMA_UNKNOWN && !schema->is_unsupported;
         return schema == NULL || schema->kind == SCHEMA_UNKNOWN;
     } else if (schema->kind == SCHEMA_AVRO && wanted != DECODE_PROTOBUF) {
         decode_avro(it, slot, frame->payload);

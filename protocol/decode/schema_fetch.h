@@ -51,6 +51,7 @@ struct schema {
     const struct json_schema *json;
     struct arena *arena;                /* holds them; may be NULL */
     char problem[SCHEMA_PROBLEM_BYTES]; /* names no URL and no login */
+    bool is_unsupported; /* the registry has sent it, but it is too large or cannot be parsed */
 
     /* the cache's */
     _Atomic unsigned references;

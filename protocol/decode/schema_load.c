@@ -46,6 +46,13 @@ static bool give_up_loading(struct schema_loader *loader, enum schema_kind kind,
     return false;
 }
 
+/* Gives up because of the schema itself, which no later request would change. Returns false. */
+static bool refuse_loaded_schema(struct schema_loader *loader, const char *problem)
+{
+    loader->schema->is_unsupported = true;
+    return give_up_loading(loader, SCHEMA_UNUSABLE, problem);
+}
+
 static bool explain_registry_status(struct schema_loader *loader, int status)
 {
     char proxy_note[SCHEMA_PROBLEM_BYTES];
@@ -53,7 +60,7 @@ static bool explain_registry_status(struct schema_loader *loader, int status)
     if (status == 0)
         return give_up_loading(loader, SCHEMA_UNREACHABLE, "");
     if (status == SCHEMA_RESPONSE_TOO_LONG)
-        return give_up_loading(loader, SCHEMA_UNUSABLE, "it is larger than 1 MB");
+        return refuse_loaded_schema(loader, "it is larger than 1 MB");
     if (status == 404 && loader->path_count == 0)
         return give_up_loading(loader, SCHEMA_UNKNOWN, "the registry does not have it");
     if (status == 404)
@@ -165,7 +172,7 @@ static bool load_schema_reference(struct schema_loader *loader, struct str refer
     if (was_asked_for(loader, path))
         return true;
     if (loader->path_count == SCHEMA_REFERENCES_MAX)
-        return give_up_loading(loader, SCHEMA_UNUSABLE, "it has more than 1000 references");
+        return refuse_loaded_schema(loader, "it has more than 1000 references");
     loader->paths[loader->path_count++] = path;
     return load_schema_texts(loader, path, json_unquote(members[2], loader->arena),
                              context_of_subject(subject, context));
@@ -197,14 +204,14 @@ static bool load_schema_texts(struct schema_loader *loader, const char *path, st
         return explain_registry_status(loader, loader->status);
     copy = arena_str_dup(loader->arena, buf_view(&loader->body));
     if (copy == NULL)
-        return give_up_loading(loader, SCHEMA_UNUSABLE, "it is too large");
+        return refuse_loaded_schema(loader, "it is too large");
     json_find_members(json_checked(str_of_bytes(copy, loader->body.length)), names, COUNT, members);
     text = json_unquote(members[TEXT], loader->arena);
     if (str_is_null(text))
         return give_up_loading(loader, SCHEMA_UNUSABLE,
                                "the response has no schema; check the registry's URL");
     if (!schema_kind_parse(json_unquote(members[TYPE], loader->arena), &kind))
-        return give_up_loading(loader, SCHEMA_UNUSABLE, "its type is not AVRO, PROTOBUF or JSON");
+        return refuse_loaded_schema(loader, "its type is not AVRO, PROTOBUF or JSON");
     if (loader->path_count == 0 && loader->schema->query.version != 0 &&
         !take_id_of_version(loader, members[ID]))
         return false;
@@ -265,7 +272,7 @@ static void load_in_any_form(struct schema_loader *loader, struct schema *schema
         return;
     loader->wants_descriptor = true;
     if (loader->kind != SCHEMA_PROTOBUF || !load_and_parse(loader, schema))
-        loader->kind = SCHEMA_UNUSABLE;
+        refuse_loaded_schema(loader, "");
 }
 
 void schema_load(schema_get_fn get, void *arg, struct schema *schema)

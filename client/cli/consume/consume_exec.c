@@ -81,8 +81,11 @@ int consume_exec_check_quotes(const struct consume *consume)
         struct stat info;
         bool is_file = stat(word, &info) == 0 && S_ISREG(info.st_mode);
         bool lacks_arguments = strpbrk(consume->exec, " \t\n") == NULL;
+        bool is_topic = word[0] == '^' || is_existing_topic(cli, word);
 
-        if (word[0] != '^' && is_file + lacks_arguments + !is_existing_topic(cli, word) >= 2)
+        if (is_topic && !is_file) /* the list of topics has begun */
+            break;
+        if (is_file + lacks_arguments + !is_topic >= 2)
             return cli_usage(cli,
                              "put the whole command in quotes, as in --exec '%s %s'; if %s is a topic, name "
                              "it before --exec",

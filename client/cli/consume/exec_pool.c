@@ -2,6 +2,7 @@
 
 #include "client/cli/consume/exec_process.h"
 #include "client/cli/consume/exec_variables.h"
+#include "client/cli/consume/shell_reads.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/records/deserializers.h"
 #include "common/minmax.h"
@@ -86,6 +87,13 @@ static void free_job_input(struct exec_job *job)
     buf_free(&job->variables);
 }
 
+static void close_job_input(struct exec_job *job)
+{
+    if (job->input_fd >= 0)
+        close(job->input_fd);
+    job->input_fd = -1;
+}
+
 void exec_pool_remove(struct exec_pool *pool, struct exec_job *job)
 {
     pool->count -= job->state != EXEC_FINISHED;
@@ -93,6 +101,7 @@ void exec_pool_remove(struct exec_pool *pool, struct exec_job *job)
     pool->finished_count -= job->state == EXEC_FINISHED;
     if (job->state == EXEC_WAITING)
         free_job_input(job);
+    close_job_input(job);
     list_remove(&job->link);
     free(job);
 }
@@ -103,6 +112,7 @@ void exec_pool_remember(struct exec_pool *pool, struct exec_job *job)
         return;
     if (pool->finished_count == FINISHED_JOBS_MAX)
         exec_pool_remove(pool, EXEC_JOB(pool->finished.next));
+    close_job_input(job);
     job->state = EXEC_FINISHED;
     pool->count--;
     pool->running--;
@@ -180,6 +190,7 @@ struct exec_job *exec_pool_add(struct exec_pool *pool, const struct printer *pri
                     message->delivery_count},
         .key_hash = record->key == NULL ? 0 : str_hash(str_of_bytes(record->key, record->key_bytes)) | 1,
         .value_hash = record->value == NULL ? 0 : str_hash(str_of_bytes(record->value, record->value_bytes)),
+        .input_fd = -1,
         .streams = {{.fd = -1}, {.fd = -1}}};
     struct exec_job *job = find_same_job(&pool->jobs, &delivered);
 
@@ -255,8 +266,10 @@ static bool start_job(struct exec_pool *pool, struct exec_job *job)
 
     if (pid < 0)
         cli_error(pool->cli, "the command cannot be started: %s", strerror(errno));
+    else if (pool->captures)
+        job->input_fd = standard[0];
     for (int fd = 0; fd < 3; fd++)
-        if (standard[fd] >= 0)
+        if (standard[fd] >= 0 && standard[fd] != job->input_fd)
             close(standard[fd]);
     free(environment);
     if (pid < 0) {
@@ -390,6 +403,15 @@ static int describe_job_end(const struct exec_job *job, char room[EXEC_REASON_BY
                : snprintf(room, EXEC_REASON_BYTES, "exit status %d", WEXITSTATUS(job->status));
 }
 
+/* A record can cause status 126 or 127 too, for example if it is too long for an argument.  Unless its
+ * attempt counts, it stops every new worker for ever. */
+static bool has_begun_record(const struct exec_pool *pool, const struct exec_job *job)
+{
+    return ((job->input_fd >= 0 && lseek(job->input_fd, 0, SEEK_CUR) > 0) ||
+            strstr(pool->command, "PENSTOCK_RECORD_") != NULL) &&
+           !shell_lacks_program(pool->command);
+}
+
 /* A misspelled command would otherwise turn a whole queue into dead letters. */
 static void report_failed_job(struct exec_pool *pool, struct exec_job *job)
 {
@@ -398,8 +420,8 @@ static void report_failed_job(struct exec_pool *pool, struct exec_job *job)
     const struct pst_message *record = &job->message.record;
     char end[EXEC_REASON_BYTES];
 
-    job->is_blameless |= is_missing;
-    pool->is_broken |= job->is_blameless;
+    job->is_blameless |= is_missing && !has_begun_record(pool, job);
+    pool->is_broken |= is_missing || job->is_blameless;
     if (job->is_undecoded) {
         struct str reason = exec_job_reason(job, end);
 

@@ -35,6 +35,7 @@ struct exec_job {
 
     /* private */
     pid_t pid;
+    int input_fd;      /* with `captures`, the command's standard input; otherwise -1 */
     uint64_t key_hash; /* 0: no key */
     uint64_t value_hash;
     struct buf input, variables;

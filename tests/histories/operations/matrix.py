@@ -65,7 +65,7 @@ CI_CASES = ["switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+t
             "restore-stopped,recover+interrupted", "restart,repair,restore-stopped,remove-defaults,confirm-defaults+twice",
             "restore-earlier,restore-earlier",
             "restore-stopped+clone", "undelete+transaction", "undelete-queues,undelete-linked", "undelete-queues+creating", "merge", "erase",
-            "purge,delete-idle-groups", "start-compacting,delete-keys,wait", "delete-records,shorten-retention,recreate,wait",
+            "purge,delete-idle-groups", "purge+mailing", "start-compacting,delete-keys,wait", "delete-records,shorten-retention,recreate,wait",
             "recreate,erase-at-once+slow-backup"]
 
 

@@ -228,6 +228,17 @@ def a_worker_that_cannot_work_stops():
     assert sorted(attempts.split()) == [b"0:1", b"1:1", b"2:1"]
 
 
+def a_record_that_stops_its_worker_does_not_block_the_queue():
+    broker.cli("queues", "create", "stopper", "-p", "1", "--max-attempts", "1")
+    penstock("queues send stopper 0 1")
+    line = "queues receive stopper -e"
+    for script in './missing "$(cat)"', "cat | no-such-program", 'timeout 1m ./missing "$(cat)"':
+        penstock(line + executing(script), status=1, says="stopping")
+    script = 'n=$(cat); test $n != 0 || ./missing-$n && echo $n'
+    penstock(line + executing(script), status=1, says="offset 0")
+    assert penstock(line + executing(script)) == b"1\n" and list(dead_letters("stopper", 1)) == ["0"]
+
+
 def is_locked(name):
     return subprocess.run(["flock", "-n", name, "true"], cwd=TMP).returncode != 0
 
@@ -270,6 +281,19 @@ def a_read_loop_gets_a_whole_line():
     assert penstock(line + " -s value=B") == b"54\n"
 
 
+def a_read_loop_is_found_through_other_scripts():
+    folder = os.path.join(TMP, "handlers")
+    os.mkdir(folder)
+    write_executable(os.path.join(folder, "inner"), '#!/bin/sh\nmain() {\n while read -r job; do echo "$job"; done\n}\nmain\n')
+    write_executable(os.path.join(folder, "outer"), '#!/bin/sh\nexec "$(dirname "$0")/inner"\n')
+    os.environ.update(PATH=os.environ["PATH"] + ":" + folder, HANDLERS=folder)
+    scripts = "inner", "timeout 10m outer", '"$HANDLERS/inner"', "cd handlers && ./inner", ". handlers/inner"
+    queue("nested", len(scripts) + 1)
+    for number, script in enumerate(scripts):
+        assert penstock("queues receive nested -c 1" + executing(script)) == b"%d\n" % number, script
+    assert penstock("queues receive nested -c 1" + executing("inner < /dev/null; wc -c"), says="-D") == b"1\n"
+
+
 def a_command_without_quotes_is_refused():
     fill("unquoted", 1)
     fill("second")
@@ -279,6 +303,7 @@ def a_command_without_quotes_is_refused():
     pathlib.Path(TMP, "handler.sh").touch()
     penstock("consume -G unquoted unquoted -e --exec bash handler.sh", status=2, says="quotes")
     assert penstock("consume -G unquoted -o beginning -e --exec cat unquoted second") == b"0"
+    assert penstock("consume -G future -o beginning -c 1 --exec cat unquoted future", says="does not exist") == b"0"
 
 
 def an_undecoded_record_is_not_finished():
@@ -293,6 +318,17 @@ def an_undecoded_record_is_not_finished():
             assert penstock(line + away.url + reader, status=1, says="cannot be reached") == b""
         assert penstock(line + registry.url + executing(PRINT), status=1, says="offset 1: the record cannot be decoded") == b'"good"\n' * handled
     assert committed("decoding") == [1] and "does not match" in dead_letters("coded", 1).popitem()[1]
+    registry.stop()
+
+
+def a_schema_that_cannot_be_parsed_blocks_nothing():
+    registry = MockRegistry()
+    queue("unparsed", 0, "--max-attempts 2 --backoff 1ms")
+    records = [framed(registry.add(schema)["id"], avro_text("good")) for schema in ('"no such type"', '"string"')]
+    assert broker.client().produce("unparsed", batch(records))[0] == 0
+    for line in "consume -G parsing unparsed -o beginning", "queues receive unparsed" + executing(PRINT):
+        line += " -e -s value=avro -X %s --registry %s" % (PATIENT, registry.url)
+        assert penstock(line, status=1, says="cannot be parsed").endswith(b'"good"\n')
     registry.stop()
 
 
@@ -374,7 +410,8 @@ try:
         a_process_that_a_command_leaves_behind_holds_up_nothing, a_worker_that_cannot_work_stops, a_whole_process_tree_ends,
         a_read_loop_gets_a_whole_line, a_command_without_quotes_is_refused, an_undecoded_record_is_not_finished, a_slow_record_limits_the_lead,
         an_expelled_member_does_not_repeat_its_record, an_empty_output_is_explained_at_a_terminal, produce_takes_the_flags_of_kcat,
-        mistakes_are_explained, a_running_command_adopts_a_new_delivery)
+        a_record_that_stops_its_worker_does_not_block_the_queue, a_read_loop_is_found_through_other_scripts,
+        a_schema_that_cannot_be_parsed_blocks_nothing, mistakes_are_explained, a_running_command_adopts_a_new_delivery)
     broker.stop()
 finally:
     broker.kill()

@@ -11,11 +11,12 @@ from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.queue_status import await_counts
 from tests.harness.relaying import HOUR
 from tests.harness.releases import PROGRAMS, build_commit, has_commit
-from tests.harness.share_client import SETTINGS
+from tests.harness.share_client import RELEASE, SETTINGS, Queue
 from tests.harness.teams import TeamBroker
 from tests.harness.transactions import Producer
 
 TOPIC_AUTHORIZATION_FAILED = 29
+INVALID_RECORD_STATE = 121
 
 
 def queues(line: str) -> str:
@@ -150,6 +151,17 @@ def the_progress_of_redrives_is_a_part_of_its_queue() -> None:
     assert group not in broker.cli("groups", "list")
 
 
+def only_its_holder_can_undo_a_delivery() -> None:
+    queue = Queue(broker, "undone", {"share.record.lock.duration.ms": 60000})
+    queue.add(1)
+    holder, other = queue.member("holder"), queue.member("other")
+    assert len(holder.take()) == 1 and not other.fetch()
+    for member, error in (other, INVALID_RECORD_STATE), (holder, 0), (holder, INVALID_RECORD_STATE):
+        results = member.send("ShareAcknowledge", {queue.partition: [(0, 0, RELEASE)]}, undoesDelivery=True)
+        assert results[queue.partition]["errorCode"] == error
+    assert [count for _, _, count in other.take()] == [1]
+
+
 def a_filter_is_shown_with_the_rules() -> None:
     create_queue(broker, "picky", broker.login)
     assert "filter" not in queues("describe picky")
@@ -217,7 +229,7 @@ def the_commands_of_release_0_5_still_work() -> None:
 broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
                              "transaction.state.log.num.partitions=1"]).start()
 run(a_purge_spares_only_running_jobs_and_dead_letters, a_purge_reaches_partitions_that_no_worker_has_seen,
-    a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen,
+    a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen, only_its_holder_can_undo_a_delivery,
     a_purge_passes_an_open_transaction, the_progress_of_redrives_is_a_part_of_its_queue, a_filter_is_shown_with_the_rules,
     scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it, the_commands_of_release_0_5_still_work)
 broker.stop()
