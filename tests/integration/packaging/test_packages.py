@@ -129,7 +129,8 @@ printf '%s\\n' 'Package: penstock' 'Version: 0.6.0' 'Architecture: all' 'Maintai
 dpkg-deb --build $old $old.package
 inside dpkg -i /tmp/old.package
 echo num.partitions=7 >$ROOT$FILE
-install_packages $PACKAGE
+cp $PACKAGE $ROOT/tmp/new.deb
+inside dpkg --refuse-confold,confdef,confnew -i /tmp/new.deb # this machine may have a default answer
 cat $ROOT$FILE
 inside dpkg --purge penstock
 test ! -e $ROOT$FILE
