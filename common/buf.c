@@ -183,7 +183,7 @@ void buf_put_be64(struct buf *buf, uint64_t v)
         store_be64(to, v);
 }
 
-static __attribute__((noinline)) void put_long_uvarint(struct buf *buf, uint64_t v)
+__attribute__((noinline)) static void put_long_uvarint(struct buf *buf, uint64_t v)
 {
     uint8_t raw[VARINT_BYTES_MAX];
 

@@ -483,7 +483,7 @@ static bool is_null_by_default(const struct field *field)
 }
 
 /* Returns the default of a number or a bool as a C constant. */
-static const char *default_number(const struct field *field)
+static const char *default_constant(const struct field *field)
 {
     const char *text = field->default_text;
 
@@ -510,7 +510,7 @@ static void write_defaults(FILE *out, const struct message *message, const struc
         else if (strcmp(field->type, "records") == 0)
             fprintf(out, "{.at = NULL}");
         else
-            fprintf(out, "%s", strcmp(field->type, "uuid") == 0 ? "{{0}}" : default_number(field));
+            fprintf(out, "%s", strcmp(field->type, "uuid") == 0 ? "{{0}}" : default_constant(field));
         fprintf(out, ", ");
     }
     fprintf(out, "}");
@@ -538,7 +538,7 @@ static void write_field(FILE *out, const struct message *message, const struct t
     fprintf(out, ", .tag = %d, .versions = {%d, %d}, .null_versions = {%d, %d}", field->tag, versions.low,
             version_bound(versions.high), field->null_versions.low, version_bound(field->null_versions.high));
     fprintf(out, ", .default_null = %d, .default_value = %s", is_null_by_default(field),
-            default_number(field));
+            default_constant(field));
     if (primitive < 0)
         fprintf(out, ", .of = &%s_schema", find_type(message, field->type)->c_name);
     fprintf(out, "},\n");
