@@ -243,7 +243,7 @@ static int partitions(void *arg)
         return CLI_FAILED;
     }
     if (more.outcome.code == 0)
-        topics_links_warn_of_growth(&topics->cli, more.topic, (size_t)count);
+        topics_links_warn_of_growth(&topics->cli, more.topic, (size_t)count, NULL);
     return report_topic_outcome(topics, "change", "changed", more.topic, &more.outcome, false);
 }
 

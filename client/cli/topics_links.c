@@ -145,22 +145,28 @@ size_t topics_partition_count(const struct cli *cli, const char *name)
     return count;
 }
 
-static void warn_of_outgrown_topic(const struct cli *cli, struct str filtered, size_t source_count)
+static void warn_of_outgrown_topic(const struct cli *cli, struct str filtered, size_t source_count,
+                                   const struct apply_items *planned)
 {
+    const struct apply_item *item = planned == NULL ? NULL : apply_items_find_topic(planned, filtered);
+    bool is_preview = cli->dry_run || planned != NULL;
     char name[PART_NAME_BYTES];
     size_t own =
         topics_partition_count(cli, part_name_in(PART_FILTERED_TOPIC, filtered, name, sizeof name).at);
 
+    if (item != NULL && item->partitions > 0)
+        own = (size_t)item->partitions;
     if (own > 0 && own < source_count)
         cli_error(cli,
                   "warning: the filtered topic %s %s fewer partitions than its source (%zu instead of %zu). "
                   "It still gets all its records, but can never get more partitions. %s",
-                  name, cli->dry_run ? "would have" : "now has", own, source_count,
-                  cli->dry_run ? "Add partitions to the filtered topic first"
-                               : "If its consumers need more, create a new filtered topic");
+                  name, is_preview ? "would have" : "now has", own, source_count,
+                  is_preview ? "Add partitions to the filtered topic first"
+                             : "If its consumers need more, create a new filtered topic");
 }
 
-void topics_links_warn_of_growth(const struct cli *cli, const char *topic, size_t count)
+void topics_links_warn_of_growth(const struct cli *cli, const char *topic, size_t count,
+                                 const struct apply_items *planned)
 {
     const struct describe_configs_response *response;
     struct str fields[LINK_ENTRY_FIELDS];
@@ -174,7 +180,7 @@ void topics_links_warn_of_growth(const struct cli *cli, const char *topic, size_
                              fields) &&
             str_equal_text(fields[LINK_ENTRY_SETTING], FILTERED_TOPIC_SETTING) &&
             !str_equal_text(fields[LINK_ENTRY_DIRECTION], "in") && !str_is_null(fields[LINK_ENTRY_OTHER]))
-            warn_of_outgrown_topic(cli, fields[LINK_ENTRY_OTHER], count);
+            warn_of_outgrown_topic(cli, fields[LINK_ENTRY_OTHER], count, planned);
     }
     reply_free(&reply);
 }

@@ -6,6 +6,7 @@
 #include "client/cli/core/retention_warning.h"
 #include "client/cli/ops/cli_sender.h"
 #include "client/cli/ops/queue_losses.h"
+#include "client/cli/topics_links.h"
 #include "common/list.h"
 #include "protocol/ops/apply/check.h"
 #include "protocol/ops/apply/file.h"
@@ -258,6 +259,17 @@ static void warn_of_planned_losses(const struct apply_command *command)
     }
 }
 
+static void warn_of_planned_growth(const struct apply_command *command, bool is_done)
+{
+    for (size_t i = 0; i < command->plan.count; i++) {
+        const struct apply_change *change = &command->plan.changes[i];
+
+        if (change->action == APPLY_CHANGE && change->item->kind == APPLY_TOPIC)
+            topics_links_warn_of_growth(&command->cli, terminated_text(command, change->item->topic),
+                                        (size_t)change->item->partitions, is_done ? NULL : &command->wanted);
+    }
+}
+
 static int show_or_execute_plan(struct apply_command *command)
 {
     const struct apply_plan *plan = &command->plan;
@@ -270,11 +282,14 @@ static int show_or_execute_plan(struct apply_command *command)
     }
     warn_of_planned_losses(command);
     if (command->cli.execute && plan->conflict_count == 0) {
-        if (apply_target_change(&command->target, plan))
+        if (apply_target_change(&command->target, plan)) {
+            warn_of_planned_growth(command, true);
             return CLI_OK;
+        }
         cli_error(cli, "the plan was not completed; the same command without --execute shows what is left");
         return CLI_FAILED;
     }
+    warn_of_planned_growth(command, false);
     for (size_t i = 0; i < plan->count; i++)
         print_planned_change(command, &plan->changes[i], false);
     if (plan->conflict_count > 0) {

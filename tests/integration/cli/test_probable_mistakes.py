@@ -198,6 +198,11 @@ def a_filtered_topic_that_can_never_grow_gets_a_warning():
     assert penstock("topics", "partitions", "one", "5")[1] == ""
     said = penstock("topics", "partitions", "three", "4")[1].splitlines()
     assert sorted(line.split("filtered topic ")[1].split()[0] for line in said) == ["another", "equal", "two"], said
+    plan = "topics: [{name: three, partitions: 6}, {name: one, partitions: 6}]"
+    for flag, tense in ("--dry-run", "would have"), ("--execute", "now has"):
+        said = penstock("apply", "-", flag, data=plan)[1]
+        assert sorted(re.findall(r"filtered topic (\w+) %s fewer" % tense, said)) == ["another", "equal", "four", "two"], said
+    assert penstock("apply", "-", data="topics: [{name: three, partitions: 6}, {name: unrelated}]")[1] == ""
 
 
 try:
