@@ -419,6 +419,7 @@ static bool answer_password_step(struct password_step *held)
     if (is_result && !logins_may_answer(session->env->logins, str_of(conn_host(session->conn)),
                                         held->step.user, held->outcome == SASL_DONE)) {
         session->auth->held = held;
+        conn_hold_login(session->conn);
         loop_timer_start(held->loop, &held->timer, HOLD_MS + now_us(session) % HOLD_MS);
         return false;
     }
