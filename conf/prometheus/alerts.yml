@@ -396,7 +396,7 @@ groups:
           summary: "The copy of {{ $labels.topic }} has stopped, because it could not stay exact"
           action: Run `penstock mirror status`, which gives the reason and the remedy.
       - alert: PenstockMirrorWaiting
-        expr: penstock_mirror_source_up == 0 or max without (topic) (penstock_mirror_waiting_partitions) > 0
+        expr: (penstock_mirror_source_up == 0 unless ignoring (check) penstock_health_problems{check="mirror_waiting"} == 0) or max without (topic) (penstock_mirror_waiting_partitions) > 0
         for: 5m
         labels: {severity: page}
         annotations:

@@ -633,6 +633,8 @@ tests:
       - {series: 'penstock_mirror_waiting_partitions{instance="c", topic="t"}', values: 1x10}
       - {series: 'penstock_mirror_lag_seconds{instance="d", topic="t"}', values: 61x10}
       - {series: 'penstock_health_problems{instance="e", check="mirror_incomplete"}', values: 1x10}
+      - {series: 'penstock_mirror_source_up{instance="moved"}', values: 0x10}
+      - {series: 'penstock_health_problems{instance="moved", check="mirror_waiting"}', values: 0x10}
       - {series: 'penstock_mirror_source_up{instance="f"}', values: 1x8 0 0}
       - {series: 'penstock_mirror_lag_seconds{instance="f", topic="t"}', values: 1x8 90 90}
       - {series: 'penstock_mirror_stopped_partitions{instance="f", topic="t"}', values: 0x10}

@@ -10,6 +10,7 @@ message DescribeLogDirsRequest request 35 0-5 flexible 2+ {
     OnlyMirrorPartitions bool 2+ tag 1003 ignorable # with WantsMirror: asks only for the states and offsets of MirrorPartitions
     WantsAttachable bool 2+ tag 1004 ignorable # with WantsMirror: asks for MirrorAttachable
     WantsSettings bool 2+ tag 1005 ignorable # with WantsMirror: asks for MirrorSettings and NeedsReset
+    WantsCuts bool 2+ tag 1006 ignorable # with WantsMirror: asks for MirrorCuts
 }
 
 message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
@@ -128,6 +129,10 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         Name string 2+
         Value string 2+
         Problem string 2+ # why a promotion does not carry it over; empty: it does
+    }
+    MirrorCuts []DescribeLogDirsMirrorCut 2+ tag 1038 ignorable { # of the promoted topics
+        TopicId uuid 2+
+        Offsets []int64 2+ # for each partition, the end of the copy when its promotion began; -1: not known
     }
     MirrorTopicsAgeMs int64 2+ tag 1036 default -1 ignorable # of the last list of the source's topics that was worked through; one broker has it
     # For WantsSourceAccess. The codes are the source's.

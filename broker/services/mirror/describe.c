@@ -5,6 +5,7 @@
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/call.h"
 #include "broker/services/mirror/access.h"
+#include "broker/services/mirror/ends.h"
 #include "broker/services/mirror/groups.h"
 #include "broker/services/mirror/notes.h"
 #include "broker/services/mirror/partition_rows.h"
@@ -150,6 +151,8 @@ void mirror_describe(struct call *call)
         if (!description.has_failed && !description.request->only_mirror_partitions)
             describe_whole_mirror(&description);
     }
+    if (description.request->wants_cuts)
+        description.has_failed |= !topic_ends_describe_cuts(description.image, call->arena, &response);
     if (description.request->wants_source_access)
         mirror_access_describe(description.mirror, call->arena, &response);
     if (description.has_failed)

@@ -75,6 +75,34 @@ static bool ask_source_bounds(struct topic_batch *batch, int32_t broker, int64_t
     return true;
 }
 
+static void take_source_cuts(struct topic_ends *ends, const struct describe_log_dirs_response *response)
+{
+    for (int32_t i = 0; i < response->mirror_cuts_count; i++) {
+        const struct describe_log_dirs_response_mirror_cut *cuts = &response->mirror_cuts[i];
+
+        if (!uuid_equal(&cuts->topic_id, &ends->theirs->topic_id))
+            continue;
+        for (int32_t k = 0; k < cuts->offsets_count && k < ends->theirs->partitions_count; k++)
+            ends->bounds[k].cut = cuts->offsets[k];
+    }
+}
+
+/* A source lists no cuts if it runs 0.6.0, or if the mirror's user lacks DESCRIBE on the cluster. */
+static bool ask_source_cuts(struct topic_batch *batch, struct topic_ends *const *topics, unsigned count)
+{
+    const struct describe_log_dirs_response *response = NULL;
+    const char *fault = NULL;
+
+    for (unsigned i = 0; i < count; i++) {
+        if (!topics[i]->wants_cuts)
+            continue;
+        if (response == NULL && (!topic_batch_list_cuts(batch, &response, &fault) || fault != NULL))
+            return false;
+        take_source_cuts(topics[i], response);
+    }
+    return true;
+}
+
 bool topic_ends_read(struct topic_batch *batch, const struct metadata_response *listing,
                      struct topic_ends *const *topics, unsigned count)
 {
@@ -84,7 +112,7 @@ bool topic_ends_read(struct topic_batch *batch, const struct metadata_response *
         if (topics[i]->bounds == NULL)
             return false;
         for (int32_t k = 0; k < topics[i]->theirs->partitions_count; k++)
-            topics[i]->bounds[k] = (struct source_bounds){-1, -1};
+            topics[i]->bounds[k] = (struct source_bounds){-1, -1, -1};
     }
     for (int32_t i = 0; count > 0 && i < listing->brokers_count; i++) {
         if (!ask_source_bounds(batch, listing->brokers[i].node_id, TIME_EARLIEST, topics, count) ||
@@ -96,7 +124,7 @@ bool topic_ends_read(struct topic_batch *batch, const struct metadata_response *
         for (int32_t k = 0; k < topics[i]->theirs->partitions_count; k++)
             topics[i]->is_complete &= topics[i]->bounds[k].start >= 0 && topics[i]->bounds[k].end >= 0;
     }
-    return true;
+    return ask_source_cuts(batch, topics, count);
 }
 
 /* ---- comparing ---- */
@@ -133,14 +161,24 @@ bool topic_ends_find_late(struct topic_batch *batch, const struct metadata_image
     return true;
 }
 
+/* Returns the offset up to which one side has copied the other, or -1 if it is not known. The comparison of
+ * the last batch is not enough, because compaction at the source may have removed that batch. */
+static int64_t latest_cut(const struct metadata_image *image, const struct topic_ends *ends, bool is_original,
+                          int32_t index)
+{
+    if (ends->wants_cuts && ends->bounds[index].cut < 0)
+        return -1;
+    return max_i64(ends->bounds[index].cut, is_original ? cut_of_partition(image, ends->local, index) : -1);
+}
+
 bool topic_ends_find_own(struct topic_batch *batch, const struct metadata_image *image,
-                         const struct topic_ends *ends, bool ends_at_cut, const char **ret_text)
+                         const struct topic_ends *ends, bool is_original, const char **ret_text)
 {
     *ret_text = ends->is_complete && ends->local->partition_count <= ends->theirs->partitions_count
                     ? NULL
                     : "the source has not told the ends of its partitions";
     for (int32_t i = 0; *ret_text == NULL && i < ends->local->partition_count; i++) {
-        int64_t cut = ends_at_cut ? cut_of_partition(image, ends->local, i) : -1, start = 0, end = 0;
+        int64_t cut = latest_cut(image, ends, is_original, i), start = 0, end = 0;
         int64_t shared_end = cut < 0 ? ends->bounds[i].end : min_i64(cut, ends->bounds[i].end);
 
         if (!topic_batch_find_offset(batch, ends->local, i, TIME_EARLIEST, &start, ret_text) ||
@@ -157,4 +195,40 @@ bool topic_ends_find_own(struct topic_batch *batch, const struct metadata_image 
         return *ret_text != NULL;
     }
     return true;
+}
+
+/* ---- for the other cluster ---- */
+
+struct cut_listing {
+    const struct metadata_image *image;
+    struct arena *arena;
+    struct describe_log_dirs_response *response;
+    bool fits;
+};
+
+static bool list_topic_cuts(void *arg, const struct metadata_topic *topic)
+{
+    struct cut_listing *listing = arg;
+    struct describe_log_dirs_response_mirror_cut *row;
+
+    if (topic_mirror_setting(listing->image, metadata_topic_name(topic)).stage != MIRROR_STAGE_PROMOTED)
+        return true;
+    row = &listing->response->mirror_cuts[listing->response->mirror_cuts_count++];
+    row->topic_id = topic->id;
+    listing->fits = MESSAGE_ARRAY(listing->arena, row->offsets, topic->partition_count);
+    for (int32_t i = 0; listing->fits && i < topic->partition_count; i++)
+        row->offsets[i] = cut_of_partition(listing->image, topic, i);
+    return listing->fits;
+}
+
+bool topic_ends_describe_cuts(const struct metadata_image *image, struct arena *arena,
+                              struct describe_log_dirs_response *response)
+{
+    struct cut_listing listing = {image, arena, response, true};
+
+    response->mirror_cuts = arena_array(arena, metadata_topic_count(image), sizeof *response->mirror_cuts);
+    if (response->mirror_cuts == NULL)
+        return false;
+    metadata_topic_each(image, list_topic_cuts, &listing);
+    return listing.fits;
 }

@@ -10,12 +10,14 @@
 struct source_bounds {
     int64_t start; /* -1 if the source has not told it, like `end` */
     int64_t end;
+    int64_t cut; /* where the source has stopped copying from here, or -1 */
 };
 
 struct topic_ends {
     /* in */
     const struct metadata_topic *local;
     const struct metadata_response_topic *theirs;
+    bool wants_cuts; /* only if the source's topic was promoted as a copy of the local one */
     /* out */
     struct source_bounds *bounds; /* for each of the source's partitions */
     bool is_complete;             /* the source has told them all */
@@ -28,9 +30,13 @@ MUST_CHECK bool topic_ends_read(struct topic_batch *batch, const struct metadata
  * `is_replaced` means that the source's topic is another one by now. */
 MUST_CHECK bool topic_ends_find_late(struct topic_batch *batch, const struct metadata_image *image,
                                      const struct topic_ends *ends, bool is_replaced, const char **ret_text);
-/* Says why the local topic may have records that the source lacks, or sets *ret_text to NULL. `ends_at_cut`
- * means that the source has got nothing from here since the local topic was promoted. */
+/* Says why the local topic may have records that the source lacks, or sets *ret_text to NULL. `is_original`
+ * means that the local topic was promoted as a copy of the source's. */
 MUST_CHECK bool topic_ends_find_own(struct topic_batch *batch, const struct metadata_image *image,
-                                    const struct topic_ends *ends, bool ends_at_cut, const char **ret_text);
+                                    const struct topic_ends *ends, bool is_original, const char **ret_text);
+
+/* Fills in MirrorCuts, for the other cluster. Returns false if the arena is full. Thread: any. */
+MUST_CHECK bool topic_ends_describe_cuts(const struct metadata_image *image, struct arena *arena,
+                                         struct describe_log_dirs_response *response);
 
 #endif

@@ -50,10 +50,11 @@ struct mirror {
 
     struct mirror_plan *plan;
     struct timer plan_timer;
-    int64_t plan_due_us;  /* while that timer is armed */
-    struct list tasks;    /* struct mirror_task; see plan.h */
-    struct list fetchers; /* see fetch.h */
-    int64_t notes_due_us; /* when notes.c may write again */
+    int64_t plan_due_us;   /* while that timer is armed */
+    struct list tasks;     /* struct mirror_task; see plan.h */
+    struct list fetchers;  /* see fetch.h */
+    int64_t notes_due_us;  /* when notes.c may write again */
+    bool has_reserved_ids; /* notes.c has asked for a block of producer ids since the start */
 
     /* private */
     unsigned pending_count;

@@ -21,11 +21,16 @@
 #define RETRY_US            1000000
 #define NOTES_PER_RETENTION 8 /* how often a compacted copy's time is stored in delete.retention.ms */
 
+/* The reasons that 0.6.0 has stored end with advice that can destroy the only copy of a record. */
+#define OLD_REMEDY_END      "here to copy it again, or promote it with --force"
+#define OLD_REMEDY_WARNING  ". Before you delete it, save the records that the source lacks"
+
 struct note_write {
     struct mirror *mirror;
     struct arena *arena;
     struct metadata_config configs[WRITES_MAX];
-    unsigned count;
+    unsigned count; /* 0: the write reserves a block of producer ids instead */
+    int64_t first_producer_id;
     struct worker_job job;
     struct metadata_op op;
     struct mail done;
@@ -90,7 +95,8 @@ void mirror_note_load(struct mirror_task *task, bool is_new_task)
         (task->note.stop == MIRROR_STOP_SOURCE_CHANGED && !is_new_task))
         return;
     task->stop = task->note.stop;
-    snprintf(task->reason, sizeof task->reason, "%.*s", (int)value.length, value.length > 0 ? value.at : "");
+    snprintf(task->reason, sizeof task->reason, "%.*s%s", (int)value.length, value.length > 0 ? value.at : "",
+             str_ends_with(value, OLD_REMEDY_END) ? OLD_REMEDY_WARNING : "");
     LOG_ERROR("mirror.stopped", "topic=%s partition=%d kind=%s reason=\"%s\"", task->topic, task->index,
               mirror_stop_name(task->stop), task->reason);
 }
@@ -128,7 +134,9 @@ struct shared_producers mirror_shared_producers(const struct mirror *mirror,
     struct str noted = metadata_config_get(all_notes(image), STR_LITERAL(PRODUCER_IDS_KEY));
     int64_t id_end;
 
-    if (!metadata_is_standalone(mirror->api->metadata) || noted.length == 0 || !str_parse_i64(noted, &id_end))
+    if (!metadata_is_standalone(mirror->api->metadata) ||
+        metadata_next_producer_id(image) < COUNTED_IDS_END || noted.length == 0 ||
+        !str_parse_i64(noted, &id_end))
         return (struct shared_producers){ALL_PRODUCER_IDS, 0};
     return (struct shared_producers){
         min_i64(id_end, COUNTED_IDS_END),
@@ -186,8 +194,39 @@ static void submit_note_write(struct worker_job *job)
 {
     struct note_write *write = CONTAINER_OF(job, struct note_write, job);
 
-    metadata_store_extra_configs(write->mirror->api->metadata, write->configs, write->count, write->arena,
-                                 &write->op);
+    if (write->count == 0)
+        metadata_allocate_producer_ids(write->mirror->api->metadata, &write->first_producer_id, &write->op);
+    else
+        metadata_store_extra_configs(write->mirror->api->metadata, write->configs, write->count, write->arena,
+                                     &write->op);
+}
+
+static void begin_note_write(struct mirror *mirror, struct note_write *write)
+{
+    write->mirror = mirror;
+    write->job.run = submit_note_write;
+    write->op.done = post_note_result;
+    write->done.deliver = end_note_write;
+    mirror->notes_due_us = INT64_MAX;
+    mirror_begin_pending(mirror);
+    workers_submit(mirror->api->control, &write->job);
+}
+
+/* A single node skips the source's producer ids only in its memory until it reserves a block. The controller
+ * of a grown node, or Apache Kafka on its data, would give them out again. If this write fails, promotions
+ * append the reset record. Returns true if the write has begun. */
+static bool reserve_higher_producer_ids(struct mirror *mirror)
+{
+    struct note_write *write;
+
+    if (mirror->has_reserved_ids || !metadata_is_standalone(mirror->api->metadata) ||
+        str_is_null(metadata_config_get(all_notes(mirror->image), STR_LITERAL(PRODUCER_IDS_KEY))) ||
+        metadata_next_producer_id(mirror->image) / 1000 > clock_wall_ms(mirror->api->clock) ||
+        (write = calloc(1, sizeof *write)) == NULL)
+        return false;
+    mirror->has_reserved_ids = true;
+    begin_note_write(mirror, write);
+    return true;
 }
 
 /* A null value removes the note. *write begins as NULL. A note that does not fit is left for later. */
@@ -341,7 +380,7 @@ void mirror_notes_store(struct mirror *mirror)
 {
     struct note_write *write = NULL;
 
-    if (mirror->notes_due_us > reactor_now_us(&mirror->reactor))
+    if (mirror->notes_due_us > reactor_now_us(&mirror->reactor) || reserve_higher_producer_ids(mirror))
         return;
     LIST_FOR_EACH (link, &mirror->tasks) {
         const struct mirror_task *task = CONTAINER_OF(link, struct mirror_task, link);
@@ -367,15 +406,8 @@ void mirror_notes_store(struct mirror *mirror)
     }
     if (write == NULL)
         return;
-    if (write->count == 0) {
+    if (write->count == 0)
         free_note_write(write);
-        return;
-    }
-    write->mirror = mirror;
-    write->job.run = submit_note_write;
-    write->op.done = post_note_result;
-    write->done.deliver = end_note_write;
-    mirror->notes_due_us = INT64_MAX;
-    mirror_begin_pending(mirror);
-    workers_submit(mirror->api->control, &write->job);
+    else
+        begin_note_write(mirror, write);
 }

@@ -224,13 +224,10 @@ void mirror_report_metrics(const struct api_env *api, struct buf *to)
         write_copy_family(tasks, count, figure, to);
     free(tasks);
     metric_family(to, "penstock_mirror_source_up", "gauge",
-                  "1 if the source cluster responds; absent without penstock.mirror.source, or if it is off "
-                  "and all copies are promoted.");
+                  "1 if the source cluster responds; absent without penstock.mirror.source.");
     if (mirror != NULL && mirror->source != NULL) {
         struct source_check check = check_source(mirror);
 
-        if (check.problem[0] != '\0' && is_move_finished(api->metadata))
-            return;
         metric_name(to, "penstock_mirror_source_up");
         metric_value(to, check.problem[0] == '\0');
     }

@@ -84,6 +84,13 @@ bool source_settings_next_stale(const struct metadata_image *image, unsigned *cu
     return false;
 }
 
+static bool is_switched_on(struct str value)
+{
+    bool is_on;
+
+    return value.length > 0 && config_parse_bool(value, &is_on) && is_on;
+}
+
 /* Returns false if this cluster has the same value. */
 static bool compare_noted_setting(const struct metadata_image *image, setting_row *row)
 {
@@ -97,6 +104,11 @@ static bool compare_noted_setting(const struct metadata_image *image, setting_ro
         return false;
     else if (known == &config_rows[TOPIC_MIN_INSYNC_REPLICAS] || known->type == CONFIG_REPLICA_LIST)
         row->problem = STR_LITERAL("it depends on the replicas, which each cluster chooses");
+    else if (known == &config_rows[TOPIC_REMOTE_STORAGE_ENABLE] && !is_switched_on(row->value) &&
+             is_switched_on(
+                 config_own_value(TOPIC_REMOTE_STORAGE_ENABLE,
+                                  metadata_configs_find(image, METADATA_RESOURCE_TOPIC, row->resource_name))))
+        row->problem = STR_LITERAL("it would delete the records that the copy has in its bucket");
     else if (known == &config_rows[TOPIC_COPY_OF] && row->value.length > 0 &&
              topic_mirror_setting(image, row->value).stage == MIRROR_STAGE_NONE)
         row->problem = STR_LITERAL("that topic is not mirrored");

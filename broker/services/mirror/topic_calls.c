@@ -7,6 +7,7 @@
 #include "common/os/completion.h"
 #include "protocol/api.h"
 #include "protocol/message_array.h"
+#include "protocol/mirror_state.h"
 #include "protocol/offset_times.h"
 
 #include "msg/create_partitions.h"
@@ -156,6 +157,21 @@ bool topic_batch_look_up(struct topic_batch *batch, const struct metadata_reques
                                   .version_min = SOURCE_METADATA_VERSION_MIN,
                                   .version_max = message_version_max(&metadata_request_schema),
                                   .body = request};
+    const struct topic_call *call = ask_topic_source(batch, SOURCE_ANY_BROKER, sent, ret_fault);
+
+    *ret = call == NULL ? NULL : call->response;
+    return call != NULL;
+}
+
+bool topic_batch_list_cuts(struct topic_batch *batch, const struct describe_log_dirs_response **ret,
+                           const char **ret_fault)
+{
+    static const struct describe_log_dirs_request body = {
+        .wants_mirror = true, .only_mirror_partitions = true, .wants_cuts = true};
+    struct source_request sent = {.api_key = API_DESCRIBE_LOG_DIRS,
+                                  .version_min = MIRROR_DESCRIBE_VERSION,
+                                  .version_max = MIRROR_DESCRIBE_VERSION,
+                                  .body = &body};
     const struct topic_call *call = ask_topic_source(batch, SOURCE_ANY_BROKER, sent, ret_fault);
 
     *ret = call == NULL ? NULL : call->response;

@@ -12,6 +12,7 @@
 #include "broker/services/mirror/source.h"
 
 #include "msg/describe_configs.h"
+#include "msg/describe_log_dirs.h"
 #include "msg/list_config_resources.h"
 #include "msg/list_offsets.h"
 #include "msg/metadata.h"
@@ -31,12 +32,14 @@ void topic_batch_release(struct topic_batch *batch); /* any thread */
 
 /* In these functions, *ret_fault is NULL after a success, and otherwise says why the call has failed. */
 
-/* These three send the request to any broker of the source. */
+/* These four send the request to any broker of the source. */
 MUST_CHECK bool topic_batch_describe(struct topic_batch *batch,
                                      const struct describe_configs_request *request,
                                      const struct describe_configs_response **ret, const char **ret_fault);
 MUST_CHECK bool topic_batch_look_up(struct topic_batch *batch, const struct metadata_request *request,
                                     const struct metadata_response **ret, const char **ret_fault);
+MUST_CHECK bool topic_batch_list_cuts(struct topic_batch *batch,
+                                      const struct describe_log_dirs_response **ret, const char **ret_fault);
 /* A source without this request lists nothing. */
 MUST_CHECK bool topic_batch_list_configured(struct topic_batch *batch,
                                             const struct list_config_resources_request *request,

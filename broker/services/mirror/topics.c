@@ -667,7 +667,7 @@ static bool judge_planned_ends(const struct mirror_topics *topics, struct topic_
             STR_FORMAT(plan->name));
     }
     return !topics->renews_attachable || !plan->may_attach || !plan->is_related ||
-           topic_ends_find_own(batch, image, &plan->ends, is_original && !has_returned, &plan->objection);
+           topic_ends_find_own(batch, image, &plan->ends, is_original, &plan->objection);
 }
 
 static bool compare_planned_ends(const struct mirror_topics *topics, struct topic_batch *batch,
@@ -679,8 +679,10 @@ static bool compare_planned_ends(const struct mirror_topics *topics, struct topi
     bool goes_on;
 
     for (unsigned i = 0; i < count; i++) {
-        if (plans[i].is_watched ||
-            (topics->renews_attachable && plans[i].may_attach && plans[i].ends.local != NULL))
+        bool is_offered = topics->renews_attachable && plans[i].may_attach && plans[i].ends.local != NULL;
+
+        plans[i].ends.wants_cuts = is_offered && was_promoted_from_here(batch, &plans[i]);
+        if (plans[i].is_watched || is_offered)
             compared[used++] = &plans[i].ends;
     }
     goes_on = topic_ends_read(batch, listing, compared, used);
@@ -1039,6 +1041,9 @@ static void run_topic_pass(struct worker_job *job)
                                  ? problem
                                  : "the source shows no topic that matches penstock.mirror.topics; it hides "
                                    "the topics on which the mirror's user has no permission");
+    } else {
+        /* The next pass would skip the topics that this one has begun, and count them as compared. */
+        mirror_topics_refresh(topics, topics->renews_attachable);
     }
     arena_clear(topics->arena);
     topics->is_busy = false;

@@ -70,6 +70,9 @@ static bool choose_attachable_topics(const struct mirror_command *command, struc
             if (topic == NULL || mirror_stage_is_copy(topic->setting.stage))
                 continue;
             if (offer->is_related || command->force) {
+                if (offer->objection.length > 0)
+                    cli_error(cli, "warning: this may be the only copy of records of %.*s: %.*s",
+                              STR_FORMAT(topic->name), STR_FORMAT(offer->objection));
                 topic->is_chosen = mirror_setting_parse(offer->setting, &topic->setting);
                 *ret_count += topic->is_chosen;
                 continue;

@@ -278,6 +278,15 @@ void copy_status_put_json(struct buf *to, const struct copy_status *copy)
     json_put_text(to, "stop_cause", copy->stop_cause);
     json_put_text(to, "problem", copy->problem);
     json_put_known(to, "problem_partition", copy->problem_partition);
+    if (copy->skipped == NULL) {
+        json_put_null(to, "skipped");
+        return;
+    }
+    json_open(to, "skipped", '{');
+    json_put_number(to, "partition", copy->skipped->partition_index);
+    json_put_number(to, "first_offset", copy->skipped->skipped_first_offset);
+    json_put_number(to, "last_offset", copy->skipped->skipped_end_offset - 1);
+    json_close(to, '}');
 }
 
 void mirror_source_put_json(struct buf *to, const struct mirror_status *status)

@@ -1,15 +1,19 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """A running mirror meets the core's storage: a power loss, a restore, and compaction and a kill after the promotion."""
+import json
 import os
+import re
+import subprocess
 from pathlib import Path
 
-from tests.harness.admin import TOPIC, alter, create
+from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch
 from tests.harness.client import produce_request, produce_results
 from tests.harness.messages import ask
 from tests.harness.mirroring import Target, await_copy, committed_records, end_offsets, mirror_settings, read_log, when_available
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.restoring import BackedUpBroker
+from tests.harness.switching import FAST_SOURCE, NOW, mirror_report
 from tests.harness.tiering import EARLIEST_LOCAL, TIERED, TieredBroker, value_at
 from tests.harness.transactions import TRANSACTIONAL, Producer, patient
 
@@ -164,6 +168,54 @@ def a_tiered_copy_goes_on_where_the_source_starts():
     target.stop()
 
 
+def a_promotion_does_not_turn_tiering_off():
+    create(writer, "untiered", {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
+    target = TieredBroker("untiered", SMALL)
+    target.settings += mirror_settings(target.dir + ".properties", source, "untiered")
+    await_copy(source, target.start(), "untiered")
+    assert alter(target.client(), TOPIC, "untiered", TIERED)[0] == 0
+    for index in range(12):
+        assert writer.produce("untiered", batch([value_at(index)]))[0] == 0
+    target.wait_for_offset("untiered", EARLIEST_LOCAL, 4)
+    warnings = Target.mirror(target, "promote", *NOW).stderr
+    when_available(lambda: values_of(target, "untiered") == list(map(value_at, range(12))), "the records from the bucket")
+    assert own_settings(target.client(), TOPIC, "untiered")["remote.storage.enable"] == "true"
+    assert "not carried over: remote.storage.enable=false" in warnings
+    target.stop()
+
+
+def the_controllers_of_a_grown_node_give_out_no_copied_producer_id():
+    create(writer, "grown")
+    assert writer.produce("grown", batch([b"a"], producer=(0, 0, 0)))[0] == 0
+    target = Target(source, "grown", SMALL, "grown").start()
+    await_copy(source, target, "grown")
+    target.mirror("promote", *NOW)
+    assert end_offsets(target, "grown") == {0: 1}, "without a marker, the log still knows producer 0"
+    target.stop()
+    done = subprocess.run([Path(BUILD, "penstock"), "cluster", "promote", "-J", target.dir], stdout=subprocess.PIPE, check=True, timeout=120)
+    # A ProducerIdsRecord has 24 bytes: the frame's version, the type 15, the version, a broker, its epoch, the next id, and no tags.
+    found = re.search(rb"\x30\x01\x0f\x00.{12}(.{8})\x00", Path(json.loads(done.stdout)["bootstrap"]).read_bytes(), re.DOTALL)
+    assert found and int.from_bytes(found[1], "big") > 10 ** 15
+
+
+def a_setting_is_noted_after_a_failed_write():
+    create(writer, "noted")
+    target = Target(source, "noted", SMALL, "noted", FAST_SOURCE, faults=True).start()
+    await_copy(source, target, "noted")
+    for error, value in ("KILL", "3600000"), ("EIO", "7200000"):
+        target.fail("pwritev", "__cluster_metadata-0/*.log", error)
+        assert alter(writer, TOPIC, "noted", {"segment.ms": value})[0] == 0
+        wait_for(lambda: target.process.poll() is not None or " metadata.offline " in target.text(), "the failure", 60)
+        target.process.kill()
+        target.process.wait()
+        target.work()
+        target.start()
+        wait_for(lambda value=value: value in [row["value"] for row in mirror_report(target, wantsSettings=True).get("mirrorSettings", [])],
+                 "the note", 60)
+    target.stop()
+
+
 run(a_lost_end_is_fetched_again, the_mirror_goes_on_after_a_restore_with_an_open_transaction, old_producers_hide_nothing_after_compaction_and_a_kill,
-    a_tiered_copy_can_be_promoted, a_tiered_copy_goes_on_where_the_source_starts)
+    a_tiered_copy_can_be_promoted, a_tiered_copy_goes_on_where_the_source_starts, a_promotion_does_not_turn_tiering_off,
+    the_controllers_of_a_grown_node_give_out_no_copied_producer_id, a_setting_is_noted_after_a_failed_write)
 source.stop()

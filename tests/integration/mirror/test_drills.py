@@ -53,7 +53,7 @@ def assert_nothing_is_dropped_or_invented(active: Broker) -> None:
 
 def the_plan_lists_what_stays_behind():
     follow(a, None)
-    for topic, settings in (("orders", {"min.insync.replicas": "1"}), ("ledger", LEDGER), ("urgent", FILTERED),
+    for topic, settings in (("orders", {"min.insync.replicas": "1", "retention.ms": str(1 << 50)}), ("ledger", LEDGER), ("urgent", FILTERED),
                             ("workers.dead", {"errors.deadletterqueue.group.enable": "true"})):
         create(a.client(), topic, settings)
     assert alter(a.client(), GROUP, "workers", WORKERS)[0] == 0
@@ -63,6 +63,7 @@ def the_plan_lists_what_stays_behind():
     b.settings.append("group.consumer.max.session.timeout.ms=50000")
     follow(b, a)
     await_status(b, 0)
+    assert b.get("/topics/orders")["retention_ms"] == a.get("/topics/orders")["retention_ms"] > 0
     plan = mirror(b, "promote").stderr
     assert "jobs: it is part of a queue" in plan and "min.insync.replicas=1 of the topic orders" in plan and "marker" not in plan, plan
     assert "consumer.session.timeout.ms=59000 of the group slow" in plan and plan.count("not carried over") == 2, plan
@@ -90,6 +91,7 @@ def three_drills_keep_everything():
 def the_active_side_cannot_be_attached():
     work(a)
     assert "the only copy" in mirror(a, "attach", "--execute", status=1).stderr
+    assert "the only copy" in mirror(a, "attach", "--force").stderr
     write(a, "workers.dead", 1)
     await_status(b, 1, "records since the promotion")
     mirror(b, "promote", *NOW, status=1)
@@ -107,7 +109,7 @@ def a_forced_promotion_has_the_settings_and_needs_no_source():
     work(b)
     assert_nothing_is_dropped_or_invented(b)
     await_status(b, 0, "the source cannot be read")
-    assert not failed_checks(b) and "penstock_mirror_source_up" not in scrape(b)
+    assert not failed_checks(b) and scrape(b)["penstock_mirror_source_up"] == 0
 
 
 def the_lost_cluster_returns():

@@ -245,6 +245,7 @@ def the_source_alone_decides_where_a_copy_starts():
     copy.await_stop("lost", "diverged at offset 0", 1)
     assert read_log(copy, "late").stable == 5 and read_log(copy, "lost").start == 0
     assert "late-0: the source deleted offsets 1 to 3" in copy.mirror("status", "late", status=None).stdout
+    assert '"skipped":{"partition":0,"first_offset":1,"last_offset":3}' in copy.mirror("status", "late", "-J", status=None).stdout
     copy.wait_for_event(" mirror.skipped topic=purged partition=0 first_offset=1 last_offset=8 ")
     copy.kill()
     create(copy.start().client(), "own", {"retention.ms": "1"})

@@ -179,7 +179,9 @@ def the_way_back_copies_only_new_records():
     Target.mirror(standby.start(), "promote", "--force", "--execute")
     write(standby, "trips", 7)
     assert groups_of(standby).commit("riders", {("trips", 0): cut + 7}) == 0
-    attach(active.start())
+    active.start()
+    wait_for(lambda: "the offsets %d to %d here" % (cut, cut) in Target.mirror(active, "attach", "--execute", status=1).stderr, "the refusal", 60)
+    Target.mirror(active, "attach", "trips", "--force", "--execute")
     wait_for(lambda: row_of(active, "trips")["stopCause"] == "diverged", "the stop", 60)
     copy_groups(active)
     assert values(active, "trips") == [*expected, b"v0"] and groups_of(active).committed("riders") == {("trips", 0): (end, "")}

@@ -42,6 +42,20 @@ static void put_bucket_sum(struct buf *to, const struct remote_topic *remote)
     json_put_known(to, "backlog_bytes", sum.backlog_bytes);
 }
 
+/* A copy's log applies no retention, but loses its records by the source's, which its settings hold. */
+static void read_retention_of_copy(const struct api_env *api, struct str topic, struct log_config *config)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+
+    if (topic_is_mirror_copy(image, topic)) {
+        const struct metadata_configs *own = metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic);
+
+        (void)str_parse_i64(config_own_value(TOPIC_RETENTION_MS, own), &config->retention_ms);
+        (void)str_parse_i64(config_own_value(TOPIC_RETENTION_BYTES, own), &config->retention_bytes);
+    }
+    metadata_release(image);
+}
+
 /* Writes the topic's fields into an open JSON object. */
 static void put_topic(struct http_call *call, const struct remote_topic *remote)
 {
@@ -74,6 +88,7 @@ static void put_topic(struct http_call *call, const struct remote_topic *remote)
     json_put_known(to, "written_ms", remote_topic_written_ms(api, remote));
     if (api_may(call, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, metadata_topic_name(topic)) &&
         remote_topic_config(api, remote, &config)) {
+        read_retention_of_copy(api, metadata_topic_name(topic), &config);
         json_put_text(to, "cleanup", str_of(cleanup_policy(&config)));
         json_put_number(to, "retention_ms", config.retention_ms);
         json_put_number(to, "retention_bytes", config.retention_bytes);
