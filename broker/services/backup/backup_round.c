@@ -11,6 +11,12 @@
 
 #define REPEATED_ROUNDS_MAX 4
 
+/* The entry of a compacted log lets the sweep delete all its segments. `entry` may be NULL. */
+static bool claims_all_offsets(const struct manifest_log *entry)
+{
+    return entry == NULL || entry->needed_from <= entry->start_offset;
+}
+
 static enum pst_status open_backup_run(struct backup_round *round)
 {
     struct bucket_manifest opening = {0};
@@ -20,7 +26,7 @@ static enum pst_status open_backup_run(struct backup_round *round)
         status = publisher_open(&round->writer->publisher, &opening, &round->writer->error);
     bucket_manifest_free(&opening);
     for (size_t i = 0; i < round->count && status == PST_OK; i++)
-        tier_note_published(round->logs[i].partition, NULL);
+        tier_note_published(round->logs[i].partition, NULL, claims_all_offsets(round->logs[i].earlier));
     return status;
 }
 
@@ -68,7 +74,8 @@ static void announce_round(const struct backup_round *round)
         const struct manifest_log *entry =
             bucket_manifest_find(published, &log->partition->topic_id, log->partition->index);
 
-        tier_note_published(log->partition, log->names_catalog ? &log->catalog : NULL);
+        tier_note_published(log->partition, log->names_catalog ? &log->catalog : NULL,
+                            claims_all_offsets(entry));
         if (log->plan == PLAN_CAPTURED || log->plan == PLAN_UNCHANGED)
             backup_logs_note_saved(round->writer->logs, log->partition, entry->copy.start_offset,
                                    entry->copy.end_offset, published->name.time_ms);

@@ -5,7 +5,6 @@
 #include "broker/core/options/options.h"
 #include "broker/core/service/store_health.h"
 #include "broker/services/backup/backup.h"
-#include "broker/services/backup/bucket_manifest.h"
 #include "broker/services/tier/metrics_store.h"
 #include "broker/services/tier/tier.h"
 #include "broker/services/tier/tier_service.h"
@@ -14,7 +13,8 @@
 
 #include <inttypes.h>
 
-#define WRITER_ALPHABET "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:"
+#define WRITER_LENGTH_MAX 180
+#define WRITER_ALPHABET   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:"
 
 static struct backup *backup_of(const struct api_env *api)
 {
@@ -25,9 +25,9 @@ static enum pst_status check_backup_options(const struct broker_options *options
 {
     size_t length = strlen(options->tier_writer);
 
-    if (length > MANIFEST_WRITER_MAX || strspn(options->tier_writer, WRITER_ALPHABET) < length)
+    if (length > WRITER_LENGTH_MAX || strspn(options->tier_writer, WRITER_ALPHABET) < length)
         return options_refuse(options, "penstock.tier.writer", reason,
-                              "use at most %d letters, digits and characters of ._-/:", MANIFEST_WRITER_MAX);
+                              "use at most %d letters, digits and characters of ._-/:", WRITER_LENGTH_MAX);
     if (!options->tier_backup || options->tier_url[0] != '\0')
         return PST_OK;
     return options_refuse(options, "penstock.tier.backup", reason,

@@ -13,12 +13,12 @@
 #include "broker/core/log/files/tier_object.h"
 #include "broker/services/backup/backup_format.h"
 
-#define MANIFESTS_FOLDER    "manifests/"
-#define PACKS_FOLDER        "packs/"
-#define DROPPED_FOLDER      "dropped/"
-#define ERASED_FOLDER       "erased/"
-#define MANIFEST_HOST_BYTES 256
-#define MANIFEST_WRITER_MAX 180 /* bytes; a stored manifest has the writer in one text with the host */
+#define MANIFESTS_FOLDER     "manifests/"
+#define PACKS_FOLDER         "packs/"
+#define DROPPED_FOLDER       "dropped/"
+#define ERASED_FOLDER        "erased/"
+#define MANIFEST_HOST_BYTES  256
+#define MANIFEST_UNKNOWN_END (INT64_MAX - 1) /* the end_offset of a log that its broker could not read */
 
 /* ---- names. A parser takes the last part of a key, and returns false for another form. ---- */
 
@@ -98,7 +98,7 @@ struct manifest_header {
     int64_t period_ms;  /* for which it stays after it was replaced */
     int64_t silence_ms; /* its run may still go on for this long after a manifest */
     char host[MANIFEST_HOST_BYTES];
-    char writer[MANIFEST_WRITER_MAX + 1]; /* penstock.tier.writer; may be empty */
+    uint64_t writer_hash;     /* of penstock.tier.writer; 0: that is empty */
     struct run_ids ancestors; /* it replaces these manifests, and the earlier ones of their runs */
     /* Manifests with records that the broker has lost since, or that another machine or directory has
      * written. For the latter, the list also has their run with the number 0. */

@@ -106,6 +106,18 @@ static bool add_needed_range(struct needed_partition *partition, int64_t from, i
     return true;
 }
 
+static bool add_named_segments(struct bucket_needs *needs, const struct manifest_log *log)
+{
+    for (size_t i = 0; i < log->object_count; i++) {
+        char name[TIER_OBJECT_NAME_BYTES];
+
+        tier_object_format(&log->objects[i], name);
+        if (hashmap_put(needs->segments, str_of(name), needs) != PST_OK)
+            return false;
+    }
+    return true;
+}
+
 static bool add_needed_log(struct bucket_needs *needs, const struct manifest_log *log, int64_t end)
 {
     struct needed_key key = {log->topic_id, log->partition};
@@ -123,18 +135,11 @@ static bool add_needed_log(struct bucket_needs *needs, const struct manifest_log
     partition->has_copy |= log->has_copy;
     partition->cleaned_offset = max_i64(partition->cleaned_offset, log->copy.cleaned_offset);
     partition->named_end = min_i64(partition->named_end, manifest_log_named_end(log));
-    for (size_t i = 0; i < log->object_count; i++) {
-        char name[TIER_OBJECT_NAME_BYTES];
-
-        tier_object_format(&log->objects[i], name);
-        if (hashmap_put(needs->segments, str_of(name), needs) != PST_OK)
-            return false;
-    }
     for (size_t i = 0; i < manifest_log_part_count(log); i++)
         if (hashmap_put(needs->packs, str_of_bytes(&manifest_log_part(log, i)->pack, sizeof(struct run_id)),
                         needs) != PST_OK)
             return false;
-    return add_needed_range(partition, log->needed_from, end);
+    return add_named_segments(needs, log) && add_needed_range(partition, log->needed_from, end);
 }
 
 bool bucket_needs_add(struct bucket_needs *needs, const struct bucket_manifest *first,
@@ -149,6 +154,9 @@ bool bucket_needs_add(struct bucket_needs *needs, const struct bucket_manifest *
             last == NULL ? NULL : bucket_manifest_find(last, &log->topic_id, log->partition);
 
         if (!add_needed_log(needs, log, later == NULL ? INT64_MAX : later->end_offset))
+            return false;
+        /* Earlier releases have replaced segments within a series. */
+        if (later != NULL && !add_named_segments(needs, later))
             return false;
     }
     return true;

@@ -13,7 +13,7 @@ struct bucket_needs {
     struct hashmap *topics;   /* a manifest has them */
     struct hashmap *dropped;  /* they were deleted, and their period has passed */
     struct hashmap *stored;   /* they have objects */
-    struct hashmap *segments; /* the names of those in the first manifests, without their partitions */
+    struct hashmap *segments; /* the names of those in the manifests, without their partitions */
 };
 
 struct key_list { /* begins zeroed, and owns the keys */

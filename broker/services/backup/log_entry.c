@@ -166,10 +166,11 @@ static bool has_peer_taken_over(const struct backup_round *round, const struct m
            manifest_log_saved_end(best) >= manifest_log_saved_end(earlier);
 }
 
-/* A carried entry may be from the time when tiering was turned off, and then claims no segments. */
+/* A carried entry may be from the time when the log was compacted or not tiered, and then claims no segments.
+ */
 static void enter_catalog(struct backup_round *round, struct round_log *log, struct manifest_log *entry)
 {
-    if (log->catalog.count > 0)
+    if (!log->catalog.is_discarded)
         entry->needed_from = min_i64(entry->needed_from, entry->start_offset);
     enter_objects(round, entry, log->catalog.objects, log->catalog.count, INT64_MAX);
     log->names_catalog = true;
@@ -328,7 +329,7 @@ static void enter_round_log(struct backup_round *round, struct round_log *log)
     else if (log->earlier != NULL)
         carry_entry(round, entry, log->earlier, INT64_MAX);
     else
-        entry->end_offset = INT64_MAX - 1; /* it may need any object */
+        entry->end_offset = MANIFEST_UNKNOWN_END; /* it may need any object */
     if (entry != NULL)
         carry_pending_parts(round, log, entry);
     writer->unfinished += log->plan == PLAN_UNFINISHED;

@@ -6,11 +6,10 @@
 #include "common/crc32c.h"
 #include "protocol/wire.h"
 
-#include <stdio.h>
 #include <zstd.h>
 #include <zstd_errors.h>
 
-#define WRITER_SEPARATOR    " as "
+#define WRITER_NODE_ID      (INT64_C(1) << 32)
 #define MANIFEST_FORMAT     1
 #define MANIFEST_NUMBER_MAX (INT64_MAX - 1)
 #define MANIFEST_WINDOW_LOG 30        /* zstd lowers it to what the content and its base need */
@@ -45,15 +44,15 @@ static void put_run_ids(struct buf *to, const struct run_ids *ids)
         put_run_id(to, ids->at[i]);
 }
 
-/* The writer follows the host in the same text, so that releases without writers can read the manifest. */
-static void put_host_and_writer(struct buf *to, const struct manifest_header *header)
+/* Releases without writers must read the manifest, and find their own host's name in it. So the writer's hash
+ * is stored as the last registered run, with a node id that no broker has. */
+static void put_registered_and_writer(struct buf *to, const struct manifest_header *header)
 {
-    char text[sizeof header->host + sizeof WRITER_SEPARATOR + sizeof header->writer];
-
-    snprintf(text, sizeof text, "%s%s%s", header->host, header->writer[0] != '\0' ? WRITER_SEPARATOR : "",
-             header->writer);
-    text[MANIFEST_HOST_BYTES - 1] = '\0';
-    put_sized_text(to, str_of(text));
+    buf_put_be64(to, header->registered.count + (header->writer_hash != 0));
+    for (size_t i = 0; i < header->registered.count; i++)
+        put_run_id(to, header->registered.at[i]);
+    if (header->writer_hash != 0)
+        put_run_id(to, (struct run_id){header->writer_hash, WRITER_NODE_ID});
 }
 
 static void put_manifest_header(struct buf *to, const struct manifest_header *header)
@@ -65,10 +64,10 @@ static void put_manifest_header(struct buf *to, const struct manifest_header *he
     put_field(to, header->generation);
     put_field(to, header->period_ms);
     put_field(to, header->silence_ms);
-    put_host_and_writer(to, header);
+    put_sized_text(to, str_of(header->host));
     put_run_ids(to, &header->ancestors);
     put_run_ids(to, &header->kept);
-    put_run_ids(to, &header->registered);
+    put_registered_and_writer(to, header);
 }
 
 static void put_manifest_object(struct buf *to, const struct tier_object *object)
@@ -195,13 +194,11 @@ static void read_run_ids(struct wire_reader *reader, struct run_ids *ids)
 
 static void split_off_writer(struct manifest_header *header)
 {
-    char *separator = strstr(header->host, WRITER_SEPARATOR);
-    struct str writer = str_of(separator != NULL ? separator + strlen(WRITER_SEPARATOR) : "");
+    struct run_ids *ids = &header->registered;
 
-    if (separator == NULL || writer.length == 0 || writer.length > MANIFEST_WRITER_MAX)
-        return;
-    memcpy(header->writer, writer.at, writer.length);
-    *separator = '\0';
+    if (ids->count > 0 && ids->at[ids->count - 1].number == WRITER_NODE_ID &&
+        ids->at[ids->count - 1].run != 0)
+        header->writer_hash = ids->at[--ids->count].run;
 }
 
 static void read_manifest_header(struct wire_reader *reader, struct manifest_header *header)
@@ -220,10 +217,10 @@ static void read_manifest_header(struct wire_reader *reader, struct manifest_hea
     for (size_t i = 0; i < host.length; i++) /* it goes to logs and terminals */
         if (header->host[i] < ' ' || header->host[i] > '~' || header->host[i] == '"')
             header->host[i] = '?';
-    split_off_writer(header);
     read_run_ids(reader, &header->ancestors);
     read_run_ids(reader, &header->kept);
     read_run_ids(reader, &header->registered);
+    split_off_writer(header);
 }
 
 static void read_manifest_object(struct wire_reader *reader, struct manifest_log *log)

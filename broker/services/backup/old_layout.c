@@ -138,6 +138,7 @@ static bool is_old_garbage(const struct old_layout *layout, const struct old_obj
 
 enum pst_status old_layout_delete_garbage(const struct old_layout *layout, struct store_error *error)
 {
+    struct store_error refusal = {.status = PST_OK};
     enum pst_status status = PST_OK;
 
     for (size_t i = 0; i < layout->keys.count && !layout->needs->has_every_segment && status == PST_OK; i++) {
@@ -145,8 +146,15 @@ enum pst_status old_layout_delete_garbage(const struct old_layout *layout, struc
 
         if (is_old_garbage(layout, &object))
             status = store_delete(layout->index->store, layout->keys.at[i], error);
+        if (status == PST_DENIED) { /* a lock may protect only this object */
+            refusal = *error;
+            status = PST_OK;
+        }
     }
-    return status;
+    if (status != PST_OK || refusal.status == PST_OK)
+        return status;
+    *error = refusal;
+    return PST_DENIED;
 }
 
 /* ---- the data directory ---- */

@@ -12,6 +12,7 @@
 
 #define PACK_BYTES         (16 << 20)       /* a pack is built in memory */
 #define LONE_PART_BYTES    (PACK_BYTES / 2) /* a larger part is a pack of its own, and is sent from its file */
+#define LONE_MOVED_BYTES   (1 << 20) /* likewise for a part that moves, so that no neighbor moves it again */
 #define BUFFERED_BYTES_MAX (3 * PACK_BYTES)
 
 struct pack_upload {
@@ -192,16 +193,17 @@ enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd
         packer->drops_unused_bytes && part->pack_bytes > 0 ? &packer->moved : &packer->fresh;
     const struct backup_object *bytes = &part->object;
     size_t size = (size_t)bytes->size_bytes;
+    bool is_lone = size > (pack == &packer->moved ? LONE_MOVED_BYTES : LONE_PART_BYTES);
     enum pst_status status;
     uint8_t *to;
 
     part->pack = (struct run_id){0};
     part->pack_bytes = part->pack_position = 0;
-    if (size <= LONE_PART_BYTES && pack->content.length + size > PACK_BYTES)
+    if (!is_lone && pack->content.length + size > PACK_BYTES)
         upload_gathered_parts(packer, pack);
     if (packer->status != PST_OK)
         return packer->status;
-    if (size > LONE_PART_BYTES)
+    if (is_lone)
         return upload_lone_part(packer, part, fd);
     to = buf_reserve(&pack->content, size);
     status = to == NULL ? PST_NOMEM : file_read_exactly(fd, to, size, bytes->position);

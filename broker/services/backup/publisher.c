@@ -269,8 +269,8 @@ static struct str lasting_part_of(const char *host)
  * restart. */
 static bool is_same_writer(const struct manifest_header *head, const struct manifest_header *own)
 {
-    if (head->writer[0] != '\0')
-        return strcmp(head->writer, own->writer) == 0;
+    if (head->writer_hash != 0)
+        return head->writer_hash == own->writer_hash;
     return str_equal(lasting_part_of(head->host), lasting_part_of(own->host));
 }
 
@@ -361,7 +361,7 @@ static void describe_moves(const struct publisher *publisher, char *text, size_t
         if (series == NULL)
             continue;
         is_overdue |= own->name.time_ms - series->last->name.time_ms >= own->header.period_ms;
-        needs_name |= own->header.writer[0] == '\0' && !is_same_writer(&series->header, &own->header);
+        needs_name |= own->header.writer_hash == 0 && !is_same_writer(&series->header, &own->header);
         if (length + strlen(id.text) + sizeof "," <= sizeof ids)
             length +=
                 (size_t)snprintf(ids + length, sizeof ids - length, "%s%s", length > 0 ? "," : "", id.text);

@@ -9,6 +9,7 @@
 #include "broker/services/tier/tier_catalogs.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
+#include "common/siphash.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -93,7 +94,9 @@ bool backup_describe_broker(const struct backup_settings *settings, const struct
                                        .period_ms = OPTION_NOW(settings->options, tier_delete_delay_ms),
                                        .silence_ms = SILENT_GAPS * backup_regular_gap_ms(settings->options)};
     (void)gethostname(header->host, sizeof header->host - 1);
-    snprintf(header->writer, sizeof header->writer, "%s", settings->options->tier_writer);
+    if (settings->options->tier_writer[0] != '\0')
+        header->writer_hash =
+            siphash128((const uint64_t[2]){0}, str_of(settings->options->tier_writer)).low | 1;
     for (unsigned i = 0; i < metadata_broker_count(image) && !header->is_standalone; i++) {
         const struct metadata_broker *broker = metadata_broker_at(image, i);
 

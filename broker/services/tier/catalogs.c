@@ -115,11 +115,11 @@ bool tier_offer_objects(struct partition *partition, const struct tier_object *o
     return fits;
 }
 
-void tier_note_published(struct partition *partition, const struct catalog_view *view)
+void tier_note_published(struct partition *partition, const struct catalog_view *view, bool claims_offsets)
 {
     struct tier_task *task = tier_task_of(partition);
     bool has_news = view != NULL && view->has_news;
-    bool may_upload = view == NULL || !view->is_discarded;
+    bool may_upload = claims_offsets && (view == NULL || !view->is_discarded);
 
     pthread_mutex_lock(&task->remote.lock);
     for (size_t i = 0; has_news && i < view->count;

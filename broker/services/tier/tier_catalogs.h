@@ -41,9 +41,10 @@ struct catalog_view {
 
 /* Returns PST_AGAIN while the catalog is being brought up to date, PST_IO if that fails, or PST_NOMEM. */
 MUST_CHECK enum pst_status tier_view_catalog(struct partition *partition, struct catalog_view *ret);
-/* A manifest has the partition's topic, so uploads may begin. If it also has the objects of `view`, which may
- * be NULL, their segments may leave the disk. */
-void tier_note_published(struct partition *partition, const struct catalog_view *view);
+/* A manifest has the partition's topic. If the last round also claims all of the log's offsets, the sweep
+ * spares new objects, so uploads may begin. If the manifest has the objects of `view`, which may be NULL,
+ * their segments may leave the disk. */
+void tier_note_published(struct partition *partition, const struct catalog_view *view, bool claims_offsets);
 /* Begins the uploads of a large backlog before the next tick. After a failure it does so only with `retries`.
  */
 void tier_hasten_uploads(struct partition *partition, bool retries);

@@ -326,7 +326,7 @@ bool bucket_check_kept_original(const struct bucket_contents *bucket)
         if (original == NULL)
             continue;
         is_other_writer =
-            original->header.writer[0] != '\0' && strcmp(original->header.writer, round->header.writer) != 0;
+            original->header.writer_hash != 0 && original->header.writer_hash != round->header.writer_hash;
         cli_error(
             bucket->cli,
             "%sthe data of broker %d on %s was moved or copied after %s, and has gone on in another place, "

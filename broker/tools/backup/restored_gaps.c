@@ -33,10 +33,12 @@ static void note_ends_of_round(const struct end_search *search, const struct buc
         const struct metadata_topic *topic = metadata_topic_find(image, str_of(history->topic->name));
         const struct manifest_log *log =
             topic == NULL ? NULL : bucket_manifest_find(round, &topic->id, history->index);
-        int64_t known = 0;
+        int64_t known = 0, end;
 
-        while (log != NULL && known < log->end_offset &&
-               !atomic_compare_exchange_weak(&search->ends[i], &known, log->end_offset))
+        if (log == NULL)
+            continue;
+        end = log->end_offset == MANIFEST_UNKNOWN_END ? manifest_log_saved_end(log) : log->end_offset;
+        while (known < end && !atomic_compare_exchange_weak(&search->ends[i], &known, end))
             continue;
     }
 }

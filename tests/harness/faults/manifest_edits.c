@@ -44,6 +44,9 @@ static void edit_log(const struct manifest_index *index, const char *edit, struc
         log->has_copy = false;
     } else if (strcmp(edit, "nothing") == 0) {
         log->has_copy = false;
+    } else if (strcmp(edit, "unreadable") == 0) {
+        log->has_copy = false;
+        log->end_offset = MANIFEST_UNKNOWN_END;
     } else if (old != NULL) {
         *log = *old;
         *old = replaced;

@@ -161,6 +161,21 @@ def test_a_downgrade_leaves_one_history():
     broker.kill()
 
 
+def test_a_release_without_writers_sees_no_copy():
+    """The chart names the writer with an upgrade, and takes the name away with a rollback."""
+    broker = CopyingBroker("rolled-back", [WEEK])
+    old = os.path.join(build_commit("0.6.0"), "penstockd")
+    broker.program = old
+    broker.start_with_table(NEVER_CLEANED, 3).stop_completely()
+    unnamed = broker.settings
+    for program, more in ("penstockd", ["penstock.tier.writer=shop/penstock-0"]), (old, []):
+        broker.program, broker.settings = program, [*unnamed, *more]
+        broker.start().stop_completely()
+        assert len(broker.heads()) == 1, program
+    broker.lose_disk()
+    assert "--head" not in broker.restore().errors
+
+
 def test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind():
     broker = CopyingBroker("restarted", [SELDOM, WEEK], faults=True).start()
     create(broker.client(), "table", NEVER_CLEANED)
@@ -188,5 +203,6 @@ def test_a_store_that_hangs_does_not_hold_up_the_stop():
 run(test_damaged_objects_are_uploaded_again, test_archived_objects_are_uploaded_again, test_damage_on_the_disk_starts_the_repair_and_the_backup_goes_on,
     test_an_audit_reads_a_large_segment_in_several_steps, test_an_upload_checks_its_key_once_and_needs_no_answer,
     test_an_upload_spares_the_segment_of_a_clone_that_it_has_not_seen, test_the_files_of_the_bucket_move_with_the_metadata,
-    test_a_downgrade_leaves_one_history, test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind,
+    test_a_downgrade_leaves_one_history,
+    test_a_release_without_writers_sees_no_copy, test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind,
     test_a_store_that_hangs_does_not_hold_up_the_stop)

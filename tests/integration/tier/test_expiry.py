@@ -23,9 +23,11 @@ def has(folder: str, value: bytes) -> bool:
 
 def test_an_expired_record_leaves_the_pack_of_a_quiet_topic():
     broker = CopyingBroker("pack", [NO_BACKUP]).start()
-    for topic in "quiet", "visits":
+    for topic in "quiet", "large", "visits":
         create(broker.client(), topic)
     wanted = broker.fill("quiet", 9)
+    large = batch([b"large" * 60000])
+    assert all(broker.client().produce("large", large)[0] == 0 for _ in range(4))
     broker.fill("visits", 1, tag=b"private")
     broker.settings.pop()
     broker.restart()
@@ -33,6 +35,7 @@ def test_an_expired_record_leaves_the_pack_of_a_quiet_topic():
     assert alter(broker.client(), TOPIC, "visits", {"retention.ms": "1"})[0] == 0
     wait_for(lambda: not has(broker.bucket, b"private"), "the sweep")
     broker.stop_completely()
+    assert max(Path(path).stat().st_size for path in broker.in_bucket("packs/*")) == 4 * len(large), "the large part would move again"
     broker.come_back()
     assert broker.values("quiet") == wanted
     broker.stop()

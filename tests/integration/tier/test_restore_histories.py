@@ -212,6 +212,17 @@ def test_a_second_restore_gives_out_no_offset_twice():
         broker.kill()
 
 
+def test_a_later_round_without_the_logs_end_does_not_widen_the_gap():
+    broker, _ = with_orders("endless")
+    broker.keeps_gaps = True
+    moment = broker.wait_for_round()
+    broker.stop()
+    broker.edit_last_round("unreadable", "orders")
+    broker.come_back("--at", moment)
+    assert (end := broker.offset("orders", LATEST)) == 2000000, end
+    broker.kill()
+
+
 def test_a_queue_is_restored_with_all_its_topics():
     broker, _ = with_orders("parts")
     broker.cli("queues", "create", "mail")
@@ -220,7 +231,8 @@ def test_a_queue_is_restored_with_all_its_topics():
     assert {line["topic"] for line in broker.restore("--topic", "mail").of("partition") if line["topic"][0] != "_"} == {"mail", "mail.later", "mail.dead"}
 
 
-run(test_a_second_restore_gives_out_no_offset_twice, test_a_queue_is_restored_with_all_its_topics,
+run(test_a_later_round_without_the_logs_end_does_not_widen_the_gap,
+    test_a_second_restore_gives_out_no_offset_twice, test_a_queue_is_restored_with_all_its_topics,
     test_a_rehearsal_changes_nothing_in_the_bucket, test_a_trial_on_a_second_bucket_does_not_freeze_it, test_an_original_outlives_its_clone,
     test_a_mistake_that_was_undone_is_not_repeated, test_an_earlier_round_undoes_mistakes, test_a_kept_round_has_what_a_lost_folder_held,
     test_an_emptied_bucket_is_filled_again, test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_tiered_records_come_back_without_a_backup)

@@ -64,6 +64,12 @@ def test_a_locked_object_does_not_stop_the_sweep():
     wait_for(lambda: segments_in(store) == [locked], "the sweep")
     store.release()
     wait_for(lambda: not segments_in(store), "the next sweep")
+    old_locked, old_free = ("%s/deleted/%010d-%sA" % (locked.split("/")[0], 0, letter * 21) for letter in "BC")  # of the old layout
+    store.fail((403, "AccessDenied"), "DELETE", old_locked)
+    for key in old_locked, old_free:
+        with store.lock:
+            store.modified[key], store.objects[key] = 1, b""
+    wait_for(lambda: old_free not in store.objects, "the sweep of the old layout")
     broker.stop()
     store.stop()
 

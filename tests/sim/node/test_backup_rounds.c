@@ -6,6 +6,7 @@
 #include "broker/core/log/upload/log_capture.h"
 #include "broker/services/backup/backup_round.h"
 #include "broker/services/backup/bucket_edits.h"
+#include "broker/services/backup/sweep.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/tiering.h"
 
@@ -267,6 +268,39 @@ static void a_log_that_cannot_be_read_keeps_its_copy(void **state)
     log_dir_set_stalled(node.dir, false);
 }
 
+/* The last round says that the log needs no segments, and a sweep comes before the next one. */
+static void a_compacted_log_that_is_tiered_loses_no_new_segment(void **state)
+{
+    struct bucket_sweeper sweeper = {node.env.clock, 0, true, node.options.tier_delete_delay_ms};
+    struct manifest_index index = {.cluster_id = "c"};
+    struct store_error error;
+
+    (void)state;
+    node_set_topic("t", "remote.storage.enable", "false");
+    node_set_topic("t", "cleanup.policy", "compact");
+    node.options.tier_backup = tiering.is_standalone = true;
+    tiering_restart();
+    node_produce("t", 0, "j=a k=b");
+    assert_int_equal(log_roll_below(tiering_log(), INT64_MAX), PST_OK);
+    tiering_tick(MANY_TICKS);
+    node_set_topic("t", "cleanup.policy", NULL);
+    node_set_topic("t", "remote.storage.enable", "true");
+    node_produce("t", 0, "c");
+    tiering_restart();
+    tiering.failing = PACK_UPLOAD;
+    tiering_tick(2);
+    sweeper.run = tiering.writer->publisher.run;
+    index.store = tiering.writer->publisher.index.store;
+    assert_int_equal(bucket_sweep(&sweeper, &index, &error), PST_OK);
+    manifest_index_free(&index);
+    assert_int_equal(tiering_requests("DELETE *.seg"), 0);
+    tiering.failing = NULL;
+    tiering_release();
+    tiering_tick(4);
+    assert_starts(0, 3);
+    assert_objects("0-2 2-3");
+}
+
 static void a_leader_copies_only_committed_records_and_keeps_them_when_deposed(void **state)
 {
     (void)state;
@@ -363,6 +397,7 @@ int main(void)
         TIERING_CASE(a_deleted_topic_leaves_the_packs),
         TIERING_CASE(a_mostly_unused_pack_is_replaced),
         TIERING_CASE(a_log_that_cannot_be_read_keeps_its_copy),
+        TIERING_CASE(a_compacted_log_that_is_tiered_loses_no_new_segment),
         TIERING_CASE(a_leader_copies_only_committed_records_and_keeps_them_when_deposed),
         TIERING_CASE(pending_parts_stay_until_their_topic_is_erased),
         TIERING_CASE(a_lack_of_memory_only_delays_a_round),
