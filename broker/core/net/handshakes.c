@@ -9,6 +9,7 @@
 #include "common/str.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,8 @@
 
 #define PEER_MS_MAX      30000 /* caps the configured value */
 #define SILENCE_MS_MAX   2000  /* applies while HANDSHAKES_MAX is reached */
+#define REPLY_MS_MAX     10000 /* the same for a peer that has been answered */
+#define BUSY_HANDSHAKES  64u
 #define CHECK_MS         500
 #define NICENESS         5 /* relative to the event loops */
 #define REASON_BYTES_MAX 1000u
@@ -76,6 +79,25 @@ static void wait_for_peer(struct handshake *handshake, enum transport_wait wait)
     event_add(&handshake->event, NULL);
 }
 
+/* Clients give up in a long queue. Answering those would delay the others until they give up too. */
+static bool peer_has_left_queue(const struct handshake *handshake)
+{
+    struct pollfd peer = {.fd = handshake->transport->fd, .events = POLLRDHUP};
+
+    return handshake->answered_us < 0 && handshake->handshaker->all->open > BUSY_HANDSHAKES &&
+           poll(&peer, 1, 0) == 1;
+}
+
+/* Later steps do not count, or a peer could keep its place by sending single bytes. */
+static void note_first_answer(struct handshake *handshake)
+{
+    if (handshake->answered_us >= 0)
+        return;
+    handshake->answered_us = clock_monotonic_us(handshake->handshaker->loop->clock);
+    if (handshake->on_answer != NULL)
+        handshake->on_answer(handshake, handshake->answered_us);
+}
+
 static void continue_handshake(evutil_socket_t fd, short what, void *arg)
 {
     struct handshake *handshake = arg;
@@ -84,6 +106,11 @@ static void continue_handshake(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
+    if (peer_has_left_queue(handshake)) {
+        fail(handshake, STR_LITERAL("the client has closed the connection during the handshake"));
+        return;
+    }
+    note_first_answer(handshake);
     buf_init(&reason, REASON_BYTES_MAX);
     if (transport_handshake(handshake->transport, &wait, &reason) == 0)
         finish(handshake, true);
@@ -95,11 +122,14 @@ static void continue_handshake(evutil_socket_t fd, short what, void *arg)
     sched_yield(); /* with a lower priority alone, a loop would wait until this time slice ends */
 }
 
-/* Returns true if the socket has no unread bytes, so the delay is the peer's. */
-static bool peer_is_silent(const struct handshake *handshake)
+/* Returns true if the socket has no unread bytes, so the delay is the peer's. A busy thread answers late, and
+ * would waste all its work if the peers then had no time left to reply. */
+static bool peer_is_silent(const struct handshake *handshake, int64_t now_us)
 {
     int readable = 0;
 
+    if (handshake->answered_us >= 0 && now_us - handshake->answered_us <= REPLY_MS_MAX * 1000)
+        return false;
     return ioctl(handshake->transport->fd, FIONREAD, &readable) == 0 && readable == 0;
 }
 
@@ -117,7 +147,7 @@ static void check_peers(struct loop_timer *timer)
             fail(handshake, STR_LITERAL("the TLS handshake timed out"));
         else if (!crowded || taken_us <= SILENCE_MS_MAX * 1000)
             break;
-        else if (peer_is_silent(handshake))
+        else if (peer_is_silent(handshake, now_us))
             fail(handshake,
                  STR_LITERAL("too many TLS handshakes are in progress, and this peer has stopped sending"));
     }
@@ -133,6 +163,7 @@ static void begin(struct mail *mail)
     if (handshake->prepare != NULL)
         handshake->prepare(handshake);
     handshake->begun_us = clock_monotonic_us(handshaker->loop->clock);
+    handshake->answered_us = -1;
     list_push_back(&handshaker->open, &handshake->link);
     wait_for_peer(handshake, TRANSPORT_WAITS_TO_RECEIVE); /* the client sends first */
     if (handshaker->loop->stopping)

@@ -21,7 +21,7 @@
 
 struct handshakes;
 
-/* The owner embeds it, sets the first four fields and keeps it until `done`. */
+/* The owner embeds it, sets the first five fields and keeps it until `done`. */
 struct handshake {
     struct transport *transport;
     const struct sockaddr_storage *peer;
@@ -31,12 +31,15 @@ struct handshake {
     /* Reports that the transport is ready, or that it has failed and must be closed. Runs on a handshake
      * thread, or on the thread that calls handshakes_stop. */
     void (*done)(struct handshake *handshake, bool ready);
+    /* Called once, on the handshake thread, when that turns to the peer's first message. May be NULL. */
+    void (*on_answer)(struct handshake *handshake, int64_t now_us);
     /* private */
     struct mail mail;
     struct handshaker *handshaker;
     struct event event;
     struct list link;
     int64_t begun_us;
+    int64_t answered_us; /* -1 until on_answer is due */
 };
 
 /* A handshake may take at most peer_ms_max, or PEER_MS_MAX if that is less. */

@@ -104,6 +104,14 @@ static void start_encryption(struct handshake *handshake)
     arrival->transport = transport_tls(arrival->tls, arrival->transport.fd, NULL);
 }
 
+static void on_handshake_answer(struct handshake *handshake, int64_t now_us)
+{
+    struct arrival *arrival = CONTAINER_OF(handshake, struct arrival, handshake);
+
+    if (arrival->login != NULL)
+        pending_login_note_input(arrival->login, now_us);
+}
+
 static void on_handshake_done(struct handshake *handshake, bool ready)
 {
     struct arrival *arrival = CONTAINER_OF(handshake, struct arrival, handshake);
@@ -216,7 +224,8 @@ static void dispatch_connection(struct listener *listener, int fd, const struct 
     arrival->handshake = (struct handshake){.transport = &arrival->transport,
                                             .peer = &arrival->peer,
                                             .prepare = start_encryption,
-                                            .done = on_handshake_done};
+                                            .done = on_handshake_done,
+                                            .on_answer = on_handshake_answer};
     handshakes_begin(listener->handshakes, &arrival->handshake);
 }
 

@@ -291,6 +291,13 @@ void pending_login_set_bytes(struct pending_login *login, uint64_t bytes, int64_
     pthread_mutex_unlock(&all->lock);
 }
 
+void pending_login_note_input(struct pending_login *login, int64_t now_us)
+{
+    pthread_mutex_lock(&login->all->lock);
+    login->input_us = now_us;
+    pthread_mutex_unlock(&login->all->lock);
+}
+
 void pending_login_hold(struct pending_login *login, int64_t now_us)
 {
     struct pending_logins *all = login->all;

@@ -27,7 +27,7 @@
 
 struct script {
     bool sends;
-    unsigned sent;
+    _Atomic unsigned sent;
 };
 
 static int follow_script(struct transport *transport, enum transport_wait *ret_wait, struct buf *reason)
@@ -214,9 +214,10 @@ static void fill(int fd)
 
 static void silent_peers_are_dropped_when_there_are_too_many_handshakes(void **state)
 {
-    static struct party parties[HANDSHAKES_MAX - 2];
+    static struct party parties[HANDSHAKES_MAX - 3];
     struct rlimit limit;
     struct party busy;
+    struct party answered;
     struct party quiet;
 
     (void)state;
@@ -228,9 +229,12 @@ static void silent_peers_are_dropped_when_there_are_too_many_handshakes(void **s
     party_begin(&busy);
     fill(busy.transport.fd);
     assert_int_equal(send(busy.client, "WW", 2, 0), 2); /* the first makes it wait, the second stays unread */
+    party_begin(&answered);
+    assert_int_equal(send(answered.client, "W", 1, 0), 1);
+    wait_until(&answered.script.sent, 1);
     party_begin(&quiet);
     assert_false(handshakes_are_full(handshakes));
-    for (unsigned i = 0; i < HANDSHAKES_MAX - 2; i++) /* they all share one silent peer */
+    for (unsigned i = 0; i < HANDSHAKES_MAX - 3; i++) /* they all share one silent peer */
         party_begin_on(&parties[i], -1, dup(quiet.client));
     assert_true(handshakes_are_full(handshakes));
     manual_clock_advance_ms(&clock_here, PEER_MS_MAX / 2);
@@ -239,11 +243,34 @@ static void silent_peers_are_dropped_when_there_are_too_many_handshakes(void **s
         poll(NULL, 0, 1);
     }
     assert_int_equal(busy.failed, 0); /* it was not silent */
+    assert_int_equal(answered.failed, 0);
     handshakes_stop(handshakes);
-    for (unsigned i = 0; i < HANDSHAKES_MAX - 2; i++)
+    for (unsigned i = 0; i < HANDSHAKES_MAX - 3; i++)
         transport_close(&parties[i].transport);
     party_end(&busy);
+    party_end(&answered);
     party_end(&quiet);
+}
+
+static void a_peer_that_has_left_a_long_queue_gets_no_answer(void **state)
+{
+    static struct party waiting[64];
+    struct party gone;
+    int fds[2];
+
+    (void)state;
+    for (unsigned i = 0; i < 64; i++)
+        party_begin(&waiting[i]);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
+    assert_int_equal(send(fds[0], "W", 1, 0), 1);
+    assert_int_equal(shutdown(fds[0], SHUT_WR), 0);
+    party_begin_on(&gone, fds[0], fds[1]);
+    wait_until(&gone.failed, 1);
+    handshakes_stop(handshakes);
+    assert_int_equal(gone.script.sent, 0);
+    party_end(&gone);
+    for (unsigned i = 0; i < 64; i++)
+        party_end(&waiting[i]);
 }
 
 static unsigned lines_in(int fd)
@@ -287,6 +314,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         HANDSHAKE_TEST(handshakes_wait_for_the_peer_in_both_directions),
         HANDSHAKE_TEST(a_peer_that_takes_too_long_fails),
+        HANDSHAKE_TEST(a_peer_that_has_left_a_long_queue_gets_no_answer),
         HANDSHAKE_TEST(stopping_fails_all_handshakes),
         HANDSHAKE_TEST(silent_peers_are_dropped_when_there_are_too_many_handshakes),
         HANDSHAKE_TEST(a_cause_is_logged_once_a_minute),
