@@ -1,9 +1,9 @@
 /* penstock topics: list, describe, create, delete, partitions. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
+#include "client/cli/core/linked_topics.h"
 #include "client/cli/core/print.h"
 #include "client/cli/topics_describe.h"
-#include "client/cli/topics_links.h"
 
 #include "client/cli/core/record_counts.h"
 #include "client/cli/queue_warnings.h"

@@ -5,7 +5,6 @@
 #include "client/cli/cluster/layout.h"
 #include "client/core/call.h"
 #include "common/buf.h"
-#include "protocol/ops/apply/items.h"
 
 struct topics_links {   /* begins zeroed */
     struct reply reply; /* for some hundred topics from `first` on */
@@ -20,12 +19,5 @@ void topics_links_print(struct topics_links *links, const struct layout *layout,
 void topics_links_put(struct topics_links *links, const struct layout *layout, size_t topic_index,
                       struct buf *json);
 void topics_links_free(struct topics_links *links);
-
-/* Returns 0 if the broker does not tell. */
-size_t topics_partition_count(const struct cli *cli, const char *name);
-/* Warns on standard error of each filtered topic of `topic` that has fewer than `count` partitions.
- * `planned` is NULL, or the file of an apply that only shows its plan, in which those topics may grow too. */
-void topics_links_warn_of_growth(const struct cli *cli, const char *topic, size_t count,
-                                 const struct apply_items *planned);
 
 #endif

@@ -1,12 +1,12 @@
 /* penstock apply and penstock export: topics, ACLs and quotas as a file. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
+#include "client/cli/core/linked_topics.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/record_counts.h"
 #include "client/cli/core/retention_warning.h"
 #include "client/cli/ops/cli_sender.h"
 #include "client/cli/ops/queue_losses.h"
-#include "client/cli/topics_links.h"
 #include "common/list.h"
 #include "protocol/ops/apply/check.h"
 #include "protocol/ops/apply/file.h"

@@ -1,0 +1,81 @@
+#include "client/cli/core/linked_topics.h"
+
+#include "protocol/api.h"
+#include "protocol/link_entry.h"
+#include "protocol/ops/part_list.h"
+
+#include "msg/describe_configs.h"
+
+bool ask_for_topic_links(const struct cli *cli, const char *const *topics, size_t count, struct reply *ret)
+{
+    struct describe_configs_request_resource resources[LINKED_TOPICS_PER_REQUEST];
+    struct str key = STR_LITERAL(LINK_ENTRY_NAME);
+    struct describe_configs_request request = {.resources = resources, .resources_count = (int32_t)count};
+    struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
+                               .version_min = 1,
+                               .version_max = 4,
+                               .target = CALL_ANY,
+                               .request_schema = &describe_configs_request_schema,
+                               .request = &request,
+                               .response_schema = &describe_configs_response_schema,
+                               .deadline_us = call_deadline_us(cli->client, CLI_TIMEOUT_MS)};
+
+    for (size_t i = 0; i < count; i++)
+        resources[i] = (struct describe_configs_request_resource){.resource_type = PST_RESOURCE_TOPIC,
+                                                                  .resource_name = str_of(topics[i]),
+                                                                  .configuration_keys = &key,
+                                                                  .configuration_keys_count = 1};
+    return call_send(cli->client, &call, ret, NULL) == PST_ERR_NONE;
+}
+
+size_t topics_partition_count(const struct cli *cli, const char *name)
+{
+    const struct pst_topics *found;
+    size_t count;
+
+    if (pst_describe_topics(cli->client, &name, 1, CLI_TIMEOUT_MS, &found, NULL) != 0)
+        return 0;
+    count = found->count == 1 ? found->topics[0].partition_count : 0;
+    pst_result_free(found);
+    return count;
+}
+
+static void warn_of_outgrown_topic(const struct cli *cli, struct str filtered, size_t source_count,
+                                   const struct apply_items *planned)
+{
+    const struct apply_item *item = planned == NULL ? NULL : apply_items_find_topic(planned, filtered);
+    bool is_preview = cli->dry_run || planned != NULL;
+    char name[PART_NAME_BYTES];
+    size_t own =
+        topics_partition_count(cli, part_name_in(PART_FILTERED_TOPIC, filtered, name, sizeof name).at);
+
+    if (item != NULL && item->partitions > 0)
+        own = (size_t)item->partitions;
+    if (own > 0 && own < source_count)
+        cli_error(cli,
+                  "warning: the filtered topic %s %s fewer partitions than its source (%zu instead of %zu). "
+                  "It still gets all its records, but can never get more partitions. %s",
+                  name, is_preview ? "would have" : "now has", own, source_count,
+                  is_preview ? "Add partitions to the filtered topic first"
+                             : "If its consumers need more, create a new filtered topic");
+}
+
+void topics_links_warn_of_growth(const struct cli *cli, const char *topic, size_t count,
+                                 const struct apply_items *planned)
+{
+    const struct describe_configs_response *response;
+    struct str fields[LINK_ENTRY_FIELDS];
+    struct reply reply;
+
+    if (!ask_for_topic_links(cli, &topic, 1, &reply))
+        return;
+    response = reply.message;
+    for (int32_t i = 0; response->results_count == 1 && i < response->results->configs_count; i++) {
+        if (link_entry_split(response->results->configs[i].name, response->results->configs[i].value,
+                             fields) &&
+            str_equal_text(fields[LINK_ENTRY_SETTING], FILTERED_TOPIC_SETTING) &&
+            !str_equal_text(fields[LINK_ENTRY_DIRECTION], "in") && !str_is_null(fields[LINK_ENTRY_OTHER]))
+            warn_of_outgrown_topic(cli, fields[LINK_ENTRY_OTHER], count, planned);
+    }
+    reply_free(&reply);
+}
