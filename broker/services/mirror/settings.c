@@ -84,7 +84,7 @@ bool source_settings_next_stale(const struct metadata_image *image, unsigned *cu
     return false;
 }
 
-static bool is_switched_on(struct str value)
+static bool is_setting_true(struct str value)
 {
     bool is_on;
 
@@ -104,8 +104,8 @@ static bool compare_noted_setting(const struct metadata_image *image, setting_ro
         return false;
     else if (known == &config_rows[TOPIC_MIN_INSYNC_REPLICAS] || known->type == CONFIG_REPLICA_LIST)
         row->problem = STR_LITERAL("it depends on the replicas, which each cluster chooses");
-    else if (known == &config_rows[TOPIC_REMOTE_STORAGE_ENABLE] && !is_switched_on(row->value) &&
-             is_switched_on(
+    else if (known == &config_rows[TOPIC_REMOTE_STORAGE_ENABLE] && !is_setting_true(row->value) &&
+             is_setting_true(
                  config_own_value(TOPIC_REMOTE_STORAGE_ENABLE,
                                   metadata_configs_find(image, METADATA_RESOURCE_TOPIC, row->resource_name))))
         row->problem = STR_LITERAL("it would delete the records that the copy has in its bucket");
