@@ -58,10 +58,12 @@ find %{buildroot}/usr/share/man -type f -exec gzip -9n {} +
 # As usual on RPM systems, the service is not enabled automatically.
 %post
 systemd-sysusers penstock.conf
-if [ "$1" = 1 ]; then
-    # New files inherit the group, so the daemon can read its certificates and other users cannot.
-    chown root:penstock /etc/penstock /etc/penstock/penstock.properties
-    chmod 2750 /etc/penstock
+# New files inherit the group, so the daemon can read its certificates and other users cannot.
+# At each upgrade, rpm resets the folder, and the settings file unless the administrator has edited it.
+chown root:penstock /etc/penstock
+chmod 2750 /etc/penstock
+if [ "$1" = 1 ] || [ "$(stat -c %%a:%%u:%%g /etc/penstock/penstock.properties)" = 644:0:0 ]; then
+    chown root:penstock /etc/penstock/penstock.properties
     chmod 640 /etc/penstock/penstock.properties
 fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload

@@ -162,13 +162,15 @@ def rpm_installs_the_same(sandbox):
 for package in $PACKAGES; do cp $package $ROOT/tmp/; done
 inside sh -c 'rpm --install --nodeps /tmp/*.rpm'
 inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
+inside sh -c 'rpm --upgrade --replacepkgs --nodeps /tmp/penstock-[0-9]*.rpm'
+inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
 inside penstock --version
 inside penstockd -c /etc/penstock/penstock.properties --check-config
 test -e $ROOT/usr/lib64/libpenstock.so.0
 inside rpm --erase penstock
 ! inside which penstockd penstock
 """, PACKAGES=" ".join(make(VERSION, "rpm-files")))
-    assert out.splitlines() == ["2750 root:penstock", "640 root:penstock", "penstock " + VERSION, "the options are valid"], out
+    assert out.splitlines() == ["2750 root:penstock", "640 root:penstock"] * 2 + ["penstock " + VERSION, "the options are valid"], out
 
 
 if os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz") or shutil.which("dpkg-shlibdeps") is None:
