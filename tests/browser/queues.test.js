@@ -53,6 +53,20 @@ test('a queue lists only the jobs that wait, and says when it has no worker', as
   });
 });
 
+test('a queue whose worker has left lists neither its finished nor its purged jobs', async () => {
+  const send = (body) => ['0', '1'].forEach((partition) => daemon.command(['produce', '-t', 'scan', '-p', partition], `${body}\n`));
+  daemon.command(['queues', 'create', 'scan', '-p', '2']);
+  send('finished');
+  daemon.command(['queues', 'receive', 'scan', '-c', '2']);
+  send('purged');
+  daemon.command(['queues', 'purge', 'scan']);
+  send(MARKUP);
+  await browser.inPage('queues/scan', async (page) => {
+    await page.locator('tr.record').first().waitFor();
+    assert.deepEqual(await page.locator('tr.record .most').allInnerTexts(), [MARKUP, MARKUP]);
+  });
+});
+
 test("a queue's status, the reason of a dead letter, and a redrive", () =>
   browser.inPage('groups/mail', async (page) => {
     await tile(page, 'Dead letters1');

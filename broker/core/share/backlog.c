@@ -22,6 +22,17 @@ static void leave_out_removed(struct share_backlog *backlog, struct in_flight *f
             min_i64(span->last + 1, log_start) - span->first;
 }
 
+static void list_waiting_offsets(struct share_backlog *backlog, struct in_flight *flight, int64_t from)
+{
+    const struct span *span;
+
+    while (backlog->waiting_count < WAITING_OFFSETS_MAX &&
+           (span = in_flight_next(flight, from, SPAN_AVAILABLE)) != NULL) {
+        from = max_i64(from, span->first);
+        backlog->waiting_offsets[backlog->waiting_count++] = from++;
+    }
+}
+
 static void count_in_flight(struct share_backlog *backlog, struct in_flight *flight)
 {
     struct log_offsets offsets;
@@ -39,6 +50,7 @@ static void count_in_flight(struct share_backlog *backlog, struct in_flight *fli
     oldest = in_flight_next(flight, offsets.start, SPAN_AVAILABLE | SPAN_ACQUIRED);
     backlog->oldest = oldest == NULL ? flight->end : oldest->first;
     backlog->unseen = flight->end;
+    list_waiting_offsets(backlog, flight, max_i64(backlog->oldest, offsets.start));
 }
 
 static void close_backlog_item(struct backlog_call *call)

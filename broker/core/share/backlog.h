@@ -5,6 +5,8 @@
 
 #include "broker/core/share/share_partition.h"
 
+#define WAITING_OFFSETS_MAX 10
+
 /* The owner zeroes it. */
 struct share_backlog {
     /* in; borrowed */
@@ -24,9 +26,13 @@ struct share_backlog {
     int64_t archiving;
     int64_t oldest_age_ms; /* 0: there is no record; -1: unknown */
 
+    /* out; valid after the first step */
+    int64_t unseen;                               /* the group has looked at no offset from here on */
+    int64_t waiting_offsets[WAITING_OFFSETS_MAX]; /* the first available ones below `unseen` */
+    unsigned waiting_count;
+
     /* private */
     int64_t oldest; /* no offset below is available or acquired */
-    int64_t unseen; /* the group has looked at no offset from here on */
     struct share_partition *share;
     struct share_wait wait;
     struct backlog_call *call;

@@ -34,20 +34,6 @@ static int64_t lag_of_share(const struct share_partition *share)
     return lag;
 }
 
-static void list_waiting_offsets(const struct in_flight *flight, struct share_partition_stats *to)
-{
-    struct span *span = span_tree_marked(flight->spans.head, SPAN_AVAILABLE);
-
-    to->undelivered_from = flight->end;
-    for (; span != NULL; span = span_tree_marked(span->next, SPAN_AVAILABLE)) {
-        for (int64_t offset = span->first; offset <= span->last; offset++) {
-            if (to->waiting_count == WAITING_OFFSETS_MAX)
-                return;
-            to->waiting_offsets[to->waiting_count++] = offset;
-        }
-    }
-}
-
 static bool add_group_stats(struct stats_call *call, const struct served_group *group)
 {
     const char *id = arena_str_dup(call->arena, group->id);
@@ -64,7 +50,7 @@ static bool add_group_stats(struct stats_call *call, const struct served_group *
             return false;
         if (share->phase != SHARE_READY)
             continue;
-        call->stats->partitions[call->stats->partition_count] = (struct share_partition_stats){
+        call->stats->partitions[call->stats->partition_count++] = (struct share_partition_stats){
             .group_id = str_of_bytes(id, group->id.length),
             .topic = str_of(topic),
             .partition = share->key.index,
@@ -76,7 +62,6 @@ static bool add_group_stats(struct stats_call *call, const struct served_group *
             .archiving = share->flight.by_state[RECORD_ARCHIVING],
             .dead_letter_error = share->dead_letter_error,
             .blocked_ms = share->is_blocked ? shares_time_ms(call->shares) - share->blocked_since_ms : 0};
-        list_waiting_offsets(&share->flight, &call->stats->partitions[call->stats->partition_count++]);
     }
     return id != NULL;
 }

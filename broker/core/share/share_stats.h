@@ -7,8 +7,6 @@
 #include "common/arena.h"
 #include "protocol/error_codes.h"
 
-#define WAITING_OFFSETS_MAX 10
-
 struct shares;
 
 struct share_partition_stats {
@@ -16,9 +14,6 @@ struct share_partition_stats {
     struct str topic;
     int32_t partition;
     int64_t start_offset;
-    int64_t undelivered_from;
-    int64_t waiting_offsets[WAITING_OFFSETS_MAX]; /* the first available ones below undelivered_from */
-    unsigned waiting_count;
     /* records */
     int64_t lag; /* unfinished ones below the high watermark; -1 if the log is offline */
     int64_t acquired;

@@ -36,10 +36,11 @@ function LastBackup({ backup, now_ms }) {
 
 function DeadLetters({ queues }) {
   const { data } = usePolled(queues > 0 ? 'queues?limit=1000' : null);
-  if (!queues) return html`<${Tile} name="Dead letters" hint="there are no queues">0<//>`;
+  if (!queues) return html`<${Tile} name="Dead letters" hint="you have no queues">0<//>`;
   const counts = data?.queues.map((queue) => queue.status.dead);
   const isPartial = data?.next != null || counts?.includes(null);
   const affected = counts?.filter((dead) => dead > 0).length;
+  if (isPartial && !affected) return html`<${Tile} name="Dead letters" to="#/queues">unknown<//>`;
   return html`<${Tile} name="Dead letters" to="#/queues" hint=${affected > 0 && `in ${plural(affected, 'queue')}`}>${isPartial && '≥ '}${count(counts?.reduce((sum, dead) => sum + dead, 0))}<//>`;
 }
 

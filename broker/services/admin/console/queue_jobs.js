@@ -9,8 +9,6 @@ import { shellWord } from './text.js';
 
 const JOBS_MAX = 10;
 
-/** @typedef {Pick<Api['PartitionDelivery'], 'partition' | 'undelivered_from' | 'waiting_offsets'>} Progress */
-
 /** A worker over HTTP is no member while it runs a long job, so running jobs also prove that there is one.
  * @param {{name: string, running: number | null}} props */
 export function NoWorker({ name, running }) {
@@ -21,11 +19,11 @@ export function NoWorker({ name, running }) {
 
 /** Reads the jobs that wait for a retry or for their key, and then those that no worker has seen.
  * @param {string} name
- * @param {Progress[]} partitions
+ * @param {Api['WaitingOffsets'][]} partitions
  * @param {AbortSignal} signal */
 async function readWaiting(name, partitions, signal) {
   const path = api`topics/${name}/records`;
-  const places = partitions.flatMap((p) => p.waiting_offsets.map((offset) => `${p.partition}/${offset}`)).slice(0, JOBS_MAX);
+  const places = partitions.flatMap((p) => p.offsets.map((offset) => `${p.partition}/${offset}`)).slice(0, JOBS_MAX);
   const jobs = [];
   for (const place of places) {
     try {
@@ -41,20 +39,13 @@ async function readWaiting(name, partitions, signal) {
   return jobs;
 }
 
-/** A partition that no worker has ever asked for has no delivery state, and all its jobs wait.
- * @param {{partition: number, leader: number, start: number}[]} logs
- * @param {Progress[]} delivered
- * @param {number} node
- * @returns {Progress[]} */
-const progressOf = (logs, delivered, node) => logs.filter((log) => log.leader === node).map(({ partition, start }) =>
-  delivered.find((p) => p.partition === partition) ?? { partition, undelivered_from: start, waiting_offsets: [] });
-
 /** @param {{name: string, ready: number | null}} props */
 export function WaitingJobs({ name, ready }) {
   const { alone, node_id } = useDaemon();
   const delivery = usePolled(groupPath(name, '/delivery'));
-  const logs = usePolled(api`topics/${name}/partitions`);
-  const partitions = delivery.data && logs.data && progressOf(logs.data.partitions, delivery.data.partitions, node_id);
+  /** @type {Api['WaitingOffsets'][] | undefined} */
+  const waiting = delivery.data?.waiting;
+  const partitions = waiting?.filter((p) => p.undelivered_from != null);
   const [{ jobs, problem }, setFound] = useState({});
   const [opened, setOpened] = useState({});
   const [zone] = useZone();
@@ -65,9 +56,10 @@ export function WaitingJobs({ name, ready }) {
     return () => control.abort();
   }, [name, ready, JSON.stringify(partitions)]);
   return html`<h2>Waiting jobs</h2>
-    <${Refused} problem=${delivery.problem ?? logs.problem ?? problem} />
+    <${Refused} problem=${delivery.problem ?? problem} />
     ${jobs?.length === 0 && html`<p class="dim">There is no job to show.</p>`}
     ${jobs?.length > 0 && html`<${RecordTable} topic=${name} rows=${jobs} opened=${opened} setOpened=${setOpened} values=${{}} zone=${zone} />`}
     ${jobs?.length === JOBS_MAX && html`<p class="dim">The list shows at most ${JOBS_MAX} jobs.</p>`}
+    ${partitions?.length !== waiting?.length && html`<p class="note">The list lacks some partitions, because the broker cannot read their state now.</p>`}
     ${alone === false && html`<p class="intro">The list covers only the partitions that broker ${node_id} leads.</p>`}`;
 }

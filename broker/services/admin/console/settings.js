@@ -74,7 +74,7 @@ const columns = (changes, isExplained) => [
   },
   { title: 'Value', wide: true, cell: (s) => html`<${SettingValue} of=${s} />` },
   { title: 'Source', less: 2, cell: (s) => (s.source === 'default' ? html`<span class="dim">default</span>` : SOURCES[s.source] || s.source) },
-  { title: 'Where to change', less: 1, cell: (s) => (s.read_only || s.dynamic === false ? html`<span class="dim">in the settings file</span>` : 'here') },
+  { title: 'Change in', less: 1, cell: (s) => (s.read_only || s.dynamic === false ? html`<span class="dim">settings file</span>` : 'console') },
 ];
 
 export function Settings({ path, values: { find, only, all }, permitted }) {
