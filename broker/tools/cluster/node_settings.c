@@ -125,6 +125,8 @@ void node_settings_warn_of_environment(const struct cli *cli, const struct buf *
 {
     char value[PATH_MAX];
 
+    if (text->length == 0)
+        return;
     if ((text_starts_with(node_settings_get(text, "penstock.tier.url", value), "s3://") &&
          node_settings_get(text, "penstock.tier.access.key.id", value)[0] == '\0') ||
         memmem(text->at, text->length, "${env:", 6) != NULL)
