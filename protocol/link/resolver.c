@@ -2,6 +2,7 @@
 
 #include "common/list.h"
 
+#include <resolv.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,19 @@ bool resolver_numeric(const char *host, uint16_t port, struct addrinfo **ret)
     return look_up(host, text, AI_NUMERICHOST, ret) == 0;
 }
 
+/* glibc takes a global lock when it frees a thread's resolver state. It would do that at the thread's exit,
+ * for which a fork does not wait. */
+static void free_resolver_state(void)
+{
+#ifdef __GLIBC__
+    if (_res.nscount == 0)
+        return;
+    res_nclose(&_res);
+    _res.nscount = 0;
+    _res.options = 0;
+#endif
+}
+
 static void run_resolution(struct blocking_task *task)
 {
     struct resolution *resolution = CONTAINER_OF(task, struct resolution, task);
@@ -31,6 +45,7 @@ static void run_resolution(struct blocking_task *task)
         look_up(resolution->host, resolution->port, AI_ADDRCONFIG, &resolution->addresses);
     if (resolution->gai_error != 0) /* AI_ADDRCONFIG fails on a machine that has only loopback */
         resolution->gai_error = look_up(resolution->host, resolution->port, 0, &resolution->addresses);
+    free_resolver_state();
 }
 
 static void resolution_done(struct blocking_task *task)
