@@ -1,11 +1,12 @@
 """Starts a broker for a test.
 
 Nothing here hides an error: tests/run runs the tests, and they fail by raising an exception."""
-import atexit, base64, http.client, json, mmap, os, re, signal, socket, subprocess, sys, tempfile, time
+import atexit, base64, contextlib, http.client, json, mmap, os, re, signal, socket, subprocess, sys, tempfile, time
 from pathlib import Path
 
 from tests.harness.assertions import explain_assertions
 from tests.harness.client import Client
+from tests.harness.processes import is_suspended, thread_files
 
 BUILD = os.environ.get("PENSTOCK_BUILD", "build/release")
 TMP = os.environ.get("PENSTOCK_TMP") or tempfile.mkdtemp(prefix="penstock-")
@@ -22,6 +23,17 @@ def wait_for(condition, what, seconds=20):
             return value
         time.sleep(0.005)
     raise AssertionError("waited %d s for: %s" % (seconds, what))
+
+
+@contextlib.contextmanager
+def suspended(pid):
+    """Stops all threads of the process during the block."""
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        wait_for(lambda: is_suspended(pid), "process %d to be suspended" % pid, 120)
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
 
 
 def reserve_port():
@@ -171,6 +183,10 @@ class Broker:
         self.kill()
         return self.start()
 
+    def suspended(self):
+        """Even an idle broker creates, renames and removes files. So a test copies or walks its folders only in `with broker.suspended()`."""
+        return suspended(self.process.pid) if self.process and self.is_alive() else contextlib.nullcontext()
+
     def port_of(self, listener):
         """Waits for the listener's line, because start() returns at the line of the first listener."""
         return self.logged_port(" listener=%s address=" % listener, -1)
@@ -183,10 +199,13 @@ class Broker:
         with open("/proc/%d/status" % self.process.pid) as f:
             return int(next(line for line in f if line.startswith("VmHWM")).split()[1])
 
+    def thread_names(self) -> dict[int, str]:
+        return thread_files(self.process.pid, "comm")
+
     def cpu_seconds(self, thread: str) -> float:
         """Returns the CPU time of the threads whose names begin with `thread`."""
-        tasks = [task for task in Path("/proc/%d/task" % self.process.pid).iterdir() if (task / "comm").read_text().startswith(thread)]
-        return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks) / 1e9
+        names, times = self.thread_names(), thread_files(self.process.pid, "schedstat")
+        return sum(int(times[task].split()[0]) for task in names.keys() & times.keys() if names[task].startswith(thread)) / 1e9
 
     def is_alive(self):
         return self.process.poll() is None

@@ -104,7 +104,8 @@ class BackedUpBroker(TieredBroker):
         return sorted(glob.glob(os.path.join(self.bucket, "*", pattern)))
 
     def bucket_files(self) -> dict[str, bytes]:
-        return {path: Path(path).read_bytes() for path in glob.glob(self.bucket + "/**", recursive=True) if os.path.isfile(path)}
+        with self.suspended():
+            return {path: Path(path).read_bytes() for path in glob.glob(self.bucket + "/**", recursive=True) if os.path.isfile(path)}
 
     def remember_bucket(self) -> None:
         """Completes the backup with a restart, and notes that round for turn_back(). Needs KEEP_ROUNDS."""

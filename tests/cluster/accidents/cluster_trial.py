@@ -26,17 +26,13 @@ from tests.cluster.testbed import BROKERS, Daemon, Testbed, Violation, sanitizer
 from tests.cluster.workers import TRANSIENT, Worker
 from tests.harness import penstock
 from tests.harness.batches import batch
+from tests.harness.processes import is_suspended
 
 ROUNDS_PER_TOPIC = 4  # then new topics take over, so that a long run does not slow down
 BULK_BATCHES = 24  # of almost 1 MB each, in the topic that the operator deletes on a full cluster
 SETTINGS = ["replica.high.watermark.checkpoint.interval.ms=500", "log.flush.offset.checkpoint.interval.ms=1000", "log.cleaner.backoff.ms=500",
             "log.cleaner.dedupe.buffer.size=4194304", "log.segment.delete.delay.ms=500", "log.roll.ms=20000", "penstock.log.scrub.interval.ms=3000",
             "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"]
-
-
-def is_suspended(pid: int) -> bool:
-    threads = [disks.content("/proc/%d/task/%s/stat" % (pid, thread)) for thread in os.listdir("/proc/%d/task" % pid)]
-    return all(stat.rpartition(b")")[2].split()[0] in b"TZ" for stat in threads)
 
 
 @contextlib.contextmanager

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 from tests.cluster import disks
 from tests.cluster.accidents import excuses, health, readback, single_catalog
-from tests.cluster.accidents.cluster_trial import SETTINGS, AccidentBed, is_suspended, schedule, without_interruption
+from tests.cluster.accidents.cluster_trial import SETTINGS, AccidentBed, schedule, without_interruption
 from tests.cluster.accidents.ledger import LEDGERS, LedgerCheck, Transfers
 from tests.cluster.accidents.single_catalog import Accident
 from tests.cluster.accidents.single_operator import NODE, Operator
@@ -23,6 +23,7 @@ from tests.cluster.survey import OFFSETS, Survey
 from tests.cluster.testbed import Violation, sanitizer_reports, say
 from tests.harness import file_systems, penstock
 from tests.harness.admin import TOPIC, alter
+from tests.harness.processes import is_suspended
 
 LONG_RETENTION = "987654321987"  # the run finds the change in the metadata by this value
 KINDS = {kind: TOPICS[kind] for kind in ("plain", SYNCED, "table")} | LEDGERS | {"small": {"segment.ms": "500", "retention.ms": LONG_RETENTION}}

@@ -13,13 +13,13 @@ from types import SimpleNamespace
 
 from tests.cluster import combined, disks
 from tests.cluster.accidents import cluster_trial
-from tests.cluster.accidents.cluster_trial import is_suspended
 from tests.cluster.drives import FolderDrive, LoopDrive
 from tests.cluster.nodes import free_ports
 from tests.cluster.routes import Routes
 from tests.cluster.testbed import Testbed
 from tests.harness import manual, penstock
 from tests.harness.client import Client
+from tests.harness.processes import is_suspended
 from tests.harness.promotion import free_port_range
 from tests.harness.real_stores import SeaweedFS
 

@@ -2,9 +2,7 @@
 """A broker whose control thread hangs says so, gives up its leaderships, and stops serving users whose ACLs it cannot know."""
 import contextlib
 import ctypes
-import glob
 import os
-import pathlib
 import signal
 
 from tests.cluster.nodes import Cluster, eventually
@@ -25,8 +23,7 @@ def trace(request: int, thread: int) -> None:
 
 @contextlib.contextmanager
 def stopped_control_thread():
-    thread, = (int(path.split("/")[4]) for path in glob.glob("/proc/%d/task/*/comm" % node.process.pid)
-               if pathlib.Path(path).read_text() == "control-0\n")
+    thread, = (number for number, name in node.thread_names().items() if name == "control-0")
     trace(PTRACE_SEIZE, thread)
     trace(PTRACE_INTERRUPT, thread)
     os.waitpid(thread, WAIT_ALL)

@@ -7,8 +7,8 @@ import shutil
 import subprocess
 
 from tests.cluster import disks
-from tests.cluster.combined import (START_SECONDS, CombinedCluster, CombinedNode, directory_id, has_whole_quorum, wait_for_replicas, wait_for_values,
-                                    wait_for_whole_quorum, write)
+from tests.cluster.combined import (START_SECONDS, CombinedCluster, CombinedNode, controller_pid, directory_id, has_whole_quorum, wait_for_replicas,
+                                    wait_for_values, wait_for_whole_quorum, write)
 from tests.cluster.nodes import eventually, free_ports
 from tests.cluster.routes import Routes
 from tests.harness import penstock
@@ -159,7 +159,8 @@ def logs_that_are_removed_under_running_controllers_are_reported() -> None:
 def all_controllers_are_restored_from_backups() -> None:
     """The partitions are newer than all backups, and node 2 has the newest backup. A broker without a controller keeps running."""
     def back_up(node: CombinedNode) -> None:
-        shutil.copytree(node.dir + "/controller", node.dir + ".backup", ignore=shutil.ignore_patterns("*index", "*.tmp"))
+        with node.suspended(), penstock.suspended(controller_pid(node)):
+            shutil.copytree(node.dir + "/controller", node.dir + ".backup", ignore=shutil.ignore_patterns("*index", "*.tmp"))
     for topic, (name, value, _) in OUTDATED.items():
         routes.create_topic(topic, 1, 3, {name: value, "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
     back_up(nodes[0])

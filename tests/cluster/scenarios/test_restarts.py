@@ -26,7 +26,9 @@ def second_process_gives_up(directory: str) -> None:
 
 
 def a_copy_does_not_fence_the_original() -> None:
-    second_process_gives_up(shutil.copytree(one.dir, os.path.join(TMP, "copy")))
+    with one.suspended():
+        copy = shutil.copytree(one.dir, os.path.join(TMP, "copy"))
+    second_process_gives_up(copy)
 
 
 def a_restart_after_a_crash_fences_the_predecessor() -> None:

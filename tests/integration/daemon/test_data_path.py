@@ -139,7 +139,7 @@ if __name__ == "__main__":
     broker.stop()  # after which the records are not recent
     broker.wrapper = ["strace", "--daemonize", "--follow-forks", "--string-limit=0", "--output", str(TRACE)]
     broker.start()
-    (loop,) = (task.name for task in Path("/proc/%d/task" % broker.process.pid).iterdir() if (task / "comm").read_text().startswith("loop"))
+    (loop,) = (str(thread) for thread, name in broker.thread_names().items() if name.startswith("loop"))
     run(a_cached_fetch_copies_nothing, the_next_fetch_of_a_consumer_reads_one_header, consumers_at_the_tail_share_a_read,
         a_tls_fetch_reads_once_and_sends_many_records_with_a_call, a_produce_is_received_once_and_stays_on_its_loop)
     broker.stop()

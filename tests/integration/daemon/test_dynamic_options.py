@@ -27,8 +27,7 @@ def refused(name, value, text):
 
 
 def threads(prefix):
-    folder = "/proc/%d/task" % broker.process.pid
-    return sum(open(os.path.join(folder, task, "comm")).read().startswith(prefix) for task in os.listdir(folder))
+    return sum(name.startswith(prefix) for name in broker.thread_names().values())
 
 
 def message_max_bytes_moves_the_limit_of_topics():

@@ -12,7 +12,6 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
@@ -185,7 +184,7 @@ class Scene:
         assert "clean=true" in log.splitlines()[-1], log[-3000:]
 
     def thread_names(self) -> set[str]:
-        return {re.sub(r"(-\d+)?\n", "", path.read_text()) for path in Path(f"/proc/{self.broker.process.pid}/task").glob("*/comm")}
+        return {re.sub(r"-\d+$", "", name) for name in self.broker.thread_names().values()}
 
     def stop_under_load(self, chance: random.Random, awaits_all: bool) -> None:
         """Unless it awaits all clients, the stop finds the services loading their state and starting their threads."""

@@ -40,13 +40,7 @@ def refusal(broker: Broker, status: int, *words: str) -> str:
 
 
 def threads(broker: Broker) -> set[str]:
-    names = set()
-    for task in Path("/proc/%d/task" % broker.process.pid).iterdir():
-        try:
-            names.add(re.sub(r"-?\d*\n", "", (task / "comm").read_text()))
-        except (FileNotFoundError, ProcessLookupError):
-            continue
-    return names
+    return {re.sub(r"-?\d*$", "", name) for name in broker.thread_names().values()}
 
 
 def an_unused_service_has_no_thread() -> None:

@@ -20,7 +20,8 @@ def refused(settings, *texts, port=0):
 
 def copy_of_first(name, change):
     path = os.path.join(TMP, name)
-    shutil.copytree(first.dir, path)
+    with first.suspended():
+        shutil.copytree(first.dir, path)
     meta = os.path.join(path, "meta.properties")
     with open(meta) as f:
         text = f.read()

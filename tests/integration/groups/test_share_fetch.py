@@ -1,5 +1,4 @@
 """Share sessions, acquisition and acknowledgement on a single node."""
-import os
 import socket
 import struct
 import time
@@ -15,8 +14,7 @@ UNKNOWN_PARTITION, INVALID_REQUEST, UNKNOWN_TOPIC_ID, INVALID_SESSION_EPOCH, SES
 
 
 def share_threads() -> int:
-    tasks = "/proc/%d/task/" % broker.process.pid
-    return sum(open(tasks + task + "/comm").read().startswith("share") for task in os.listdir(tasks))
+    return sum(name.startswith("share") for name in broker.thread_names().values())
 
 
 def park(member: Member, **fields: int) -> None:

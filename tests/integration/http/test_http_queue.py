@@ -1,7 +1,6 @@
 """The queue over HTTP on a single node: its requests, receipts, kinds of batches and faults, and the manual's workers."""
 import os
 import shutil
-import signal
 import socket
 import struct
 import subprocess
@@ -152,11 +151,9 @@ def a_client_that_leaves_uses_no_delivery() -> None:
     reset.close()
     await_waiting(broker, 0)
     worker.add(1)
-    broker.process.send_signal(signal.SIGSTOP)
-    os.waitpid(broker.process.pid, os.WUNTRACED)
-    early = worker.begin_waiting()
-    early.sock.shutdown(socket.SHUT_WR)
-    broker.process.send_signal(signal.SIGCONT)
+    with broker.suspended():
+        early = worker.begin_waiting()
+        early.sock.shutdown(socket.SHUT_WR)
     assert b"receipt" not in early.sock.recv(65536)
     assert counts(worker.take(1)) == [(0, 1)]
 

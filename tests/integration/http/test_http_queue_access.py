@@ -3,7 +3,6 @@ import os
 import re
 import resource
 import select
-import signal
 import socket
 from contextlib import ExitStack
 from dataclasses import replace
@@ -169,10 +168,10 @@ def wrong_passwords_do_not_delay_acknowledgements() -> None:
     worker = new_queue(flooded, "q.flooded", login="carol:a long secret")
     worker.add(1)
     receipts = [worker.take(1)[0]["receipt"]]
-    flooded.process.send_signal(signal.SIGSTOP)
-    # The broker hashes only a few wrong passwords of one address.
-    wrong = [replace(worker, login="nobody:wrong", address="127.0.1.%d" % (1 + i // 2)).begin("accept", receipts=receipts) for i in range(400)]
-    flooded.process.send_signal(signal.SIGCONT)
+    with flooded.suspended():
+        # The broker hashes only a few wrong passwords of one address.
+        wrong = [replace(worker, login="nobody:wrong", address="127.0.1.%d" % (1 + i // 2)).begin("accept", receipts=receipts)
+                 for i in range(400)]
     assert answer_of(worker.begin("accept", receipts=receipts))[0] == 200
     used = flooded.cpu_seconds("http-queue")
     assert {answer_of(one)[0] for one in wrong} == {401}

@@ -129,7 +129,8 @@ def a_clock_that_goes_back_does_not_stretch_a_delay() -> None:
 def new_jobs_after_lost_ones_run() -> None:
     worker, folder = new_queue(broker, "lost"), broker.dir + "/lost-0"
     worker.add(1)
-    shutil.copytree(folder, broker.dir + ".copy")
+    with broker.suspended():
+        shutil.copytree(folder, broker.dir + ".copy")
     worker.add(3)
     kept, accepted, delayed, running = worker.take(4)
     worker.settle("accept", [accepted])
@@ -147,7 +148,8 @@ def new_jobs_after_lost_ones_run() -> None:
 def a_queue_without_a_worker_goes_on_after_lost_jobs() -> None:
     queues = [create_queue(broker, "unseen%d" % unfinished) for unfinished in range(2)]
     for unfinished, queue in enumerate(queues):
-        shutil.copytree("%s/%s-0" % (broker.dir, queue.topic), broker.dir + queue.topic)
+        with broker.suspended():
+            shutil.copytree("%s/%s-0" % (broker.dir, queue.topic), broker.dir + queue.topic)
         queue.add(2)
         queue.settle("accept", queue.take(2)[unfinished:])
     broker.kill()

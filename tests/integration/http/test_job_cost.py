@@ -29,10 +29,6 @@ def post(action: str, **body: object) -> dict:
     return json.load(response)
 
 
-def thread_names() -> dict[str, str]:
-    return {task.name: (task / "comm").read_text().strip() for task in Path("/proc/%d/task" % broker.process.pid).iterdir()}
-
-
 def can_read_without_waiting() -> bool:
     """Where the file system cannot tell whether a page is cached, as on tmpfs, the broker needs further calls."""
     if not hasattr(os, "RWF_NOWAIT"):  # conda-forge's Python cannot find out
@@ -52,10 +48,10 @@ def a_job_needs_two_requests_and_no_other_socket() -> None:
             began = TRACE.stat().st_size
         post("jobs", jobs=[{"body": "v" * 100}])
         receipts = [job["receipt"] for job in post("receive", accept=receipts, wait_ms=60000)["jobs"]]
-    calls, names = collections.Counter(), thread_names()
+    calls, names = collections.Counter(), broker.thread_names()
     for thread, call in re.findall(r"^(\d+) +(\w+)\(", TRACE.read_text()[began:], re.M):
         calls[call] += 1 / JOBS
-        calls["by the pool"] += names.get(thread, "").startswith("http-queue") / JOBS
+        calls["by the pool"] += names.get(int(thread), "").startswith("http-queue") / JOBS
     print({call: round(count, 1) for call, count in calls.most_common(16)})
     assert calls["writev"] >= 1.9, "the trace lacks the HTTP server"
     for call, limit in LIMITS.items():

@@ -4,7 +4,6 @@ import contextlib
 import os
 import resource
 import select
-import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -165,9 +164,8 @@ def a_thousand_sends_wait_in_little_memory() -> None:
     grant(small.client(), "alice", "ALL Topic a.", "ALL Group a.")
     queue, tasks = create_queue(small, "a.burst", ALICE), "/proc/%d/task" % small.process.pid
     threads = len(os.listdir(tasks))
-    small.process.send_signal(signal.SIGSTOP)
-    sends = [queue.begin("jobs", jobs=[{"body": str(number)}]) for number in range(count)]
-    small.process.send_signal(signal.SIGCONT)
+    with small.suspended():
+        sends = [queue.begin("jobs", jobs=[{"body": str(number)}]) for number in range(count)]
     assert {answer_of(one)[0] for one in sends} == {200} and len(os.listdir(tasks)) < threads + 24
     assert sorted(map(int, queue.finish(count))) == list(range(count))
     with ThreadPoolExecutor(min(count, 300)) as pool:

@@ -10,7 +10,7 @@ STRING_GUID = "095d71cf-1255-6b9d-5e33-0ad575b3df5d"
 
 
 def an_unused_registry_has_no_thread_and_no_topic():
-    assert "http-registry-0\n" not in [path.read_text() for path in Path("/proc/%d/task" % broker.process.pid).glob("*/comm")]
+    assert "http-registry-0" not in broker.thread_names().values()
     assert [api.get(path) for path in ("", "/", "/subjects/", "/contexts")] == [{}, {}, [], ["."]]
     assert api.get("/config") == {"compatibilityLevel": "BACKWARD"} and api.get("/mode") == {"mode": "READWRITE"}
     assert api.request("GET", "/associations/resources/-/t?resourceType=topic") == (404, "HTTP 404 Not Found")

@@ -153,8 +153,9 @@ def new_records_at_the_offsets_of_lost_ones_are_copied() -> None:
     broker, client = started("reused")
     send(client, "target", plain(b"kept"))
     folders = [os.path.join(broker.dir, name) for name in ("target-0", "__cluster_metadata-0")]
-    for folder in folders:
-        shutil.copytree(folder, os.path.join(broker.dir + ".old", os.path.basename(folder)))
+    with broker.suspended():
+        for folder in folders:
+            shutil.copytree(folder, os.path.join(broker.dir + ".old", os.path.basename(folder)))
     (segment,) = glob.glob(folders[0] + "/*.log")
     kept_bytes = os.path.getsize(segment)
     send(client, "target", plain(b"lost", b"lost too"))

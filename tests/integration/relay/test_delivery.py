@@ -31,8 +31,7 @@ def refusal(topic: str, records: list[Sent], **more: object) -> tuple[int, list[
 
 def there_is_no_thread_before_the_first_waiting_topic() -> None:
     def has_thread() -> bool:
-        names = glob.glob("/proc/%d/task/*/comm" % broker.process.pid)
-        return "relay" in subprocess.run(["cat", *names], capture_output=True, text=True).stdout.split()  # threads may end meanwhile
+        return "relay" in broker.thread_names().values()
     create(client, "plain")
     send(client, "plain", [Sent(b"only data", [("penstock-delay-ms", b"soon")])])
     assert not has_thread() and broker.get("/topics/plain")["delivery"] is None

@@ -135,7 +135,8 @@ def the_service_is_secured_and_keeps_its_data():
     assert "FAILED" not in shell(block("--user admin"))
     assert shell("penstock consume old -o beginning -e -F " + ADMIN) == "kept\n"
     assert "broker 1" in shell("sudo penstock cluster status")
-    assert {access(path)[1] for path in tree(DATA)} == {SERVICE[0]}
+    with service.suspended():
+        assert {access(path)[1] for path in tree(DATA)} == {SERVICE[0]}
     modes = {name: access(ETC + "/tls/" + name)[0] for name in os.listdir(ETC + "/tls")}
     assert modes == {"ca.pem": 0o644, "ca-key.pem": 0o600, "broker.pem": 0o640, "broker.properties": 0o644,
                      "admin.properties": 0o600, "admin.kcat": 0o600, "admin.json": 0o600}, modes

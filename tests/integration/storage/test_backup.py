@@ -222,14 +222,16 @@ def the_partitions_are_much_newer_than_the_metadata():
         client = broker.client()
         assert client.create_topic("orders")[0] == 0 and client.create_topic("ledger")[0] == 0
         transactional = Producer(client, "t")
-        wait_for(lambda: with_cp(directory, backup), "a copy during which no file vanishes")
+        with broker.suspended():
+            assert with_cp(directory, backup)
         ids = [client.init_producer_id()[0] for _ in range(1100)]  # into the next block of ids
         Idempotent(client).send("orders", b"old")
         for _ in range(3):
             assert transactional.send("ledger", [b"old"])[0] == 0 and transactional.end() == 0
         assert client.create_topic("late")[0] == 0 and client.produce("late", batch([b"old"])) == (0, 0)
-        for partition in ("orders-0", "ledger-0", "late-0"):
-            command("cp", "-aT", os.path.join(directory, partition), os.path.join(backup, partition))
+        with broker.suspended():
+            for partition in ("orders-0", "ledger-0", "late-0"):
+                command("cp", "-aT", os.path.join(directory, partition), os.path.join(backup, partition))
         ids += [client.init_producer_id()[0] for _ in range(1100)]  # these producers are in no file of the backup
     finally:
         broker.kill()

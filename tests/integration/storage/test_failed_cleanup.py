@@ -67,7 +67,8 @@ def a_deleted_file_that_stays_stops_nothing():
     for _ in range(2):
         wait_for(lambda: fails(broker, "removal_failed"), "the failure", 60)
         assert re.search("-delete/foreign/stuck: (Input/output|I/O) error", broker.cli("cluster", "status"))
-        assert [path.name for path in Path(broker.dir).glob("gone-0*/**/*")] == ["foreign", "stuck"]
+        with broker.suspended():
+            assert [path.name for path in Path(broker.dir).glob("gone-0*/**/*")] == ["foreign", "stuck"]
         assert broker.client().produce("kept", batch([b"v"]))[0] == 0
         broker.restart()
     Path(broker.dir, "kept-0/stuck.log.deleted").touch()

@@ -29,7 +29,8 @@ def killed(name, keeps_copy=False):
     broker = Broker(name).start()
     segment = segment_of(broker)
     assert broker.client().create_topic("first")[0] == 0
-    size, hidden = segment.stat().st_size, {path: path.read_bytes() for path in segment.parent.glob(".*")}
+    with broker.suspended():
+        size, hidden = segment.stat().st_size, {path: path.read_bytes() for path in segment.parent.glob(".*")}
     assert broker.client().create_topic("second")[0] == 0
     broker.kill()
     if not keeps_copy:

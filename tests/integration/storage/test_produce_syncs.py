@@ -1,7 +1,5 @@
 """With flush.messages=1, no batch is acknowledged whose sync fails. There is a case for each way to the log that produce.c lists."""
 import contextlib
-import os
-import signal
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
@@ -32,10 +30,8 @@ class SyncingBroker(Broker):
 
     def fail_syncs(self):
         """The process stands still meanwhile, so that no sync succeeds between the end of a hold and this fault."""
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitpid(self.process.pid, os.WUNTRACED)
-        self.fail("fdatasync", "/t-0/*.log", "EIO")
-        self.process.send_signal(signal.SIGCONT)
+        with self.suspended():
+            self.fail("fdatasync", "/t-0/*.log", "EIO")
 
     def check_refusal(self, data):
         self.fail_syncs()
@@ -51,7 +47,8 @@ class SyncingBroker(Broker):
         assert client.read_produce(client.receive()[1])[0] == STORAGE_ERROR
 
     def has_written(self):
-        return any(TIMESTAMP.to_bytes(8, "big") in path.read_bytes() for path in Path(self.dir).glob("*/t-0/*.log"))
+        with self.suspended():
+            return any(TIMESTAMP.to_bytes(8, "big") in path.read_bytes() for path in Path(self.dir).glob("*/t-0/*.log"))
 
 
 def marked(values, **more):

@@ -80,7 +80,8 @@ def a_period_below_the_interval_does_not_expose_a_running_original() -> None:
         Path(path).unlink()
     original.start()
     wait_for(lambda: original.backup_age() == 0, "the first round")
-    shutil.copytree(original.dir, clone.dir)
+    with original.suspended():
+        shutil.copytree(original.dir, clone.dir)
     assert clone.start().client().delete_topic("t") == 0
     clone.let_rounds_pass()
     assert clone.client().delete_topic("witness") == 0

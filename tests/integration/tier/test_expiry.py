@@ -1,8 +1,8 @@
 """What was deleted leaves the bucket, whatever it shares an object with, and whatever the broker's host is called."""
-import contextlib
 import re
 import shutil
 import socket
+import time
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
@@ -15,10 +15,10 @@ from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, TIERED
 NO_BACKUP = "penstock.tier.backup=false"
 
 
-def has(folder: str, value: bytes) -> bool:
-    while True:
-        with contextlib.suppress(FileNotFoundError):
-            return any(value in path.read_bytes() for path in Path(folder).rglob("*") if not path.is_dir())
+def has(broker: CopyingBroker, value: bytes) -> bool:
+    time.sleep(0.05)  # a caller that polls must leave the broker time to run
+    with broker.suspended():
+        return any(value in path.read_bytes() for path in Path(broker.bucket).rglob("*") if not path.is_dir())
 
 
 def test_an_expired_record_leaves_the_pack_of_a_quiet_topic():
@@ -33,7 +33,7 @@ def test_an_expired_record_leaves_the_pack_of_a_quiet_topic():
     broker.restart()
     wait_for(lambda: b"private" in broker.packed(), "the first round")
     assert alter(broker.client(), TOPIC, "visits", {"retention.ms": "1"})[0] == 0
-    wait_for(lambda: not has(broker.bucket, b"private"), "the sweep")
+    wait_for(lambda: not has(broker, b"private"), "the sweep")
     broker.stop_completely()
     assert max(Path(path).stat().st_size for path in broker.in_bucket("packs/*")) == 4 * len(large), "the large part would move again"
     broker.come_back()
@@ -51,7 +51,7 @@ def test_the_segments_from_before_a_compaction_expire():
         old = Path(broker.objects("table")[0])
         content = old.read_bytes()
         assert b"private" in content and alter(broker.client(), TOPIC, "table", {"cleanup.policy": "compact"})[0] == 0
-        wait_for(lambda broker=broker: not has(broker.bucket, b"private"), "the sweep")
+        wait_for(lambda broker=broker: not has(broker, b"private"), "the sweep")
         if is_tiered_later:
             assert alter(broker.client(), TOPIC, "table", {**TIERED, "cleanup.policy": "delete"})[0] == 0
             broker.wait_for_offset("table", EARLIEST_LOCAL, 9)
@@ -75,9 +75,9 @@ def test_an_erasure_takes_a_whole_queue_and_no_namesake():
         assert broker.client().delete_topic(topic) == 0
     broker.cli("queues", "delete", "mail")
     broker.stop_completely()
-    assert "up to 2 records of mail" in broker.look("erase", "mail").errors and has(broker.bucket, b"private")
+    assert "up to 2 records of mail" in broker.look("erase", "mail").errors and has(broker, b"private")
     assert [len(broker.look("erase", name, "--execute").lines) for name in ("mail", "plain")] == [3, 1]
-    assert not has(broker.bucket, b"private") and has(broker.bucket, b"in plain.dead")
+    assert not has(broker, b"private") and has(broker, b"in plain.dead")
 
 
 def test_the_warning_about_changing_host_names_has_a_remedy_that_works():
@@ -99,7 +99,7 @@ def test_the_warning_about_changing_host_names_has_a_remedy_that_works():
     assert broker.offline(*command.split()).stdout.count("forgot") == 2
     run_on("ip-4")
     assert broker.start().client().delete_topic("cards") == 0
-    wait_for(lambda: not has(broker.bucket, b"private") and not broker.problems(), "the sweep")
+    wait_for(lambda: not has(broker, b"private") and not broker.problems(), "the sweep")
     broker.stop()
     socket.sethostname("localhost")
 

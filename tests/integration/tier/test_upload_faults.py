@@ -82,7 +82,8 @@ def a_backlog_does_not_hold_up_another_partition():
             mock.fail(HELD, "PUT", ".seg")
         wait_for(lambda held=held: mock.count("PUT", ".seg") > held, "the next upload")
     assert len(segments(mock)) < 50
-    policies = {os.sched_getscheduler(int(thread)) for thread in os.listdir("/proc/%d/task" % broker.process.pid)}
+    with broker.suspended():
+        policies = {os.sched_getscheduler(int(thread)) for thread in os.listdir("/proc/%d/task" % broker.process.pid)}
     assert os.SCHED_BATCH in policies or os.sched_getscheduler(0) != os.SCHED_OTHER
     broker.stop()
 
