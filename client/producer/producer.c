@@ -3,13 +3,18 @@
 #include "client/producer/producer.h"
 
 #include "client/core/call.h"
+#include "common/minmax.h"
 #include "common/os/monotonic_cond.h"
 
 #include <stdlib.h>
 
-#define RECORD_HEADERS_MAX 100000u
-#define ABORT_MS           5000         /* for aborting an open transaction in pst_producer_free */
-#define NUMBER_STEP        (1ull << 32) /* leaves numbers for the parts of a split batch */
+#define RECORD_HEADERS_MAX     100000u
+#define ABORT_MS               5000         /* for aborting an open transaction in pst_producer_free */
+#define NUMBER_STEP            (1ull << 32) /* leaves numbers for the parts of a split batch */
+
+#define SOFT_LIMIT_FIRST_BYTES (4u << 20)
+#define SOFT_LIMIT_STEP_BYTES  (1u << 20)
+#define SOFT_LIMIT_WAIT_US     20000
 
 /* ---- waking and waiting ---- */
 
@@ -115,6 +120,27 @@ static void await_growth(struct pst_producer *producer, const struct producer_to
     }
 }
 
+void producer_enable_pacing(struct pst_producer *producer)
+{
+    pthread_mutex_lock(&producer->lock);
+    producer->soft_limit_bytes = SOFT_LIMIT_FIRST_BYTES;
+    pthread_mutex_unlock(&producer->lock);
+}
+
+static bool is_above_soft_limit(const struct pst_producer *producer)
+{
+    return producer->buffered_bytes > producer->soft_limit_bytes;
+}
+
+static void await_soft_limit(struct pst_producer *producer, int64_t deadline_us)
+{
+    int64_t until_us = min_i64(deadline_us, client_now_us(producer->client) + SOFT_LIMIT_WAIT_US);
+
+    while (is_above_soft_limit(producer))
+        if (!producer_wait_progress(producer, until_us))
+            producer->soft_limit_bytes = producer->buffered_bytes + SOFT_LIMIT_STEP_BYTES;
+}
+
 static pst_err_t await_room(struct pst_producer *producer, size_t bytes, int64_t deadline_us,
                             struct pst_error *error)
 {
@@ -138,7 +164,7 @@ static pst_err_t await_acceptance(struct pst_producer *producer, struct producer
 
     if (code != PST_ERR_NONE ||
         (topic_state->partition_count > 0 && partition < topic_state->partition_count &&
-         producer_has_room(producer, bytes)))
+         !is_above_soft_limit(producer) && producer_has_room(producer, bytes)))
         return code;
     if (produce_may_block(producer))
         deadline_us = call_deadline_us(producer->client, client_option(producer->client, OPTION_MAX_BLOCK));
@@ -148,6 +174,7 @@ static pst_err_t await_acceptance(struct pst_producer *producer, struct producer
         return code;
     if (topic_state->partition_count > 0)
         await_growth(producer, topic_state, partition, deadline_us);
+    await_soft_limit(producer, deadline_us);
     return await_room(producer, bytes, deadline_us, error);
 }
 
@@ -399,6 +426,7 @@ pst_err_t pst_producer_new(struct pst_client *client, pst_delivery_fn on_deliver
     producer->wake.deliver = deliver_producer_wake;
     producer->identity = (struct identity){NO_PRODUCER_ID, -1};
     producer->next_due_us = INT64_MAX;
+    producer->soft_limit_bytes = SIZE_MAX;
     transaction_init(producer);
     producer->random = (uint64_t)client_now_us(client) * 2 + 1;
     producer->topic_states = hashmap_new();

@@ -84,11 +84,12 @@ struct pst_producer {
     bool polling;          /* a thread is in pst_producer_poll */
     pst_partitioner_fn partitioner;
     void *partitioner_arg;
-    bool has_metadata;      /* so a login has worked */
-    size_t buffered_bytes;  /* of the records that have not been reported */
-    size_t allocated_bytes; /* of all batches, with their unused space */
-    int64_t next_due_us;    /* when the reactor runs next; INT64_MAX if that is not scheduled */
-    struct pst_error fatal; /* the error that stopped the producer; its code is 0 until then */
+    bool has_metadata;       /* so a login has worked */
+    size_t buffered_bytes;   /* of the records that have not been reported */
+    size_t allocated_bytes;  /* of all batches, with their unused space */
+    size_t soft_limit_bytes; /* see producer_enable_pacing; SIZE_MAX without pacing */
+    int64_t next_due_us;     /* when the reactor runs next; INT64_MAX if that is not scheduled */
+    struct pst_error fatal;  /* the error that stopped the producer; its code is 0 until then */
     struct identity identity;
     struct transaction transaction;
     struct list spares; /* finished batches whose memory is used again */
@@ -103,7 +104,8 @@ struct pst_producer {
     struct cluster_listener listener;
     struct timer timer;
     struct list sendings;
-    struct list requests; /* InitProducerId and transaction requests in flight (struct request) */
+    size_t in_flight_bytes; /* the sum of the sendings' charged_bytes */
+    struct list requests;   /* InitProducerId and transaction requests in flight (struct request) */
     bool identity_in_flight;
     int64_t identity_retry_at_us;
     unsigned identity_failures;
@@ -147,6 +149,11 @@ static inline pst_err_t producer_fatal_error(const struct pst_producer *producer
     return producer->fatal.code;
 }
 
+/* A caller that reads a file gains nothing from filling buffer.memory.  After this call, pst_produce waits
+ * briefly for deliveries while more than a soft limit is buffered.  The limit rises when none arrives in
+ * time, and stays above the bytes in flight, so an outage or a distant cluster still gets the whole buffer.
+ */
+void producer_enable_pacing(struct pst_producer *producer);
 /* Every public function that waits calls this first. */
 pst_err_t producer_check_blocking_call(const struct pst_producer *producer, struct pst_error *error);
 /* Reactor's thread.  Sends ready batches, fails expired ones, and schedules the next run. */

@@ -25,6 +25,7 @@ struct sending {
     struct slice *slices;
     size_t count;
     size_t next_slice;
+    size_t charged_bytes; /* of its batches */
 };
 
 /* The caller holds the lock.  Handles a batch queue's request for a new epoch or producer id. */
@@ -383,6 +384,7 @@ static void free_abandoned(struct pst_producer *producer, struct batch *batch)
 static void sending_free(struct sending *sending)
 {
     list_remove(&sending->link);
+    sending->producer->in_flight_bytes -= sending->charged_bytes;
     for (size_t i = 0; i < sending->count; i++)
         if (sending->batches[i] != NULL && sending->batches[i]->abandoned)
             free_abandoned(sending->producer, sending->batches[i]);
@@ -525,6 +527,8 @@ static struct sending *collect_batches(struct pst_producer *producer, int64_t *n
         producer->transaction.is_known |= producer->transaction.bumps_epochs;
         batch_queue_sent(queue, batch);
         sending->batches[sending->count++] = batch;
+        sending->charged_bytes += batch->charged_bytes;
+        producer->in_flight_bytes += batch->charged_bytes;
         used += bytes;
         list_remove(&queue->link); /* move to the end, so that other partitions go next */
         if (!list_is_empty(&queue->waiting))
@@ -570,6 +574,7 @@ static void submit_batches(struct pst_producer *producer, struct sending *sendin
     pthread_mutex_lock(&producer->lock);
     producer->stats.batches_sent += sending->count;
     producer->stats.bytes_sent += bytes;
+    producer->soft_limit_bytes = max_size(producer->soft_limit_bytes, 2 * producer->in_flight_bytes);
     adds_partitions = producer->transaction.bumps_epochs;
     pthread_mutex_unlock(&producer->lock);
     sending->exchange =

@@ -11,6 +11,7 @@
 #include "client/cli/records/json_record.h"
 #include "client/cli/records/scanner.h"
 #include "client/cli/records/serializers.h"
+#include "client/producer/producer.h"
 #include "common/buf.h"
 #include "common/json/json_scan.h"
 #include "protocol/error_codes.h"
@@ -842,6 +843,8 @@ static int run_produce(struct produce *produce)
         return CLI_FAILED;
     }
     measure_input(produce);
+    if (produce->input_bytes > 0) /* the writer of a pipe must not wait while the buffer has room */
+        producer_enable_pacing(produce->producer);
     interrupt_catch();
     signal(SIGPIPE, SIG_IGN); /* the records must be delivered even if the reader of the output has exited */
     if (!produce->prints_offsets || !isatty(STDOUT_FILENO))
