@@ -9,8 +9,8 @@ with open(path, "wb") as file:
     file.truncate(66 << 20)  # more than a request may allocate beyond its frame
 
 
-def produce(topic, *settings):
-    command = [os.path.join(BUILD, "penstock"), "produce", "-b", "127.0.0.1:%d" % broker.port, "-t", topic, path]
+def produce(topic, *settings, source=(path,)):
+    command = [os.path.join(BUILD, "penstock"), "produce", "-b", "127.0.0.1:%d" % broker.port, "-t", topic, *source]
     for setting in ("max.request.size=%d" % LARGEST, "buffer.memory=%d" % (2 * LARGEST), *settings):
         command += ["-X", setting]
     done = subprocess.run(command, capture_output=True, text=True)
@@ -29,6 +29,16 @@ def a_large_batch_may_wait():
     assert broker.client().list_offset("plain", -1)[2] == 4, "with the marker"
 
 
+def a_file_can_fill_a_large_batch():
+    """The command paces its reading by the deliveries, but here none happens before the file ends."""
+    lines = os.path.join(TMP, "lines")
+    with open(lines, "wb") as file:
+        file.write((b"x" * 100000 + b"\n") * 80)
+    assert broker.client().create_topic("lines", configs=[("max.message.bytes", str(LARGEST))])[0] == 0
+    produce("lines", "batch.size=%d" % LARGEST, "linger.ms=3600000", "max.block.ms=3600000", source=("--lines", lines))
+    assert broker.client().list_offset("lines", -1)[2] == 80
+
+
 broker = Broker().start()
-run(a_large_batch_may_wait)
+run(a_large_batch_may_wait, a_file_can_fill_a_large_batch)
 broker.stop()
