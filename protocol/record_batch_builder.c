@@ -199,9 +199,10 @@ enum pst_status record_batch_builder_copy(struct record_batch_builder *builder, 
     return append_built_record(builder, builder->last_offset + 1, record, changes);
 }
 
-enum pst_status record_batch_builder_add(struct record_batch_builder *builder, int64_t timestamp_ms,
-                                         struct str key, struct str value,
-                                         const struct record_header *headers, int32_t header_count)
+/* A producer calls this for every record. Inlining removes the code for copied headers. */
+__attribute__((flatten)) enum pst_status
+record_batch_builder_add(struct record_batch_builder *builder, int64_t timestamp_ms, struct str key,
+                         struct str value, const struct record_header *headers, int32_t header_count)
 {
     return record_batch_builder_add_at(builder, builder->last_offset + 1, timestamp_ms, key, value, headers,
                                        header_count);

@@ -51,26 +51,28 @@ struct batch_result {
 struct batch_waiter; /* defined in producer.h */
 
 struct batch {
-    struct list link;  /* in its queue's waiting or in-flight list, or in the producer's reports */
-    struct list order; /* in the producer's list of all unfinished batches */
-    struct batch_queue *queue;
-    uint64_t number; /* rises in creation order, which is record order within a partition */
+    /* Every new record uses these fields, so they are adjacent in the cache. */
     struct record_batch_builder *builder;
-    struct str bytes;       /* null until the builder is finished */
     struct batch_tag *tags; /* NULL without a delivery callback */
     size_t tag_capacity;
     size_t capacity_bytes; /* of the builder */
     size_t size_bytes;     /* before compression */
     size_t size_max;
-    int32_t wanted_partition; /* as the application gave it for the first record */
-    int32_t count;
-    struct batch_waiter *waiters;
     size_t charged_bytes; /* counted against buffer.memory */
+    int32_t count;
+    bool closed; /* accepts no more records */
+
+    struct list link;  /* in its queue's waiting or in-flight list, or in the producer's reports */
+    struct list order; /* in the producer's list of all unfinished batches */
+    struct batch_queue *queue;
+    uint64_t number;          /* rises in creation order, which is record order within a partition */
+    struct str bytes;         /* null until the builder is finished */
+    int32_t wanted_partition; /* as the application gave it for the first record */
+    struct batch_waiter *waiters;
     int64_t created_us;
     int64_t retry_at_us;
     unsigned attempts; /* times sent */
     pst_err_t refusal; /* the error of the last attempt; 0 if there is none yet */
-    bool closed;       /* accepts no more records */
     bool urgent;       /* ignores linger.ms */
     bool in_flight;
     bool abandoned;      /* it has failed while a request still uses its bytes */

@@ -35,9 +35,9 @@ struct batch_waiter {
 };
 
 struct partition_queue {
-    struct batch_queue queue;
     struct producer_topic *topic_state;
-    int32_t partition;        /* PST_PARTITION_ANY in the queue of unplaced records */
+    int32_t partition; /* PST_PARTITION_ANY in the queue of unplaced records */
+    struct batch_queue queue;
     size_t last_batch_bytes;  /* predicts the size of the next batch */
     uint64_t joined;          /* number of the last transaction that the partition was added to */
     int64_t end_offset;       /* after the last acknowledged record; only the reactor uses it */

@@ -237,6 +237,8 @@ static bool add_batch_record(struct pst_producer *producer, struct batch *batch,
     bool has_tags = producer->on_delivery != NULL;
 
     if (batch->count > 0) {
+        if (has_tags) /* with many partitions, the batch has left the cache since its last record */
+            __builtin_prefetch(&batch->tags[batch->count], 1);
         if (batch->size_bytes + nullable_bytes(record->value, record->value_bytes).length > batch->size_max)
             return false; /* before the batch grows in vain */
         needed = min_size(needed, batch->size_max);
@@ -272,8 +274,10 @@ struct batch *producer_batch_start(struct pst_producer *producer, struct partiti
     return batch;
 }
 
-struct batch *producer_batch_extend(struct pst_producer *producer, struct partition_queue *queue,
-                                    const struct pst_record *record, void *tag)
+/* Nearly every record takes this path, so its calls are inlined. */
+__attribute__((flatten)) struct batch *producer_batch_extend(struct pst_producer *producer,
+                                                             struct partition_queue *queue,
+                                                             const struct pst_record *record, void *tag)
 {
     struct batch *last;
 
