@@ -230,13 +230,14 @@ static void silent_peers_are_dropped_when_there_are_too_many_handshakes(void **s
     fill(busy.transport.fd);
     assert_int_equal(send(busy.client, "WW", 2, 0), 2); /* the first makes it wait, the second stays unread */
     party_begin(&answered);
-    assert_int_equal(send(answered.client, "W", 1, 0), 1);
-    wait_until(&answered.script.sent, 1);
     party_begin(&quiet);
     assert_false(handshakes_are_full(handshakes));
     for (unsigned i = 0; i < HANDSHAKES_MAX - 3; i++) /* they all share one silent peer */
         party_begin_on(&parties[i], -1, dup(quiet.client));
     assert_true(handshakes_are_full(handshakes));
+    /* The answer also shows that a thread has begun to time silent peers before the clock moves. */
+    assert_int_equal(send(answered.client, "W", 1, 0), 1);
+    wait_until(&answered.script.sent, 1);
     manual_clock_advance_ms(&clock_here, PEER_MS_MAX / 2);
     for (int ms = 0; handshakes_are_full(handshakes); ms++) {
         assert_true(ms < PATIENCE_MS);
