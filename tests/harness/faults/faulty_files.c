@@ -78,6 +78,9 @@ static int fault(const char *operation, const char *path)
     for (int i = 0; i < ORDER_BYTES; i++)
         line[i] = order[i];
     line[ORDER_BYTES - 1] = '\0';
+    /* The test may be clearing the command, and half of an error's name would count as KILL. */
+    if (!is_current_order(line))
+        return 0;
     if (sscanf(line, "%31s %1021s %31s %d", name, pattern + 1, error, &pass) < 3)
         return 0;
     strcat(pattern, "*");
