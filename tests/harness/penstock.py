@@ -113,6 +113,12 @@ class Broker:
             command += ["--set", setting]
         return command
 
+    def keep_port(self):
+        """Gives all later starts the same port, which no other program can take while the broker is down."""
+        self.port_holder = reserve_port()
+        self.fixed_port = self.port_holder.getsockname()[1]
+        return self
+
     def launch(self, port=0, **popen_options):
         """Starts the process without waiting for it."""
         with open(self.log, "ab") as out:

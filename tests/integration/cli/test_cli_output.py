@@ -7,7 +7,7 @@ from tests.harness.penstock import BUILD, Broker, run, wait_for
 
 PROGRAM = os.path.join(BUILD, "penstock")
 SECONDS = 120
-broker = Broker("output", ["group.initial.rebalance.delay.ms=0"]).start()
+broker = Broker("output", ["group.initial.rebalance.delay.ms=0"]).keep_port().start()
 os.environ["PENSTOCK_BROKER"] = "127.0.0.1:%d" % broker.port
 
 
@@ -119,7 +119,7 @@ def files():
     broker.stop()
     check({"partition": "str", "outcome": "str", "cutBytes": "int", "actions": [], "reason": "str|NoneType"},
           "recover", "--dry-run", broker.dir)
-    broker.start(broker.port)
+    broker.start()
 
 
 def exit_codes():

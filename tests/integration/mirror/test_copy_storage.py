@@ -20,8 +20,7 @@ from tests.harness.transactions import TRANSACTIONAL, Producer, patient
 SETTING = "penstock.mirror"
 SMALL = ["transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1"]
 UNVERIFIED = "transaction.partition.verification.enable=false"
-source = Broker("source", SMALL).start()
-source.fixed_port = source.port
+source = Broker("source", SMALL).keep_port().start()
 writer = source.client()
 
 

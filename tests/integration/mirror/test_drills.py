@@ -12,7 +12,7 @@ LEDGER = {"flush.messages": "1", "segment.ms": "3600000", "penstock.index": "key
 FILTERED = {"penstock.copy.of": "orders", "penstock.copy.filter": "tag:urgent"}
 WORKERS = {"share.isolation.level": "read_committed", "errors.deadletterqueue.topic.name": "workers.dead"}
 mirror = Target.mirror
-a, b = (Broker(name, FAST_GROUPS, http=True) for name in "ab")
+a, b = (Broker(name, FAST_GROUPS, http=True).keep_port() for name in "ab")
 urgent: list[bytes] = []
 
 
@@ -20,7 +20,7 @@ def follow(standby: Broker, active: Broker | None) -> None:
     """Starts a stopped broker with that source, or with none."""
     standby.settings = [one for one in standby.settings if not one.startswith("penstock.mirror.")]
     standby.settings += mirror_settings(standby.dir + ".properties", active, properties=FAST_SOURCE) if active else []
-    standby.fixed_port = standby.start().port
+    standby.start()
 
 
 def await_status(broker: Broker, status: int, words: str = "") -> None:

@@ -15,9 +15,8 @@ from tests.harness.teams import TeamBroker, grant
 from tests.harness.transactions import Producer
 
 POLICY_VIOLATION = 44
-source = Broker("source", FAST_GROUPS).start()
-target = Target(source, settings=FAST_GROUPS, properties=FAST_SOURCE).share_producer_ids().start()
-target.fixed_port = target.port
+source = Broker("source", FAST_GROUPS).keep_port().start()
+target = Target(source, settings=FAST_GROUPS, properties=FAST_SOURCE).share_producer_ids().keep_port().start()
 
 
 def new_copy(topic: str, partitions: int = 1) -> None:
@@ -146,10 +145,9 @@ def the_way_back_copies_only_new_records():
         assert not setting_of(broker, "trips").startswith("copying:")
         Target.mirror(broker, "attach", "trips", "--execute")
 
-    first = Broker("first", FAST_GROUPS).start()
+    first = Broker("first", FAST_GROUPS).keep_port().start()
     create(first.client(), "trips")
-    second = Target(first, "second", FAST_GROUPS, properties=FAST_SOURCE).start()
-    second.fixed_port = second.port
+    second = Target(first, "second", FAST_GROUPS, properties=FAST_SOURCE).keep_port().start()
     first.settings += mirror_settings(first.dir + ".properties", second, properties=FAST_SOURCE)
     first.stop()
     first.start()
@@ -190,9 +188,8 @@ def the_way_back_copies_only_new_records():
 
 
 def the_commands_take_a_new_look_at_the_source():
-    first = Broker("old", FAST_GROUPS).start()
-    second = Broker("new", FAST_GROUPS).start()
-    first.fixed_port, second.fixed_port = first.port, second.port
+    first = Broker("old", FAST_GROUPS).keep_port().start()
+    second = Broker("new", FAST_GROUPS).keep_port().start()
     for broker, other, retention in (first, second, "-1"), (second, first, "5000000"):
         create(broker.client(), "namesake", {"retention.ms": retention})
         write(broker, "namesake", 3)
