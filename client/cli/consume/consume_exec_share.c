@@ -18,8 +18,8 @@ static void accept_share_job(struct consume *consume, struct pst_share_consumer 
     const struct pst_message *record = &job->message.record;
     struct pst_error error = {PST_ERR_CLOSED, "the connection to the broker was lost"};
 
-    if (pst_share_acknowledge(consumer, &job->message, PST_ACK_ACCEPT, NULL) == 0 &&
-        pst_share_commit(consumer, CLI_TIMEOUT_MS, &error) == 0) {
+    if (job->is_replaced || (pst_share_acknowledge(consumer, &job->message, PST_ACK_ACCEPT, NULL) == 0 &&
+                             pst_share_commit(consumer, CLI_TIMEOUT_MS, &error) == 0)) {
         exec_pool_remove(consume->pool, job);
         return;
     }
@@ -34,6 +34,10 @@ static void release_share_job(struct exec_pool *pool, struct pst_share_consumer 
 {
     char reason[EXEC_REASON_BYTES];
 
+    if (job->is_replaced) {
+        exec_pool_remove(pool, job);
+        return;
+    }
     if (job->state == EXEC_WAITING || job->is_blameless)
         share_worker_undo(consumer, &job->message, CLI_TIMEOUT_MS);
     else
@@ -58,6 +62,21 @@ static bool release_unstartable_jobs(struct consume *consume, struct pst_share_c
     return is_ending && consume->pool->count < before;
 }
 
+/* After a truncation, or in a new topic of the same name, the offset of a job may come with another record.
+ * An acknowledgement names only the offset, so the earlier job must send none. */
+static void give_lock_to_job(struct exec_pool *pool, const struct pst_message *record,
+                             const struct exec_job *holder)
+{
+    LIST_FOR_EACH (link, &pool->jobs) {
+        struct exec_job *job = EXEC_JOB(link);
+        const struct pst_message *own = &job->message.record;
+
+        if (own->offset == record->offset && own->partition == record->partition &&
+            strcmp(own->topic, record->topic) == 0)
+            job->has_lost_lock = job->is_replaced = job != holder;
+    }
+}
+
 /* Returns the result of the poll, after reporting an error. */
 static pst_err_t take_share_jobs(struct consume *consume, struct pst_share_consumer *consumer, size_t wanted)
 {
@@ -73,10 +92,8 @@ static pst_err_t take_share_jobs(struct consume *consume, struct pst_share_consu
     for (size_t i = 0; i < count; i++) {
         struct exec_job *job = exec_pool_add(consume->pool, &consume->printer, &messages[i]);
 
-        if (job == NULL)
-            continue;
-        job->has_lost_lock = false;
-        if (job->state == EXEC_FINISHED)
+        give_lock_to_job(consume->pool, &messages[i].record, job);
+        if (job != NULL && job->state == EXEC_FINISHED)
             accept_share_job(consume, consumer, job);
     }
     if (code == 0)

@@ -29,6 +29,7 @@ struct exec_job {
     struct pst_share_message
         message;        /* without the record's bytes; delivery_count is 0 in a consumer group */
     bool has_lost_lock; /* the caller's */
+    bool is_replaced;   /* the caller's */
     int64_t sequence;   /* the caller's */
     enum { EXEC_WAITING, EXEC_STARTED, EXEC_FINISHED } state;
     bool is_blameless; /* it has failed, but the record is not the cause; the pool is broken */

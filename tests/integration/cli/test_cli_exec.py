@@ -374,6 +374,22 @@ def a_running_command_adopts_a_new_delivery():
             assert process.communicate(timeout=SECONDS)[0] == b"ship\n" and process.returncode == 0
 
 
+def a_command_does_not_finish_another_record_at_its_offset():
+    queue("reborn", 1)
+    with contextlib.ExitStack() as old, contextlib.ExitStack() as new:
+        waits = old.enter_context(gate("old-job")), new.enter_context(gate("new-job"))
+        script = 'body=$(cat); echo $body; case $body in 0) %s;; new) %s; exit 3;; esac' % waits
+        with running("queues receive reborn -j 2" + executing(script)) as process:
+            assert next_line(process.stdout) == b"0\n"
+            for line in "delete reborn", "create reborn", "send reborn new next":
+                broker.cli("queues", *line.split())
+            assert next_line(process.stdout) == b"new\n"
+            old.close()
+            assert next_line(process.stdout) == b"next\n"
+            new.close()
+            assert next_line(process.stdout) == b"new\n", "the failed job is retried"
+
+
 def an_empty_output_is_explained_at_a_terminal():
     fill("early", 1)
     for flags, is_explained in ("", True), ("-G early", True), ("-G early", False), ("-o beginning", False):
@@ -411,7 +427,8 @@ try:
         a_read_loop_gets_a_whole_line, a_command_without_quotes_is_refused, an_undecoded_record_is_not_finished, a_slow_record_limits_the_lead,
         an_expelled_member_does_not_repeat_its_record, an_empty_output_is_explained_at_a_terminal, produce_takes_the_flags_of_kcat,
         a_record_that_stops_its_worker_does_not_block_the_queue, a_read_loop_is_found_through_other_scripts,
-        a_schema_that_cannot_be_parsed_blocks_nothing, mistakes_are_explained, a_running_command_adopts_a_new_delivery)
+        a_schema_that_cannot_be_parsed_blocks_nothing, mistakes_are_explained, a_running_command_adopts_a_new_delivery,
+        a_command_does_not_finish_another_record_at_its_offset)
     broker.stop()
 finally:
     broker.kill()
