@@ -505,10 +505,11 @@ static bool shows_no_queue(const struct queue_attempt *attempt)
 static bool await_queue_parts(struct queue_attempt *attempt,
                               bool (*is_shown)(const struct queue_attempt *attempt))
 {
-    for (int64_t waited_us = 0; queue_parts_read(attempt->client, attempt->name, &attempt->parts);) {
+    for (struct queue_retries retries = {0};
+         queue_parts_read(attempt->client, attempt->name, &attempt->parts);) {
         if (is_shown(attempt))
             return true;
-        if (!queue_wait_for_retry(attempt->client, &waited_us))
+        if (!queue_wait_for_retry(attempt->client, &retries))
             return queue_fail(attempt->client, KAFKA_REQUEST_TIMED_OUT, CHANGE_NOT_SHOWN);
     }
     return false;
@@ -538,12 +539,12 @@ static bool attempt_queue_put(struct queue_attempt *attempt)
 /* A request without a response has used up its own timeout already, and a disk does not recover so soon. */
 static bool repeat_queue_attempt(struct queue_attempt *attempt, bool (*run)(struct queue_attempt *attempt))
 {
-    for (int64_t waited_us = 0; !run(attempt);) {
+    for (struct queue_retries retries = {0}; !run(attempt);) {
         enum kafka_error error = attempt->client->error;
 
         if (!kafka_error_is_retriable(error) || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
             error == KAFKA_KAFKA_STORAGE_ERROR || error == KAFKA_NETWORK_EXCEPTION ||
-            error == KAFKA_REQUEST_TIMED_OUT || !queue_wait_for_retry(attempt->client, &waited_us))
+            error == KAFKA_REQUEST_TIMED_OUT || !queue_wait_for_retry(attempt->client, &retries))
             return false;
     }
     return true;
@@ -574,10 +575,10 @@ bool queue_set_paused(struct queue_client *client, struct str name, bool is_paus
     add_part_setting(&change, STR_LITERAL(QUEUE_PAUSED_SETTING), str_of(is_paused ? "true" : NULL));
     if (!queue_part_read_settings(client, &group) || !send_part_change(client, &change))
         return false;
-    for (int64_t waited_us = 0; queue_part_read_settings(client, &group);) {
+    for (struct queue_retries retries = {0}; queue_part_read_settings(client, &group);) {
         if (queue_group_is_paused(&group) == is_paused)
             return true;
-        if (!queue_wait_for_retry(client, &waited_us))
+        if (!queue_wait_for_retry(client, &retries))
             return queue_fail(client, KAFKA_REQUEST_TIMED_OUT, CHANGE_NOT_SHOWN);
     }
     return false;

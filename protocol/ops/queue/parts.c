@@ -1,6 +1,7 @@
 #include "protocol/ops/queue/parts.h"
 
 #include "common/minmax.h"
+#include "common/os/clock.h"
 #include "protocol/acl.h"
 #include "protocol/api.h"
 
@@ -85,12 +86,17 @@ bool queue_has_results(struct queue_client *client, int32_t count, int32_t wante
            queue_fail(client, KAFKA_UNKNOWN_SERVER_ERROR, "the broker's response lacks a result");
 }
 
-bool queue_wait_for_retry(struct queue_client *client, int64_t *waited_us)
+bool queue_wait_for_retry(struct queue_client *client, struct queue_retries *retries)
 {
-    int64_t pause_us = min_i64(FIRST_PAUSE_US + *waited_us / 2, LONGEST_PAUSE_US);
+    int64_t pause_us = min_i64(FIRST_PAUSE_US + retries->paused_us / 2, LONGEST_PAUSE_US);
+    int64_t now_us = clock_monotonic_us(&real_clock), attempts_us;
 
-    *waited_us += pause_us;
-    return *waited_us / 1000 <= client->timeout_ms && client->sender->wait(client->sender, pause_us);
+    if (retries->paused_us == 0)
+        retries->began_us = now_us;
+    attempts_us = now_us - retries->began_us - retries->paused_us;
+    retries->paused_us += pause_us;
+    return max_i64(retries->paused_us, attempts_us) / 1000 <= client->timeout_ms &&
+           client->sender->wait(client->sender, pause_us);
 }
 
 /* ---- reading ---- */

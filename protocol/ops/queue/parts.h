@@ -63,8 +63,15 @@ bool queue_succeeded(struct queue_client *client, const struct queue_part *part,
 /* Returns whether a response has as many results as its request asked for. */
 bool queue_has_results(struct queue_client *client, int32_t count, int32_t wanted);
 
-/* Pauses, the longer the more time has passed. Returns false if the time is up. */
-bool queue_wait_for_retry(struct queue_client *client, int64_t *waited_us);
+/* It starts zeroed. */
+struct queue_retries {
+    int64_t began_us; /* when the first attempt failed */
+    int64_t paused_us;
+};
+
+/* Pauses, the longer the more time has passed. Returns false if the pauses or the repeated attempts have
+ * taken timeout_ms. */
+bool queue_wait_for_retry(struct queue_client *client, struct queue_retries *retries);
 
 bool queue_part_read_settings(struct queue_client *client, struct queue_part *part);
 bool queue_parts_read(struct queue_client *client, struct str name, struct queue_parts *ret);

@@ -64,11 +64,12 @@ static bool attempt_partition_purge(struct queue_client *client, const struct pu
 }
 
 /* The broker refuses a new partition until the group has a state for it. */
-static bool prepare_purge_retry(struct queue_client *client, struct purged_topic *topic, int64_t *waited_us)
+static bool prepare_purge_retry(struct queue_client *client, struct purged_topic *topic,
+                                struct queue_retries *retries)
 {
     bool lacks_state = client->error == KAFKA_POLICY_VIOLATION;
 
-    if (!(lacks_state || kafka_error_is_retriable(client->error)) || !queue_wait_for_retry(client, waited_us))
+    if (!(lacks_state || kafka_error_is_retriable(client->error)) || !queue_wait_for_retry(client, retries))
         return false;
     if (lacks_state) /* after a failure, the next attempt reports the missing state */
         (void)queue_start_new_partitions(client, queue_name_of_topic(topic->part.name));
@@ -77,13 +78,10 @@ static bool prepare_purge_retry(struct queue_client *client, struct purged_topic
 
 static bool purge_queue_topic(struct queue_client *client, struct purged_topic *topic)
 {
-    int64_t waited_us = 0;
-
-    for (int32_t index = 0; index < topic->found->partitions_count;) {
-        if (attempt_partition_purge(client, topic, index))
-            index++;
-        else if (!prepare_purge_retry(client, topic, &waited_us))
-            return false;
+    for (int32_t index = 0; index < topic->found->partitions_count; index++) {
+        for (struct queue_retries retries = {0}; !attempt_partition_purge(client, topic, index);)
+            if (!prepare_purge_retry(client, topic, &retries))
+                return false;
     }
     return true;
 }

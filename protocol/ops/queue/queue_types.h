@@ -11,7 +11,7 @@
 struct queue_client {
     struct request_sender *sender; /* with `wait` */
     struct arena *arena;           /* for responses and results; only the caller clears it */
-    int32_t timeout_ms; /* that a request gives the controller, and for the pauses between retries */
+    int32_t timeout_ms;            /* that a request gives the controller, and for queue_wait_for_retry */
 
     /* UNKNOWN_TOPIC_OR_PARTITION: there is no such queue. TOPIC_ALREADY_EXISTS: something else has its name.
      */

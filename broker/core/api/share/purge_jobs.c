@@ -37,6 +37,10 @@ static void respond_to_purge(struct call *call, enum kafka_error error, int64_t 
     if (error == KAFKA_POLICY_VIOLATION)
         result.refusal =
             STR_LITERAL("The queue has no state for this partition until a worker has asked for jobs.");
+    if (error == KAFKA_COORDINATOR_NOT_AVAILABLE)
+        result.refusal = STR_LITERAL(
+            "The broker cannot store the queue's progress; `penstock cluster status` shows why. If a disk is "
+            "full, free some space, or give up the jobs with `penstock records delete`.");
     call_respond(call, &response);
 }
 
