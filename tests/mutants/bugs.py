@@ -305,6 +305,8 @@ RULE_BUGS = {
         "config->delete_expired && !config->cleanup_paused", "config->delete_expired"),
     "a broker without a retention takes the shortest of the others": Bug(
         "tests/sim/node/test_kept_limits.c", "broker/core/reconfig/kept_defaults.c", "!is_first && limit <=", "!is_first && limit >="),
+    "a purge does not wait for the jobs that are falling due": Bug(
+        "tests/integration/groups/test_queue_disks.py", "broker/core/api/data/delete_records.c", "from - 1 < offset;", "offset < 0;"),
     "jobs are forwarded with acks=1": Bug(
         "tests/sim/node/test_queue_forwarding.c", "broker/services/queue/produce_attempt.c", ".acks = -1", ".acks = 1"),
     "a transaction commits although a worker fails during the wait": Bug(

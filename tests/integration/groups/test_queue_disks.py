@@ -8,6 +8,7 @@ from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
+from tests.harness.messages import ask
 from tests.harness.penstock import TMP, Broker, left_to_root, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.queue_status import await_blocked_queue, await_counts
@@ -16,6 +17,7 @@ from tests.harness.share_client import SETTINGS
 from tests.harness.stores import SLOW_DOWN, S3Mock
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TIERED, TieredBroker, value_at
 
+REQUEST_TIMED_OUT = 7
 SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]
 RARE_CHECKS = [*SMALL, "log.retention.check.interval.ms=%d" % HOUR]
 try:
@@ -163,5 +165,26 @@ def a_purge_or_a_deletion_does_not_wait_for_the_next_check() -> None:
     broker.stop()
 
 
+def a_purge_waits_for_due_jobs_that_are_on_their_way() -> None:
+    broker = RelayBroker("due", [*RARE_CHECKS, "penstock.log.dirs.stall.ms=0"]).start()
+    worker = create_queue(broker, "mail")
+    assert alter(broker.client(), TOPIC, "mail", {"flush.messages": 1})[0] == 0
+    worker.put({"body": "falling due", "delay_ms": HOUR})
+    broker.restart()  # so the log is certain to have the setting
+    worker.put({"body": "ready"})
+    broker.fail("fdatasync", "/mail-0/*.log", "HOLD")
+    broker.shift_clock(2 * HOUR)
+    wait_for(lambda: any(b"falling due" in log.read_bytes() for log in Path(broker.dir).glob("mail-0/*.log")), "the unsynced job", 60)
+    purge = {"topics": [{"name": "mail.later", "partitions": [{"partitionIndex": 0, "offset": 0}]}], "timeoutMs": 0, "purgesQueue": True}
+    result = ask(broker.client(), "DeleteRecords", 2, purge)["topics"][0]["partitions"][0]
+    broker.work()
+    assert result["errorCode"] == REQUEST_TIMED_OUT
+    broker.cli("queues", "purge", "mail")
+    worker.put({"body": "next"})
+    assert worker.finish(1) == ["next"]
+    broker.stop()
+
+
 run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_job_in_the_bucket_waits_for_the_end_of_an_outage,
-    a_queue_that_has_filled_the_disk_can_free_it_at_once, a_purge_or_a_deletion_does_not_wait_for_the_next_check)
+    a_queue_that_has_filled_the_disk_can_free_it_at_once, a_purge_or_a_deletion_does_not_wait_for_the_next_check,
+    a_purge_waits_for_due_jobs_that_are_on_their_way)
