@@ -382,6 +382,8 @@ int groups_delete_offsets(void *arg)
     if (groups->is_share)
         return groups_delete_share_offsets(groups, group);
     done = choose_rows(&plan, groups, group);
+    if (done)
+        warn_of_redrive_offset_deletion(&groups->cli, group);
     if (done && groups->cli.dry_run) {
         cli_print_preview(&groups->cli, "delete offsets of", "group", group, (int64_t)plan.rows.count,
                           "partitions");
@@ -403,9 +405,6 @@ int groups_delete_offsets(void *arg)
             continue;
         cli_report_code(&groups->cli, removals[i].outcome.code, removals[i].outcome.text, "%s %d",
                         removals[i].topic, removals[i].partition);
-        if (removals[i].outcome.code == KAFKA_POLICY_VIOLATION) /* the response has no field for a reason */
-            cli_error(&groups->cli, "a queue notes in this group which dead letters were sent back or "
-                                    "discarded; to get those back, use `penstock groups reset-offsets`");
         done = false;
     }
     for (size_t i = 0; done && groups->cli.json && !groups->cli.quiet && i < plan.rows.count; i++) {

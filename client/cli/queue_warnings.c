@@ -54,3 +54,16 @@ void warn_of_queue_record_deletion(const struct cli *cli, const char *topic)
             STR_FORMAT(queue), is_delayed ? "" : ", but leave dead letters without bodies",
             STR_FORMAT(queue));
 }
+
+void warn_of_redrive_offset_deletion(const struct cli *cli, const char *group)
+{
+    struct str queue = part_owner_name(PART_QUEUE_REDRIVES, str_of(group));
+    char room[PART_NAME_BYTES];
+
+    if (!str_is_null(queue) &&
+        is_part_of_queue(cli, part_name_in(PART_QUEUE_DEAD, queue, room, sizeof room).at, queue))
+        cli_error(cli,
+                  "warning: without these offsets, the queue %.*s forgets which dead letters were sent back "
+                  "or discarded, and its next redrive runs them again",
+                  STR_FORMAT(queue));
+}

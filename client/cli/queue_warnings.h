@@ -9,6 +9,7 @@
 /* For a reset of a share group's offsets in the topic that has the group's name. */
 void warn_of_queue_reset(const struct cli *cli, const char *group);
 void warn_of_queue_record_deletion(const struct cli *cli, const char *topic);
+void warn_of_redrive_offset_deletion(const struct cli *cli, const char *group);
 /* For the dry run of a deletion, which cannot ask the broker.  `name` is that of a topic or a group. */
 void warn_of_queue_part(const struct cli *cli, const char *name);
 

@@ -6,7 +6,7 @@ import subprocess
 
 from tests.harness.http_workers import answer_of, await_waiting
 from tests.harness.messages import ask
-from tests.harness.penstock import left_out, run, wait_for
+from tests.harness.penstock import BUILD, left_out, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.queue_status import await_counts
 from tests.harness.relaying import HOUR
@@ -142,11 +142,14 @@ def the_progress_of_redrives_is_a_part_of_its_queue() -> None:
     for action in ("discard", "redrive"):
         broker.wait_for_event('action="%s" topic="kept"' % action)
     assert all("admin" in line for line in broker.text().splitlines() if " queue.redrive " in line and "kept" in line)
-    for line in ("delete " + group, "delete-offsets %s -t kept.dead" % group):
-        assert "sent back or discarded" in refusal(line, command="groups"), line
+    assert "sent back or discarded" in refusal("delete " + group, command="groups")
     assert len(letters("kept")) == 1 and broker.get("/groups/" + group)["queue"] == "kept"
     broker.cli("groups", "reset-offsets", group, "-t", "kept.dead", "--to-earliest", "--execute")
     assert len(letters("kept")) == 3
+    assert queues("discard kept --all") == "discarded 3\n"
+    done = subprocess.run([os.path.join(BUILD, "penstock"), "groups", "delete-offsets", group, "-t", "kept.dead", "-b", "127.0.0.1:%d" % broker.port],
+                          capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0 and "runs them again" in done.stderr and len(letters("kept")) == 3, done
     queues("delete kept")
     assert group not in broker.cli("groups", "list")
 

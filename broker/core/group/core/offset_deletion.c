@@ -4,7 +4,6 @@
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/txn_offsets.h"
 #include "broker/core/metadata/image/image.h"
-#include "broker/core/metadata/queue_guard.h"
 #include "broker/core/options/options.h"
 #include "broker/core/security/audit.h"
 #include "common/os/logger.h"
@@ -138,13 +137,8 @@ void offset_delete_stale_topics(struct shard *shard)
 static enum kafka_error delete_one(struct shard *shard, struct group *group, struct str topic,
                                    int32_t partition)
 {
-    const struct metadata_topic *guarded =
-        queue_guard_progress(shard->image, PART_IS_CONSUMER_GROUP, group_id(group));
-
     if (!offset_partition_exists(shard, topic, partition))
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (guarded != NULL && str_equal(metadata_topic_name(guarded), topic))
-        return KAFKA_POLICY_VIOLATION;
     if (group->protocol->is_subscribed(group, topic))
         return KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
     if (offsets_find(&group->offsets, topic, partition) != NULL ||
