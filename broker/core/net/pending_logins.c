@@ -12,6 +12,7 @@
 
 #define SECOND_US      INT64_C(1000000)
 #define EVICTED_ONE_IN 16u /* of count_max, at a time */
+#define SLOW_ONE_IN    16u /* of count_max; with more connections, none gets SLOW_LOGIN_SECONDS_MAX */
 
 /* An address with at least one connection that is not evicted. */
 struct login_address {
@@ -316,7 +317,14 @@ bool pending_login_is_evicted(const struct pending_login *login)
     return login != NULL && login->address == NULL;
 }
 
+/* Java's consumer advances its login only during a poll, and an application may poll briefly and rarely. */
 bool pending_login_is_overdue(const struct pending_login *login, int64_t now_us)
 {
-    return now_us - login->begun_us > LOGIN_SECONDS_MAX * SECOND_US;
+    struct pending_logins *all = login->all;
+    bool may_be_slow;
+
+    pthread_mutex_lock(&all->lock);
+    may_be_slow = login->bytes > 0 && all->count <= all->count_max / SLOW_ONE_IN;
+    pthread_mutex_unlock(&all->lock);
+    return now_us - login->begun_us > (may_be_slow ? SLOW_LOGIN_SECONDS_MAX : LOGIN_SECONDS_MAX) * SECOND_US;
 }

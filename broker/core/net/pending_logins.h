@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #define LOGIN_SECONDS_MAX       30
+#define SLOW_LOGIN_SECONDS_MAX  600 /* for a client that has sent something, while few logins are pending */
 #define PENDING_LOGINS_MAX      1024u
 #define PENDING_LOGIN_BYTES_MAX (16u << 20)
 #define LOGIN_STALL_SECONDS     5  /* an address has so long for its first login */

@@ -70,6 +70,21 @@ static void held_logins_keep_only_half_of_the_room(void **state)
     assert_int_equal(evicted_bits(), 0x20000);
 }
 
+static void a_begun_login_gets_more_time_while_few_are_pending(void **state)
+{
+    int64_t now_us = LOGIN_SECONDS_MAX * SECOND_US + 1;
+
+    (void)state;
+    pending_login_set_bytes(logins[0], 1, now_us);
+    for (unsigned i = 2; i < COUNT; i++) {
+        assert_true(pending_login_is_overdue(logins[0], now_us));
+        pending_login_abandon(logins[i]);
+    }
+    assert_false(pending_login_is_overdue(logins[0], now_us));
+    assert_true(pending_login_is_overdue(logins[1], now_us)); /* it has sent nothing */
+    assert_true(pending_login_is_overdue(logins[0], SLOW_LOGIN_SECONDS_MAX * SECOND_US + 1));
+}
+
 static void the_largest_requests_make_room_for_small_ones(void **state)
 {
     (void)state;
@@ -122,6 +137,8 @@ static int tear_down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_begun_login_gets_more_time_while_few_are_pending, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(held_logins_keep_only_half_of_the_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_client_that_waits_for_the_broker_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_busiest_address_makes_room_once_it_has_stalled, set_up,
