@@ -73,12 +73,12 @@ static void print_help(FILE *out)
 }
 
 /* The manual pages and the completion scripts read this text. */
-static void print_long_help(void)
+static void print_long_help(bool shows_tasks)
 {
     puts(MAIN_USAGE
          "\nThe command line of the Penstock log broker; works with Apache Kafka as well.\n\nCommands:");
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
-        if (command->task != NULL)
+        if (shows_tasks && command->task != NULL)
             printf(" %s\n", command->task);
         printf("  %-12s %s\n", command->name, command->summary);
     }
@@ -140,12 +140,14 @@ static int run_help_command(int count, char **words)
     if (command != NULL)
         return command->run(
             3, (char *[]){words[0], count > 1 && words[1][0] != '-' ? words[1] : flag, flag, NULL});
-    if (count == 0 || words[0][0] == '-')
-        print_help(stdout);
-    else if (strcmp(words[0], "all") == 0)
-        print_long_help();
-    else
+    if (count > 0 && strcmp(words[0], "all") == 0)
+        print_long_help(true);
+    else if (count > 0 && words[0][0] != '-')
         return report_unknown_command(words[0]);
+    else if (isatty(STDOUT_FILENO))
+        print_help(stdout);
+    else /* scripts expect one command on each line */
+        print_long_help(false);
     return CLI_OK;
 }
 

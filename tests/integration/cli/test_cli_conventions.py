@@ -2,12 +2,15 @@
 """The rules that all commands share: their help, their spellings, the order of flags, and the warnings about retention."""
 import functools
 import json
+import os
+import pty
 import re
+import subprocess
 import time
 from pathlib import Path
 
 from tests import ROOT
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.integration.cli.actions import ACTIONS, PLACE, penstock
 
 COMMANDS = sorted({action.command for action in ACTIONS})
@@ -31,10 +34,18 @@ def flags_of(name: str) -> dict[str, str]:
 
 
 def the_overview_groups_all_commands_on_one_screen() -> None:
-    lines = help_of("").splitlines()
+    screen, terminal = pty.openpty()
+    subprocess.run([BUILD + "/penstock", "--help"], stdout=terminal, check=True)
+    os.write(terminal, b"END\n")
+    with open(screen) as shown:
+        text = "".join(iter(shown.readline, "END\n"))
+    os.close(terminal)
+    lines = text.splitlines()
     assert len(lines) < 24 and max(map(len, lines)) < 80
-    groups = [re.split("  +", line)[1].split(", ") for line in help_of("").split("\n\n")[1].splitlines()]
+    groups = [re.split("  +", line)[1].split(", ") for line in text.split("\n\n")[1].splitlines()]
     assert sorted(name for group in groups for name in group) == COMMANDS and max(map(len, groups)) <= 7
+    piped = help_of("").partition("Commands:\n")[2].split("\n\n")[0]
+    assert sorted(line.split()[0] for line in piped.splitlines()) == COMMANDS, "a script gets one command on each line"
 
 
 def the_table_has_every_verb() -> None:

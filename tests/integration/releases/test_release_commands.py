@@ -38,6 +38,10 @@ topics create spare -J
 topics create 'bad name' -J
 topics partitions spare 3 -J
 topics partitions spare 1 -J
+topics partitions spare 4 --validate-only -J
+topics create checked --validate-only -J
+configs set -t spare segment.ms=86400000 --validate-only -J
+--help | awk '/^$/ { on = 0 } on && $1 ~ /^([A-Z].*|produce|topics|certs)$/ { print $1 } /^Commands:/ { on = 1 }'
 topics list
 topics list -J
 topics list -F kcat.conf
@@ -194,7 +198,7 @@ def run_lines(site, script):
 
 
 def check_families(site, lines):
-    overview = site.shell("penstock help all")["output"] or site.shell("penstock --help")["output"]  # up to 0.6.0
+    overview = site.shell("penstock --help")["output"]
     families = re.findall(r"(?m)^  ([a-z]+) ", overview.decode().partition("Options")[0])
     missing = set(families) - {line.split()[0] for line in lines}
     assert families and not missing, "add a line for each of %s" % missing
