@@ -163,7 +163,7 @@ def an_upgrade_cannot_leave_the_volumes_behind():
 def the_values_name_a_dependency_unless_it_has_data():
     def service(values, *flags):
         objects = parse_objects(render("penstock.secured=false," + values, *flags, chart=PARENT))
-        name = min(name for kind, name in objects if kind == "Service")
+        name, = (name for kind, name in objects if kind == "StatefulSet")
         return name, objects["Service", name]["spec"]["selector"]
 
     own, plain = ("kafka-penstock", {"app.kubernetes.io/name": "penstock", "app.kubernetes.io/instance": "kafka"}), ("kafka", {"app": "kafka"})
@@ -232,18 +232,29 @@ def a_dependency_keeps_the_names_of_its_installation():
     if not has_commit("0.5.0"):
         return left_out("the history lacks the earlier charts")
     new = install(PARENT)
+    check(new)
     for release in "0.5.0", "0.6.0":
         home = Path(TMP, release)
         home.mkdir()
         archive = subprocess.check_output(["git", "archive", commit_of(release), "conf/helm", "conf/prometheus"], cwd=ROOT)
         subprocess.run(["tar", "-x", "-C", home], input=archive, check=True)
         installed = install(parent_of(home / "conf/helm/penstock", home / "parent"))
-        assert installed.keys() <= parse_objects(render("", *UPGRADE, chart=PARENT)).keys(), release
+        upgraded = parse_objects(render("", *UPGRADE, chart=PARENT))
+        assert installed.keys() <= upgraded.keys() and (("Service", "kafka") in upgraded) == (release == "0.6.0"), release
         assert (installed.keys() <= new.keys()) == (release == "0.5.0")
-    check(parse_objects(render("", *UPGRADE, chart=PARENT)))
+    check(upgraded)
     names = parse_objects(render("penstock.tls.source=certManager", chart=PARENT))["Certificate", "kafka"]["spec"]["dnsNames"]
     assert {"kafka", "kafka-penstock", "kafka-penstock.shop.svc"} <= set(names)
     assert ("Service", "kafka-penstock") not in parse_objects(render("penstock.secured=false,penstock.useReleaseName=true", chart=PARENT))
+
+
+def a_second_name_replaces_nothing():
+    for values in "useReleaseName=false", "nameOverride=penstock":
+        assert ("Service", "kafka") not in install(PARENT, "penstock.secured=false,penstock." + values)
+    for kind, name in ("Service", "kafka"), ("Secret", "kafka-users"):
+        api.objects = [{"apiVersion": "v1", "kind": kind, "metadata": {"name": name}}]
+        values = "penstock.tls.source=secret,penstock.tls.secretName=mine,penstock.tls.subject=CN=mine"
+        assert (kind, name) not in parse_objects(render(values, *ONLINE, chart=PARENT))
 
 
 try:
@@ -258,4 +269,5 @@ run(the_plain_manifests_are_current, the_chart_names_this_releases_images, own_s
     the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained,
     the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
     an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, a_dependency_keeps_the_names_of_its_installation,
-    a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, two_aliases_get_different_names, the_schema_and_the_broker_know_the_same_fields)
+    a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, two_aliases_get_different_names, a_second_name_replaces_nothing,
+    the_schema_and_the_broker_know_the_same_fields)

@@ -86,6 +86,26 @@ further name, because that would replace its certificate during the upgrade. */}
 {{- else }}
 {{- $_ = set . "FullName" $usual }}
 {{- $_ = set . "Selector" (dict "app.kubernetes.io/name" $chart "app.kubernetes.io/instance" $release) }}
+{{- /* 0.6.0 gave a dependency the release's name, which applications have in their settings too. */}}
+{{- if not (or $override .Values.nameOverride (eq $choice "false") (eq $usual $release)) }}
+{{- if .Installed }}
+{{- $_ = set . "SecondName" (get .Installed.metadata.annotations "penstock/second-name") }}
+{{- else if not (include "penstock.avoidsReleaseName" .) }}
+{{- $_ = set . "SecondName" $release }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Is empty unless the release's name is taken, or another chart of the release is likely to take it. A parent from `helm create` takes
+that name if it contains the parent's own, and a dependency with an alias may be one of several. The other charts' objects are not visible here. */}}
+{{- define "penstock.avoidsReleaseName" }}
+{{- if or (contains (splitList "/" .Template.BasePath | first) .Release.Name) (ne .Chart.Name "penstock") }}true{{ end }}
+{{- include "penstock.isReleaseNameTaken" . }}
+{{- range ternary (list "-users" "-tls") list .Values.secured }}
+{{- with lookup "v1" "Secret" $.Release.Namespace (print $.Release.Name .) }}
+{{- if not (dig "metadata" "labels" "helm.sh/chart" "" . | hasPrefix "penstock-") }}true{{ end }}
+{{- end }}
 {{- end }}
 {{- end }}
 
