@@ -437,14 +437,15 @@ static void note_undeletable_file(struct log *log, int64_t base_offset, const ch
 /* A deletion must not need memory, because a file that stays brings its records back at the next start. */
 bool log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
 {
-    char from[PATH_BYTES];
-    char to[PATH_BYTES];
+    char from[PATH_BYTES], to[PATH_BYTES];
 
     ASSERT(log_may_finish(log, LOG_REWRITE));
     path_printf(to, "%s" DELETED_FILE_SUFFIX, segment_path_to(from, log->path, base_offset, suffix));
     if (strcmp(suffix, ".log") == 0)
         discard_key_index(log, base_offset);
     if (log->env.files->rename(from, to) == 0) {
+        if (log_is_closed(log) && log->env.files->unlink(to) == 0)
+            return true; /* its writer could fill the disk before the trash's next step */
         if (log->env.trash == NULL ||
             trash_add(log->env.trash, log->dir, to, log_config_of(log).file_delete_delay_ms) != PST_OK)
             log->env.files->unlink(to);

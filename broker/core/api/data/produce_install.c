@@ -1,8 +1,6 @@
 #include "broker/core/api/data/produce_install.h"
 
 #include "broker/core/log/files/log_dir.h"
-#include "broker/core/log/files/trash.h"
-#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/partition/append_error.h"
 #include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_log.h"
@@ -13,9 +11,6 @@
 #include "protocol/record_stream.h"
 
 #include "msg/produce.h"
-
-#include <limits.h>
-#include <stdio.h>
 
 /* A filtered topic cannot store a higher position (copy_position.c), and sums of offsets must not overflow.
  */
@@ -124,12 +119,9 @@ static enum kafka_error check_installed_batch(struct installation *install)
 }
 
 /* A tiered topic may be larger than the disk, and arrive faster than its segments leave. So it waits for them
- * before it takes the last quarter of the disk, which the other topics need. The files of segments that have
- * left would keep their space until the next tick, so this function removes them. */
-static bool must_await_tier(const struct installation *install)
+ * before it takes the last quarter of the disk, which the other topics need. */
+static bool must_await_tier(struct partition *partition)
 {
-    struct partition *partition = install->partition;
-    char folder[PATH_MAX];
     int64_t total_bytes, free_bytes;
     struct log_config config;
     struct log_summary log;
@@ -139,9 +131,6 @@ static bool must_await_tier(const struct installation *install)
         log_dir_space(log.dir, &total_bytes, &free_bytes) != PST_OK ||
         free_bytes >= min_i64(total_bytes / 4, SPARED_BYTES_MAX))
         return false;
-    snprintf(folder, sizeof folder, "%s/%.*s-%d", log_dir_path(log.dir),
-             STR_FORMAT(partition_topic(partition)), (int)partition->index);
-    trash_empty_folder(log_manager_trash(install->call->env->logs), folder);
     return partition_local_retention_end(partition, INT64_MAX) >= 0;
 }
 
@@ -157,7 +146,7 @@ static enum kafka_error append_installed(struct installation *install)
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (offsets.end < install->wanted.known_end_offset)
         return KAFKA_OFFSET_OUT_OF_RANGE;
-    if (install->appended_bytes == 0 && install->checked_bytes > 0 && must_await_tier(install))
+    if (install->appended_bytes == 0 && install->checked_bytes > 0 && must_await_tier(install->partition))
         return KAFKA_THROTTLING_QUOTA_EXCEEDED;
     outcome = partition_install(install->partition, install->bytes + install->appended_bytes,
                                 install->checked_bytes - install->appended_bytes, &install->ack);
