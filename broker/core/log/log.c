@@ -118,8 +118,7 @@ static void log_free(struct log *log)
 /* Keeps partitions that fill at the same rate from all rolling at the same time. */
 static int64_t roll_jitter_ms(const char *path, const struct log_config *config)
 {
-    int64_t segment_ms = log_segment_ms(config);
-    int64_t most_ms = min_i64(config->segment_jitter_ms, segment_ms);
+    int64_t most_ms = min_i64(config->segment_jitter_ms, log_segment_ms(config));
 
     return most_ms > 0 ? (int64_t)(str_hash(str_of(path)) % (uint64_t)most_ms) : 0;
 }
@@ -530,7 +529,7 @@ void log_discard_front(struct log *log, struct segment **taken, unsigned count)
 struct log_offsets log_offsets(const struct log *log)
 {
     struct log_offsets offsets;
-    int64_t unstable, unsealed;
+    int64_t unstable;
 
     offsets.local_start = atomic_load_explicit(&log->start_offset, memory_order_acquire);
     offsets.start = atomic_load_explicit(&log->remote.start, memory_order_acquire);
@@ -547,9 +546,7 @@ struct log_offsets log_offsets(const struct log *log)
     offsets.last_stable =
         unstable >= 0 && unstable < offsets.high_watermark ? unstable : offsets.high_watermark;
     offsets.recovery_point = atomic_load(&log->recovery_point);
-    unsealed = atomic_load(&log->unsealed_from);
-    if (offsets.recovery_point > unsealed)
-        offsets.recovery_point = unsealed;
+    offsets.recovery_point = min_i64(offsets.recovery_point, atomic_load(&log->unsealed_from));
     return offsets;
 }
 
@@ -710,14 +707,15 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
                log->segments[count + 1]->base_offset <= offset)
             log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->segments[count++]->size_bytes);
         below = log_take_front(log, count);
-        must_save = (log->config.floor == LOG_FLOOR_MOVES || log->remote.start >= 0) && below == NULL &&
-                    log_may_finish(log, LOG_SAVE);
+        /* A follower's sync delays the other partitions of its fetcher, so most followers save later. */
+        must_save = below == NULL && (log->role != LOG_FOLLOWER || log->config.flush_messages != INT64_MAX ||
+                                      log->config.floor == LOG_FLOOR_MOVES || log->remote.start >= 0);
     }
     *ret_start = log_offsets(log).start;
     pthread_mutex_unlock(&log->append_lock);
     log_discard_front(log, below, count);
-    if (must_save && status == PST_OK) /* otherwise a crash could bring back the deleted records */
-        status = log_save_manifest(log);
+    if (must_save && status == PST_OK && log_may_finish(log, LOG_SAVE))
+        status = log_save_manifest(log); /* otherwise a crash could bring back the deleted records */
     pthread_mutex_unlock(&log->files_lock);
     return status;
 }

@@ -155,14 +155,7 @@ class Comparison:
         result = ask(self.client, "DeleteRecords", 2, {"timeoutMs": 60000, "topics": [
             {"name": topic.name, "partitions": [{"partitionIndex": log.index, "offset": log.start}]}]})["topics"][0]["partitions"][0]
         require((result["errorCode"], result["lowWatermark"]) == (0, log.start), "DeleteRecords fails", result)
-        if DELIVER_TO not in topic.settings:  # as in Kafka, a kill before the next checkpoint would bring the records back
-            self.observer.until(lambda: require(self.is_start_saved(log), "a log's start is not saved", log))
         return True
-
-    def is_start_saved(self, log: Partition) -> bool:
-        checkpoint = Path(self.broker.dir, "log-start-offset-checkpoint")
-        return int(self.segments(log, ".log")[0].stem) >= log.start or \
-            (checkpoint.exists() and "%s %d %d" % (log.topic.name, log.index, log.start) in checkpoint.read_text().splitlines())
 
     def segments(self, log: Partition, suffix: str) -> list[Path]:
         return sorted(Path(self.broker.dir, "%s-%d" % (log.topic.name, log.index)).glob("*" + suffix))

@@ -6,5 +6,4 @@ EXCLUSIONS: dict[str, str] = {}
 # No step leads to these. Each needs a new kind of step, or a decision on what the manual should promise.
 NOT_GENERATED = [
     "A dead letter that is too large for its topic stops the partition.",
-    "As in Kafka, a kill undoes a DeleteRecords until the next checkpoint, except in a delay topic. The histories wait for it.",
 ]

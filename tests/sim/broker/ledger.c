@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-/* The manual says that a log's end and start are saved every five seconds. The saving takes time too. */
+/* The manual says that a log's end is saved every five seconds. The saving takes time too. */
 #define CHECKPOINT_US (6 * SECOND)
 
 struct ledger *ledger;
@@ -122,7 +122,8 @@ static void expose_to_power_cut(struct sent_record *record)
 void ledger_end_life(enum ending ending)
 {
     for (struct topic_state *topic = ledger->topics; topic < ledger->topics + TOPICS; topic++) {
-        if ((ending != ENDING_STOP || disk_was_full_since(NEVER)) && may_lack_checkpoint(topic->deleted_us))
+        if ((ending != ENDING_STOP || disk_was_full_since(NEVER)) && may_lack_checkpoint(topic->deleted_us) &&
+            disk_was_full_since(run->unsynced_since_us))
             topic->deleted_below = 0;
     }
     if (ending != ENDING_POWER_CUT)

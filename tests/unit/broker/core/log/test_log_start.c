@@ -4,6 +4,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -63,11 +64,37 @@ static void an_epoch_without_records_ends_where_the_log_does(void **state)
     }
 }
 
+static void a_kill_does_not_undo_a_deletion_within_a_segment(void **state)
+{
+    struct log_fixture fixture;
+    char copy[sizeof fixture.path];
+
+    (void)state;
+    for (int is_synced_follower = 0; is_synced_follower < 2; is_synced_follower++) {
+        log_fixture_init(&fixture);
+        fixture.config.flush_messages = is_synced_follower ? 1 : INT64_MAX;
+        log_fixture_open(&fixture, true, 0);
+        log_fixture_append(&fixture, &plain);
+        assert_int_equal(log_flush(fixture.log), PST_OK);
+        if (is_synced_follower)
+            log_become_follower(fixture.log);
+        raise_start(&fixture, 2);
+        snprintf(copy, sizeof copy, "%s/killed-0", fixture.root);
+        log_fixture_crash_copy(&fixture, copy);
+        log_fixture_close(&fixture);
+        snprintf(fixture.path, sizeof fixture.path, "%s", copy);
+        log_fixture_open(&fixture, false, 0);
+        assert_int_equal(log_offsets(fixture.log).start, 2);
+        log_fixture_free(&fixture);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_last_stable_offset_is_never_below_the_log_start),
         cmocka_unit_test(an_epoch_without_records_ends_where_the_log_does),
+        cmocka_unit_test(a_kill_does_not_undo_a_deletion_within_a_segment),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
