@@ -218,9 +218,67 @@ $(CLIENT_SO): $(CLIENT_OBJ) $(CLIENT_BASE_LIB)
 	$(Q)$(CC) -shared -Wl,--as-needed,-soname,libpenstock.so.$(SOVERSION) -o $@.$(SOVERSION) $^ $(ALL_LDFLAGS) $(BASE_LIBS)
 	$(Q)ln -sf $(@F).$(SOVERSION) $@
 
-$(BUILD)/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
+# --- PGO=yes: profile-guided and link-time optimization of the daemon (conf/packages/README.md) ---
+# It is the default for packages and benchmarks, if the compiler is gcc and its programs run on this machine. Only CONFIG=release uses it.
+is_gcc = $(filter __clang__,$(shell echo __clang__ | $(CC) -E -P -))
+PGO := $(if $(and $(filter release deb rpm image wheel check-deploy bench,$(MAKECMDGOALS)),$(if $(TRIPLET),,$(is_gcc))),yes,no)
+PGO_DIR := $(BUILD)/pgo
+ifeq ($(PGO) $(CONFIG),yes release)
+$(if $(is_gcc),,$(error PGO=yes needs gcc: add CC=gcc))
+PGO_OBJ := $(PGO_DIR)/optimized.o
+else ifeq ($(filter yes no,$(PGO)),)
+$(error PGO=$(PGO) is neither yes nor no)
+endif
+
+# Only the code of frequent requests is compiled again. The profile of crc32c.c would depend on this machine's processor.
+PGO_FOLDERS  := common common/os protocol $(addprefix broker/core/,api api/data api/group coordinator group/core log log/files log/sizing \
+                                                                   net partition request)
+PGO_MESSAGES := request_header response_header produce fetch heartbeat offset_commit offset_commit_log
+PGO_SRC      := $(filter-out common/crc32c.c protocol/msgc.c,$(wildcard $(PGO_FOLDERS:=/*.c))) $(PGO_MESSAGES:%=$(GEN)/msg/%.c)
+PGO_INSTRUMENTED := $(PGO_SRC:%.c=$(PGO_DIR)/instrumented/%.o)
+PGO_OPTIMIZED    := $(PGO_SRC:%.c=$(PGO_DIR)/optimized/%.o)
+# The ordinary objects get the warnings, which would vary with the profile here. Inlining across files could expose a violation of the
+# aliasing rules, which no sanitizer finds. Both compilations of a file need the same -dumpbase, which names its profile.
+PGO_CFLAGS = $(filter-out $(WARNINGS),$(ALL_CFLAGS)) -fno-strict-aliasing -dumpbase $(PGO_DIR)/profile/$*
+
+$(PGO_INSTRUMENTED): $(PGO_DIR)/instrumented/%.o: %.c $(BUILD)/flags | $(GEN_HEADERS)
+	@mkdir -p $(@D)
+	$(call say,CC)
+	$(Q)$(CC) $(PGO_CFLAGS) -g0 -fprofile-generate -fprofile-update=prefer-atomic -MMD -MP -c -o $@ $<
+
+$(PGO_DIR)/instrumented/penstockd: $(BUILD)/broker/main.o $(PGO_INSTRUMENTED) $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
+	$(Q)$(CC) -fprofile-generate -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
+
+$(PGO_DIR)/profile/complete: $(PGO_INSTRUMENTED) conf/packages/python/train.py | $(PGO_DIR)/instrumented/penstockd $(BUILD)/penstock
+	@rm -rf $(@D)
+	$(call say,TRAIN)
+	$(Q)python3 -B conf/packages/python/train.py $|
+	@touch $@
+
+$(PGO_OPTIMIZED): $(PGO_DIR)/optimized/%.o: %.c $(PGO_DIR)/profile/complete
+	@mkdir -p $(@D)
+	$(call say,CC)
+	$(Q)$(CC) $(PGO_CFLAGS) -flto -fprofile-use -fprofile-correction -fprofile-partial-training -Werror=missing-profile -c -o $@ $<
+
+# The result is machine code, which all variants of the daemon share. Without the parameter, gcc would optimize for size whatever the
+# training ran only seldom. It would also warn of overflows on paths that only its inlining has made, and that never run.
+$(PGO_DIR)/optimized.o: $(PGO_OPTIMIZED)
+	$(call say,LTO)
+	$(Q)$(CC) $(MODE) $(CFLAGS) -Wno-stringop-overflow -flto=auto --param=hot-bb-count-ws-permille=1000 -r -nostdlib -flinker-output=nolto-rel -o $@ $^
+
+# When PGO changes, this file makes the daemon link again.
+$(BUILD)/pgo-setting: $(if $(ANY_FLAGS)$(filter $(PGO),$(file <$(BUILD)/pgo-setting)),,FORCE)
+	@mkdir -p $(@D)
+	@echo $(PGO) >$@
+
+# --- programs ---
+# The linker takes from the archives only what PGO_OBJ lacks.
+DAEMON_INPUTS := $(BUILD)/broker/main.o $(PGO_OBJ) $(BROKER_LIB) $(BASE_LIB) $(BUILD)/pgo-setting
+
+$(BUILD)/penstockd: $(DAEMON_INPUTS)
+	$(call say,LINK)
+	$(Q)$(CC) -o $@ $(filter %.o %.a,$^) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
 # The tools link the daemon's code for logs, metadata and backups, so they cannot interpret a file differently.
 $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
@@ -232,24 +290,24 @@ $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 STATIC := $(if $(filter release,$(CONFIG)),$(addprefix $(BUILD)/static/,penstockd penstock))
 STATIC_LIBS = -Wl,--start-group $(DAEMON_STATIC_LIBS) $(BASE_STATIC_LIBS) -Wl,--end-group
 
-$(BUILD)/static/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
+$(BUILD)/static/penstockd: $(DAEMON_INPUTS)
 $(BUILD)/static/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 $(STATIC):
 	@mkdir -p $(@D)
 	$(call say,LINK)
-	$(Q)$(CC) -static -s -Wl,-Map=$@.map -o $@ $^ $(ALL_LDFLAGS) $(STATIC_LIBS) 2>$@.log || { cat $@.log; exit 1; }
+	$(Q)$(CC) -static -s -Wl,-Map=$@.map -o $@ $(filter %.o %.a,$^) $(ALL_LDFLAGS) $(STATIC_LIBS) 2>$@.log || { cat $@.log; exit 1; }
 
 # The programs of the images have a loader and libraries of their own, so they also run when copied onto another base image.
 # Unlike a RUNPATH, an RPATH applies to the libraries' dependencies too.
 IMAGE_PROGRAMS := $(if $(STATIC),$(addprefix $(BUILD)/image/,penstockd penstock))
 IMAGE_LIBDIR   := /usr/share/penstock/lib
 
-$(BUILD)/image/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
+$(BUILD)/image/penstockd: $(DAEMON_INPUTS)
 $(BUILD)/image/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 $(IMAGE_PROGRAMS):
 	@mkdir -p $(@D)
 	$(call say,LINK)
-	$(Q)$(CC) -s -Wl,--as-needed,--dynamic-linker=$(IMAGE_LIBDIR)/ld.so,--disable-new-dtags,-rpath=$(IMAGE_LIBDIR) -o $@ $^ \
+	$(Q)$(CC) -s -Wl,--as-needed,--dynamic-linker=$(IMAGE_LIBDIR)/ld.so,--disable-new-dtags,-rpath=$(IMAGE_LIBDIR) -o $@ $(filter %.o %.a,$^) \
 	    $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
 # The manuals quote --help, so a cross build needs programs that run on this machine.
@@ -389,7 +447,7 @@ JOBS ?= $(shell nproc)
 
 # The targets that a newcomer runs first build on every CPU, unless -j is given, and count their steps. PROGRESS= lists the steps instead.
 PROGRESS ?= $(if $(V),,yes)
-build_on_all_cpus = $(if $(PROGRESS),conf/progress.sh) $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
+build_on_all_cpus = $(if $(PROGRESS),conf/progress.sh) $(MAKE) --no-print-directory PGO=$(PGO) $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
 # That second make must not build the same files at the same time as another goal.
 ifneq ($(word 2,$(MAKECMDGOALS)),)
 check: all quick-bins
@@ -630,11 +688,11 @@ uninstall: ## undo `make install` with the same PREFIX and DESTDIR; keeps the co
 
 # --- packages: deb, rpm, image and wheel build first; the *-files targets, which the tests call, only package ---
 PACKAGES = $(BUILD)/packages
-# A fixed timestamp makes the packages reproducible.
+# A fixed timestamp makes the packages of the same programs identical. The daemon itself is reproducible only with PGO=no.
 release deb-files rpm-files image-files wheel-files: export SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 .PHONY: release deb deb-files rpm rpm-files image image-files wheel wheel-files
 release: controller ## build the packages, archives, images, chart and wheels for amd64 and arm64 in build/dist (conf/deps.sh --release)
-	$(Q)conf/packages/release.sh $(VERSION) $(CONTROLLER) build/dist
+	$(Q)PGO=$(PGO) conf/packages/release.sh $(VERSION) $(CONTROLLER) build/dist
 
 deb: all ## build Debian packages of the daemon, the library and its headers
 	$(Q)$(MAKE) --no-print-directory deb-files

@@ -20,9 +20,10 @@ COPY broker broker
 COPY conf/packages conf/packages
 COPY conf/progress.sh conf/
 RUN grep -rlIZP '\r$' . | xargs -0r sed -i 's/\r$//' && chmod -R +x .
-# --build-arg CFLAGS=-O0 compiles sooner, and gives a slower broker.
+# --build-arg PGO=no and --build-arg CFLAGS=-O0 each compile sooner, and give a slower broker.
+ARG PGO=yes
 ARG CFLAGS
-RUN conf/progress.sh make -j"$(nproc)" CFLAGS="-g0 $CFLAGS" image \
+RUN conf/progress.sh make -j"$(nproc)" CFLAGS="-g0 $CFLAGS" PGO="$PGO" image \
     && conf/packages/unpack-image.sh build/release/packages/penstock-image.tar latest /images/plain \
     && conf/packages/unpack-image.sh build/release/packages/penstock-image.tar shell /images/shell \
     && rm -r build

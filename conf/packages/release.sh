@@ -2,7 +2,7 @@
 # Builds every file of a release, for `make release`: release.sh VERSION CONTROLLER DIRECTORY
 #
 # CONTROLLER holds the controller's jars in libs/. DIRECTORY is replaced once all files are complete. IMAGE_REPOSITORY is the name under which
-# the images will be published, and becomes the chart's default.
+# the images will be published, and becomes the chart's default. PGO=no builds the daemon without a profile.
 set -eu
 umask 022
 [ $# = 3 ] || { sed -n '2,5s/^# \{0,1\}//p' "$0" >&2; exit 2; }
@@ -29,9 +29,11 @@ make_chart() {
     pack penstock "penstock-$version.tgz"
 }
 
+# The training run for the profile is possible only on this machine's architecture.
 cross_make() {
+    if [ "$architecture" = "$native" ]; then pgo=${PGO:-yes}; else pgo=no; fi
     conf/packages/cross-make.sh "$architecture" VERSION="$version" CONTROLLER="$controller" NATIVE_PROGRAMS="build/$native/static" \
-        PACKAGES="$work/$architecture" WERROR=1 "$@"
+        PACKAGES="$work/$architecture" WERROR=1 PGO="$pgo" "$@"
 }
 
 make_programs() {

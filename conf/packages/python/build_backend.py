@@ -27,7 +27,8 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
     environment = dict(os.environ, PATH=os.pathsep.join(["/usr/bin", *os.get_exec_path()]))
     environment.pop("PYTHONPATH", None)
     with tempfile.TemporaryDirectory() as packages:
-        command = ["conf/progress.sh", "make", "-j%d" % len(os.sched_getaffinity(0)), "wheel", "PACKAGES=" + packages]
+        # For a broker in tests, a short installation matters more than the last tenth of its speed.
+        command = ["conf/progress.sh", "make", "-j%d" % len(os.sched_getaffinity(0)), "wheel", "PGO=no", "PACKAGES=" + packages]
         if subprocess.call(command, cwd=ROOT, env=environment) != 0:
             sys.exit("`make wheel` has failed. The lines above say why.")
         (wheel,) = Path(packages).glob("*.whl")

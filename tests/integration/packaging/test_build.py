@@ -3,7 +3,7 @@
 import os, re, subprocess
 
 from tests.harness.makefile import run_make
-from tests.harness.penstock import BUILD, TMP, run
+from tests.harness.penstock import BUILD, TMP, run, write_executable
 
 
 def only_other_flags_outdate_the_objects() -> None:
@@ -37,6 +37,19 @@ def progress_is_short_and_keeps_errors() -> None:
     assert failed.returncode != 0 and "Error" in failed.stderr
 
 
+def only_packages_get_a_training_run_by_default() -> None:
+    def trains(compiler: str, *words: str) -> bool:
+        command = ["make", "--dry-run", "BUILD=" + TMP, "CC=" + compiler, "MAKE=true", *words]
+        return "train.py" in subprocess.check_output(command, env={"PATH": os.environ["PATH"]}, text=True)
+
+    gcc, clang = TMP + "/gcc", TMP + "/clang"
+    write_executable(gcc, "#!/bin/sh\necho __clang__\n")
+    write_executable(clang, "#!/bin/sh\necho 1\n")
+    assert trains(gcc, "deb")
+    assert not trains(gcc)
+    assert not trains(clang, "deb")
+
+
 def symbols_of(file: str) -> set[str]:
     return set(subprocess.check_output(["nm", "--defined-only", os.path.join(BUILD, file)], text=True).split())
 
@@ -48,4 +61,5 @@ def the_command_line_links_no_running_broker() -> None:
         assert name not in command_line, name
 
 
-run(only_other_flags_outdate_the_objects, progress_is_short_and_keeps_errors, the_command_line_links_no_running_broker)
+run(only_other_flags_outdate_the_objects, progress_is_short_and_keeps_errors, only_packages_get_a_training_run_by_default,
+    the_command_line_links_no_running_broker)
