@@ -112,6 +112,18 @@ static bool take_resource(struct arena *arena, struct pst_resource_configs *to,
     return true;
 }
 
+struct client_call describe_configs_call(struct describe_configs_request *request, int64_t deadline_us)
+{
+    return (struct client_call){.target = CALL_ANY,
+                                .api_key = API_DESCRIBE_CONFIGS,
+                                .version_min = 1,
+                                .version_max = 4,
+                                .request_schema = &describe_configs_request_schema,
+                                .request = request,
+                                .response_schema = &describe_configs_response_schema,
+                                .deadline_us = deadline_us};
+}
+
 /* Requests all resources that the given broker must handle, and fills in their results. */
 static pst_err_t describe_broker_configs(struct pst_client *client, const struct config_query *query,
                                          struct describe_configs_request *request, int32_t broker_id,
@@ -119,13 +131,7 @@ static pst_err_t describe_broker_configs(struct pst_client *client, const struct
                                          struct arena *arena, int64_t deadline_us, struct pst_error *error)
 {
     struct reply reply;
-    struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
-                               .version_min = 1,
-                               .version_max = 4,
-                               .request_schema = &describe_configs_request_schema,
-                               .request = request,
-                               .response_schema = &describe_configs_response_schema,
-                               .deadline_us = deadline_us};
+    struct client_call call = describe_configs_call(request, deadline_us);
     size_t count = query->count;
     pst_err_t code;
 

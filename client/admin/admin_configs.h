@@ -2,8 +2,11 @@
 #ifndef PENSTOCK_CLIENT_ADMIN_ADMIN_CONFIGS_H
 #define PENSTOCK_CLIENT_ADMIN_ADMIN_CONFIGS_H
 
+#include "client/core/call.h"
 #include "client/include/penstock/penstock.h"
 #include "common/str.h"
+
+struct describe_configs_request;
 
 struct config_query {
     const struct pst_resource *resources;
@@ -19,5 +22,8 @@ struct config_query {
 /* Otherwise like pst_describe_configs. */
 pst_err_t admin_query_configs(struct pst_client *client, const struct config_query *query, int64_t timeout_ms,
                               const struct pst_configs **ret, struct pst_error *error);
+
+/* Returns a call to any broker, which borrows the request. */
+struct client_call describe_configs_call(struct describe_configs_request *request, int64_t deadline_us);
 
 #endif

@@ -1,5 +1,6 @@
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/undelete/topic_import.h"
+#include "client/admin/admin_configs.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/ops/cli_sender.h"
@@ -69,14 +70,7 @@ static bool describe_live_settings(const struct cli *cli, const char *name, stru
     struct describe_configs_request_resource resource = {
         .resource_type = PST_RESOURCE_TOPIC, .resource_name = str_of(name), .configuration_keys = keys};
     struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
-    struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
-                               .version_min = 1,
-                               .version_max = 4,
-                               .target = CALL_ANY,
-                               .request_schema = &describe_configs_request_schema,
-                               .request = &request,
-                               .response_schema = &describe_configs_response_schema,
-                               .deadline_us = call_deadline_us(cli->client, CLI_TIMEOUT_MS)};
+    struct client_call call = describe_configs_call(&request, call_deadline_us(cli->client, CLI_TIMEOUT_MS));
     const struct describe_configs_response *response;
     struct pst_outcome outcome = {0};
     struct pst_error error;

@@ -1,6 +1,6 @@
 #include "client/cli/core/linked_topics.h"
 
-#include "protocol/api.h"
+#include "client/admin/admin_configs.h"
 #include "protocol/link_entry.h"
 #include "protocol/ops/part_list.h"
 
@@ -11,14 +11,7 @@ bool ask_for_topic_links(const struct cli *cli, const char *const *topics, size_
     struct describe_configs_request_resource resources[LINKED_TOPICS_PER_REQUEST];
     struct str key = STR_LITERAL(LINK_ENTRY_NAME);
     struct describe_configs_request request = {.resources = resources, .resources_count = (int32_t)count};
-    struct client_call call = {.api_key = API_DESCRIBE_CONFIGS,
-                               .version_min = 1,
-                               .version_max = 4,
-                               .target = CALL_ANY,
-                               .request_schema = &describe_configs_request_schema,
-                               .request = &request,
-                               .response_schema = &describe_configs_response_schema,
-                               .deadline_us = call_deadline_us(cli->client, CLI_TIMEOUT_MS)};
+    struct client_call call = describe_configs_call(&request, call_deadline_us(cli->client, CLI_TIMEOUT_MS));
 
     for (size_t i = 0; i < count; i++)
         resources[i] = (struct describe_configs_request_resource){.resource_type = PST_RESOURCE_TOPIC,
