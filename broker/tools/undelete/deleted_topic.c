@@ -4,6 +4,7 @@
 #include "broker/tools/backup/coordinator_state.h"
 #include "broker/tools/backup/history_records.h"
 #include "client/cli/ops/cli_sender.h"
+#include "common/array.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
@@ -26,6 +27,7 @@ struct position_reading {
     struct deleted_topic *deleted;
     struct arena *scratch; /* for one record */
     int64_t later_offset; /* the records from here on are from after the last ordinary round with the topic */
+    bool is_of_queue;
 };
 
 static struct str key_of_position(bool is_share, struct str group, int32_t partition, char *room)
@@ -44,9 +46,10 @@ struct old_position *deleted_topic_position(const struct deleted_topic *deleted,
 }
 
 /* Applies a tombstone, and returns PST_EOF if the record needs nothing more. Otherwise *ret is its position.
+ * A recent tombstone may also be from the group's deletion. If `resumes` is set, the record counts after it.
  */
 static enum pst_status position_of_record(const struct position_reading *reading, const struct record *record,
-                                          bool is_share, struct str group, int32_t partition,
+                                          bool is_share, struct str group, int32_t partition, bool resumes,
                                           struct old_position **ret)
 {
     struct old_position *position = deleted_topic_position(reading->deleted, is_share, group, partition);
@@ -56,8 +59,8 @@ static enum pst_status position_of_record(const struct position_reading *reading
         position->has_ended = true;
     else if (position != NULL && str_is_null(record->value))
         position->old_offset = -1;
-    if (str_is_null(record->value) || (position != NULL && position->has_ended) || partition < 0 ||
-        partition >= reading->deleted->topic->partition_count)
+    if (str_is_null(record->value) || (position != NULL && position->has_ended && !resumes) ||
+        partition < 0 || partition >= reading->deleted->topic->partition_count)
         return PST_EOF;
     if (position == NULL) {
         position = calloc(1, sizeof *position + group.length + 1);
@@ -74,23 +77,33 @@ static enum pst_status position_of_record(const struct position_reading *reading
     return PST_OK;
 }
 
+/* Returns PST_EOF if the record is about another topic. A tombstone leaves *value alone. */
+static enum pst_status decode_commit_of_topic(const struct position_reading *reading,
+                                              const struct record *record, struct offset_commit_key *key,
+                                              struct offset_commit_value *value)
+{
+    const struct bucket_topic *topic = reading->deleted->topic;
+
+    if (!latest_record_decode(record->key, &offset_commit_key_schema, true, reading->scratch, key) ||
+        (!str_is_null(record->value) &&
+         !latest_record_decode(record->value, &offset_commit_value_schema, false, reading->scratch, value)))
+        return PST_CORRUPT;
+    if (!str_equal_text(key->topic, topic->name))
+        return PST_EOF;
+    return uuid_is_zero(&value->topic_id) || uuid_equal(&value->topic_id, &topic->id) ? PST_OK : PST_EOF;
+}
+
 static enum pst_status read_committed_offset(const struct position_reading *reading,
                                              const struct record *record)
 {
-    const struct bucket_topic *topic = reading->deleted->topic;
     struct offset_commit_value value = {0};
     struct old_position *position;
     struct offset_commit_key key;
-    enum pst_status status;
+    enum pst_status status = decode_commit_of_topic(reading, record, &key, &value);
 
-    if (!latest_record_decode(record->key, &offset_commit_key_schema, true, reading->scratch, &key) ||
-        (!str_is_null(record->value) &&
-         !latest_record_decode(record->value, &offset_commit_value_schema, false, reading->scratch, &value)))
-        return PST_CORRUPT;
-    if (!str_equal_text(key.topic, topic->name) ||
-        (!uuid_is_zero(&value.topic_id) && !uuid_equal(&value.topic_id, &topic->id)))
-        return PST_OK;
-    status = position_of_record(reading, record, false, key.group, key.partition, &position);
+    if (status == PST_OK)
+        status = position_of_record(reading, record, false, key.group, key.partition,
+                                    !uuid_is_zero(&value.topic_id), &position);
     if (status != PST_OK)
         return status;
     free(position->metadata);
@@ -114,7 +127,9 @@ static enum pst_status read_share_state(const struct position_reading *reading, 
         return PST_CORRUPT;
     if (!uuid_equal(&key.topic_id, &reading->deleted->topic->id))
         return PST_OK;
-    status = position_of_record(reading, record, true, key.group_id, key.partition, &position);
+    /* While a queue is being deleted, a running worker may start its group again at the first job. */
+    status = position_of_record(reading, record, true, key.group_id, key.partition, !reading->is_of_queue,
+                                &position);
     if (status != PST_OK)
         return status;
     if (!latest_record_decode(record->value,
@@ -169,6 +184,8 @@ static bool read_old_positions(struct deleted_topic *deleted, const struct parti
 
     if (reading.positions.scratch == NULL)
         return bucket_lacks_memory(bucket);
+    reading.positions.is_of_queue =
+        deleted_topic_setting(deleted, extra_config_rows[EXTRA_TOPIC_QUEUE]).length > 0;
     for (const struct bucket_manifest *round = bucket->rounds; round < bucket->rounds + bucket->round_count;
          round++) {
         const struct manifest_log *log = bucket_manifest_find(round, &history->topic->id, history->index);
@@ -181,6 +198,112 @@ static bool read_old_positions(struct deleted_topic *deleted, const struct parti
                                   &(struct history_walk){read_position_record, &reading}, &error);
     arena_free(reading.positions.scratch);
     return status == PST_OK || bucket_fail(bucket, &error);
+}
+
+static void free_old_positions(struct hashmap *positions)
+{
+    void *value;
+
+    for (size_t cursor = 0; positions != NULL && hashmap_next(positions, &cursor, NULL, &value);) {
+        struct old_position *position = value;
+
+        free(position->metadata);
+        free(position->batches.at);
+        free(position);
+    }
+    hashmap_free(positions);
+}
+
+bool deleted_topic_read_positions(struct deleted_topic *deleted)
+{
+    const struct bucket_histories *histories = &deleted->histories;
+
+    free_old_positions(deleted->positions);
+    deleted->positions = hashmap_new();
+    if (deleted->positions == NULL)
+        return bucket_lacks_memory(&deleted->bucket);
+    for (size_t i = 0; i < histories->count; i++)
+        if (histories->at[i].topic != deleted->topic && !read_old_positions(deleted, &histories->at[i]))
+            return false;
+    return true;
+}
+
+/* ---- positions in open transactions ---- */
+
+struct commit_search {
+    struct position_reading positions;
+    struct unfinished_txn *txn; /* of the batch that is being read */
+    struct unfinished_txns open;
+};
+
+static enum pst_status search_open_record(void *arg, const struct record *record, struct store_error *error)
+{
+    const struct commit_search *search = arg;
+    struct offset_commit_value value = {0};
+    struct offset_commit_key key;
+    enum pst_status status = decode_commit_of_topic(&search->positions, record, &key, &value);
+
+    (void)error;
+    search->txn->has_position |= status == PST_OK;
+    arena_clear(search->positions.scratch);
+    return status == PST_EOF ? PST_OK : status;
+}
+
+static enum pst_status search_open_batch(void *arg, uint8_t *bytes, const struct record_batch_info *batch,
+                                         struct store_error *error)
+{
+    struct commit_search *search = arg;
+
+    for (size_t i = 0; i < search->open.count; i++) {
+        search->txn = &search->open.at[i];
+        if (batch->producer_id == search->txn->producer.producer_id &&
+            batch->base_offset >= search->txn->producer.txn_first_offset)
+            return history_walk_records(&(struct history_walk){search_open_record, search}, bytes, batch,
+                                        error);
+    }
+    return PST_OK;
+}
+
+/* The reader shows only committed batches, so the search takes all open transactions for committed. */
+static bool find_open_commits_in(struct deleted_topic *deleted, const struct partition_history *history)
+{
+    struct commit_search search = {.positions = {deleted, arena_new(INT32_MAX)}};
+    struct unfinished_txns *found = &deleted->decided.unfinished;
+    struct store_error error;
+    enum pst_status status;
+
+    if (search.positions.scratch == NULL)
+        return bucket_lacks_memory(&deleted->bucket);
+    status = history_find_unfinished(history, &search.open, &error);
+    for (size_t i = 0; i < search.open.count; i++)
+        search.open.at[i].outcome = OUTCOME_COMMITTED;
+    if (status == PST_OK && search.open.count > 0)
+        status = history_read_batches(history, 0, &(struct decided_txns){.unfinished = search.open},
+                                      search_open_batch, &search, &error);
+    for (size_t i = 0; i < search.open.count && status == PST_OK; i++) {
+        if (!search.open.at[i].has_position)
+            continue;
+        search.open.at[i].outcome = OUTCOME_UNKNOWN;
+        if (ARRAY_RESERVE(found->at, found->capacity, found->count + 1))
+            found->at[found->count++] = search.open.at[i];
+        else
+            status = manifests_lack_memory(&error);
+    }
+    free(search.open.at);
+    arena_free(search.positions.scratch);
+    return status == PST_OK || bucket_fail(&deleted->bucket, &error);
+}
+
+bool deleted_topic_find_open_commits(struct deleted_topic *deleted)
+{
+    for (size_t i = 0; i < deleted->histories.count; i++) {
+        const struct partition_history *history = &deleted->histories.at[i];
+
+        if (internal_topic_named(str_of(history->topic->name)) == INTERNAL_GROUPS &&
+            !find_open_commits_in(deleted, history))
+            return false;
+    }
+    return true;
 }
 
 /* ---- the topic ---- */
@@ -300,9 +423,6 @@ bool deleted_topic_read(struct deleted_topic *deleted)
     struct bucket_histories *histories = &deleted->histories;
     bool is_whole;
 
-    deleted->positions = hashmap_new();
-    if (deleted->positions == NULL)
-        return bucket_lacks_memory(bucket);
     if (!bucket_histories_read(bucket, deleted->accepts_loss ? HISTORY_ALL : HISTORY_NAMES,
                                is_read_for_undelete, deleted->topic, histories) ||
         !decided_txns_read(bucket, &deleted->decided))
@@ -321,24 +441,12 @@ bool deleted_topic_read(struct deleted_topic *deleted)
          history++)
         if (history->topic == deleted->topic)
             deleted->partitions = history - history->index;
-        else if (!read_old_positions(deleted, history))
-            return false;
-    return true;
+    return deleted_topic_read_positions(deleted);
 }
 
 void deleted_topic_close(struct deleted_topic *deleted)
 {
-    void *value;
-
-    for (size_t cursor = 0;
-         deleted->positions != NULL && hashmap_next(deleted->positions, &cursor, NULL, &value);) {
-        struct old_position *position = value;
-
-        free(position->metadata);
-        free(position->batches.at);
-        free(position);
-    }
-    hashmap_free(deleted->positions);
+    free_old_positions(deleted->positions);
     decided_txns_free(&deleted->decided);
     bucket_histories_free(&deleted->histories);
     bucket_close(&deleted->bucket);

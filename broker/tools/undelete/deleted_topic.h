@@ -13,7 +13,7 @@
 /* A consumer group's committed offset, or a share group's start offset. */
 struct old_position {
     bool is_share;
-    bool has_ended; /* the topic's deletion has removed it, so later commits belong to another topic */
+    bool has_ended; /* the topic's deletion may have removed it, so later commits may be another topic's */
     int32_t partition;
     int64_t old_offset;
     int64_t offset;               /* in the new topic; -1: there is none */
@@ -43,6 +43,10 @@ bool deleted_topic_find(struct deleted_topic *deleted, const struct cli *cli, co
                         const char *name);
 /* Finds the records and the positions. */
 bool deleted_topic_read(struct deleted_topic *deleted);
+/* Adds to decided.unfinished the open transactions that commit a group's position in the topic. */
+bool deleted_topic_find_open_commits(struct deleted_topic *deleted);
+/* Reads the positions afresh, with the outcomes that `decided` has now. */
+bool deleted_topic_read_positions(struct deleted_topic *deleted);
 void deleted_topic_close(struct deleted_topic *deleted); /* leaves the first five fields */
 
 /* Returns a setting of the topic or of the group with its name, or a null string. */

@@ -192,6 +192,15 @@ static bool report_lacking_outcomes(struct deleted_topic *deleted, enum txn_outc
 
         if (txn->outcome > lacking)
             continue;
+        if (txn->has_position) {
+            cli_error(deleted->bucket.cli,
+                      "warning: an open transaction had a group's position in %s, and the backup does not "
+                      "show whether it was committed; the group gets its earlier position, so it may process "
+                      "records again",
+                      deleted->topic->name);
+            txn->outcome = OUTCOME_ABORTED;
+            continue;
+        }
         cli_error(
             deleted->bucket.cli,
             "%s-%d: a transaction was open from offset %" PRId64
@@ -220,6 +229,8 @@ bool txn_outcomes_find(struct deleted_topic *deleted, bool waits)
     for (int32_t i = 0; i < deleted->topic->partition_count; i++)
         if (history_find_unfinished(&deleted->partitions[i], txns, &error) != PST_OK)
             return bucket_fail(bucket, &error);
+    if (!deleted_topic_find_open_commits(deleted))
+        return false;
     if (txns->count > 0 &&
         !(read_logged_states(deleted, bucket) && read_later_outcomes(deleted, pending_until_ms(txns))))
         return false;
@@ -239,5 +250,6 @@ bool txn_outcomes_await(struct deleted_topic *deleted)
         if (!read_later_outcomes(deleted, BACKUP_LAST_ROUND))
             return false;
     }
-    return report_lacking_outcomes(deleted, OUTCOME_PENDING);
+    return report_lacking_outcomes(deleted, OUTCOME_PENDING) &&
+           (deleted->decided.unfinished.count == 0 || deleted_topic_read_positions(deleted));
 }

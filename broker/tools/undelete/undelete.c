@@ -142,9 +142,19 @@ static bool read_later_sources(struct undelete *command, struct topic_import *im
         *source = later_source_of(command);
         source->flags.deleted_topic = import->name;
         source->flags.wanted_id = import->mark.ids[i];
-        if (!find_source(command, source, import->name) || !deleted_topic_read(source))
+        if (!find_source(command, source, import->name) || !deleted_topic_read(source) ||
+            !txn_outcomes_find(source, true))
             return false;
     }
+    return true;
+}
+
+/* A later source has no records of an open transaction, but such a transaction may have positions in it. */
+static bool await_later_outcomes(struct topic_import *import)
+{
+    for (size_t i = 1; i < import->mark.count; i++)
+        if (!txn_outcomes_await(&import->sources[i]))
+            return false;
     return true;
 }
 
@@ -445,7 +455,7 @@ static bool fill_topics(struct undelete *command, bool *ret_has_positions)
         if (import->mark.state == IMPORT_DONE)
             continue;
         if (!read_later_sources(command, import) || !live_topic_mark(import, IMPORT_FILLING) ||
-            !topic_import_send(import))
+            !await_later_outcomes(import) || !topic_import_send(import))
             return false;
         *ret_has_positions &= imported_positions_commit(import);
         if ((import == first && import_is_of_queue(first) && !live_queue_configure(first, true)) ||

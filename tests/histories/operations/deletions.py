@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 from tests.harness.mirroring import EARLIEST, end_offsets
 from tests.harness.penstock import wait_for
+from tests.harness.transactions import Producer, patient
 from tests.histories.checks import IN_DOUBT, Finding
 from tests.histories.operations.case import PERIOD_SECONDS, Case
 from tests.histories.operations.contents import COMPACTED, QUEUE, QUEUES, TOPICS
@@ -82,7 +83,22 @@ def undelete_all(case: Case, names: Iterable[str]) -> None:
 
 
 def undelete(case: Case) -> None:
-    undelete_all(case, UNLINKED)
+    """Just before the deletion, one group begins again, and another one sends its position with a transaction that ends after the next round."""
+    site = case.site
+    producer = Producer(site.coordinator("pipeline", True), "pipeline", timeout_ms=900000)
+    site.await_backup()
+    case.apps.commit("replay", "synced")
+    assert (result := case.execute(["groups", "delete", "replay"])).status == 0, result.text
+    case.apps.commit("replay", "synced")
+    producer.client = site.coordinator("pipeline", True)
+    assert producer.send_position(site.coordinator("archive"), "archive", "synced", 1) == 0
+    names = delete(case, UNLINKED)
+    case.execute(["undelete", "--dry-run", site.url, "synced"])  # waits for that round
+    producer.client = site.coordinator("pipeline", True)
+    assert patient(lambda: (producer.end(),), "the end of a transaction") == (0,)
+    case.expected.facts["commit archive synced 0"] = 1, ""
+    for name in names:
+        bring_back(case, name)
 
 
 def undelete_queues(case: Case) -> None:

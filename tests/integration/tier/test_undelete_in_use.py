@@ -8,6 +8,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
+from tests.harness.share_client import initialize, state, stored, topic_id
 from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS
 from tests.harness.transactions import Producer, patient, read_committed
 
@@ -44,6 +45,55 @@ def test_an_open_transaction_gets_its_outcome():
         finally:
             command.kill()
     assert read_committed(seldom.client(), "credits") == [b"earlier"] * 2 + [b"open"] * 3
+    seldom.kill()
+
+
+def test_positions_follow_their_open_transactions():
+    """A transaction with a position in another topic stays open. The last one commits while a merge waits for it."""
+    def begin(group: str, topic: str, offset: int, epochs: bool = True) -> Producer:
+        producer = Producer(broker.client(), group, epochs, 900000)
+        assert broker.groups().commit(group, {(topic, 0): 1}) == producer.send_position(broker.client(), group, topic, offset) == 0
+        return producer
+
+    for topic in "input", "other":
+        create(broker.client(), topic)
+    broker.fill("input", 3)
+    begin("unrelated", "other", 2)
+    producers = [(begin("%s-%s" % (epochs, commit), "input", 2, epochs), commit) for epochs in (True, False) for commit in (True, False)]
+    broker.wait_for_round()  # which has the coordinators' topics
+    assert broker.client().delete_topic("input") == 0
+    broker.undelete("input", "--dry-run")
+    assert all(producer.end(commit) == 0 for producer, commit in producers)
+    create(broker.client(), "input")
+    broker.fill("input", 3)
+    slow = begin("slow", "input", 2)
+    words = [os.path.join(BUILD, "penstock"), "undelete", "-q", "--merge", "-b", "127.0.0.1:%d" % broker.port, broker.url, "input"]
+    with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as command:
+        try:
+            first_line = command.stderr.readline()
+            assert slow.end() == command.wait(120) == 0, first_line
+        finally:
+            command.kill()
+    found = [broker.positions(producer.txn_id)["input", 0] for producer, _ in (*producers, (slow, True))]
+    assert found == [2, 1, 2, 1, 5], found
+
+
+def test_a_group_that_began_again_keeps_its_new_position():
+    """No round lies between the deletions of the groups and of the topic."""
+    seldom = BackedUpBroker("again", KEEP_ROUNDS).start()
+    create(seldom.client(), "t")
+    seldom.fill("t", 3)
+    partition = topic_id(seldom.client(), "t"), 0
+    assert seldom.groups().commit("readers", {("t", 0): 3}) == 0
+    initialize(seldom.client(), "sharers", partition, 3)
+    seldom.stop()  # the last round has both positions
+    seldom.start().cli("groups", "delete", "readers")
+    assert state(seldom.client(), "DeleteShareGroupState", "sharers", partition)["errorCode"] == 0
+    initialize(seldom.client(), "sharers", partition, 1)
+    assert seldom.groups().commit("readers", {("t", 0): 1}) == seldom.client().delete_topic("t") == 0
+    seldom.undelete("t")
+    found = seldom.positions("readers"), stored(seldom.client(), "sharers", (topic_id(seldom.client(), "t"), 0))[0]
+    assert found == ({("t", 0): 1}, 1), found
     seldom.kill()
 
 
@@ -160,6 +210,6 @@ def test_a_merge_strands_no_key():
 try:
     run(test_an_open_transaction_gets_its_outcome, test_a_lost_outcome_is_refused, test_a_queue_that_was_created_again_is_merged,
         test_an_interrupted_merge_of_a_queue_goes_on, test_an_id_chooses_all_parts_of_an_earlier_queue, test_a_queue_that_no_round_has_seen_is_waited_for,
-        test_a_merge_strands_no_key)
+        test_a_merge_strands_no_key, test_positions_follow_their_open_transactions, test_a_group_that_began_again_keeps_its_new_position)
 finally:
     broker.stop()
