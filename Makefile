@@ -256,16 +256,20 @@ $(PGO_DIR)/profile/complete: $(PGO_INSTRUMENTED) conf/packages/python/train.py |
 	$(Q)python3 -B conf/packages/python/train.py $|
 	@touch $@
 
+# A request passes through many functions of medium size, which gcc's default limits would not inline.
+PGO_INLINING := --param=max-inline-insns-auto=250 --param=inline-unit-growth=80 --param=large-stack-frame=2048
 $(PGO_OPTIMIZED): $(PGO_DIR)/optimized/%.o: %.c $(PGO_DIR)/profile/complete
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)$(CC) $(PGO_CFLAGS) -flto -fprofile-use -fprofile-correction -fprofile-partial-training -Werror=missing-profile -c -o $@ $<
+	$(Q)$(CC) $(PGO_CFLAGS) -flto -fno-plt $(PGO_INLINING) -fprofile-use -fprofile-correction -fprofile-partial-training \
+	    -Werror=missing-profile -c -o $@ $<
 
-# The result is machine code, which all variants of the daemon share. Without the parameter, gcc would optimize for size whatever the
-# training ran only seldom. It would also warn of overflows on paths that only its inlining has made, and that never run.
+# The result is machine code, which all variants of the daemon share. Without the parameter, gcc would optimize more of the
+# less frequent code for size. It would also warn of overflows on paths that only its inlining has made, and that never run.
 $(PGO_DIR)/optimized.o: $(PGO_OPTIMIZED)
 	$(call say,LTO)
-	$(Q)$(CC) $(MODE) $(CFLAGS) -Wno-stringop-overflow -flto=auto --param=hot-bb-count-ws-permille=1000 -r -nostdlib -flinker-output=nolto-rel -o $@ $^
+	$(Q)$(CC) $(MODE) $(CFLAGS) -Wno-stringop-overflow -flto=auto -fno-plt --param=hot-bb-count-ws-permille=999 \
+	    -r -nostdlib -flinker-output=nolto-rel -o $@ $^
 
 # When PGO changes, this file makes the daemon link again.
 $(BUILD)/pgo-setting: $(if $(ANY_FLAGS)$(filter $(PGO),$(file <$(BUILD)/pgo-setting)),,FORCE)
