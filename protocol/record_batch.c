@@ -25,7 +25,6 @@ enum pst_status record_batch_size(const void *bytes, size_t length, uint32_t *re
 enum pst_status record_batch_read_header(const void *bytes, size_t length, struct record_batch_info *ret)
 {
     const struct record_batch_header *header = bytes;
-    struct record_batch_info info;
     enum pst_status status;
 
     if (length < RECORD_BATCH_LOG_OVERHEAD + 5) /* all formats are the same up to the magic */
@@ -35,23 +34,21 @@ enum pst_status record_batch_read_header(const void *bytes, size_t length, struc
         return PST_UNSUPPORTED;
     if (length < RECORD_BATCH_HEADER_BYTES)
         return PST_TRUNCATED;
-    status = record_batch_size(bytes, length, &info.size_bytes);
+    status = record_batch_size(bytes, length, &ret->size_bytes);
     if (status != PST_OK)
         return status;
-    info.magic = header->magic;
-    info.base_offset = (int64_t)load_be64(header->base_offset.bytes);
-    info.leader_epoch = (int32_t)load_be32(header->leader_epoch.bytes);
-    info.crc = load_be32(header->crc.bytes);
-    info.attributes = load_be16(header->attributes.bytes);
-    info.last_offset_delta = (int32_t)load_be32(header->last_offset_delta.bytes);
-    info.last_offset = (int64_t)((uint64_t)info.base_offset + (uint64_t)(int64_t)info.last_offset_delta);
-    info.base_timestamp_ms = (int64_t)load_be64(header->base_timestamp.bytes);
-    info.max_timestamp_ms = (int64_t)load_be64(header->max_timestamp.bytes);
-    info.producer_id = (int64_t)load_be64(header->producer_id.bytes);
-    info.producer_epoch = (int16_t)load_be16(header->producer_epoch.bytes);
-    info.base_sequence = (int32_t)load_be32(header->base_sequence.bytes);
-    info.record_count = (int32_t)load_be32(header->record_count.bytes);
-    *ret = info;
+    ret->base_offset = (int64_t)load_be64(header->base_offset.bytes);
+    ret->leader_epoch = (int32_t)load_be32(header->leader_epoch.bytes);
+    ret->crc = load_be32(header->crc.bytes);
+    ret->attributes = load_be16(header->attributes.bytes);
+    ret->last_offset_delta = (int32_t)load_be32(header->last_offset_delta.bytes);
+    ret->last_offset = (int64_t)((uint64_t)ret->base_offset + (uint64_t)(int64_t)ret->last_offset_delta);
+    ret->base_timestamp_ms = (int64_t)load_be64(header->base_timestamp.bytes);
+    ret->max_timestamp_ms = (int64_t)load_be64(header->max_timestamp.bytes);
+    ret->producer_id = (int64_t)load_be64(header->producer_id.bytes);
+    ret->producer_epoch = (int16_t)load_be16(header->producer_epoch.bytes);
+    ret->base_sequence = (int32_t)load_be32(header->base_sequence.bytes);
+    ret->record_count = (int32_t)load_be32(header->record_count.bytes);
     return PST_OK;
 }
 
@@ -268,6 +265,8 @@ static enum compress_codec batch_codec(const struct record_batch_info *info)
 
 static void source_close(struct record_source *source)
 {
+    if (source->window == NULL) /* the batch is not compressed */
+        return;
     decompressor_close(source->decompressor);
     free(source->window);
     memory_claim_drop(&source->claim, &source->codec_bytes);
@@ -348,9 +347,9 @@ static void skip_headers(struct record_source *source, int32_t count, int64_t re
     }
 }
 
-/* How far pass_record() may read past the end of a record before it checks the bounds. Attributes,
- * timestamp, offset and key size take at most 21 bytes. */
-#define RECORD_SLACK_BYTES 32
+/* How far pass_record() may read before it checks the bounds. The size, attributes, timestamp, offset and key
+ * size take at most 26 bytes. */
+#define RECORD_START_BYTES 26
 
 /* Reads a varint without zig-zag decoding it. An invalid varint yields UINT64_MAX, which is odd and so
  * reads as negative. */
@@ -392,21 +391,26 @@ static bool pass_record(struct record_source *source, struct record_outline *ret
     uint64_t key_size;
     uint64_t header_count;
 
-    if (source->end - at < RECORD_SLACK_BYTES)
+    if (source->end - at < RECORD_START_BYTES)
         return false;
     at = take_varint(at, VARINT32_BYTES_MAX, &size);
-    if ((size & 1) != 0 || (int64_t)(size >> 1) > source->end - at - RECORD_SLACK_BYTES)
+    if ((size & 1) != 0 || (int64_t)(size >> 1) > source->end - at)
         return false;
     end = at + (size >> 1);
+    /* All varints after the key's size begin before `end`. None can leave the source if there is room for it,
+     * or if the record's last byte ends it. */
+    if ((size_t)(source->end - end) < VARINT32_BYTES_MAX && end[-1] >= 0x80)
+        return false;
     at = take_varint(at + 1 /* attributes, unused */, VARINT_BYTES_MAX, &timestamp_delta);
     at = take_varint(at, VARINT32_BYTES_MAX, &offset_delta);
-    if (!pass_part(&at, end, &key_size) || !pass_part(&at, end, &size))
+    if (!pass_part(&at, end - 1, &key_size) || !pass_part(&at, end - 1, &size))
         return false;
     at = take_varint(at, VARINT32_BYTES_MAX, &header_count);
     if ((header_count & 1) != 0 || header_count > 2 * PRODUCE_HEADERS_MAX)
         return false;
     for (; header_count > 0; header_count -= 2) {
-        if (!pass_part(&at, end, &size) || size == VARINT_NULL || !pass_part(&at, end, &size))
+        if (at >= end || !pass_part(&at, end - 1, &size) || size == VARINT_NULL ||
+            !pass_part(&at, end, &size))
             return false;
     }
     if (at != end)

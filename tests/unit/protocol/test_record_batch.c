@@ -9,6 +9,8 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -194,6 +196,41 @@ static void an_inflated_size_over_the_bound_is_refused(void **state)
     record_batch_builder_free(builder);
 }
 
+/* Each batch ends at a page that cannot be read. Its one record is cut after each byte, and ends with each
+ * value of a byte. */
+static void the_summary_reads_nothing_after_the_batch(void **state)
+{
+    static const char record[] = "\0\0\0\0\x30"
+                                 "a key that has 24 bytes."
+                                 "\2v\4\2h\2x\2i\2y";
+    size_t page = (size_t)getpagesize();
+    uint8_t *pages = mmap(NULL, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+    (void)state;
+    assert_int_equal(mprotect(pages + page, page, PROT_NONE), 0);
+    for (size_t length = 2; length < sizeof record; length++) {
+        size_t size = RECORD_BATCH_HEADER_BYTES + length;
+        uint8_t *batch = pages + page - size;
+        struct record_batch_header *header = (void *)batch;
+
+        record_batch_write_empty(&(struct record_batch_info){0}, batch);
+        store_be32(header->length.bytes, (uint32_t)(size - RECORD_BATCH_LOG_OVERHEAD));
+        store_be32(header->record_count.bytes, 1);
+        memcpy(batch + RECORD_BATCH_HEADER_BYTES, record, length);
+        batch[RECORD_BATCH_HEADER_BYTES] = (uint8_t)(2 * (length - 1));
+        for (int last = 0; last <= UINT8_MAX; last++) {
+            struct record_batch_summary summary;
+            struct record decoded;
+            struct str encoded = str_of_bytes(batch + RECORD_BATCH_HEADER_BYTES, length);
+
+            batch[size - 1] = (uint8_t)last;
+            assert_int_equal(record_batch_summarize(batch, size, INFLATED_MAX, 0, INT64_MAX, &summary),
+                             record_decode(&(struct record_batch_info){0}, encoded, &decoded));
+        }
+    }
+    munmap(pages, 2 * page);
+}
+
 /* Decompression is incremental, so some records span two windows and take the slow path. */
 static void the_summary_is_the_same_in_every_codec(void **state)
 {
@@ -290,6 +327,7 @@ int main(void)
         cmocka_unit_test(an_inflated_size_over_the_bound_is_refused),
         cmocka_unit_test(every_batch_kafka_made_gives_its_records),
         cmocka_unit_test(built_batches_are_read_back_in_every_codec),
+        cmocka_unit_test(the_summary_reads_nothing_after_the_batch),
         cmocka_unit_test(the_summary_is_the_same_in_every_codec),
         cmocka_unit_test(the_summary_finds_null_keys_and_bad_timestamps),
         cmocka_unit_test(in_place_changes_keep_the_crc_valid),
