@@ -53,7 +53,7 @@ void message_init(const struct message_schema *schema, void *message);
 MUST_CHECK enum pst_status message_decode(const struct message_schema *schema, int16_t version,
                                           struct wire_reader *reader, struct arena *arena, void *message);
 
-/* Called for each external records field. Its bytes belong at `position`, the buffer's current length. */
+/* Called for each external records field. Its bytes belong at `position`. It must not use the buffer. */
 typedef void (*message_external_fn)(void *arg, size_t position, const struct wire_records *records);
 
 /* Appends the message to `out`. On failure, out->length is unspecified. Errors:

@@ -78,7 +78,7 @@ static void each_error_of_parts(const struct message_field *field, int16_t versi
 
     if (field->array)
         memcpy(&count, (const uint8_t *)message + field->count_offset, sizeof count);
-    /* Arrays and nullable structs are stored as pointers, as in message.c. */
+    /* Arrays and nullable structs are stored as pointers, as message.h says. */
     if (field->array || field->null_versions.low <= field->null_versions.high)
         at = *(const void *const *)(const void *)at;
     for (int32_t i = 0; i < count && at != NULL; i++)

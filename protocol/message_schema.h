@@ -44,6 +44,9 @@ struct message_field {
     const struct message_schema *of; /* the nested schema of a MESSAGE_STRUCT */
 };
 
+struct decoding;
+struct encoding;
+
 struct message_schema {
     const char *name;
     uint32_t size_bytes;     /* of the C struct */
@@ -55,6 +58,11 @@ struct message_schema {
     const struct message_field *fields;
     const void *defaults; /* the C struct with the default of each field */
     const uint16_t *tags; /* indexes of tagged fields, ascending by tag */
+    /* The codec's loops over `fields`, unrolled by msgc. They are NULL for all but the most frequent
+     * messages. */
+    void (*decode)(struct decoding *d, void *message);
+    void (*encode)(struct encoding *e, const void *message);
+    bool (*is_default)(const void *message);
 };
 
 #endif

@@ -570,6 +570,41 @@ static int write_tags(FILE *out, const struct type *type)
     return count;
 }
 
+/* Unrolled code is much larger than a table, so only the most frequent messages get it. */
+static bool is_unrolled(const struct message *message)
+{
+    static const char *const names[] = {"ProduceRequest", "ProduceResponse", "FetchRequest", "FetchResponse"};
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(message->name, names[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Writes what decode_by_table, encode_by_table and is_default_by_table of message.c do for this type. */
+static void write_unrolled(FILE *out, const struct type *type)
+{
+    const char *name = type->c_name;
+
+    fprintf(out, "static void %s_decode(struct decoding *restrict d, void *message)\n{\n", name);
+    fprintf(out, "    memcpy(message, &%s_defaults, sizeof(struct %s));\n", name, name);
+    for (int i = 0; i < type->field_count; i++)
+        fprintf(out, "    decode_if_untagged(d, &%s_fields[%d], message);\n", name, i);
+    fprintf(out, "    decode_tags(d, &%s_schema, message);\n}\n", name);
+
+    fprintf(out, "static void %s_encode(struct encoding *restrict e, const void *message)\n{\n", name);
+    fprintf(out, "    unsigned tag_count = 0;\n");
+    for (int i = 0; i < type->field_count; i++)
+        fprintf(out, "    tag_count += encode_if_untagged(e, &%s_fields[%d], message);\n", name, i);
+    fprintf(out, "    encode_tags(e, &%s_schema, message, tag_count);\n}\n", name);
+
+    fprintf(out, "static bool %s_is_default(const void *message)\n{\n    return true", name);
+    for (int i = 0; i < type->field_count; i++)
+        fprintf(out, " &&\n        is_default(&%s_fields[%d], message)", name, i);
+    fprintf(out, ";\n}\n");
+}
+
 static void write_type(FILE *out, const struct message *message, const struct type *type)
 {
     int tags;
@@ -585,6 +620,8 @@ static void write_type(FILE *out, const struct message *message, const struct ty
     fprintf(out, "static const struct %s %s_defaults = ", type->c_name, type->c_name);
     write_defaults(out, message, type);
     fprintf(out, ";\n");
+    if (is_unrolled(message))
+        write_unrolled(out, type);
     fprintf(out, "const struct message_schema %s_schema = {\n", type->c_name);
     fprintf(out, "    .name = \"%s\", .size_bytes = sizeof(struct %s), .wire_bytes_min = %d,\n", type->name,
             type->c_name, min > 0 ? min : 1);
@@ -596,6 +633,9 @@ static void write_type(FILE *out, const struct message *message, const struct ty
     fprintf(out, "    .defaults = &%s_defaults,\n", type->c_name);
     if (tags > 0)
         fprintf(out, "    .tags = %s_tags,\n", type->c_name);
+    if (is_unrolled(message))
+        fprintf(out, "    .decode = %s_decode, .encode = %s_encode, .is_default = %s_is_default,\n",
+                type->c_name, type->c_name, type->c_name);
     fprintf(out, "};\n\n");
 }
 
@@ -605,6 +645,9 @@ static void write_source(FILE *out, const struct message *messages, const char *
     fprintf(out, "#include \"msg/%s\"\n#include \"protocol/message_schema.h\"\n#include <stddef.h>\n\n",
             base_name(header));
     for (const struct message *message = messages; message != NULL; message = message->next) {
+        if (is_unrolled(message))
+            fprintf(out,
+                    "#include \"protocol/message_decoding.h\"\n#include \"protocol/message_encoding.h\"\n\n");
         for (const struct type *type = message->types; type != NULL; type = type->next)
             write_type(out, message, type);
     }

@@ -43,7 +43,7 @@ static inline const uint8_t *wire_read_bytes(struct wire_reader *r, size_t size)
 {
     const uint8_t *at = r->at;
 
-    if (wire_left(r) < size || r->status != PST_OK) {
+    if (size == 0 ? r->status != PST_OK : wire_left(r) < size) { /* a failed reader has nothing left */
         wire_fail(r, PST_TRUNCATED);
         return NULL;
     }
@@ -79,8 +79,7 @@ static inline uint64_t wire_read_u64(struct wire_reader *r)
     return at == NULL ? 0 : load_be64(at);
 }
 
-/* Reads a varint of at most 5 bytes, as used for the protocol's lengths and tags. */
-static inline uint32_t wire_read_uvarint(struct wire_reader *r)
+static inline uint32_t wire_read_long_uvarint(struct wire_reader *r)
 {
     uint64_t v = 0;
     size_t n = uvarint_load(r->at, r->end, VARINT32_BYTES_MAX, &v);
@@ -95,6 +94,12 @@ static inline uint32_t wire_read_uvarint(struct wire_reader *r)
     }
     r->at += n;
     return (uint32_t)v;
+}
+
+/* Reads a varint of at most 5 bytes, as used for the protocol's lengths and tags. */
+static inline uint32_t wire_read_uvarint(struct wire_reader *r)
+{
+    return r->at != r->end && *r->at < 0x80 ? *r->at++ : wire_read_long_uvarint(r);
 }
 
 #endif

@@ -3,6 +3,7 @@
 #ifndef PENSTOCK_COMMON_JSON_EMIT_H
 #define PENSTOCK_COMMON_JSON_EMIT_H
 
+#include "common/always_inline.h"
 #include "common/buf.h"
 
 #define DECODE_BYTES_MAX  (16u << 20) /* of a key or value, and of its JSON */
@@ -13,8 +14,6 @@
 #define DECODE_LEFT_OVER  "bytes are left over after the value"
 #define DECIMAL_BYTES_MAX 128u
 #define DECIMAL_SCALE_MAX 1000
-
-#define ALWAYS_INLINE     inline __attribute__((always_inline))
 
 /* Returns how many values an input may expand to. Some values take no bytes, such as Avro's null. Those that
  * a filter skips write no JSON either, but more of them than the JSON has bytes could never be shown. */

@@ -20,6 +20,9 @@ INDEXES = {"protocol/decode/base/schema.h", "broker/core/request/handlers.h", "c
 
 # Modules that span several headers, as part: whole. The part works on the whole's struct, and the whole calls the part.
 PARTS = {
+    "protocol/message_decoding.h": "protocol/message.h",
+    "protocol/message_encoding.h": "protocol/message.h",
+    "protocol/message_field.h": "protocol/message.h",
     "protocol/record_fields.h": "protocol/record_batch.h",
     "broker/core/api/api_versions.c": "broker/core/api/dispatch.h",  # the ApiVersions response is built from the dispatch table
     "broker/core/api/data/produce_outcome.h": "broker/core/api/data/produce.h",
