@@ -266,8 +266,12 @@ void loop_conns_close_all(struct loop *loop)
 
 void loop_conns_free(struct loop *loop)
 {
-    LIST_FOR_EACH (link, &loop->slots_free)
-        free(CONTAINER_OF(link, struct response_slot, link));
+    LIST_FOR_EACH (link, &loop->slots_free) {
+        struct response_slot *slot = CONTAINER_OF(link, struct response_slot, link);
+
+        buf_free(&slot->bytes);
+        free(slot);
+    }
 }
 
 struct conn_stats conn_stats(const struct conn *conn)

@@ -72,7 +72,8 @@ struct loop *conn_loop(const struct conn *conn);
 /* An owner that keeps copies of large frames should count them here too. The result outlives the
  * connection. */
 struct frame_memory *conn_frame_memory(const struct conn *conn);
-#define CONN_PEER_BYTES PEER_TEXT_BYTES
+#define CONN_REUSED_BYTES_MAX 4096u
+#define CONN_PEER_BYTES       PEER_TEXT_BYTES
 /* Returns e.g. "127.0.0.1:54321", shorter than CONN_PEER_BYTES and valid as long as the connection. */
 const char *conn_peer(const struct conn *conn);
 /* Returns the peer's address as Java prints it and ACLs name it: "127.0.0.1" or "2001:db8:0:0:0:0:0:a". An
@@ -116,6 +117,9 @@ struct response_slice {
 /* Opens the slot for the next response. Returns NULL if out of memory; the caller then closes the
  * connection. */
 struct response_slot *conn_slot_open(struct conn *conn);
+/* Gives `bytes`, which has no memory yet, the memory of an earlier response, if the slot has kept it. The
+ * limit of `bytes` must allow CONN_REUSED_BYTES_MAX, and no buf_account of a response may count so little. */
+void conn_slot_reuse_buffer(struct response_slot *slot, struct buf *bytes);
 /* Fills the slot. Takes over `bytes`, the response without its length prefix, and leaves it empty. The
  * slices must be sorted by position. The connection copies the array and later calls release() for each. */
 void conn_slot_send(struct response_slot *slot, struct buf *bytes, const struct response_slice *slices,

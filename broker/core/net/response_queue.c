@@ -15,10 +15,11 @@
 #include <unistd.h>
 
 /* File bytes per connection and turn, so that a fast consumer does not delay other connections. */
-#define SEND_TURN_BYTES  (1024u * 1024)
-#define WARM_STEP_BYTES  (128u * 1024)
-#define IOVECS_MAX       64
-#define SLOTS_POOLED_MAX 1024u
+#define SEND_TURN_BYTES    (1024u * 1024)
+#define WARM_STEP_BYTES    (128u * 1024)
+#define IOVECS_MAX         64
+#define SLOTS_POOLED_MAX   1024u
+#define BUFFERS_POOLED_MAX 64u /* this many of those slots keep the buffer of a small response */
 
 /* ---- slots ---- */
 
@@ -27,7 +28,7 @@ static struct response_slot *slot_new(struct loop *loop)
     struct response_slot *slot;
 
     if (loop->slots_free_count == 0)
-        return malloc(sizeof *slot);
+        return calloc(1, sizeof *slot);
     slot = CONTAINER_OF(loop->slots_free.next, struct response_slot, link);
     list_remove(&slot->link);
     loop->slots_free_count--;
@@ -53,7 +54,7 @@ static void slot_free(struct conn *conn, struct response_slot *slot)
     conn->slots_count--;
     slot_release_slices(slot);
     conn->unsent_bytes -= slot->bytes.length;
-    buf_free(&slot->bytes);
+    buf_reset_to(&slot->bytes, loop->slots_free_count < BUFFERS_POOLED_MAX ? CONN_REUSED_BYTES_MAX : 0);
     if (loop->slots_free_count >= SLOTS_POOLED_MAX) {
         free(slot);
         return;
@@ -75,10 +76,18 @@ struct response_slot *conn_slot_open(struct conn *conn)
     ASSERT_OWNER(conn->loop);
     if (slot == NULL)
         return NULL;
-    *slot = (struct response_slot){.conn = conn};
+    *slot = (struct response_slot){.conn = conn, .bytes = slot->bytes};
     list_push_back(&conn->slots, &slot->link);
     conn->slots_count++;
     return slot;
+}
+
+void conn_slot_reuse_buffer(struct response_slot *slot, struct buf *bytes)
+{
+    bytes->at = slot->bytes.at;
+    bytes->capacity = slot->bytes.capacity;
+    slot->bytes.at = NULL;
+    slot->bytes.capacity = 0;
 }
 
 static void want_flush(struct conn *conn)
@@ -122,6 +131,7 @@ void conn_slot_send(struct response_slot *slot, struct buf *bytes, const struct 
         memcpy(slot->slices, slices, slice_count * sizeof *slices);
         slot->slice_count = slice_count;
     }
+    buf_reset_to(&slot->bytes, 0); /* the owner need not have reused it */
     slot->bytes = *bytes;
     buf_init(bytes, bytes->length_max);
     length = slot->bytes.length;

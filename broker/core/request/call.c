@@ -149,6 +149,8 @@ void call_set_frame(struct call *call, size_t length)
 
 void call_begin_response(struct call *call)
 {
+    if (call->slot != NULL)
+        conn_slot_reuse_buffer(call->slot, &call->bytes);
     arena_set_budget(call->arena, arena_used_bytes(call->arena) + call_api_loop(call)->response_bytes_max);
     call_find_quotas(call);
 }
@@ -205,7 +207,7 @@ void call_discard(struct call *call)
     quota_client_unref(call->throttle.client);
     if (call->frame_bytes > 0)
         frame_memory_count(call->frame_memory, -(int64_t)call->frame_bytes);
-    buf_free(&call->bytes);
+    buf_reset_to(&call->bytes, 0);
     arena_clear(call->arena);
     if (api_loop->calls_free_count >= CALLS_POOLED_MAX) {
         call_free(call);
