@@ -157,12 +157,13 @@ enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
     for (;;) {
         enum pst_status status = log_fetch_slice(log, fetch);
         uint32_t length = fetch->slice.length_bytes;
-        int64_t end;
+        int64_t end = fetch->end_offset;
 
         if (status != PST_OK || !fetch->names_aborted || length == 0)
             return status;
         delay_point(DELAY_ABORTS);
-        end = min_i64(end_of_slice(log, &fetch->slice), fetch->end_offset);
+        if (length < fetch->readable_bytes)
+            end = min_i64(end_of_slice(log, &fetch->slice), end);
         status = list_aborted_txns(log, fetch->offset, end, false, &fetch->aborted, &fetch->aborted_count);
         if (status == PST_AGAIN)
             fetch->slice.segment->cold_aborts_end = end;       /* for log_read_warm */

@@ -115,6 +115,13 @@ void partition_release_log(struct partition *partition, const struct log_hold *h
 
 /* ---- offsets and leader epochs ---- */
 
+bool partition_ends_at(struct partition *partition, enum partition_view view, int64_t offset)
+{
+    struct log_offsets offsets;
+
+    return partition_offsets(partition, &offsets) && partition_view_end(&offsets, view) == offset;
+}
+
 bool partition_offsets(struct partition *partition, struct log_offsets *ret)
 {
     unsigned pin;

@@ -46,6 +46,8 @@ void partition_release_log(struct partition *partition, const struct log_hold *h
 /* ---- offsets and leader epochs; the first four never block ---- */
 
 MUST_CHECK bool partition_offsets(struct partition *partition, struct log_offsets *ret);
+/* Returns true if a reader with this view has read everything when it is at `offset`. */
+bool partition_ends_at(struct partition *partition, enum partition_view view, int64_t offset);
 /* Reads the offsets atomically with the role. Returns PST_AGAIN, and the offsets too, if this broker is not
  * the leader or the high watermark has not reached the start of its epoch. An earlier leader may then have
  * shown consumers more (OFFSET_NOT_AVAILABLE). */

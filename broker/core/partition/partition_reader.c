@@ -1,6 +1,7 @@
 #include "broker/core/partition/partition_reader.h"
 
 #include "broker/core/partition/chunk_wait.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_verify.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
@@ -428,6 +429,17 @@ void partition_reader_add(struct partition_reader *reader, struct reader_part *p
     reader->last = part;
 }
 
+/* A reader must read after it has parked. So one that will probably wait saves a pass by parking first. */
+static bool will_probably_wait(const struct partition_reader *reader)
+{
+    if (reader->timed_out || reader->bytes_min <= 0 || reader->changes != NULL)
+        return false;
+    for (const struct reader_part *part = reader->first; part != NULL; part = part->next)
+        if (part->partition == NULL || !partition_ends_at(part->partition, reader->view, part->offset))
+            return false;
+    return reader->first != NULL;
+}
+
 void partition_reader_start(struct partition_reader *reader)
 {
     reader->wake.deliver = wake_came;
@@ -437,5 +449,7 @@ void partition_reader_start(struct partition_reader *reader)
     loop_timer_init(&reader->timer, reader_timed_out);
     loop_timer_init(&reader->store_timer, retry_remote_parts);
     reader->timed_out = reader->wait_ms <= 0;
+    if (will_probably_wait(reader))
+        park(reader);
     read_or_park(reader);
 }

@@ -29,8 +29,6 @@ static void append_group(struct produce_burst *burst, struct batch_group *group)
     unsigned count = group->count;
     bool defers = false;
 
-    if (count == 0)
-        return;
     group->count = 0;
     burst->deferred |= atomic_load_explicit(&group->partition->has_append_check, memory_order_relaxed);
     if (!burst->deferred)
@@ -49,7 +47,8 @@ static void append_group(struct produce_burst *burst, struct batch_group *group)
 static void append_groups(struct produce_burst *burst)
 {
     for (unsigned i = 0; i < GROUPS_MAX; i++)
-        append_group(burst, &burst->groups[i]);
+        if (burst->groups[i].count > 0)
+            append_group(burst, &burst->groups[i]);
 }
 
 bool produce_burst_join(struct api_loop *api_loop, struct produce *produce)
@@ -81,7 +80,7 @@ void produce_burst_add(struct api_loop *api_loop, struct produce *produce, struc
     struct produce_burst *burst = api_loop->produces;
     struct batch_group *group = &burst->groups[(unsigned)partition->index % GROUPS_MAX];
 
-    if (group->partition != partition || group->count == BATCHES_MAX)
+    if (group->count == BATCHES_MAX || (group->count > 0 && group->partition != partition))
         append_group(burst, group);
     group->partition = partition;
     group->appends[group->count] = *append;
