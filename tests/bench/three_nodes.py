@@ -2,7 +2,7 @@
 """Measures three combined nodes (broker and controller), compared with three combined Apache Kafka nodes.
 
   tests/bench/three_nodes.py cost         start, memory and CPU time; about eight minutes
-  tests/bench/three_nodes.py failover     kill -9 and SIGSTOP of each kind of node; about three minutes
+  tests/bench/three_nodes.py failover     kill -9 and SIGSTOP of each kind of node; about ten minutes
   tests/bench/three_nodes.py saturated    counts false failovers of Penstock under saturating load, for 30 minutes (--minutes)
 
 Both clusters have their default timeouts. Records are produced with acks=all to topics of three replicas, min.insync.replicas=2.
@@ -249,15 +249,15 @@ def measure_failover(clusters: list[Ours], series: Series, options: argparse.Nam
     for three in clusters:
         start(three, None)
     clusters[0].settle()
-    for turn in series.turns():
-        for three in clusters if turn == 1 else clusters[:1]:  # Kafka takes most of the time
+    for _ in series.turns():
+        for three in series.in_order(clusters):
             for row in DEATHS:
                 series.measure(three.name, row, functools.partial(failover, three, row))
     rows = [["From the fault to the next acknowledgement", "Penstock", "Kafka"]]
     for row in DEATHS:
         ours = series.values(row, "auto", "total")
         rows.append([row, spread(ours, 2), spread(series.values(row, "kafka", "total"), 2)])
-    return "%s\n\n%s Kafka had one pass." % (table(rows), series.describe(conditions))
+    return "%s\n\n%s" % (table(rows), series.describe(conditions))
 
 
 def saturate(command: list[str], ending: threading.Event) -> tuple[list[dict], int]:
@@ -313,7 +313,7 @@ PARTS = {"cost": measure_cost, "failover": measure_failover, "saturated": measur
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    add_arguments(parser, ROOT, passes=3)
+    add_arguments(parser, ROOT, passes=5)
     parser.add_argument("--records", type=int, default=600000, help="1 KB records per pass; more would exceed the reserve of warm memory")
     parser.add_argument("part", choices=PARTS)
     options = parser.parse_args()
