@@ -165,6 +165,8 @@ static struct retention_limits total_limits(const struct log *log, const struct 
 static unsigned count_expired(const struct log *log, struct retention_limits limits)
 {
     int64_t excess = log->size_bytes - limits.size_bytes;
+    bool is_copy =
+        log->config.writer == LOG_WRITER_SOURCE; /* no retention would ever roll its last segment */
     unsigned count = 0;
 
     while (count < log->segment_count) {
@@ -174,7 +176,7 @@ static unsigned count_expired(const struct log *log, struct retention_limits lim
         bool goes = end <= limits.unexpired_from || (limits.size_bytes >= 0 && excess - size >= 0);
 
         goes &= end <= limits.floor || end <= log->start_offset;
-        goes |= (!active || log_dir_lacks_room(log->dir, size)) && end <= log->start_offset;
+        goes |= (!active || is_copy || log_dir_lacks_room(log->dir, size)) && end <= log->start_offset;
         if (!goes || (active && size == 0) || end > limits.end)
             break;
         excess -= size; /* whatever the reason for deleting it */

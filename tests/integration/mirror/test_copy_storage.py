@@ -56,6 +56,21 @@ def a_lost_end_is_fetched_again():
     target.stop()
 
 
+def deleted_records_leave_the_disk_of_an_idle_copy():
+    create(writer, "idle")
+    assert writer.produce("idle", batch([b"old"]))[0] == 0
+    target = Target(source, "idle", [*SMALL, "log.retention.check.interval.ms=50"], "idle").start()
+    await_copy(source, target, "idle")
+    segment = Path(target.dir, "idle-0", "%020d.log" % 0)
+    assert segment.exists()
+    source.cli("records", "delete", "idle", "-p", "0", "-o", "1")
+    wait_for(lambda: not segment.exists(), "the deletion of the segment", 60)
+    target.kill()
+    assert writer.produce("idle", batch([b"new"]))[0] == 0
+    await_copy(source, target.start(), "idle")
+    target.stop()
+
+
 def the_mirror_goes_on_after_a_restore_with_an_open_transaction():
     create(writer, "restored")
     producer = Producer(writer, "restored")
@@ -216,5 +231,5 @@ def a_setting_is_noted_after_a_failed_write():
 
 run(a_lost_end_is_fetched_again, the_mirror_goes_on_after_a_restore_with_an_open_transaction, old_producers_hide_nothing_after_compaction_and_a_kill,
     a_tiered_copy_can_be_promoted, a_tiered_copy_goes_on_where_the_source_starts, a_promotion_does_not_turn_tiering_off,
-    the_controllers_of_a_grown_node_give_out_no_copied_producer_id, a_setting_is_noted_after_a_failed_write)
+    the_controllers_of_a_grown_node_give_out_no_copied_producer_id, a_setting_is_noted_after_a_failed_write, deleted_records_leave_the_disk_of_an_idle_copy)
 source.stop()
