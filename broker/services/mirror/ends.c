@@ -171,9 +171,36 @@ static int64_t latest_cut(const struct metadata_image *image, const struct topic
     return max_i64(ends->bounds[index].cut, is_original ? cut_of_partition(image, ends->local, index) : -1);
 }
 
+enum later_promotion topic_ends_later_promotion(const struct metadata_image *image,
+                                                const struct topic_ends *ends)
+{
+    enum later_promotion found = LATER_TIED;
+
+    for (int32_t i = 0; i < ends->theirs->partitions_count; i++) {
+        int64_t ours = cut_of_partition(image, ends->local, i), theirs = ends->bounds[i].cut;
+
+        if (ours < 0 || theirs < 0)
+            return LATER_UNKNOWN;
+        if (theirs > ours)
+            return LATER_AT_SOURCE;
+        if (ours > theirs)
+            found = LATER_HERE;
+    }
+    return found;
+}
+
+/* If the source starts above the end here, the copy would skip records and drop all that it has. If it starts
+ * at that end, there is no batch to compare, and only its cut shows that it has had the same records. */
+static bool continues_at_source(const struct source_bounds *bounds, int64_t end, bool is_source_later)
+{
+    return bounds->start < end || (is_source_later && bounds->start == end && bounds->cut == end);
+}
+
 bool topic_ends_find_own(struct topic_batch *batch, const struct metadata_image *image,
                          const struct topic_ends *ends, bool is_original, const char **ret_text)
 {
+    bool is_source_later = !is_original || topic_ends_later_promotion(image, ends) == LATER_AT_SOURCE;
+
     *ret_text = ends->is_complete && ends->local->partition_count <= ends->theirs->partitions_count
                     ? NULL
                     : "the source has not told the ends of its partitions";
@@ -185,7 +212,9 @@ bool topic_ends_find_own(struct topic_batch *batch, const struct metadata_image 
             (*ret_text == NULL &&
              !topic_batch_find_offset(batch, ends->local, i, TIME_LATEST, &end, ret_text)))
             return false;
-        if (*ret_text != NULL || (end <= shared_end && (start == end || ends->bounds[i].start < end)))
+        if (*ret_text != NULL ||
+            (end <= shared_end &&
+             (start == end || continues_at_source(&ends->bounds[i], end, is_source_later))))
             continue;
         *ret_text = arena_printf(batch->arena,
                                  "partition %d has the offsets %" PRId64 " to %" PRId64

@@ -35,6 +35,13 @@ MUST_CHECK bool topic_ends_find_late(struct topic_batch *batch, const struct met
 MUST_CHECK bool topic_ends_find_own(struct topic_batch *batch, const struct metadata_image *image,
                                     const struct topic_ends *ends, bool is_original, const char **ret_text);
 
+enum later_promotion { LATER_UNKNOWN, LATER_TIED, LATER_HERE, LATER_AT_SOURCE };
+
+/* If each side was promoted as a copy of the other, the later promotion has the higher cuts. They are tied if
+ * the topic got no record between the two. */
+enum later_promotion topic_ends_later_promotion(const struct metadata_image *image,
+                                                const struct topic_ends *ends);
+
 /* Fills in MirrorCuts, for the other cluster. Returns false if the arena is full. Thread: any. */
 MUST_CHECK bool topic_ends_describe_cuts(const struct metadata_image *image, struct arena *arena,
                                          struct describe_log_dirs_response *response);

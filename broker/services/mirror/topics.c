@@ -66,7 +66,7 @@ struct topic_note {
     char *objection;    /* NULL, or why it may have records that the source lacks */
     uint64_t pass;
     int64_t described_us;
-    bool was_copied_last;   /* this broker has seen the local topic as a copy, and the source's not since */
+    bool was_copied_last;   /* the local topic is known to have been a copy more recently than the source's */
     struct uuid written_id; /* of a local topic in which records were found */
     char name[];
 };
@@ -640,6 +640,30 @@ static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *b
 
 /* ---- records that only one side has ---- */
 
+static bool lacks_promotion_order(const struct topic_batch *batch, const struct topic_plan *plan)
+{
+    return plan->is_watched && was_promoted_from_here(batch, plan) && !plan->note->was_copied_last;
+}
+
+/* After a restart, only the cuts tell which cluster was promoted later. A topic with tied cuts follows the
+ * batch's other topics if those agree. A write to its source is reported in any case. */
+static void recall_promotion_order(const struct topic_batch *batch, const struct metadata_image *image,
+                                   struct topic_plan *plans, unsigned count)
+{
+    enum later_promotion later[BATCH_TOPICS] = {LATER_UNKNOWN};
+    bool is_any_here = false, is_any_at_source = false;
+
+    for (unsigned i = 0; i < count; i++) {
+        if (lacks_promotion_order(batch, &plans[i]))
+            later[i] = topic_ends_later_promotion(image, &plans[i].ends);
+        is_any_here |= later[i] == LATER_HERE;
+        is_any_at_source |= later[i] == LATER_AT_SOURCE;
+    }
+    for (unsigned i = 0; i < count; i++)
+        plans[i].note->was_copied_last |=
+            later[i] == LATER_HERE || (later[i] == LATER_TIED && is_any_here && !is_any_at_source);
+}
+
 static bool judge_planned_ends(const struct mirror_topics *topics, struct topic_batch *batch,
                                const struct metadata_image *image, struct topic_plan *plan)
 {
@@ -658,8 +682,7 @@ static bool judge_planned_ends(const struct mirror_topics *topics, struct topic_
                     "%s; stop its producers, and save those records; or, if this cluster is the standby, run "
                     "penstock mirror attach %.*s",
                     late, STR_FORMAT(plan->name));
-    } else if (plan->is_watched && has_returned && !plan->note->was_copied_last) {
-        /* Neither cluster can tell which promotion was the later one. */
+    } else if (lacks_promotion_order(batch, plan)) {
         refuse_plan(
             plan,
             "both clusters have promoted it, so it is not copied; if your clients use this cluster, remove "
@@ -681,11 +704,14 @@ static bool compare_planned_ends(const struct mirror_topics *topics, struct topi
     for (unsigned i = 0; i < count; i++) {
         bool is_offered = topics->renews_attachable && plans[i].may_attach && plans[i].ends.local != NULL;
 
-        plans[i].ends.wants_cuts = is_offered && was_promoted_from_here(batch, &plans[i]);
+        plans[i].ends.wants_cuts = (is_offered && was_promoted_from_here(batch, &plans[i])) ||
+                                   lacks_promotion_order(batch, &plans[i]);
         if (plans[i].is_watched || is_offered)
             compared[used++] = &plans[i].ends;
     }
     goes_on = topic_ends_read(batch, listing, compared, used);
+    if (goes_on)
+        recall_promotion_order(batch, image, plans, count);
     for (unsigned i = 0; i < used && goes_on; i++)
         goes_on =
             judge_planned_ends(topics, batch, image, CONTAINER_OF(compared[i], struct topic_plan, ends));

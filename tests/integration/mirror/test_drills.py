@@ -88,6 +88,16 @@ def three_drills_keep_everything():
     assert own_settings(b.client(), GROUP, "slow") == {"consumer.heartbeat.interval.ms": "6000"} and not own_settings(b.client(), GROUP, "jobs")
 
 
+def a_restarted_side_knows_whether_it_is_active():
+    """The topic workers.dead has never had a record, so its own cuts do not tell."""
+    for side, other in (b, a), (a, b):
+        side.stop()
+        follow(side, other)
+    wait_for(lambda: (done := mirror(a, "status", "--max-lag", "0s", status=None)).returncode == 0 and "cannot be read" not in done.stdout,
+             "a good status with the source in reach", 60)
+    await_status(b, 1, "workers.dead: both clusters have promoted it")
+
+
 def the_active_side_cannot_be_attached():
     work(a)
     assert "the only copy" in mirror(a, "attach", "--execute", status=1).stderr
@@ -126,7 +136,21 @@ def the_lost_cluster_returns():
     work(a)
 
 
-run(the_plan_lists_what_stays_behind, three_drills_keep_everything, the_active_side_cannot_be_attached,
-    a_forced_promotion_has_the_settings_and_needs_no_source, the_lost_cluster_returns)
+def only_the_standby_follows_a_deletion_up_to_the_cut():
+    for topic in "purged", "retired":
+        create(a.client(), topic)
+        write(a, topic, 1)
+    await_copy(a, b, "purged", "retired")
+    mirror(b, "promote", "purged", "retired", *NOW)
+    for side, topic in (b, "purged"), (a, "retired"):
+        side.cli("records", "delete", topic, "-p", "0", "-o", str(end_offsets(a, topic)[0]))
+    assert "has deleted" in mirror(b, "attach", "retired", "--execute", status=1).stderr
+    write(b, "purged", 1)
+    mirror(a, "attach", "purged", "--execute")
+    await_copy(b, a, "purged")
+
+
+run(the_plan_lists_what_stays_behind, three_drills_keep_everything, a_restarted_side_knows_whether_it_is_active, the_active_side_cannot_be_attached,
+    a_forced_promotion_has_the_settings_and_needs_no_source, the_lost_cluster_returns, only_the_standby_follows_a_deletion_up_to_the_cut)
 a.stop()
 b.stop()
