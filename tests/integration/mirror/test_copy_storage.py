@@ -231,5 +231,6 @@ def a_setting_is_noted_after_a_failed_write():
 
 run(a_lost_end_is_fetched_again, the_mirror_goes_on_after_a_restore_with_an_open_transaction, old_producers_hide_nothing_after_compaction_and_a_kill,
     a_tiered_copy_can_be_promoted, a_tiered_copy_goes_on_where_the_source_starts, a_promotion_does_not_turn_tiering_off,
-    the_controllers_of_a_grown_node_give_out_no_copied_producer_id, a_setting_is_noted_after_a_failed_write, deleted_records_leave_the_disk_of_an_idle_copy)
+    the_controllers_of_a_grown_node_give_out_no_copied_producer_id, a_setting_is_noted_after_a_failed_write,
+    deleted_records_leave_the_disk_of_an_idle_copy)
 source.stop()
