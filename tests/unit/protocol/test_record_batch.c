@@ -196,6 +196,44 @@ static void an_inflated_size_over_the_bound_is_refused(void **state)
     record_batch_builder_free(builder);
 }
 
+/* Writes a batch that ends at `end` and has the first `length` bytes of one record. */
+static uint8_t *put_batch_before(uint8_t *end, const char *record, size_t length)
+{
+    uint8_t *batch = end - length - RECORD_BATCH_HEADER_BYTES;
+    struct record_batch_header *header = (void *)batch;
+
+    record_batch_write_empty(&(struct record_batch_info){0}, batch);
+    store_be32(header->length.bytes, (uint32_t)(end - batch - RECORD_BATCH_LOG_OVERHEAD));
+    store_be32(header->record_count.bytes, 1);
+    memcpy(end - length, record, length);
+    return batch;
+}
+
+/* Each varint is as long as it may be. The record is cut after each byte, and claims each size. */
+static void summarize_long_varints_before(uint8_t *end)
+{
+    static const char record[] = "\x80\x80\x80\x80\0"                       /* size */
+                                 "\0\x80\x80\x80\x80\x80\x80\x80\x80\x80\0" /* attributes, timestamp */
+                                 "\x80\x80\x80\x80\0"                       /* offset */
+                                 "\x80\x80\x80\x80\0\x80\x80\x80\x80\0"     /* key, value */
+                                 "\x82\x80\x80\x80\0"                       /* one header */
+                                 "\x80\x80\x80\x80\0\x80\x80\x80\x80\0";
+
+    for (size_t length = 1; length < sizeof record; length++) {
+        uint8_t *batch = put_batch_before(end, record, length);
+        size_t size = RECORD_BATCH_HEADER_BYTES + length;
+
+        for (size_t claimed = 0; claimed < sizeof record; claimed++) {
+            bool is_valid = length == sizeof record - 1 && claimed == length - 5;
+            struct record_batch_summary summary;
+
+            batch[RECORD_BATCH_HEADER_BYTES] = (uint8_t)(0x80 | 2 * claimed);
+            assert_int_equal(record_batch_summarize(batch, size, INFLATED_MAX, 0, INT64_MAX, &summary),
+                             is_valid ? PST_OK : PST_CORRUPT);
+        }
+    }
+}
+
 /* Each batch ends at a page that cannot be read. Its one record is cut after each byte, and ends with each
  * value of a byte. */
 static void the_summary_reads_nothing_after_the_batch(void **state)
@@ -210,13 +248,8 @@ static void the_summary_reads_nothing_after_the_batch(void **state)
     assert_int_equal(mprotect(pages + page, page, PROT_NONE), 0);
     for (size_t length = 2; length < sizeof record; length++) {
         size_t size = RECORD_BATCH_HEADER_BYTES + length;
-        uint8_t *batch = pages + page - size;
-        struct record_batch_header *header = (void *)batch;
+        uint8_t *batch = put_batch_before(pages + page, record, length);
 
-        record_batch_write_empty(&(struct record_batch_info){0}, batch);
-        store_be32(header->length.bytes, (uint32_t)(size - RECORD_BATCH_LOG_OVERHEAD));
-        store_be32(header->record_count.bytes, 1);
-        memcpy(batch + RECORD_BATCH_HEADER_BYTES, record, length);
         batch[RECORD_BATCH_HEADER_BYTES] = (uint8_t)(2 * (length - 1));
         for (int last = 0; last <= UINT8_MAX; last++) {
             struct record_batch_summary summary;
@@ -228,6 +261,7 @@ static void the_summary_reads_nothing_after_the_batch(void **state)
                              record_decode(&(struct record_batch_info){0}, encoded, &decoded));
         }
     }
+    summarize_long_varints_before(pages + page);
     munmap(pages, 2 * page);
 }
 
