@@ -43,7 +43,7 @@ AREAS = {
     "request": Area("broker/core/api broker/core/request broker/core/service",
                     """unit/broker/core/api unit/broker/core/request sim/node sim/broker integration/protocol */test_permissions.py */test_groups.py
                     */test_transactions.py */test_share_fetch.py */test_extra_configs.py */test_client_admin.c */test_services.py
-                    fuzz/fuzz_*request.c fuzz/fuzz_envelope.c fuzz/fuzz_leader_offsets.c"""),
+                    */test_queue_disks.py fuzz/fuzz_*request.c fuzz/fuzz_envelope.c fuzz/fuzz_leader_offsets.c"""),
     "produce": Area("broker/core/**/produce.c broker/core/**/produce_*.c",
                     """*/test_produce_* */test_pipelining.py */test_basics.py */test_large_batches.py */test_min_in_sync.py */test_responses.py
                     */test_transactions.py */test_shared_disk.py */test_log_dirs.py */test_schema_validation.py */test_permissions.py
