@@ -127,7 +127,7 @@ def figures_table(series: Series) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    add_arguments(parser, ROOT, passes=3, kafka=False)
+    add_arguments(parser, ROOT, passes=5, kafka=False)
     parser.add_argument("--karapace", metavar="PYTHON")
     options = parser.parse_args()
     series = Series(options.quick, options.passes, options.minutes)

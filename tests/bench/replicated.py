@@ -242,7 +242,7 @@ def measure(part: str, options: argparse.Namespace, conditions: Conditions, rdka
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    add_arguments(parser, ROOT, passes=3)
+    add_arguments(parser, ROOT, passes=5)
     parser.add_argument("--records", type=int, default=300000, help="1 KB records per pass")
     parser.add_argument("part", nargs="?", choices=["cost", FAILURES], help="default: both")
     options = parser.parse_args()
