@@ -37,6 +37,8 @@ endif
 CC_FOR_BUILD ?= $(CC)
 CFLAGS ?=
 WERROR ?=
+# CCACHE=ccache takes the ordinary objects from a compiler cache.
+CCACHE ?=
 # V=1 prints the full commands.
 V      ?=
 Q      := $(if $(V),,@)
@@ -167,12 +169,12 @@ FORCE:
 $(BUILD)/%.o: %.c $(BUILD)/flags | $(GEN_HEADERS)
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)$(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)$(CCACHE) $(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 $(GEN)/%.o: $(GEN)/%.c $(BUILD)/flags | $(GEN_HEADERS)
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)$(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)$(CCACHE) $(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 $(BASE_LIB): $(BASE_OBJ)
 $(CLIENT_BASE_LIB): $(CLIENT_BASE_OBJ)

@@ -232,7 +232,7 @@ libraries=$(each_row print_debian_library)
 build="build-essential pkg-config $libraries"
 images='busybox-static ca-certificates netcat-openbsd'
 tests='curl jq openssl python3'
-develop='abigail-tools clang clang-format cmake cppcheck debian-archive-keyring git kcat libclang-rt-dev librdkafka-dev lintian mold python3-venv rpm
+develop='abigail-tools ccache clang clang-format cmake cppcheck debian-archive-keyring git kcat libclang-rt-dev librdkafka-dev lintian mold python3-venv rpm
     python3-confluent-kafka python3-kafka python3-yaml shellcheck btrfs-progs xfsprogs e2fsprogs rsync iproute2 mandoc strace zsh'
 kerberos='krb5-user libsasl2-modules-gssapi-mit libverto-libev1'
 browser=chromium

@@ -42,6 +42,7 @@ def build_commit(commit: str, programs: tuple[str, ...] = ("penstockd",), optimi
             open(os.path.join(tree, "unpacked"), "w").close()
         # If make runs this test, its variables must not reach the other commit's make.
         environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "MFLAGS", "CC", "LDFLAGS", "WERROR")}
+        environment["PATH"] = "/usr/lib/ccache:" + environment["PATH"]
         subprocess.run(["make", "-s", "-j%d" % len(os.sched_getaffinity(0)), "-C", tree, "CONFIG=" + config, "BUILD=build/" + config, "CFLAGS=" + flags,
                         *("build/%s/%s" % (config, program) for program in programs)], stdout=subprocess.DEVNULL, env=environment, check=True)
     return os.path.join(tree, "build", config)
