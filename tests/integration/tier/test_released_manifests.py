@@ -3,6 +3,8 @@ from tests.harness.old_buckets import WITH_QUEUE, records_of, state_of, unpack
 from tests.harness.penstock import run
 
 AGE_DAYS = 1000
+# The jobs of the fixtures are older than a day, so a check of the retention would delete the finished ones.
+NO_RETENTION = ["log.retention.check.interval.ms=3600000"]
 
 
 def check_contents(broker, state):
@@ -13,7 +15,7 @@ def check_contents(broker, state):
 
 def test_an_upgraded_broker_serves_and_continues_its_bucket():
     for fixture in WITH_QUEUE:
-        broker, state = unpack(fixture, "upgraded-" + fixture, age_days=AGE_DAYS)
+        broker, state = unpack(fixture, "upgraded-" + fixture, NO_RETENTION, age_days=AGE_DAYS)
         check_contents(broker.start(), state)
         broker.stop()
         assert broker.has_logged("backup.complete") and not broker.has_logged("tier.rival")
@@ -26,7 +28,7 @@ def test_an_upgraded_broker_serves_and_continues_its_bucket():
 def test_a_restore_gives_everything_back():
     for fixture in WITH_QUEUE:
         flags = ["--download"] if fixture.endswith("_killed") else []
-        broker, state = unpack(fixture, "restored-" + fixture, age_days=AGE_DAYS)
+        broker, state = unpack(fixture, "restored-" + fixture, NO_RETENTION, age_days=AGE_DAYS)
         broker.look("verify")
         broker.come_back(*flags)
         check_contents(broker, state)
