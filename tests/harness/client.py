@@ -3,6 +3,10 @@ import contextlib, socket, struct
 
 from tests.harness.batches import parse_batches
 from tests.harness.messages import ask, decode, decode_response, encode, encode_request
+from tests.harness.waiting import wait_for
+
+# The port and the name of each topic that a Client has created or deleted.
+used_topics = set()
 
 
 def produce_request(topic, data, partitions=(0,), acks=-1, timeout_ms=30000):
@@ -98,11 +102,30 @@ class Client:
         assert response["errorCode"] == 0, response
         return {row["apiKey"]: (row["minVersion"], row["maxVersion"]) for row in response["apiKeys"]}
 
-    def create_topic(self, name, partitions=1, configs=(), replication=1):
+    def create_topic(self, name, partitions=1, configs=(), replication=1, waits=True):
+        """A topic that is created again has no leader while the log of the deleted one is in use. Real clients retry, and this one waits.
+
+        A test that itself keeps the old log in use passes `waits=False`."""
+        was_used = self.note_use(name)
         result = ask(self, "CreateTopics", 2, {"timeoutMs": 30000, "topics": [new_topic(name, partitions, configs, replication)]})["topics"][0]
+        if waits and was_used and result["errorCode"] == 0 and isinstance(partitions, int):
+            self.await_leaders(name, partitions)
         return result["errorCode"], result["errorMessage"]
 
+    def note_use(self, topic):
+        """Returns whether the name was used before."""
+        key = self.socket.getpeername()[1], topic
+        was_used = key in used_topics
+        used_topics.add(key)
+        return was_used
+
+    def await_leaders(self, topic, partitions):
+        """Does not wait in a cluster, where another broker may be the leader."""
+        if len(ask(self, "Metadata", 1, {"topics": []})["brokers"]) == 1:
+            wait_for(lambda: all(self.list_offset(topic, -1, index)[0] not in (3, 5, 6) for index in range(partitions)), "the leaders of " + topic, 60)
+
     def delete_topic(self, name):
+        self.note_use(name)
         return ask(self, "DeleteTopics", 1, {"timeoutMs": 30000, "topicNames": [name]})["responses"][0]["errorCode"]
 
     def delete_records(self, topic, offset, partition=0):

@@ -7,22 +7,12 @@ from pathlib import Path
 from tests.harness.assertions import explain_assertions
 from tests.harness.client import Client
 from tests.harness.processes import is_suspended, thread_files
+from tests.harness.waiting import wait_for
 
 BUILD = os.environ.get("PENSTOCK_BUILD", "build/release")
 TMP = os.environ.get("PENSTOCK_TMP") or tempfile.mkdtemp(prefix="penstock-")
 FREE_HTTP_PORT = "penstock.http.listener=http://127.0.0.1:0"
 DEFAULT_PORT = re.compile(r" (daemon\.ready|\w+\.listening) .*address=\S*:(8081|9092|9093|9644)\b")
-
-
-def wait_for(condition, what, seconds=20):
-    """Polls until condition() is true; the deadline is generous because the machine may be busy."""
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        value = condition()
-        if value:
-            return value
-        time.sleep(0.005)
-    raise AssertionError("waited %d s for: %s" % (seconds, what))
 
 
 @contextlib.contextmanager

@@ -21,7 +21,7 @@ def the_next_start_finishes_the_deletion():
         wait_for(lambda: list(Path(broker.dir).glob("orders-0/*.keyindex*")), "the thread that builds the index")
         assert client.delete_topic("orders") == 0 and os.path.isdir(broker.dir + "/orders-0")
         if is_created_again:
-            create(client, "orders")
+            assert client.create_topic("orders", waits=False)[0] == 0
         broker.kill()
         broker.work()
         broker.start()

@@ -42,7 +42,7 @@ def move(client: Client, topic: str, path: str) -> int:
 def a_topic_is_deleted_and_created_again() -> None:
     def attempt() -> bool:
         topic = begin_produce()
-        assert admin.delete_topic(topic) == 0 and admin.create_topic(topic)[0] == 0
+        assert admin.delete_topic(topic) == 0 and admin.create_topic(topic, waits=False)[0] == 0
         was_running = end_produce()
         wait_for(lambda: admin.list_offset(topic, -1)[0] == 0, "the new partition")
         if was_running:

@@ -176,7 +176,7 @@ def topics_are_deleted_beside_a_hanging_disk():
     assert client.create_topic("late", 1)[0] == 0
     assert "late 0 1" not in listed_in_checkpoints(broker.good_dir), "the new topic has the old one's offset"
     assert client.produce("late", batch([b"new"])) == (0, 0)
-    assert client.create_topic("reused", 1)[0] == 0
+    assert client.create_topic("reused", 1, waits=False)[0] == 0
     broker.work()
     wait_for(lambda: broker.client().produce("reused", batch([b"new"]))[0] == 0, "the successor of the log on the hanging disk")
     wait_for(lambda: not folders_of(broker.slow_dir, "stuck") and "stuck" not in listed_in_checkpoints(broker.slow_dir), "the deletion")
