@@ -79,7 +79,9 @@ uint8_t *buf_reserve(struct buf *buf, size_t size_bytes)
 {
     if (buf->status != PST_OK)
         return NULL;
-    return size_bytes <= buf->capacity - buf->length ? buf->at + buf->length : grow_buf(buf, size_bytes);
+    /* A buffer without memory has room for 0 bytes, and C does not allow adding even 0 to a null pointer. */
+    return size_bytes <= buf->capacity - buf->length ? (uint8_t *)((uintptr_t)buf->at + buf->length)
+                                                     : grow_buf(buf, size_bytes);
 }
 
 /* Extends the length by `size_bytes` and returns the new space. Returns NULL on failure and sets the

@@ -210,6 +210,23 @@ static void kafkas_own_checkpoints_are_written_back_with_a_crc(void **state)
     temp_dir_remove(dir);
 }
 
+/* This reserves no bytes in a buffer without memory, which only clang's UBSan checks. */
+static void an_empty_checkpoint_is_saved(void **state)
+{
+    struct offset_checkpoint *checkpoint = offset_checkpoint_new();
+    char *dir = temp_dir_make();
+    size_t length;
+    char *text;
+
+    (void)state;
+    assert_int_equal(offset_checkpoint_save(checkpoint, &posix_files, dir, "c"), PST_OK);
+    text = file_get(path_in(dir, "c"), &length);
+    assert_string_equal(text, "0\n0\n");
+    free(text);
+    offset_checkpoint_free(checkpoint);
+    temp_dir_remove(dir);
+}
+
 /* The pages of its buffers go back to the system, which must not happen before the file is written. */
 static void a_checkpoint_of_megabytes_loads_again(void **state)
 {
@@ -385,6 +402,7 @@ int main(void)
         cmocka_unit_test(no_changed_bit_changes_an_offset),
         cmocka_unit_test(topic_tags_count_only_with_a_crc),
         cmocka_unit_test(a_crc_that_another_program_has_kept_does_not_count),
+        cmocka_unit_test(an_empty_checkpoint_is_saved),
         cmocka_unit_test(a_checkpoint_of_megabytes_loads_again),
         cmocka_unit_test(the_marker_of_a_clean_stop_comes_and_goes),
         cmocka_unit_test(partition_metadata_of_another_form_is_refused),
