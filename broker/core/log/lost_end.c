@@ -182,25 +182,21 @@ enum pst_status log_upgrade_gap_markers(struct log *log)
     enum pst_status status = PST_OK;
 
     for (int64_t offset = log->start_offset; status == PST_OK && holds_transaction_states(log); offset++) {
-        struct record_batch_info batch = {.last_offset = -1};
+        struct record_batch_info batch;
         struct segment *segment;
-        int64_t position = 0;
+        int64_t position;
 
         offset +=
             LOG_GAP_MIN_OFFSETS - 1 - offset % LOG_GAP_MIN_OFFSETS; /* the next that may have a marker */
         if (offset >= log->end_offset)
             break;
         segment = log->segments[log_segment_index(log, offset)];
-        if (segment->indexes_loaded || segment_load_indexes(segment) == PST_OK)
-            position = segment_find(segment, offset);
-        while (batch.last_offset < offset &&
-               segment_read_header(segment, position, segment->size_bytes, true, &batch) == PST_OK)
-            position += batch.size_bytes;
+        position = segment_find_batch(segment, offset, &batch);
         /* A compaction may have added a delete horizon, so the marker's size can differ. */
-        if (batch.last_offset == offset && (batch.attributes & RECORD_BATCH_CONTROL) != 0 &&
+        if (position >= 0 && batch.last_offset == offset && (batch.attributes & RECORD_BATCH_CONTROL) != 0 &&
             batch.record_count == 1 && !segment->incomplete)
-            status = upgrade_gap_marker(segment, position);
-        if (batch.last_offset < offset) /* a gap can be too wide to step through */
+            status = upgrade_gap_marker(segment, position + batch.size_bytes);
+        if (position < 0) /* a gap can be too wide to step through */
             offset = log_end_of_segment(log, log_segment_index(log, offset)) - 1;
     }
     if (status != PST_OK)

@@ -552,18 +552,48 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
     return status;
 }
 
-/* Returns the segment that holds the recovery point. If a segment begins exactly there, the checkpoint may
- * be older than the roll, and the previous segment may not be trimmed yet. A missing snapshot shows that,
- * because a seal writes it last. */
-static unsigned first_to_verify(const struct scan *scan, int64_t recovery_point)
+/* If segment `index` begins exactly at the recovery point, the checkpoint may be older than the roll. */
+static bool may_follow_unsealed(const struct scan *scan, unsigned index)
 {
-    const struct log *log = scan->log;
-    unsigned first = log_segment_index(log, recovery_point);
+    int64_t base_offset = scan->log->segments[index]->base_offset;
 
-    if (first > 0 && log->segments[first]->base_offset == recovery_point &&
-        recovery_point > scan->bounds.sealed_end && !producer_snapshot_exists(log->path, recovery_point))
+    return index > 0 && base_offset == scan->bounds.recovery_point && base_offset > scan->bounds.sealed_end;
+}
+
+/* Returns the segment that holds the recovery point, or the previous one if a missing snapshot shows that its
+ * seal did not finish. */
+static unsigned first_to_verify(const struct scan *scan)
+{
+    int64_t recovery_point = scan->bounds.recovery_point;
+    unsigned first = log_segment_index(scan->log, recovery_point);
+
+    if (may_follow_unsealed(scan, first) && !producer_snapshot_exists(scan->log->path, recovery_point))
         first--;
     return first;
+}
+
+/* The snapshot at the start of segment `index` may come from a clean stop just before the roll. The previous
+ * segment then has synced batches and complete indexes, but may not be trimmed. It is not verified, because
+ * damage in it would end the log. */
+static enum pst_status trim_previous_segment(struct log *log, unsigned index)
+{
+    struct segment *segment = log->segments[index - 1];
+    int64_t last_offset = log->segments[index]->base_offset - 1;
+    struct record_batch_info last, next;
+    int64_t position = segment->incomplete ? -1 : segment_find_batch(segment, last_offset, &last);
+    enum pst_status status = PST_OK;
+
+    if (position >= 0 && last.last_offset == last_offset && segment_has_intact_batch(segment, position)) {
+        position += last.size_bytes;
+        /* No CRC covers a base offset, so a changed bit can make an earlier batch look like the last. */
+        status = segment_read_header(segment, position, segment->size_bytes, true, &next);
+        if (status == PST_CORRUPT || (status == PST_OK && next.base_offset > last_offset))
+            atomic_store(&segment->size_bytes, position);
+        atomic_store(&segment->trim_unsynced, true); /* a killed process may have trimmed the file */
+        status = segment_trim(segment);
+    }
+    segment_close_files(segment);
+    return status;
 }
 
 static bool begins_with_old_format(struct scan *scan, int64_t offset)
@@ -578,9 +608,8 @@ static enum pst_status recover_segments(struct scan *scan)
 {
     const struct log_opening *opening = scan->opening;
     struct log *log = scan->log;
-    unsigned first =
-        opening->clean ? log->segment_count - 1 : first_to_verify(scan, scan->bounds.recovery_point);
-    enum pst_status status;
+    unsigned first = opening->clean ? log->segment_count - 1 : first_to_verify(scan);
+    enum pst_status status = PST_OK;
 
     /* Recovery reads only the last segments. Old messages are the oldest of a log, or the oldest that Kafka's
      * cleaner has not rewritten, so two more reads find them. */
@@ -588,7 +617,10 @@ static enum pst_status recover_segments(struct scan *scan)
         (opening->cleaner_checkpoint > scan->bounds.start_offset &&
          begins_with_old_format(scan, opening->cleaner_checkpoint)))
         return PST_CORRUPT;
-    status = restore_txn_indexes(scan, opening->clean ? log->segment_count : first);
+    if (!opening->clean && may_follow_unsealed(scan, first))
+        status = trim_previous_segment(log, first);
+    if (status == PST_OK)
+        status = restore_txn_indexes(scan, opening->clean ? log->segment_count : first);
     if (status != PST_OK)
         return status;
     if (opening->clean) {

@@ -766,3 +766,17 @@ enum pst_status segment_read_header(const struct segment *segment, int64_t posit
         return PST_CORRUPT;
     return PST_OK;
 }
+
+int64_t segment_find_batch(struct segment *segment, int64_t offset, struct record_batch_info *ret)
+{
+    int64_t position = 0;
+
+    if (segment->indexes_loaded || segment_load_indexes(segment) == PST_OK)
+        position = segment_find(segment, offset);
+    while (segment_read_header(segment, position, segment->size_bytes, true, ret) == PST_OK) {
+        if (ret->last_offset >= offset)
+            return position;
+        position += ret->size_bytes;
+    }
+    return -1;
+}

@@ -248,5 +248,8 @@ void segment_forget_contents(struct segment *segment);
 struct record_batch_info;
 MUST_CHECK enum pst_status segment_read_header(const struct segment *segment, int64_t position, int64_t end,
                                                bool wait, struct record_batch_info *ret);
+/* Finds the first batch that ends at or above `offset`, and returns its position, or -1 if the headers do not
+ * lead to one. Loads the indexes, so no other thread may use the segment. Blocks. */
+int64_t segment_find_batch(struct segment *segment, int64_t offset, struct record_batch_info *ret);
 
 #endif

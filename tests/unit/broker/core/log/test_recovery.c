@@ -246,6 +246,34 @@ static void segments_after_an_unsealed_one_are_kept(void **state)
     log_fixture_free(&fixture);
 }
 
+static void the_segment_before_the_recovery_point_keeps_its_published_batches(void **state)
+{
+    (void)state;
+    for (int is_damaged = 0; is_damaged < 2; is_damaged++) {
+        struct log_fixture fixture;
+        uint32_t size = three_segments(&fixture);
+        size_t length;
+        uint8_t *bytes = realloc(file_get(path_in(fixture.path, first_log), &length), 3 * size);
+
+        assert_non_null(bytes);
+        if (is_damaged) { /* the first batch seems to end the segment */
+            record_batch_set_offsets(bytes, 3, 0);
+        } else { /* an unpublished batch follows the last one */
+            memcpy(bytes + length, bytes, size);
+            record_batch_set_offsets(bytes + length, 6, 0);
+            length += size;
+        }
+        file_put(path_in(fixture.path, first_log), bytes, length);
+        free(bytes);
+        log_fixture_remove_manifest(&fixture);
+        log_fixture_open(&fixture, false, 6);
+        assert_int_equal(log_offsets(fixture.log).end, 18);
+        free(file_get(path_in(fixture.path, first_log), &length));
+        assert_int_equal(length, 2 * size);
+        log_fixture_free(&fixture);
+    }
+}
+
 /* The power failed after the second segment had reached the disk but the first had not, so the log ends at
  * the gap. If the first segment has an index, it was sealed, and compaction made the gap. */
 static void a_hole_ends_the_log_unless_compaction_made_it(void **state)
@@ -529,6 +557,7 @@ int main(void)
         cmocka_unit_test(a_flipped_bit_anywhere_in_a_batch_ends_the_log_before_it),
         cmocka_unit_test(segments_after_a_torn_one_are_dropped),
         cmocka_unit_test(segments_after_an_unsealed_one_are_kept),
+        cmocka_unit_test(the_segment_before_the_recovery_point_keeps_its_published_batches),
         cmocka_unit_test(a_hole_ends_the_log_unless_compaction_made_it),
         cmocka_unit_test(damage_in_synced_data_loses_nothing_after_it),
         cmocka_unit_test(what_lies_below_the_recovery_point_is_trusted),
