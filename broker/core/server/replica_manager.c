@@ -526,18 +526,17 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
     for (int32_t i = 0; i < topic->partition_count; i++) {
         struct log *log = log_manager_find(replicas->env->logs, name, i);
         struct partition *partition;
-        bool missing;
 
         if (log == NULL ||
             partition_table_find(replicas->env->partition_table, name, i, &partition) != PST_OK)
             continue;
-        missing = partition_log(partition) == NULL;
+        if (partition_log(partition) == NULL) {
+            add_replica(replicas, loading->image, topic, i, min_in_sync, log, false);
+            partition_set_deleted(partition); /* the tasks that hold it then look up its successor */
+            if (replicas->fetchers != NULL)
+                fetchers_follow_made(replicas->fetchers, topic, i, i + 1);
+        }
         partition_unref(partition);
-        if (!missing)
-            continue;
-        add_replica(replicas, loading->image, topic, i, min_in_sync, log, false);
-        if (replicas->fetchers != NULL)
-            fetchers_follow_made(replicas->fetchers, topic, i, i + 1);
     }
     return true;
 }

@@ -110,6 +110,20 @@ def records_wait_while_a_disk_is_full() -> None:
     everything_arrives(broker, expected + many)
 
 
+def partitions_that_were_created_on_a_full_disk_move_records_later() -> None:
+    for topic in "later", "target", "copy":
+        broker = RelayBroker("created-" + topic).start()
+        client = broker.client(120)
+        broker.fail("mkdir", "/%s-0" % topic, "ENOSPC")
+        for name, settings in ("target", []), ("later", [("penstock.deliver.to", "target")]), ("copy", [("penstock.copy.of", "target")]):
+            client.create_topic(name, 1, settings)
+        broker.wait_for_event(" partition.offline ")
+        broker.wait_for_event(" relay.blocked ")
+        broker.work()
+        wait_for(lambda client=client, topic=topic: client.list_offset(topic, -1)[0] == 0, "the log of " + topic, 60)
+        everything_arrives(broker, [])
+
+
 def an_io_error_in_the_target_loses_nothing() -> None:
     broker, client = started("eio")
     send(client, "later", [at(b"v", now_ms() + HOUR)])
@@ -197,4 +211,5 @@ def a_position_without_a_leader_epoch_still_counts() -> None:
 if __name__ == "__main__":
     run(a_kill_before_each_write_loses_and_repeats_nothing, an_unconfirmed_batch_is_recognized_after_days, kills_under_load_lose_and_repeat_nothing,
         records_wait_while_a_disk_is_full, an_io_error_in_the_target_loses_nothing, an_old_copy_of_the_waiting_topic_repeats_records_but_loses_none,
-        new_records_at_the_offsets_of_lost_ones_are_copied, a_position_without_a_leader_epoch_still_counts)
+        new_records_at_the_offsets_of_lost_ones_are_copied, a_position_without_a_leader_epoch_still_counts,
+        partitions_that_were_created_on_a_full_disk_move_records_later)
