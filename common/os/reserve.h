@@ -32,7 +32,7 @@ struct reserve {
 
 /* The value is the number of quarters of the reserve that the work must leave. Every remedy for a full disk
  * begins with a change of the metadata, so only the metadata gets the last quarter. */
-enum reserve_use { RESERVE_FOR_METADATA, RESERVE_FOR_CLEANUP, RESERVE_FOR_START };
+enum reserve_use { RESERVE_FOR_METADATA, RESERVE_FOR_CLEANUP, RESERVE_FOR_START, RESERVE_FOR_COORDINATORS };
 
 struct reserve_space {
     int64_t total_bytes; /* this and the next two: of the file system */

@@ -46,6 +46,7 @@ void shard_write(struct shard *shard, int16_t type, const struct message_schema 
         shard->operation_at = records->length;
         buf_put_be32(records, 0);
     }
+    shard->frees_space |= value_schema == NULL;
     lengths_at = records->length;
     buf_put_be64(records, 0);
     buf_put_be16(records, (uint16_t)type);
@@ -293,6 +294,7 @@ enum kafka_error shard_flush(struct shard *shard)
         if (shard->failure == KAFKA_NONE)
             shard->failure = write_records(shard, shard->records.length);
         buf_reset_to(&shard->records, RECORDS_BYTES_KEPT);
+        shard->frees_space = false;
         if (shard->failure != KAFKA_NONE)
             break;
         if (shard->wants_sync)

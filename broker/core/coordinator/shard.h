@@ -180,6 +180,7 @@ struct shard {
     uint64_t committed_turn; /* the last turn that is fully committed */
     int64_t awaited_end;     /* the log offset that must be committed, or NOTHING_AWAITED */
     bool wants_sync;         /* set it to make the commit of this turn include a sync of the leader's log */
+    bool frees_space; /* this turn has a tombstone, or a record that is needed to finish a queue's jobs */
 };
 
 #define NOTHING_AWAITED (-1)

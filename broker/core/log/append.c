@@ -326,7 +326,8 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
     enum pst_status status;
 
     if (!log_dir_has_room(log->dir,
-                          append->origin == APPEND_FROM_CLIENT ? LOG_CLAIM_CLIENT : LOG_CLAIM_INTERNAL)) {
+                          append->origin == APPEND_FROM_CLIENT ? LOG_CLAIM_CLIENT : LOG_CLAIM_INTERNAL) &&
+        !append->uses_reserve) {
         append_refuse(append, APPEND_NO_SPACE, LOG_DIR_FULL_TEXT);
         return false;
     }

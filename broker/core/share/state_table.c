@@ -190,6 +190,7 @@ static void write_state_record(struct shard *shard, const struct stored_state *s
     struct share_snapshot_key key = {
         .group_id = state->group_id, .topic_id = state->topic_id, .partition = state->partition};
 
+    shard->frees_space = true;
     shard_write(shard, type, &share_snapshot_key_schema, &key, schema, 0, value);
     shard_end_operation(shard);
     arena_clear(shard->scratch);

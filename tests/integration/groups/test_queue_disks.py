@@ -149,6 +149,28 @@ def a_queue_that_has_filled_the_disk_can_free_it_at_once() -> None:
     broker.stop()
 
 
+def queues_are_emptied_on_a_disk_that_another_program_has_filled() -> None:
+    if why_no_mounts:
+        left_to_root(why_no_mounts)
+        return
+    disk = Disk("shared", 32)
+    broker = Broker("shared/data", [*RARE_CHECKS, "penstock.log.append.mode=write"], http=True)
+    broker.log = os.path.join(TMP, "shared.log")
+    worker = create_queue(broker.start(), "mail", lock_ms=HOUR)
+    worker.put(*[{"body": "job"}] * 100)
+    create_queue(broker, "other").put({"body": "job"})
+    disk.fill()
+    broker.wait_for_event(" log.dir.full ")
+    assert broker.cli("queues", "receive", "other", "-c", "1") == "job\n"
+    for job in worker.take(60):  # the results need several new blocks
+        worker.settle("accept", [job])
+    broker.cli("queues", "purge", "mail")
+    await_counts(broker, "mail", [0, 0, 0, 0])
+    for name in "mail", "other":
+        broker.cli("queues", "delete", name)
+    broker.kill()
+
+
 def a_purge_or_a_deletion_does_not_wait_for_the_next_check() -> None:
     broker = Broker("early", RARE_CHECKS, http=True).start()
     for name in ("restarted", "purged", "other"):
@@ -187,4 +209,4 @@ def a_purge_waits_for_due_jobs_that_are_on_their_way() -> None:
 
 run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_job_in_the_bucket_waits_for_the_end_of_an_outage,
     a_queue_that_has_filled_the_disk_can_free_it_at_once, a_purge_or_a_deletion_does_not_wait_for_the_next_check,
-    a_purge_waits_for_due_jobs_that_are_on_their_way)
+    a_purge_waits_for_due_jobs_that_are_on_their_way, queues_are_emptied_on_a_disk_that_another_program_has_filled)

@@ -136,11 +136,17 @@ void store_partition_set(struct shard *shard, struct partition_set *set, const s
 
 /* ---- records; the keys of two record types stand for all ---- */
 
+static bool is_share_group_record(enum group_record type)
+{
+    return type >= RECORD_SHARE_MEMBER && type <= RECORD_SHARE_PARTITIONS;
+}
+
 void group_write_record(struct shard *shard, const struct group *group, enum group_record type,
                         const struct message_schema *schema, const void *value)
 {
     struct consumer_group_metadata_key key = {group_id(group)};
 
+    shard->frees_space |= is_share_group_record(type);
     shard_write(shard, (int16_t)type, &consumer_group_metadata_key_schema, &key, schema, 0, value);
 }
 
@@ -149,6 +155,7 @@ void member_write_record(struct shard *shard, const struct group *group, struct 
 {
     struct consumer_group_member_metadata_key key = {group_id(group), member_id};
 
+    shard->frees_space |= is_share_group_record(type);
     shard_write(shard, (int16_t)type, &consumer_group_member_metadata_key_schema, &key, schema, 0, value);
 }
 
