@@ -1,6 +1,8 @@
 """A queue's retention with a power loss, with jobs that are only in the bucket, and on a full disk."""
+import contextlib
 import os
 import shutil
+import signal
 from http.client import HTTPException
 from pathlib import Path
 
@@ -10,7 +12,7 @@ from tests.harness.client import Client
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, Broker, left_to_root, run, wait_for
-from tests.harness.queue_client import create_queue
+from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.queue_status import await_blocked_queue, await_counts
 from tests.harness.relaying import HOUR, RelayBroker
 from tests.harness.share_client import SETTINGS
@@ -61,6 +63,24 @@ def a_job_is_deleted_only_after_its_end_is_synced() -> None:
         broker.start()
         assert worker.finish(1) == ["job"]
         wait_for(lambda name=name: has_died_or_deleted(name), "the finished job to go", 60)
+    broker.stop()
+
+
+def a_sync_of_the_group_that_a_kill_has_interrupted_is_repeated() -> None:
+    broker = RelayBroker("interrupted", RARE_CHECKS).start()
+    # The second sync is for the record that says that the queue's partition has a state.
+    broker.fail("fdatasync", "/__consumer_offsets-0/*.log", "KILL", 1)
+    with contextlib.suppress(OSError, HTTPException):
+        create_queue(broker, "mail")
+    broker.process.wait(60)
+    # If a power cut could still take that record, the next worker would reset the state and repeat all finished jobs.
+    broker.fail("fdatasync", "/__consumer_offsets-0/*.log", "KILL")
+    assert broker.launch().process.wait(60) == -signal.SIGKILL
+    broker.work()
+    assert broker.start().ask("PUT", "/queues/mail", {})[0] in (200, 201)
+    worker = QueueClient(broker, "mail", "mail")
+    worker.put({"body": "job"})
+    assert worker.finish(1) == ["job"]
     broker.stop()
 
 
@@ -209,4 +229,5 @@ def a_purge_waits_for_due_jobs_that_are_on_their_way() -> None:
 
 run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_job_in_the_bucket_waits_for_the_end_of_an_outage,
     a_queue_that_has_filled_the_disk_can_free_it_at_once, a_purge_or_a_deletion_does_not_wait_for_the_next_check,
-    a_purge_waits_for_due_jobs_that_are_on_their_way, queues_are_emptied_on_a_disk_that_another_program_has_filled)
+    a_purge_waits_for_due_jobs_that_are_on_their_way, queues_are_emptied_on_a_disk_that_another_program_has_filled,
+    a_sync_of_the_group_that_a_kill_has_interrupted_is_repeated)

@@ -148,6 +148,7 @@ static enum pst_status replay_share_partitions(struct shard *shard, struct share
     store_partition_set(shard, &share->initializing, &initializing);
     store_partition_set(shard, &share->initialized, &initialized);
     store_partition_set(shard, &share->deleting, &deleting);
+    shard->wants_sync = true; /* the previous coordinator may have ended before its sync (share_change.h) */
     return PST_OK;
 }
 
