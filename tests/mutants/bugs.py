@@ -291,6 +291,12 @@ NODE_BUGS = {
 }
 
 RULE_BUGS = {
+    "a flush without a descriptor forgets the folder": Bug(
+        "tests/sim/test_crash_roll.c", "broker/core/log/flusher.c", "log->dir_dirty |= sync_dir;", "log->dir_dirty |= false;"),
+    "recovery seals a segment without a sync": Bug(
+        "tests/sim/test_crash_roll.c", "broker/core/log/recovery.c", "log->env.files->fdatasync(segment->fd) != 0", "false"),
+    "the name of a recovered segment is not synced": Bug(
+        "tests/sim/test_crash_roll.c", "broker/core/log/recovery.c", "log->dir_dirty |= !scan->opening->clean;", "log->dir_dirty |= false;"),
     "a new segment's name is not synced": Bug(
         "tests/sim/test_crash_log.c", "broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
     "a synced append does not wait for the ISR": Bug(

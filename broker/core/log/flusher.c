@@ -302,6 +302,5 @@ enum pst_status log_flush_recovered(struct log *log)
 {
     if (log->config.flush_messages == INT64_MAX || log->recovery_point >= log->end_offset)
         return PST_OK;
-    log->dir_dirty = true;                              /* the last segment may be new */
     return log_is_short(log) ? PST_OK : log_flush(log); /* log_settle_end syncs a short log */
 }

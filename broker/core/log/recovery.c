@@ -827,7 +827,8 @@ static enum pst_status adopt_scanned_end(struct scan *scan)
     log->last_high_watermark = clamp_i64(scan->opening->high_watermark_checkpoint, start, end);
     if (log->env.replicated)
         atomic_store(&log->high_watermark, log->last_high_watermark);
-    /* The next flush syncs what was verified but may not be durable. */
+    /* The next flush syncs what was verified but may not be durable, and the name of a new segment. */
+    log->dir_dirty |= !scan->opening->clean;
     atomic_store(&log->recovery_point,
                  scan->opening->clean ? end : min_i64(scan->bounds.recovery_point, end));
     if (log->recovery_point < end)
