@@ -253,8 +253,6 @@ static int run_consume(struct consume *consume)
         return code;
     if (!cli_connect(&consume->cli))
         return CLI_FAILED;
-    if (consume_exec_check_quotes(consume) != CLI_OK)
-        return CLI_USAGE;
     if (consume->cli.dry_run && (consume->group != NULL || consume->commits))
         return consume_preview(consume);
     consume->parts = hashmap_new();

@@ -220,9 +220,6 @@ bool consume_outlasts_share_error(const struct consume *consume, const struct ps
 
 /* Checks the flags, and with --exec creates `pool`.  The printer must be open. */
 int consume_exec_open(struct consume *consume);
-/* Refuses the arguments of a command without quotes, which would count as topics.  The client must be
- * connected. */
-int consume_exec_check_quotes(const struct consume *consume);
 /* Returns how many more commands may start now. */
 size_t consume_exec_free_slots(struct consume *consume);
 /* Returns the job that it has started, or NULL if none may start now. */

@@ -3,7 +3,6 @@
 #include "client/cli/consume/exec_pool.h"
 #include "client/cli/consume/shell_reads.h"
 #include "common/minmax.h"
-#include "protocol/error_codes.h"
 
 #include <sys/stat.h>
 
@@ -26,6 +25,40 @@ static void choose_input_ending(struct consume *consume)
                   "command reads the record that way, add -D '\\n'; otherwise -D '' hides this warning");
 }
 
+/* The name may have a directory and a version, as /usr/bin/python3.12 does. */
+static bool is_bare_interpreter(const char *command)
+{
+    const char *slash = strrchr(command, '/'), *name = slash != NULL ? slash + 1 : command;
+    struct str list = STR_LITERAL("sh ash bash dash ksh zsh node perl php python ruby"), item;
+    size_t length = strlen(name);
+
+    while (length > 0 && strchr("0123456789.", name[length - 1]) != NULL)
+        length--;
+    while (str_next_part(&list, ' ', &item))
+        if (str_equal(item, str_of_bytes(name, length)))
+            return strpbrk(command, " \t\n") == NULL;
+    return false;
+}
+
+/* In `--exec bash handler.sh` the script would count as a topic, and bash would run the records as code.  Any
+ * other word after the command may be a topic, also one that does not exist yet. */
+static int check_exec_quotes(const struct consume *consume)
+{
+    const struct cli *cli = &consume->cli;
+    const char *word;
+    struct stat info;
+
+    if (consume->name_count < 2 || consume->words_before_exec >= cli->argc ||
+        !is_bare_interpreter(consume->exec))
+        return CLI_OK;
+    word = cli->argv[consume->words_before_exec];
+    if (!text_ends_with(word, ".sh") && (stat(word, &info) != 0 || !S_ISREG(info.st_mode)))
+        return CLI_OK;
+    return cli_usage(
+        cli, "put the whole command in quotes, as in --exec '%s %s'; if %s is a topic, name it before --exec",
+        consume->exec, word, word);
+}
+
 int consume_exec_open(struct consume *consume)
 {
     struct cli *cli = &consume->cli;
@@ -40,6 +73,8 @@ int consume_exec_open(struct consume *consume)
             cli, "--ack and --commit-unread cannot be used with --exec, where the exit status decides");
     if (consume->exec[strspn(consume->exec, " \t\n")] == '\0')
         return cli_usage(cli, "--exec: the command is empty, so it would finish every record");
+    if (check_exec_quotes(consume) != CLI_OK)
+        return CLI_USAGE;
     consume->jobs = max_i64(consume->jobs, 1);
     consume->deserializers.refuses = REFUSES_ALL_PROBLEMS;
     if (!cli_has_setting(cli, "max.poll.interval.ms") &&
@@ -56,41 +91,6 @@ int consume_exec_open(struct consume *consume)
     if (consume->pool == NULL)
         return CLI_FAILED;
     choose_input_ending(consume);
-    return CLI_OK;
-}
-
-static bool is_existing_topic(const struct cli *cli, const char *name)
-{
-    const struct pst_topics *found = NULL;
-    bool exists = pst_describe_topics(cli->client, &name, 1, CLI_TIMEOUT_MS, &found, NULL) == 0 &&
-                  found->count == 1 &&
-                  (found->topics[0].code == 0 || found->topics[0].code == KAFKA_LEADER_NOT_AVAILABLE);
-
-    pst_result_free(found);
-    return exists;
-}
-
-/* Topics may follow the command, so a word is refused only if two of three signs agree. */
-int consume_exec_check_quotes(const struct consume *consume)
-{
-    const struct cli *cli = &consume->cli;
-
-    for (int i = consume->words_before_exec;
-         consume->exec != NULL && consume->name_count > 1 && i < cli->argc; i++) {
-        const char *word = cli->argv[i];
-        struct stat info;
-        bool is_file = stat(word, &info) == 0 && S_ISREG(info.st_mode);
-        bool lacks_arguments = strpbrk(consume->exec, " \t\n") == NULL;
-        bool is_topic = word[0] == '^' || is_existing_topic(cli, word);
-
-        if (is_topic && !is_file) /* the list of topics has begun */
-            break;
-        if (is_file + lacks_arguments + !is_topic >= 2)
-            return cli_usage(cli,
-                             "put the whole command in quotes, as in --exec '%s %s'; if %s is a topic, name "
-                             "it before --exec",
-                             consume->exec, word, word);
-    }
     return CLI_OK;
 }
 

@@ -223,8 +223,6 @@ int consume_share(struct consume *consume)
         consume->deserializers.refuses = REFUSES_REGISTRY_PROBLEMS;
     if (!cli_connect(&consume->cli))
         return CLI_FAILED;
-    if (consume_exec_check_quotes(consume) != CLI_OK)
-        return CLI_USAGE;
     if (!consume_check_topics(consume))
         return CLI_FAILED;
     if (consume->cli.dry_run)

@@ -302,8 +302,23 @@ def a_command_without_quotes_is_refused():
     fill("handler.sh")
     pathlib.Path(TMP, "handler.sh").touch()
     penstock("consume -G unquoted unquoted -e --exec bash handler.sh", status=2, says="quotes")
+    pathlib.Path(TMP, "handler.py").touch()
+    penstock("consume -G unquoted -e --exec /usr/bin/python3 handler.py unquoted", status=2, says="quotes")
     assert penstock("consume -G unquoted -o beginning -e --exec cat unquoted second") == b"0"
     assert penstock("consume -G future -o beginning -c 1 --exec cat unquoted future", says="does not exist") == b"0"
+
+
+def topics_may_follow_the_command():
+    fill("present", 1)
+    write_executable(os.path.join(TMP, "show"), "#!/bin/sh\ncat\n")
+    for name in "present", "logged":
+        pathlib.Path(TMP, name).touch()
+    for number, words in enumerate(("--exec ./show later present", "present --exec cat afterwards", "--exec ./show present sometime",
+                                    "--exec 'tee logged' logged present")):
+        assert penstock("consume -G following-%d -o beginning -c 1 %s 2> following.log" % (number, words)) == b"0"
+    fill("scripts")
+    penstock("produce -t scripts", b"echo ran\n")
+    assert penstock("consume -G scripts -o beginning -c 1 --exec sh more-scripts scripts 2> following.log") == b"ran\n"
 
 
 def an_undecoded_record_is_not_finished():
@@ -428,7 +443,7 @@ try:
         an_expelled_member_does_not_repeat_its_record, an_empty_output_is_explained_at_a_terminal, produce_takes_the_flags_of_kcat,
         a_record_that_stops_its_worker_does_not_block_the_queue, a_read_loop_is_found_through_other_scripts,
         a_schema_that_cannot_be_parsed_blocks_nothing, mistakes_are_explained, a_running_command_adopts_a_new_delivery,
-        a_command_does_not_finish_another_record_at_its_offset)
+        a_command_does_not_finish_another_record_at_its_offset, topics_may_follow_the_command)
     broker.stop()
 finally:
     broker.kill()
