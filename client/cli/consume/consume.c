@@ -157,7 +157,7 @@ static const struct cli_flag flags[] = {
      "failure, -G "
      "stops at the record, and --share retries it"},
     {'j', "jobs", "N", CLI_NUMBER(struct consume, jobs, 1, EXEC_JOBS_MAX), NULL,
-     "with --exec: run up to N commands at a time; records with the same key run in order (default: 1)"},
+     "with --exec: run up to N commands at a time, which may end in any order (default: 1)"},
     {'p', "partition", "LIST", CLI_CALL(take_consumed_partitions), NULL,
      "read only these partitions, such as 0,2,4-7 (default: all, also those that are added later)"},
     {'o', "offset", "WHERE", CLI_CALL(consume_take_offset), NULL,

@@ -42,7 +42,7 @@ struct consumed_partition {
 
     /* only with --exec */
     int64_t job_count; /* the jobs that it has had */
-    bool is_held;      /* paused, because a job waits for its key or is far behind the others */
+    bool is_held;      /* paused, because a job is far behind the others */
 
     char topic[];
 };
@@ -222,8 +222,8 @@ bool consume_outlasts_share_error(const struct consume *consume, const struct ps
 int consume_exec_open(struct consume *consume);
 /* Returns how many more commands may start now. */
 size_t consume_exec_free_slots(struct consume *consume);
-/* Returns the job that it has started, or NULL if none may start now. */
-struct exec_job *consume_exec_start_job(struct consume *consume);
+/* Starts waiting jobs in the free slots. */
+void consume_exec_start_jobs(struct consume *consume);
 
 /* consume_exec_group.c and consume_exec_share.c */
 

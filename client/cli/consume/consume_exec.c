@@ -104,13 +104,8 @@ size_t consume_exec_free_slots(struct consume *consume)
     return slots > 0 && !consume_must_stop(consume) ? (size_t)slots : 0;
 }
 
-struct exec_job *consume_exec_start_job(struct consume *consume)
+void consume_exec_start_jobs(struct consume *consume)
 {
-    struct exec_job *job =
-        consume->pool->count > consume->pool->running && consume_exec_free_slots(consume) > 0
-            ? exec_pool_start(consume->pool)
-            : NULL;
-
-    consume->printed += job != NULL;
-    return job;
+    while (consume_exec_free_slots(consume) > 0 && exec_pool_start(consume->pool))
+        consume->printed++;
 }

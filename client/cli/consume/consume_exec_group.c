@@ -12,8 +12,6 @@ static struct consumed_partition *part_of_job(struct consume *consume, const str
     return consume_part(consume, job->message.record.topic, job->message.record.partition);
 }
 
-/* A commit cannot pass a record that waits for its key.  If later records overtook it, a stop or a rebalance
- * would repeat them. */
 static void update_hold(struct consume *consume, struct consumed_partition *part)
 {
     bool is_held = false;
@@ -22,19 +20,12 @@ static void update_hold(struct consume *consume, struct consumed_partition *part
         const struct exec_job *job = EXEC_JOB(link);
 
         if (job->message.record.topic == part->topic) /* each part has its own copy of the name */
-            is_held |= job->state == EXEC_WAITING ||
-                       part->job_count - job->sequence + 1 >= LEAD_RECORDS * consume->jobs;
+            is_held |= part->job_count - job->sequence + 1 >= LEAD_RECORDS * consume->jobs;
     }
     if (part->assigned && part->is_held != is_held) {
         part->is_held = is_held;
         consume_pause_part(consume, part);
     }
-}
-
-static void start_group_jobs(struct consume *consume)
-{
-    for (const struct exec_job *job; (job = consume_exec_start_job(consume)) != NULL;)
-        update_hold(consume, part_of_job(consume, job));
 }
 
 /* The commit may fail, as after the member's expulsion.  The pool then knows the record when it comes again.
@@ -84,7 +75,7 @@ void consume_exec_record(struct consume *consume, struct consumed_partition *par
     job->sequence = ++part->job_count;
     if (job->state == EXEC_FINISHED)
         finish_group_job(consume, job);
-    start_group_jobs(consume);
+    consume_exec_start_jobs(consume); /* the job stays waiting only if the worker is about to end */
     update_hold(consume, part);
 }
 
@@ -108,7 +99,7 @@ static bool await_group_job(struct consume *consume, int fd)
 static bool has_revoked_job(struct consume *consume)
 {
     LIST_FOR_EACH (link, &consume->pool->jobs)
-        if (!part_of_job(consume, EXEC_JOB(link))->assigned)
+        if (EXEC_JOB(link)->state == EXEC_STARTED && !part_of_job(consume, EXEC_JOB(link))->assigned)
             return true;
     return false;
 }
@@ -116,19 +107,8 @@ static bool has_revoked_job(struct consume *consume)
 void consume_exec_await_revoked(struct consume *consume)
 {
     forget_committed_jobs(consume);
-    LIST_FOR_EACH (link, &consume->pool->jobs)
-        if (EXEC_JOB(link)->state == EXEC_WAITING && !part_of_job(consume, EXEC_JOB(link))->assigned)
-            exec_pool_remove(consume->pool, EXEC_JOB(link));
     while (has_revoked_job(consume))
         await_group_job(consume, -1);
-}
-
-static bool wants_group_record(struct consume *consume)
-{
-    size_t waiting = consume->pool->count - consume->pool->running;
-
-    return !consume_is_done(consume) && consume_exec_free_slots(consume) > 0 &&
-           (consume->count == 0 || consume->printed + (int64_t)waiting < consume->count);
 }
 
 int consume_exec_group(struct consume *consume)
@@ -147,8 +127,7 @@ int consume_exec_group(struct consume *consume)
             checked_us = cli_now_us();
             forget_committed_jobs(consume);
         }
-        start_group_jobs(consume);
-        has_room = wants_group_record(consume);
+        has_room = !consume_is_done(consume) && consume_exec_free_slots(consume) > 0;
         is_idle = consume->pool->running == 0;
         if (!has_room && is_idle)
             return consume->has_failed || consume->pool->is_broken ? CLI_FAILED : CLI_OK;

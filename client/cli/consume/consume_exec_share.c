@@ -170,8 +170,7 @@ int consume_exec_share(struct consume *consume, struct pst_share_consumer *consu
             renew_share_jobs(consume, consumer);
         }
         has_declined |= release_unstartable_jobs(consume, consumer);
-        while (consume_exec_start_job(consume) != NULL)
-            continue;
+        consume_exec_start_jobs(consume);
         if (pool->running > 0)
             have_all_succeeded &= await_share_job(consume, consumer);
     }

@@ -282,36 +282,44 @@ static bool start_job(struct exec_pool *pool, struct exec_job *job)
     return true;
 }
 
-static struct exec_job *find_startable_job(struct exec_pool *pool)
+static struct exec_job *find_waiting_job(struct exec_pool *pool)
 {
-    uint64_t busy_keys[EXEC_JOBS_MAX];
-    size_t busy_count = 0;
-
-    LIST_FOR_EACH (started, &pool->jobs)
-        if (EXEC_JOB(started)->state == EXEC_STARTED && EXEC_JOB(started)->key_hash != 0)
-            busy_keys[busy_count++] = EXEC_JOB(started)->key_hash;
-    LIST_FOR_EACH (link, &pool->jobs) {
-        bool may_start = EXEC_JOB(link)->state == EXEC_WAITING;
-
-        for (size_t i = 0; i < busy_count && may_start; i++)
-            may_start = busy_keys[i] != EXEC_JOB(link)->key_hash;
-        if (may_start)
+    LIST_FOR_EACH (link, &pool->jobs)
+        if (EXEC_JOB(link)->state == EXEC_WAITING)
             return EXEC_JOB(link);
-    }
     return NULL;
 }
 
-struct exec_job *exec_pool_start(struct exec_pool *pool)
+static void warn_of_shared_key(struct exec_pool *pool, const struct exec_job *job)
 {
-    struct exec_job *job = find_startable_job(pool);
+    if (pool->has_warned_of_key || pool->cli->quiet || job->key_hash == 0 || job->has_exited)
+        return;
+    LIST_FOR_EACH (link, &pool->jobs) {
+        const struct exec_job *other = EXEC_JOB(link);
+
+        pool->has_warned_of_key |= other->state == EXEC_STARTED && !other->has_exited &&
+                                   other->key_hash == job->key_hash &&
+                                   strcmp(other->message.record.topic, job->message.record.topic) == 0;
+    }
+    if (pool->has_warned_of_key)
+        cli_error(pool->cli,
+                  "warning: two records with the same key run at the same time, and may finish in any order. "
+                  "If their order matters, use %s; otherwise -q hides this warning",
+                  pool->captures ? "an ordered queue" : "-j 1");
+}
+
+bool exec_pool_start(struct exec_pool *pool)
+{
+    struct exec_job *job = find_waiting_job(pool);
 
     if (job == NULL || (!job->is_undecoded && !start_job(pool, job)))
-        return NULL;
+        return false;
     free_job_input(job);
     job->has_exited = job->is_undecoded;
+    warn_of_shared_key(pool, job);
     job->state = EXEC_STARTED;
     pool->running++;
-    return job;
+    return true;
 }
 
 /* ---- waiting ---- */

@@ -1,7 +1,7 @@
 /* Runs the shell command of --exec once for each record, several at a time.  Main thread.  A process has at
  * most one pool, because the pool handles SIGCHLD.
  *
- * A record has at most one job, and the jobs of one key run in the order of their arrival. */
+ * A record has at most one job, and the jobs start in the order of their arrival. */
 #ifndef PENSTOCK_CLIENT_CLI_CONSUME_EXEC_POOL_H
 #define PENSTOCK_CLIENT_CLI_CONSUME_EXEC_POOL_H
 
@@ -56,7 +56,7 @@ struct exec_pool {
     size_t finished_count;
     const struct cli *cli;
     const char *command;
-    bool captures;
+    bool captures, has_warned_of_key;
     struct pollfd waited[2 * EXEC_JOBS_MAX + 4];
 };
 
@@ -72,9 +72,9 @@ void exec_pool_free(struct exec_pool *pool);
  * topic. Returns NULL and sets is_broken if memory runs out. */
 struct exec_job *exec_pool_add(struct exec_pool *pool, const struct printer *printer,
                                const struct pst_share_message *message);
-/* Starts the oldest waiting job whose key is free, and returns it or NULL.  Fewer than EXEC_JOBS_MAX must
+/* Starts the oldest waiting job, and returns whether it has done so.  Fewer than EXEC_JOBS_MAX must
  * be running.  Sets is_broken if it cannot.  A job whose record was not decoded fails without a command. */
-struct exec_job *exec_pool_start(struct exec_pool *pool);
+bool exec_pool_start(struct exec_pool *pool);
 /* Returns a job whose command has ended, after reporting it if it has failed.  Returns NULL after timeout_ms,
  * or when `fd` (-1: none) is readable.  Remove or remember the job before the next call. */
 struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms);

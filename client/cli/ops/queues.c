@@ -100,7 +100,7 @@ static const struct cli_flag flags[] = {
      "last output "
      "becomes the dead letter's reason"},
     {'j', "jobs", "N", CLI_NUMBER(struct queues_command, jobs, 1, EXEC_JOBS_MAX), "receive",
-     "with --exec: run up to N commands at a time, but one for each key (default: 1)"},
+     "with --exec: run up to N commands at a time (default: 1)"},
     {'f', "format", "FORMAT", CLI_TEXT(struct queues_command, printer.format), "receive",
      "print each job in a format of consume -f, such as '%k %s\\n'"},
     {'K', "key-delimiter", "S", CLI_TEXT(struct queues_command, printer.key_delimiter), "receive",

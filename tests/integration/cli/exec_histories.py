@@ -27,7 +27,7 @@ class History:
         self.folder = pathlib.Path(TMP, self.name)
         self.folder.mkdir()
         (self.folder / "runs").touch()
-        self.workers, self.active, self.sent = [], [], 0
+        self.workers, self.slots, self.active, self.sent = [], [], [], 0
         if kind == "queue":
             penstock("queues create %s -p 2 --ordered --backoff 1ms --max-attempts 10" % self.name)
             self.line = "queues receive " + self.name
@@ -47,7 +47,8 @@ class History:
 
     def join(self):
         with open(self.folder / "errors", "a") as errors:
-            line = "%s -j %d --exec %s" % (self.line, self.random.choice((1, 3, 4)), shlex.quote(JOB))
+            self.slots.append(self.random.choice((1, 3, 4)))
+            line = "%s -j %d --exec %s" % (self.line, self.slots[-1], shlex.quote(JOB))
             self.workers.append(subprocess.Popen(command(line), cwd=self.folder, stderr=errors, env={**os.environ, "WORKER": str(len(self.workers))}))
         self.active.append(self.workers[-1])
 
@@ -86,18 +87,23 @@ class History:
         self.wait(lambda: len(self.numbers("succeeded")) == self.sent, "all jobs")
 
     def check(self):
-        running, successes, finished = {}, collections.Counter(), collections.defaultdict(list)
+        running, successes, finished = set(), collections.Counter(), collections.defaultdict(list)
         runs = self.runs()
         for event, worker, key, number in runs:
             where = self.folder, worker, key, number
             if event == "began":
-                assert (worker, key) not in running, ("a worker runs two jobs of one key", where)
+                is_ordered = self.kind == "queue" or self.slots[int(worker)] == 1
+                assert (worker, key, number) not in running, ("a worker runs a job beside itself", where)
+                # A restart ends a queue's locks, so another worker may finish the job that still runs here.
+                may_overlap = self.slots[int(worker)] > 1 and (self.kind != "queue" or self.restart)
+                assert may_overlap or all(it[:2] != (worker, key) for it in running), ("a worker runs two jobs of one key", where)
                 assert not successes[worker, number], ("a worker repeats its own success", where)
                 earlier = {n for _, _, k, n in runs if k == key and n < number}
-                assert self.kind == "share" or earlier <= set(finished[key]), ("a job is out of its key's order", where)
-                running[worker, key] = number
+                assert self.kind == "share" or not is_ordered or earlier <= set(finished[key]), ("a job is out of its key's order", where)
+                running.add((worker, key, number))
             else:
-                assert running.pop((worker, key)) == number, where
+                assert (worker, key, number) in running, where
+                running.remove((worker, key, number))
             if event == "succeeded":
                 successes[worker, number] += 1
                 finished[key].append(number)

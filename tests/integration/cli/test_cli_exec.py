@@ -121,6 +121,20 @@ def a_slow_command_holds_up_no_other():
     assert committed("overtaken") == [8]
 
 
+def records_of_one_key_run_at_the_same_time():
+    lines = workers("keyed", 0)
+    for keys, jobs, warnings in ("aaa", 3, 1), ("abc", 3, 0), ("aaa", 1, 0):
+        for topic in "keyed", "keyed-queue":
+            penstock("produce -q -K : -p 0 -t " + topic, "".join(key + ":job\n" for key in keys).encode())
+        for line in lines:
+            with contextlib.ExitStack() as closed:
+                with running(line + " -e -j %d" % jobs + executing("%s; %s" % (PRINT, closed.enter_context(gate("keyed"))))) as process:
+                    assert [next_line(process.stdout) for _ in range(jobs)] == [b"job\n"] * jobs
+                    closed.close()
+                    output, errors = process.communicate(timeout=SECONDS)
+                    assert output == b"job\n" * (3 - jobs) and errors.count(b"same key") == warnings and process.returncode == 0
+
+
 def a_signal_lets_the_running_commands_finish():
     for line in workers("signalled", 5):
         with contextlib.ExitStack() as closed:
@@ -443,7 +457,7 @@ try:
         an_expelled_member_does_not_repeat_its_record, an_empty_output_is_explained_at_a_terminal, produce_takes_the_flags_of_kcat,
         a_record_that_stops_its_worker_does_not_block_the_queue, a_read_loop_is_found_through_other_scripts,
         a_schema_that_cannot_be_parsed_blocks_nothing, mistakes_are_explained, a_running_command_adopts_a_new_delivery,
-        a_command_does_not_finish_another_record_at_its_offset, topics_may_follow_the_command)
+        a_command_does_not_finish_another_record_at_its_offset, topics_may_follow_the_command, records_of_one_key_run_at_the_same_time)
     broker.stop()
 finally:
     broker.kill()
