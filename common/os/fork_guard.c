@@ -1,6 +1,10 @@
 #include "common/os/fork_guard.h"
 
+#include "common/os/monotonic_cond.h"
+
 #include <pthread.h>
+
+#define FORK_WAIT_US 1000000
 
 /* A waiting fork holds `entry`, so that new calls cannot starve it. */
 static struct {
@@ -23,14 +27,27 @@ static void unlock_fork_guard(void)
 
 static void await_guarded_threads(void)
 {
+    int64_t deadline_us = clock_monotonic_us(&real_clock) + FORK_WAIT_US;
+
     lock_fork_guard();
-    while (fork_guard.threads > 0)
-        pthread_cond_wait(&fork_guard.emptied, &fork_guard.lock);
+    while (fork_guard.threads > 0 && clock_monotonic_us(&real_clock) < deadline_us)
+        monotonic_cond_wait(&fork_guard.emptied, &fork_guard.lock, deadline_us);
+}
+
+/* The threads that outlasted the wait do not exist in the child. */
+static void forget_guarded_threads(void)
+{
+    fork_guard.threads = 0;
+    unlock_fork_guard();
 }
 
 void fork_guard_install(void)
 {
-    pthread_atfork(await_guarded_threads, unlock_fork_guard, unlock_fork_guard);
+    lock_fork_guard();
+    pthread_cond_destroy(&fork_guard.emptied);
+    monotonic_cond_init(&fork_guard.emptied);
+    unlock_fork_guard();
+    pthread_atfork(await_guarded_threads, unlock_fork_guard, forget_guarded_threads);
 }
 
 void fork_guard_enter(void)

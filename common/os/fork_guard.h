@@ -1,5 +1,6 @@
 /* Makes fork() wait while a thread is in a call that takes process-wide locks, such as getaddrinfo.  The
- * child would inherit such a lock as held, and hang in its own first call.  Any thread. */
+ * child would inherit such a lock as held, and hang in its own first call.  The wait ends after a second,
+ * because a lookup can hang.  Any thread. */
 #ifndef PENSTOCK_COMMON_OS_FORK_GUARD_H
 #define PENSTOCK_COMMON_OS_FORK_GUARD_H
 

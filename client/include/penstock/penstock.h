@@ -18,7 +18,7 @@
  * Processes.  A client works only in the process that created it.  Its threads do not exist in a child
  * that is forked later (daemon() also forks).  In the child, calls fail with PST_ERR_CLOSED and the free
  * functions do nothing, but the child can create a new client.  For that, fork() waits until the
- * library's running lookups of host names and steps of a login have ended.
+ * library's running lookups of host names and steps of a login have ended, but for at most a second.
  *
  * Errors.  A function that can fail returns a pst_err_t: 0, a Kafka error code (positive, or -1), or one
  * of the PST_ERR_* codes in errors.h.  If the `error` argument is not NULL, it receives the code and a

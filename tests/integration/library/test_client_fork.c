@@ -1,4 +1,5 @@
 /* libpenstock in a process that was forked after a client was created. */
+#include "common/os/clock.h"
 #include "tests/harness/c/stage.h"
 
 #include <dlfcn.h>
@@ -111,11 +112,11 @@ static void a_forked_process_is_refused_what_its_parent_made_and_makes_its_own(v
 
 #define HELD_HOST "held.invalid"
 
-static sem_t lookup_began, fork_began;
+static sem_t lookup_began, lookup_may_end;
 static atomic_bool is_in_lookup, has_looked_up;
 
-/* Replaces the C library's function.  The first lookup of HELD_HOST lasts until some time after a fork has
- * begun. */
+/* Replaces the C library's function.  The first lookup of HELD_HOST lasts until some time after
+ * lookup_may_end. */
 int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **ret)
 {
     int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
@@ -127,46 +128,69 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     if ((hints->ai_flags & AI_NUMERICHOST) == 0 && !atomic_exchange(&has_looked_up, true)) {
         is_in_lookup = true;
         sem_post(&lookup_began);
-        sem_wait(&fork_began);
+        sem_wait(&lookup_may_end);
         usleep(200000); /* a fork that does not wait gets ahead */
         is_in_lookup = false;
     }
     return EAI_NONAME;
 }
 
-static void a_fork_waits_for_a_lookup(void **state)
+/* On a busy machine, even a lookup that does not hang may outlast the second for which a fork waits. */
+static void fork_during_lookup(bool hangs)
 {
     const struct pst_cluster *cluster;
     struct pst_config *config = pst_config_new();
     struct pst_client *client;
     struct pst_error error;
+    int64_t began_us;
     int status;
     pid_t child;
 
-    (void)state;
-    sem_init(&lookup_began, 0, 0);
-    sem_init(&fork_began, 0, 0);
+    has_looked_up = false;
     MUST(pst_config_set(config, "bootstrap.servers", HELD_HOST ":1", &error));
     MUST(pst_client_new(config, &client, &error));
     while (sem_trywait(&lookup_began) != 0)
         assert_int_not_equal(pst_describe_cluster(client, 50, &cluster, NULL), 0);
-    sem_post(&fork_began);
+    if (!hangs)
+        sem_post(&lookup_may_end);
+    alarm(CHILD_SECONDS);
+    began_us = clock_monotonic_us(&real_clock);
     child = fork();
     if (child == 0)
-        _exit(is_in_lookup);
+        _exit(is_in_lookup && clock_monotonic_us(&real_clock) - began_us < 1000000);
+    alarm(0);
+    if (hangs)
+        sem_post(&lookup_may_end);
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_int_equal(status, 0);
+    while (is_in_lookup)
+        usleep(1000);
     pst_client_free(client);
     pst_config_free(config);
+}
+
+static void a_fork_waits_for_a_lookup(void **state)
+{
+    (void)state;
+    fork_during_lookup(false);
+}
+
+static void a_lookup_that_hangs_does_not_prevent_a_fork(void **state)
+{
+    (void)state;
+    fork_during_lookup(true);
 }
 
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_forked_process_is_refused_what_its_parent_made_and_makes_its_own),
+        cmocka_unit_test(a_lookup_that_hangs_does_not_prevent_a_fork),
         cmocka_unit_test(a_fork_waits_for_a_lookup),
     };
 
+    sem_init(&lookup_began, 0, 0);
+    sem_init(&lookup_may_end, 0, 0);
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, open_stage, stage_close);
