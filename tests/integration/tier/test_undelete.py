@@ -14,7 +14,7 @@ from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
 from tests.harness.share_client import ACCEPT, REJECT, Member, topic_id
 from tests.harness.teams import AUTHORIZER
-from tests.harness.tiering import EARLIEST_LOCAL, LATEST, value_at
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, LATEST, value_at
 from tests.harness.transactions import Producer, fetch, read_committed
 
 EARLIEST = -2
@@ -65,7 +65,7 @@ def test_a_second_run_continues_the_first():
     wanted = [b"%d" % index * 900000 for index in range(10)] + [b"last" * 200000]
     for value in wanted:
         assert broker.client().produce("long", batch([value]))[0] == 0
-    wait_for(lambda: len(broker.objects("long")) == 2, "the uploads")
+    broker.wait_for_offset("long", EARLIEST_PENDING, 10)  # an object is visible before its upload has ended, and only then can a round name it
     delete("long")
     with changed(broker.objects("long")[1], flipped(7)):  # the first batch's offset, which its own CRC does not cover
         errors = broker.undelete("long", code=1).errors
