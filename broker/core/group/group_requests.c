@@ -7,6 +7,7 @@
 #include "protocol/error_codes.h"
 
 #include "msg/describe_groups.h"
+#include "msg/group_metadata_log.h"
 #include "msg/heartbeat.h"
 #include "msg/join_group.h"
 #include "msg/leave_group.h"
@@ -124,6 +125,7 @@ void group_delete(struct shard *shard, struct shard_request *request)
 {
     const struct str *id = request->body;
     struct group *group = group_find(shard, *id);
+    bool has_only_offsets;
 
     if (group == NULL) {
         shard_refuse(shard, request, KAFKA_GROUP_ID_NOT_FOUND);
@@ -145,7 +147,12 @@ void group_delete(struct shard *shard, struct shard_request *request)
         shard_refuse(shard, request, KAFKA_COORDINATOR_NOT_AVAILABLE);
         return;
     }
+    has_only_offsets = group->classic == NULL;
     group_delete_with_offsets(shard, group);
+    /* Such a group has no record to remove, but its tombstone tells this deletion from that of a topic. */
+    if (has_only_offsets)
+        shard_write(shard, RECORD_GROUP_METADATA, &group_metadata_key_schema,
+                    &(struct group_metadata_key){.group = *id}, NULL, 0, NULL);
     shard_done(shard, request);
 }
 

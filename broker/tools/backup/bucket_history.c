@@ -72,9 +72,13 @@ static enum pst_status take_manifest_entry(struct partition_history *history,
 static bool has_replica_with_round(const struct partition_history *history)
 {
     const struct bucket_contents *bucket = history->bucket;
-    const struct metadata_partition *partition =
-        metadata_topic_find_by_id(bucket->metadata.image, &history->topic->id)->partitions[history->index];
+    const struct metadata_topic *topic =
+        metadata_topic_find_by_id(bucket->metadata.image, &history->topic->id);
+    const struct metadata_partition *partition;
 
+    if (topic == NULL) /* a coordinator's topic that only the rounds after a deletion have */
+        return true;
+    partition = topic->partitions[history->index];
     for (size_t i = 0; i < bucket->round_count; i++)
         for (int64_t k = 0; k < partition->replica_count; k++)
             if (partition->replicas[k] == bucket->rounds[i].header.node_id)

@@ -293,19 +293,41 @@ static enum pst_status add_backed_up_topic(struct bucket_contents *bucket, const
     return grow_bucket_topic(topic, known->partition_count);
 }
 
-static bool add_backed_up_topics(struct bucket_contents *bucket)
+/* From any other image than the chosen one, this takes only the internal topics that are new. */
+static bool add_topics_of_image(struct bucket_contents *bucket, const struct metadata_image *image)
 {
     size_t count = 0;
-    const struct metadata_topic **topics = metadata_topics_sorted(bucket->metadata.image, &count);
+    const struct metadata_topic **topics = metadata_topics_sorted(image, &count);
     enum pst_status status = topics == NULL ? PST_NOMEM : PST_OK;
 
     for (size_t i = 0; i < count && status == PST_OK; i++)
-        status = add_backed_up_topic(bucket, topics[i]);
-    bucket_note_epochs(bucket, bucket->metadata.image);
+        if (image == bucket->metadata.image ||
+            (topics[i]->internal &&
+             metadata_topic_find(bucket->metadata.image, metadata_topic_name(topics[i])) == NULL))
+            status = add_backed_up_topic(bucket, topics[i]);
+    bucket_note_epochs(bucket, image);
     if (status != PST_OK)
         cli_error(bucket->cli, "the topics of the backup's metadata: %s", pst_status_text(status));
     free(topics);
     return status == PST_OK;
+}
+
+/* The first group or transaction creates its coordinator's topic, which may therefore be newer than the last
+ * round with a deleted topic. */
+static bool add_backed_up_topics(struct bucket_contents *bucket)
+{
+    const struct metadata_image *later;
+    struct store_error error;
+    bool is_added = add_topics_of_image(bucket, bucket->metadata.image);
+
+    if (!is_added || bucket->flags->deleted_topic == NULL || bucket->round_count == 0)
+        return is_added;
+    if (bucket_load_image(buf_view(&bucket->rounds[bucket->round_count - 1].metadata), &later, &error) !=
+        PST_OK)
+        return bucket_fail(bucket, &error);
+    is_added = add_topics_of_image(bucket, later);
+    metadata_release(later);
+    return is_added;
 }
 
 /* ---- the whole ---- */

@@ -9,10 +9,15 @@
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "protocol/decode/internal_records.h"
+#include "protocol/ops/part_list.h"
 
+#include "msg/consumer_group_metadata_log.h"
+#include "msg/group_metadata_log.h"
 #include "msg/offset_commit_log.h"
+#include "msg/share_group_state_partition_metadata_log.h"
 #include "msg/share_snapshot_log.h"
 #include "msg/share_update_log.h"
+#include "msg/streams_group_metadata_log.h"
 
 #include <stdlib.h>
 
@@ -27,7 +32,7 @@ struct position_reading {
     struct deleted_topic *deleted;
     struct arena *scratch; /* for one record */
     int64_t later_offset; /* the records from here on are from after the last ordinary round with the topic */
-    bool is_of_queue;
+    struct str queue;     /* of which the topic is a part; may be empty */
 };
 
 static struct str key_of_position(bool is_share, struct str group, int32_t partition, char *room)
@@ -55,10 +60,12 @@ static enum pst_status position_of_record(const struct position_reading *reading
     struct old_position *position = deleted_topic_position(reading->deleted, is_share, group, partition);
     char room[POSITION_KEY_BYTES];
 
-    if (position != NULL && str_is_null(record->value) && record->offset >= reading->later_offset)
+    if (position != NULL && str_is_null(record->value) && record->offset >= reading->later_offset) {
         position->has_ended = true;
-    else if (position != NULL && str_is_null(record->value))
+        position->ended_ms = record->timestamp_ms;
+    } else if (position != NULL && str_is_null(record->value)) {
         position->old_offset = -1;
+    }
     if (str_is_null(record->value) || (position != NULL && position->has_ended && !resumes) ||
         partition < 0 || partition >= reading->deleted->topic->partition_count)
         return PST_EOF;
@@ -109,6 +116,8 @@ static enum pst_status read_committed_offset(const struct position_reading *read
     free(position->metadata);
     position->metadata = str_dup(value.metadata);
     position->old_offset = value.offset;
+    position->is_group_deleted = false;
+    position->ended_ms = -1;
     return position->metadata != NULL || str_is_null(value.metadata) ? PST_OK : PST_NOMEM;
 }
 
@@ -128,8 +137,8 @@ static enum pst_status read_share_state(const struct position_reading *reading, 
     if (!uuid_equal(&key.topic_id, &reading->deleted->topic->id))
         return PST_OK;
     /* While a queue is being deleted, a running worker may start its group again at the first job. */
-    status = position_of_record(reading, record, true, key.group_id, key.partition, !reading->is_of_queue,
-                                &position);
+    status = position_of_record(reading, record, true, key.group_id, key.partition,
+                                reading->queue.length == 0, &position);
     if (status != PST_OK)
         return status;
     if (!latest_record_decode(record->value,
@@ -154,9 +163,41 @@ static enum pst_status read_share_state(const struct position_reading *reading, 
                : PST_CORRUPT;
 }
 
+/* A consumer group's deletion writes its tombstone together with those of its offsets, with one timestamp. A
+ * later tombstone may only mean that the group has expired, because the topic's deletion has left it without
+ * offsets. A share group never expires. The groups of a queue are deleted with it, and come back with it. */
+static enum pst_status read_group_deletion(const struct position_reading *reading,
+                                           const struct record *record)
+{
+    const struct message_schema *type =
+        internal_record_schema(INTERNAL_GROUPS, "key", (int16_t)load_be16(record->key.at));
+    bool is_share = type == &share_group_state_partition_metadata_key_schema,
+         is_tombstone = str_is_null(record->value);
+    bool ends_consumer_group =
+        is_tombstone && (type == &group_metadata_key_schema || type == &consumer_group_metadata_key_schema ||
+                         type == &streams_group_metadata_key_schema);
+    struct group_metadata_key key; /* all these types have the same key */
+
+    if (record->offset < reading->later_offset || !(is_share || ends_consumer_group))
+        return PST_OK;
+    if (!latest_record_decode(record->key, &group_metadata_key_schema, true, reading->scratch, &key))
+        return PST_CORRUPT;
+    if (reading->queue.length > 0 &&
+        str_equal(part_owner_name(is_share ? PART_QUEUE_WORKERS : PART_QUEUE_REDRIVES, key.group),
+                  reading->queue))
+        return PST_OK;
+    for (int32_t i = 0; i < reading->deleted->topic->partition_count; i++) {
+        struct old_position *position = deleted_topic_position(reading->deleted, is_share, key.group, i);
+
+        if (position != NULL && (is_share || position->ended_ms == record->timestamp_ms))
+            position->is_group_deleted = is_tombstone;
+    }
+    return PST_OK;
+}
+
 struct coordinator_reading {
     struct position_reading positions;
-    enum pst_status (*read)(const struct position_reading *reading, const struct record *record);
+    bool is_of_groups; /* otherwise the topic has the share groups' states */
 };
 
 /* In both topics, the types 0 and 1 describe a position. */
@@ -166,8 +207,13 @@ static enum pst_status read_position_record(void *arg, const struct record *reco
     enum pst_status status = PST_OK;
 
     (void)error;
-    if (record->key.length >= sizeof(int16_t) && load_be16(record->key.at) <= 1)
-        status = reading->read(&reading->positions, record);
+    if (record->key.length < sizeof(int16_t))
+        return PST_OK;
+    if (load_be16(record->key.at) <= 1)
+        status =
+            (reading->is_of_groups ? read_committed_offset : read_share_state)(&reading->positions, record);
+    else if (reading->is_of_groups)
+        status = read_group_deletion(&reading->positions, record);
     arena_clear(reading->positions.scratch);
     return status == PST_EOF ? PST_OK : status;
 }
@@ -177,15 +223,13 @@ static bool read_old_positions(struct deleted_topic *deleted, const struct parti
     const struct bucket_contents *bucket = &deleted->bucket;
     struct coordinator_reading reading = {
         {deleted, arena_new(INT32_MAX), bucket->round_count > 0 ? 0 : INT64_MAX},
-        internal_topic_named(str_of(history->topic->name)) == INTERNAL_GROUPS ? read_committed_offset
-                                                                              : read_share_state};
+        internal_topic_named(str_of(history->topic->name)) == INTERNAL_GROUPS};
     struct store_error error;
     enum pst_status status;
 
     if (reading.positions.scratch == NULL)
         return bucket_lacks_memory(bucket);
-    reading.positions.is_of_queue =
-        deleted_topic_setting(deleted, extra_config_rows[EXTRA_TOPIC_QUEUE]).length > 0;
+    reading.positions.queue = deleted_topic_setting(deleted, extra_config_rows[EXTRA_TOPIC_QUEUE]);
     for (const struct bucket_manifest *round = bucket->rounds; round < bucket->rounds + bucket->round_count;
          round++) {
         const struct manifest_log *log = bucket_manifest_find(round, &history->topic->id, history->index);
@@ -222,7 +266,8 @@ bool deleted_topic_read_positions(struct deleted_topic *deleted)
     deleted->positions = hashmap_new();
     if (deleted->positions == NULL)
         return bucket_lacks_memory(&deleted->bucket);
-    for (size_t i = 0; i < histories->count; i++)
+    /* The topics are sorted by name, and a share group's state must be read before the group's deletion. */
+    for (size_t i = histories->count; i-- > 0;)
         if (histories->at[i].topic != deleted->topic && !read_old_positions(deleted, &histories->at[i]))
             return false;
     return true;

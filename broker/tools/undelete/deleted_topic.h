@@ -14,7 +14,9 @@
 struct old_position {
     bool is_share;
     bool has_ended; /* the topic's deletion may have removed it, so later commits may be another topic's */
+    bool is_group_deleted;
     int32_t partition;
+    int64_t ended_ms; /* the timestamp of such a tombstone; -1 after a commit */
     int64_t old_offset;
     int64_t offset;               /* in the new topic; -1: there is none */
     struct state_batches batches; /* of a share group, from old_offset on */

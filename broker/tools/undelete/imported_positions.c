@@ -29,9 +29,10 @@ static void place_imported_position(const struct topic_import *import, size_t so
     int64_t shift = topic_import_shift(import, source, position->partition);
     int64_t end = import->sources[source].partitions[position->partition].end;
 
-    position->offset = position->old_offset < 0 || (source > 0 && position->old_offset > end)
-                           ? -1
-                           : min_i64(position->old_offset, end) + shift;
+    position->offset =
+        position->old_offset < 0 || position->is_group_deleted || (source > 0 && position->old_offset > end)
+            ? -1
+            : min_i64(position->old_offset, end) + shift;
     if (source > 0 && import_has_part(import, PART_QUEUE_WORKERS, position->group))
         position->offset =
             -1; /* the workers begin with the earlier jobs, and the finished ones are left out */
@@ -63,7 +64,7 @@ static bool parse_old_redrives(const struct topic_import *import, size_t source,
     const struct old_position *old =
         deleted_topic_position(&import->sources[source], false, str_of(position->group), position->partition);
 
-    if (old == NULL || !progress_parse(old->old_offset, str_of(old->metadata), ret))
+    if (old == NULL || old->is_group_deleted || !progress_parse(old->old_offset, str_of(old->metadata), ret))
         return false;
     return ret->topic_key == 0 ? import_has_part(import, PART_QUEUE_REDRIVES, old->group)
                                : ret->topic_key == progress_key_of_topic(&import->sources[source].topic->id);

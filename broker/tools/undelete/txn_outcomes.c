@@ -216,6 +216,14 @@ static bool report_lacking_outcomes(struct deleted_topic *deleted, enum txn_outc
     return is_whole || deleted->accepts_loss;
 }
 
+static bool has_transaction_log(const struct bucket_contents *bucket)
+{
+    for (size_t i = 0; i < bucket->topic_count; i++)
+        if (is_transaction_state(NULL, bucket->topics[i]))
+            return true;
+    return false;
+}
+
 bool txn_outcomes_find(struct deleted_topic *deleted, bool waits)
 {
     const struct bucket_contents *bucket = &deleted->bucket;
@@ -223,8 +231,7 @@ bool txn_outcomes_find(struct deleted_topic *deleted, bool waits)
     bool is_running = str_equal_text(str_of(deleted->running->cluster_id), bucket->cluster_id);
     struct store_error error;
 
-    if (deleted->flags.deleted_topic == NULL || bucket->round_count == 0 ||
-        metadata_topic_find(bucket->metadata.image, STR_LITERAL("__transaction_state")) == NULL)
+    if (deleted->flags.deleted_topic == NULL || bucket->round_count == 0 || !has_transaction_log(bucket))
         return true;
     for (int32_t i = 0; i < deleted->topic->partition_count; i++)
         if (history_find_unfinished(&deleted->partitions[i], txns, &error) != PST_OK)

@@ -8,11 +8,13 @@ from pathlib import Path
 from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch, parse_batches
 from tests.harness.copying import COMPACTED
+from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.releases import PROGRAMS, build_commit
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL
+from tests.harness.transactions import Producer
 
 SELDOM = [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=3600000"]
 
@@ -34,6 +36,15 @@ def take_store_away(broker):
 
 def bring_store_back(broker):
     os.rename(broker.bucket + ".away", broker.bucket)
+
+
+def set_share_offset(broker, group, offset):
+    def alter_offset():
+        response = ask(broker.groups(), "AlterShareGroupOffsets", 0, {"groupId": group, "topics": [
+            {"topicName": "t", "partitions": [{"partitionIndex": 0, "startOffset": offset}]}]})
+        return response["errorCode"] == 0 and response["responses"][0]["partitions"][0]["errorCode"] == 0
+
+    wait_for(alter_offset, "the start offset of " + group)
 
 
 def test_the_records_since_the_last_round_come_back():
@@ -69,6 +80,52 @@ def test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill():
     broker.undelete("brief")
     assert broker.values("brief") == wanted and own_settings(broker.client(), TOPIC, "brief")["max.message.bytes"] == "12345"
     assert broker.positions("billing") == {("brief", 0): 3}
+
+
+def test_a_deleted_group_stays_deleted():
+    """No round lies between the deletions. The group "idle" expires only because the topic's deletion has left it without offsets."""
+    broker = BackedUpBroker("groups", [*SELDOM, "group.initial.rebalance.delay.ms=0"]).start()
+    create(broker.client(), "t")
+    broker.fill("t", 3)
+    for group, protocol in ("classic", "classic"), ("consumer", "consumer"), ("idle", "classic"):
+        broker.cli("consume", "t", "-G", group, "-c", "1", "-X", "auto.offset.reset=earliest", "-X", "group.protocol=" + protocol)
+    for group in "classic", "consumer", "never-joined", "idle":
+        assert broker.groups().commit(group, {("t", 0): 2}) == 0
+    for group in "deleted-sharers", "sharers":
+        set_share_offset(broker, group, 2)
+    broker.stop()
+    broker.start()
+    take_store_away(broker)
+    broker.cli("groups", "delete", "classic", "consumer", "never-joined", "deleted-sharers", "sharers")
+    set_share_offset(broker, "sharers", 1)
+    assert broker.client().delete_topic("t") == 0
+    wait_for(lambda: not broker.positions("idle"), "the end of the position")
+    broker.kill()
+    broker.settings.append("offsets.retention.check.interval.ms=50")
+    broker.start().wait_for_event(" group.expired ")
+    bring_store_back(broker)
+    wait_until_saved(broker)
+    assert [(line["group"], line["offset"]) for line in broker.undelete("t").of("position")] == [("idle", 2), ("sharers", 1)]
+    broker.kill()
+
+
+def test_the_first_groups_may_be_newer_than_the_last_round():
+    """That round has all records, but no topic of a coordinator."""
+    broker = BackedUpBroker("first", SELDOM).start()
+    create(broker.client(), "t")
+    broker.fill("t", 3)
+    broker.stop()
+    broker.start()
+    take_store_away(broker)
+    assert broker.groups().commit("billing", {("t", 0): 2}) == 0
+    set_share_offset(broker, "sharers", 1)
+    producer = Producer(broker.client(), "pipeline", timeout_ms=900000)
+    assert producer.send_position(broker.client(), "pipeline", "t", 3) == broker.client().delete_topic("t") == 0
+    bring_store_back(broker)
+    broker.undelete("t", "--dry-run")  # waits for the next round
+    assert producer.end() == 0
+    assert [(line["group"], line["offset"]) for line in broker.undelete("t").of("position")] == [("billing", 2), ("pipeline", 3), ("sharers", 1)]
+    broker.kill()
 
 
 def test_a_damaged_mark_costs_no_record():
@@ -301,4 +358,5 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
     test_the_last_of_several_deleted_topics_comes_back, test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure,
     test_folders_that_are_removed_during_an_outage_never_reach_the_bucket, test_positions_and_job_states_outlast_compaction_during_an_outage,
+    test_a_deleted_group_stays_deleted, test_the_first_groups_may_be_newer_than_the_last_round,
     test_an_erasure_waits_for_the_latest_deletions, test_release_0_5_goes_on_with_such_a_bucket)
