@@ -22,6 +22,7 @@
 #define ROOT_MAX 2048
 #define ABANDONED_SECONDS                                                                                    \
     3600 /* other brokers write here too, so only its age shows that a file is abandoned */
+#define PUT_ATTEMPTS    4
 #define RENAME_ATTEMPTS 100
 #define BLOCK_BYTES     (2u << 20)
 #define BLOCK_ALIGNMENT 4096
@@ -144,31 +145,48 @@ static bool make_parents(const struct store *store, char *path)
     return exists;
 }
 
-static void remove_abandoned_uploads(struct store *store)
+/* Goes on after a failure. No upload's name begins with a dot, but NFS gives such a name to a removed file
+ * that is still open. */
+static enum pst_status remove_uploads_before(struct store *store, int64_t time_seconds,
+                                             struct store_error *error)
 {
-    struct directory *directory = store->state;
+    enum pst_status status = PST_OK;
     const struct dirent *entry;
     char path[PATH_MAX];
     struct stat about;
     DIR *uploads;
     int fd;
 
-    if (store_now_ms() < directory->next_sweep_ms)
-        return;
-    directory->next_sweep_ms = store_now_ms() + ABANDONED_SECONDS * 1000;
     path_of(store, STORE_UPLOADS_DIR, path);
     fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
-        return;
+        return errno == ENOENT ? PST_OK : fail_with_errno(error);
     uploads = fdopendir(fd);
     if (uploads == NULL) {
+        status = fail_with_errno(error);
         close(fd);
-        return;
+        return status;
     }
-    while ((entry = readdir(uploads)) != NULL)
-        if (fstatat(fd, entry->d_name, &about, 0) == 0 && about.st_mtime < time(NULL) - ABANDONED_SECONDS)
-            unlinkat(fd, entry->d_name, 0);
+    while ((entry = readdir(uploads)) != NULL) {
+        if (entry->d_name[0] == '.' ||
+            (fstatat(fd, entry->d_name, &about, 0) == 0 && about.st_mtime >= time_seconds))
+            continue;
+        if (unlinkat(fd, entry->d_name, 0) != 0 && errno != ENOENT && errno != EISDIR)
+            status = fail_with_errno(error);
+    }
     closedir(uploads);
+    return status;
+}
+
+static void remove_abandoned_uploads(struct store *store)
+{
+    struct directory *directory = store->state;
+    struct store_error ignored;
+
+    if (store_now_ms() < directory->next_sweep_ms)
+        return;
+    directory->next_sweep_ms = store_now_ms() + ABANDONED_SECONDS * 1000;
+    (void)remove_uploads_before(store, time(NULL) - ABANDONED_SECONDS, &ignored);
 }
 
 /* Returns the bytes copied. After a failure, write_body continues and finds the cause. */
@@ -276,6 +294,14 @@ static enum pst_status directory_sync(struct store *store, const char *prefix, s
     return status == PST_NOT_FOUND ? check_root(store, error) : check_status(status, error);
 }
 
+static enum pst_status directory_clear_uploads(struct store *store, struct store_error *error)
+{
+    enum pst_status status = remove_uploads_before(store, INT64_MAX, error);
+
+    return status == PST_OK ? directory_sync(store, STORE_UPLOADS_DIR "/", error) : status;
+}
+
+/* Returns PST_AGAIN, without an error, if another process has removed the temporary file. */
 static enum pst_status publish(struct store *store, const char *temporary, const char *key,
                                struct store_error *error)
 {
@@ -286,14 +312,16 @@ static enum pst_status publish(struct store *store, const char *temporary, const
     for (int attempt = 1; store->files->rename(temporary, path) != 0; attempt++) {
         if (errno != ENOENT || attempt == RENAME_ATTEMPTS)
             return fail_with_errno(error);
+        if (access(temporary, F_OK) != 0 && errno == ENOENT)
+            return PST_AGAIN;
         if (!make_parents(store, path) && errno != ENOENT)
             return fail_with_errno(error);
     }
     return check_status(sync_folders_of_key(store, path), error);
 }
 
-static enum pst_status directory_put(struct store *store, const char *key, const struct store_body *body,
-                                     struct store_error *error)
+static enum pst_status attempt_directory_put(struct store *store, const char *key,
+                                             const struct store_body *body, struct store_error *error)
 {
     enum pst_status status = check_root(store, error);
     struct uuid name = uuid_random();
@@ -312,6 +340,18 @@ static enum pst_status directory_put(struct store *store, const char *key, const
     if (status != PST_OK)
         store->files->unlink(temporary);
     return status;
+}
+
+static enum pst_status directory_put(struct store *store, const char *key, const struct store_body *body,
+                                     struct store_error *error)
+{
+    for (int attempt = 0; attempt < PUT_ATTEMPTS; attempt++) {
+        enum pst_status status = attempt_directory_put(store, key, body, error);
+
+        if (status != PST_AGAIN)
+            return status;
+    }
+    return fail_with_status(error, PST_IO, "another process keeps removing the files in " STORE_UPLOADS_DIR);
 }
 
 /* --- get and delete --- */
@@ -553,4 +593,5 @@ const struct store_driver directory_driver = {
     .list = directory_list,
     .sync = directory_sync,
     .remove = directory_remove,
+    .clear_uploads = directory_clear_uploads,
 };

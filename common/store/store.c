@@ -255,6 +255,14 @@ enum pst_status store_sync(struct store *store, const char *prefix, struct store
     return end_store_call(store, STORE_PUT, prefix, store->driver->sync(store, prefix, error), error);
 }
 
+enum pst_status store_clear_uploads(struct store *store, struct store_error *error)
+{
+    if (store->driver->clear_uploads == NULL || store->is_read_only)
+        return PST_OK;
+    return end_store_call(store, STORE_DELETE, STORE_UPLOADS_DIR "/*",
+                          store->driver->clear_uploads(store, error), error);
+}
+
 enum pst_status store_delete(struct store *store, const char *key, struct store_error *error)
 {
     enum pst_status status = begin_store_call(store, STORE_DELETE, key, error);

@@ -136,6 +136,10 @@ MUST_CHECK enum pst_status store_sync(struct store *store, const char *prefix, s
 /* Also succeeds if there is no such object. */
 MUST_CHECK enum pst_status store_delete(struct store *store, const char *key, struct store_error *error);
 
+/* Durably removes what unfinished puts of any process have written, which no listing shows. A put that is
+ * still running begins again. Sends no request to S3. */
+MUST_CHECK enum pst_status store_clear_uploads(struct store *store, struct store_error *error);
+
 /* Limits all transfers together, in bytes per second. INT64_MAX, the default, means no limit. Cheap. */
 void store_set_rates(struct store *store, int64_t upload_rate, int64_t download_rate);
 

@@ -29,6 +29,7 @@ struct store_driver {
                             struct store_error *error);
     enum pst_status (*sync)(struct store *store, const char *prefix, struct store_error *error); /* or NULL */
     enum pst_status (*remove)(struct store *store, const char *key, struct store_error *error);
+    enum pst_status (*clear_uploads)(struct store *store, struct store_error *error); /* or NULL */
 };
 
 extern const struct store_driver directory_driver;

@@ -273,8 +273,12 @@ static void report_what_is_left(const struct erase_command *command)
 static bool erase_all_parts(struct erase_command *command)
 {
     const struct cli *cli = command->bucket->cli;
+    struct store_error error;
     size_t count = 0;
 
+    /* An interrupted upload may have records of any topic, even of one that no round has seen. */
+    if (command->executes && store_clear_uploads(command->bucket->store, &error) != PST_OK)
+        return bucket_fail(command->bucket, &error);
     for (size_t i = 0; i < command->part_count; i++) {
         if (!erase_deleted_topics(command, &command->parts[i]))
             return false;

@@ -1,4 +1,6 @@
 """A directory as an object store. tests/unit/common/store has its I/O errors."""
+import concurrent.futures
+import contextlib
 import os
 import tempfile
 from pathlib import Path
@@ -72,5 +74,27 @@ def a_killed_upload_leaves_no_object_and_is_removed_later():
             assert store.keys() == ["b"] and abandoned.exists() != is_old
 
 
+def an_upload_begins_again_if_an_erasure_removes_its_file():
+    """If the upload ends before the test has removed its file, the test begins another one."""
+    def has_removed_a_file() -> bool:
+        removed = []
+        (root / "a").unlink(missing_ok=True)
+        upload = pool.submit(store.put, "a", LARGE)
+        wait_for(lambda: upload.done() or any(root.glob(".uploads/*")), "the upload begins")
+        for path in list(root.glob(".uploads/*")):
+            with contextlib.suppress(FileNotFoundError):
+                path.unlink()
+                removed.append(path)
+        upload.result()
+        return bool(removed)
+
+    root = new_root()
+    with Store("file://%s" % root) as store, concurrent.futures.ThreadPoolExecutor() as pool:
+        store.call("rates", 2 * len(LARGE), 2 * len(LARGE))
+        wait_for(has_removed_a_file, "a removal during an upload", 120)
+    assert (root / "a").read_bytes() == LARGE
+
+
 run(a_directory_is_a_store, only_the_owner_of_the_root_can_read, a_missing_or_unmounted_root_is_not_an_empty_store,
-    a_large_object_is_written_in_blocks, a_killed_upload_leaves_no_object_and_is_removed_later)
+    a_large_object_is_written_in_blocks, a_killed_upload_leaves_no_object_and_is_removed_later,
+    an_upload_begins_again_if_an_erasure_removes_its_file)

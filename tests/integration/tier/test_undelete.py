@@ -190,9 +190,11 @@ def test_an_erased_topic_is_gone_from_every_round():
     earlier = broker.undelete("people", "--as", "again", "--dry-run").errors.split("--id ")[1].split()[0]
     assert broker.undelete("people", "--as", "again", "--dry-run", "--id", earlier).partition("people")["endOffset"] == 1
     assert "no deleted topic" in broker.look("erase", "public", "--execute", code=1).errors
-    assert len(broker.look("erase", "people").lines) == 2 and is_stored()
+    interrupted = Path(broker.bucket, ".uploads", "interrupted")
+    interrupted.write_bytes(b"private")
+    assert len(broker.look("erase", "people").lines) == 2 and is_stored() and interrupted.exists()
     assert "has a newer topic people, whose records stay" in broker.look("erase", "people", "--execute").errors
-    assert not is_stored() and "erased" in broker.undelete("people", "--as", "again", code=1).errors
+    assert not is_stored() and not interrupted.exists() and "erased" in broker.undelete("people", "--as", "again", code=1).errors
     assert broker.look("verify", "--at", before).partition("public")["endOffset"] == 2
     assert broker.look("verify").partition("people")["endOffset"] == 1
 
