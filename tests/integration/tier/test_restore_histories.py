@@ -212,6 +212,22 @@ def test_a_second_restore_gives_out_no_offset_twice():
         broker.kill()
 
 
+def test_an_empty_partition_gets_a_gap_if_its_topic_has_records():
+    broker = BackedUpBroker("sparse", FREQUENT).start()
+    broker.keeps_gaps = True
+    create(broker.client(), "sparse", partitions=3)
+    create(broker.client(), "unused")
+    broker.fill("sparse", 1, partition=1)
+    broker.stop()
+    broker.come_back()
+    assert [broker.offset("sparse", LATEST, index) for index in range(3)] == [0, 1, 0]  # a clean stop loses nothing
+    broker.wait_for_round()
+    broker.come_back()
+    assert [broker.offset("sparse", LATEST, index) for index in range(3)] == [1000000, 2000000, 1000000]
+    assert broker.offset("unused", LATEST) == 0 and not broker.has_logged("log.loss")
+    broker.kill()
+
+
 def test_a_later_round_without_the_logs_end_does_not_widen_the_gap():
     broker, _ = with_orders("endless")
     broker.keeps_gaps = True
@@ -231,7 +247,7 @@ def test_a_queue_is_restored_with_all_its_topics():
     assert {line["topic"] for line in broker.restore("--topic", "mail").of("partition") if line["topic"][0] != "_"} == {"mail", "mail.later", "mail.dead"}
 
 
-run(test_a_later_round_without_the_logs_end_does_not_widen_the_gap,
+run(test_a_later_round_without_the_logs_end_does_not_widen_the_gap, test_an_empty_partition_gets_a_gap_if_its_topic_has_records,
     test_a_second_restore_gives_out_no_offset_twice, test_a_queue_is_restored_with_all_its_topics,
     test_a_rehearsal_changes_nothing_in_the_bucket, test_a_trial_on_a_second_bucket_does_not_freeze_it, test_an_original_outlives_its_clone,
     test_a_mistake_that_was_undone_is_not_repeated, test_an_earlier_round_undoes_mistakes, test_a_kept_round_has_what_a_lost_folder_held,
