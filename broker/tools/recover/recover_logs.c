@@ -70,14 +70,15 @@ static void note_first_loss(void *arg, const struct salvage_finding *finding)
         *offset = min_i64(*offset, finding->gap.first);
 }
 
-/* Returns the end of a log that has nothing but the gap that a start leaves for a lost folder, or else 0. */
+/* Returns the end of a log that has nothing but the gap that a start leaves for a lost folder, or else 0. A
+ * tiered log may also have only a gap on the disk, but that begins after its records. */
 static int64_t end_of_bare_gap(const struct partition_check *check)
 {
     struct scratch_log scratch = scratch_log_of_check(check);
     int64_t end = 0;
 
     if (scratch_log_open(&scratch, check->dir, check->name) && scratch.log != NULL &&
-        log_size_bytes(scratch.log) == TXN_MARKER_BYTES && log_offsets(scratch.log).start == 0 &&
+        log_size_bytes(scratch.log) == TXN_MARKER_BYTES && log_offsets(scratch.log).local_start == 0 &&
         log_ends_with_gap(scratch.log))
         end = log_offsets(scratch.log).end;
     scratch_log_close(&scratch);

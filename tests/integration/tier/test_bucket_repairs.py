@@ -9,7 +9,7 @@ from tests.harness.metrics import scrape
 from tests.harness.penstock import TMP, run, wait_for
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.stores import HELD, SLOW_DOWN, S3Mock
-from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker, value_at
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker, value_at
 from tests.harness.transactions import Producer, read_committed
 
 TABLE = {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.compaction.lag.ms": "86400000", "min.cleanable.dirty.ratio": "0"}
@@ -123,6 +123,23 @@ def test_recover_repairs_segments_ends_and_folders() -> None:
     broker.start().stop()
     recover(broker, "--head", head)
     assert broker.start().values("plain") == read_committed(broker.client(), "table") == values
+    broker.stop()
+
+
+def test_recover_leaves_a_restored_tiered_partition_alone() -> None:
+    """Its disk has only the marker of the gap, as that of a lost folder has."""
+    broker = BackedUpBroker("restored", SETTINGS).start()
+    broker.keeps_gaps = True
+    broker.create_tiered("t")
+    values = broker.fill("t", 6)
+    broker.stop()
+    broker.come_back("--at", "now")
+    broker.resume_cleanup()
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 6)
+    broker.stop()
+    folders = sorted(Path(broker.dir).glob("t-0*"))
+    assert "t-0" not in recover(broker) and sorted(Path(broker.dir).glob("t-0*")) == folders
+    assert [value in stored for value, stored in zip(values, broker.start().batches("t")[:-1], strict=True)] == [True] * 6
     broker.stop()
 
 
@@ -263,4 +280,5 @@ def test_lost_metadata_comes_from_a_download_and_newer_records_stay() -> None:
 run(test_the_broker_repairs_from_objects_and_packs, test_aborted_records_stay_hidden, test_recover_repairs_segments_ends_and_folders,
     test_a_damaged_object_is_not_used, test_a_repair_outlasts_an_outage_and_a_kill, test_a_clone_and_an_old_copy_get_only_their_own_records,
     test_a_new_topic_gets_nothing_from_its_namesake, test_a_round_follows_a_repair, test_a_repair_outlasts_a_full_or_failing_disk,
-    test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair, test_lost_metadata_comes_from_a_download_and_newer_records_stay)
+    test_compaction_is_not_undone, test_a_coordinator_loads_after_the_repair, test_lost_metadata_comes_from_a_download_and_newer_records_stay,
+    test_recover_leaves_a_restored_tiered_partition_alone)
