@@ -45,6 +45,33 @@ static void place_imported_position(const struct topic_import *import, size_t so
     }
 }
 
+/* A group that has a position only in a later source stays there, although it has never read the earlier
+ * ones. */
+static void warn_of_skipped_sources(const struct topic_import *import, size_t source,
+                                    const struct old_position *position)
+{
+    int32_t index = position->partition;
+
+    for (size_t i = source; i-- > 0;) {
+        const struct deleted_topic *earlier = &import->sources[i];
+        const struct old_position *old =
+            deleted_topic_position(earlier, position->is_share, str_of(position->group), index);
+        int64_t first, end = topic_import_shift(import, i + 1, index);
+
+        if (old != NULL && old->old_offset >= 0 && !old->is_group_deleted)
+            return;
+        if (index >= earlier->topic->partition_count)
+            continue;
+        first = topic_import_shift(import, i, index) + earlier->partitions[index].start;
+        if (first < end && end <= position->offset)
+            cli_error(import->cli,
+                      "warning: %s-%d: group %s skips the offsets %" PRId64 " to %" PRId64
+                      ", because it had no position in the deleted topic; if it needs them, stop its members "
+                      "and run penstock groups reset",
+                      import->name, index, position->group, first, end - 1);
+    }
+}
+
 /* Marks the offsets [first, end) as dealt with. */
 static void add_redriven_run(const struct topic_import *import, int32_t partition,
                              struct redrive_progress *progress, int64_t first, int64_t end)
@@ -238,6 +265,7 @@ bool imported_positions_commit(const struct topic_import *import)
                 continue;
             if (!carry_over_redrives(import, value))
                 return bucket_lacks_memory(&import->sources->bucket);
+            warn_of_skipped_sources(import, source, value);
             positions[count++] = value;
         }
     qsort(positions, count, sizeof(struct old_position *), compare_imported_positions);

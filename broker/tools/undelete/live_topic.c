@@ -66,7 +66,7 @@ static bool check_live_call(const struct cli *cli, const char *name, pst_err_t c
  * *ret after a failure too. */
 static bool describe_live_settings(const struct cli *cli, const char *name, struct reply *ret)
 {
-    struct str keys[CONFIG_COUNT], rest = STR_LITERAL(MARK_SETTING ",cleanup.policy," REPEATING_SETTINGS);
+    struct str keys[CONFIG_COUNT];
     struct describe_configs_request_resource resource = {
         .resource_type = PST_RESOURCE_TOPIC, .resource_name = str_of(name), .configuration_keys = keys};
     struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
@@ -76,8 +76,9 @@ static bool describe_live_settings(const struct cli *cli, const char *name, stru
     struct pst_error error;
     pst_err_t code;
 
-    while (str_next_item(&rest, &keys[resource.configuration_keys_count]))
-        resource.configuration_keys_count++;
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++)
+        if (row->resource == METADATA_RESOURCE_TOPIC)
+            keys[resource.configuration_keys_count++] = str_of(row->name);
     code = call_send(cli->client, &call, ret, &error);
     response = code == 0 ? ret->message : NULL;
     if (response != NULL && response->results_count > 0 &&
@@ -232,6 +233,53 @@ static void restore_setting(const struct topic_import *import, struct settings_c
         change_setting(change, row->name, value);
 }
 
+static bool is_restorable_setting(const struct config_row *row)
+{
+    return row->resource == METADATA_RESOURCE_TOPIC && row != &config_rows[TOPIC_UNDELETE] &&
+           row != &config_rows[TOPIC_MIRROR];
+}
+
+/* Whether the topic gets -1 instead of its old limit. The records of a merge may exceed the old size. */
+static bool is_lifted_limit(const struct topic_import *import, const struct config_row *row)
+{
+    return row == &config_rows[TOPIC_RETENTION_MS] ||
+           (row == &config_rows[TOPIC_RETENTION_BYTES] && import->mark.count > 1 &&
+            !str_is_null(deleted_topic_setting(import->sources, row)));
+}
+
+/* Warns of the settings that a new topic of the same name is about to lose. Those that could remove old
+ * records are deleted with `change`. That is NULL if the whole topic is deleted. */
+static bool give_up_new_settings(const struct topic_import *import, struct settings_change *change)
+{
+    struct reply settings = {0};
+    bool is_read = describe_live_settings(import->cli, import->name, &settings);
+    const struct describe_configs_response *response = settings.message;
+
+    for (int32_t i = 0; is_read && response->results_count > 0 && i < response->results->configs_count; i++) {
+        struct str name = response->results->configs[i].name, value = response->results->configs[i].value,
+                   old;
+        const struct config_row *row = config_row_find(METADATA_RESOURCE_TOPIC, name);
+
+        if (row == NULL || !is_restorable_setting(row) ||
+            response->results->configs[i].config_source != PST_SOURCE_TOPIC)
+            continue;
+        old = deleted_topic_setting(import->sources, row);
+        if (str_equal(old, value) || (is_lifted_limit(import, row) && str_equal_text(value, "-1")))
+            continue;
+        if (change != NULL && str_is_null(old) && !is_lifted_limit(import, row)) {
+            if (!config_keeps_fewer_records(name, str_of(row->initial), value))
+                continue;
+            change_setting(change, row->name, NULL);
+        }
+        cli_error(import->cli,
+                  "warning: the new topic %s loses its setting %s=%.*s, which the deleted one did not have; "
+                  "if you need it, run penstock configs set afterwards",
+                  import->name, row->name, STR_FORMAT(value));
+    }
+    reply_free(&settings);
+    return is_read;
+}
+
 static bool send_settings_change(const struct topic_import *import, int type,
                                  const struct settings_change *change)
 {
@@ -295,7 +343,7 @@ static bool grow_live_topic(struct topic_import *import)
 static void print_withheld_setting(const struct topic_import *import, const struct config_row *row)
 {
     struct str value = deleted_topic_setting(import->sources, row);
-    bool is_retention = row == &config_rows[TOPIC_RETENTION_MS];
+    bool is_retention = is_lifted_limit(import, row);
 
     if (is_retention ? str_equal_text(value, "-1")
                      : !is_repeating_setting(row) || import_is_of_queue(import) || str_is_null(value))
@@ -329,10 +377,9 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
     import->mark.state = state;
     change_setting(&change, MARK_SETTING, format_import_mark(&import->mark, room));
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
-        if (row->resource != METADATA_RESOURCE_TOPIC || row == &config_rows[TOPIC_UNDELETE] ||
-            row == &config_rows[TOPIC_MIRROR])
+        if (!is_restorable_setting(row))
             continue;
-        if (state == IMPORT_FILLING && row == &config_rows[TOPIC_RETENTION_MS])
+        if (state == IMPORT_FILLING && is_lifted_limit(import, row))
             change_setting(&change, row->name, "-1");
         else if (state == IMPORT_FILLING && is_repeating_setting(row) && import_is_of_queue(import))
             change_setting(&change, row->name, NULL); /* of a queue that was created again */
@@ -340,7 +387,7 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
                                            : state == IMPORT_FILLING)
             restore_setting(import, &change, row);
     }
-    if ((state == IMPORT_FILLING && !grow_live_topic(import)) ||
+    if ((state == IMPORT_FILLING && !(grow_live_topic(import) && give_up_new_settings(import, &change))) ||
         (import->live.partition_count == 0 && !create_live_topic(import, change.at->value, &is_created)) ||
         (!is_created && !send_settings_change(import, PST_RESOURCE_TOPIC, &change)))
         return false;
@@ -369,10 +416,12 @@ bool live_topic_delete(const struct topic_import *import)
         .topics = &topic, .topics_count = 1, .timeout_ms = CLI_TIMEOUT_MS / 2};
     struct delete_topics_response response;
     struct pst_outcome outcome = {0};
-    enum kafka_error error =
-        sender.base.send(&sender.base, &(struct outgoing_request){TO_CONTROLLER, API_DELETE_TOPICS, 6,
-                                                                  &request, &response, import->arena});
+    enum kafka_error error;
 
+    if (!give_up_new_settings(import, NULL))
+        return false;
+    error = sender.base.send(&sender.base, &(struct outgoing_request){TO_CONTROLLER, API_DELETE_TOPICS, 6,
+                                                                      &request, &response, import->arena});
     if (error == KAFKA_NONE && response.responses_count == 1)
         outcome_set(&outcome, response.responses->error_code, response.responses->error_message);
     return check_live_call(import->cli, import->name, error, &sender.error, &outcome);

@@ -3,8 +3,9 @@ import json
 import os
 import re
 import subprocess
+import time
 
-from tests.harness.admin import create
+from tests.harness.admin import TOPIC, create, own_settings
 from tests.harness.batches import batch
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
@@ -207,9 +208,49 @@ def test_a_merge_strands_no_key():
     assert last_values() == ["last"] * 9
 
 
+def test_the_limits_of_a_new_topic_remove_no_old_record():
+    limits = {"retention.bytes": "5000", "penstock.ttl.ms": "3600000", "cleanup.policy": "compact,delete", "retention.ms": "7200000"}
+    for topic, new_count in ("refilled", 0), ("merged", 1):
+        create(broker.client(), topic, SMALL_SEGMENTS)
+        old = broker.fill(topic, 10, timestamp=int(time.time() - 86400) * 1000)
+        assert broker.client().delete_topic(topic) == 0
+        broker.undelete(topic, "--dry-run")  # waits until the deletion is saved
+        create(broker.client(), topic, {**SMALL_SEGMENTS, **limits})
+        new = broker.fill(topic, new_count)
+        errors = broker.undelete(topic, "--merge").errors
+        assert own_settings(broker.client(), TOPIC, topic) == {**SMALL_SEGMENTS, "retention.ms": "-1"}
+        assert dict(re.findall(r"loses its setting (\S+)=(\S+), ", errors)) == limits and broker.values(topic) == old + new
+
+
+def test_a_merge_may_exceed_the_old_size_limit():
+    create(broker.client(), "full", {**SMALL_SEGMENTS, "retention.bytes": "7000"})
+    old = broker.fill("full", 6)
+    assert broker.client().delete_topic("full") == 0
+    broker.undelete("full", "--dry-run")
+    create(broker.client(), "full")
+    new = broker.fill("full", 8)
+    assert ("retention.bytes", "7000") in [(line["name"], line["value"]) for line in broker.undelete("full", "--merge").of("withheld")]
+    assert own_settings(broker.client(), TOPIC, "full")["retention.bytes"] == "-1" and broker.values("full") == old + new
+
+
+def test_a_merge_names_the_groups_that_skip_the_old_records():
+    create(broker.client(), "news", partitions=2)
+    broker.fill("news", 3)
+    assert broker.groups().commit("early", {("news", 0): 3}) == broker.client().delete_topic("news") == 0
+    broker.undelete("news", "--dry-run")
+    create(broker.client(), "news", partitions=2)
+    broker.fill("news", 2)
+    for group in "early", "late":
+        assert broker.groups().commit(group, {("news", 0): 1, ("news", 1): 0}) == 0
+    assert re.findall(r"(\S+): group (\S+) skips the offsets 0 to 2,", broker.undelete("news", "--merge").errors) == [("news-0", "late")]
+    assert broker.positions("early") == broker.positions("late") == {("news", 0): 4, ("news", 1): 0}
+
+
 try:
     run(test_an_open_transaction_gets_its_outcome, test_a_lost_outcome_is_refused, test_a_queue_that_was_created_again_is_merged,
         test_an_interrupted_merge_of_a_queue_goes_on, test_an_id_chooses_all_parts_of_an_earlier_queue, test_a_queue_that_no_round_has_seen_is_waited_for,
-        test_a_merge_strands_no_key, test_positions_follow_their_open_transactions, test_a_group_that_began_again_keeps_its_new_position)
+        test_a_merge_strands_no_key, test_positions_follow_their_open_transactions, test_a_group_that_began_again_keeps_its_new_position,
+        test_the_limits_of_a_new_topic_remove_no_old_record, test_a_merge_may_exceed_the_old_size_limit,
+        test_a_merge_names_the_groups_that_skip_the_old_records)
 finally:
     broker.stop()
