@@ -97,6 +97,16 @@ def a_group_that_has_moved_keeps_its_offsets():
     assert offset_here("moved") == 70 and not row_of("moved")["hasMoved"]
 
 
+def a_commit_with_its_own_expiry_time_stays_after_a_restart():
+    commit(there, "expiring", 30)
+    assert offset_here("expiring") == 30
+    request = commit_request("expiring", {ORDERS: 60}) | {"generationIdOrMemberEpoch": -1, "retentionTimeMs": DAY_MS}
+    assert by_partition(ask(groups_of(target), "OffsetCommit", 2, request))[ORDERS]["errorCode"] == 0
+    target.stop()
+    restart_until_copying()
+    assert offset_here("expiring") == 60
+
+
 def the_source_is_followed_after_a_restart():
     for group in "reset", "advanced":
         commit(there, group, 50)
@@ -236,7 +246,7 @@ def missing_permissions_are_reported():
 
 run(offsets_arrive_with_their_metadata_and_without_an_epoch, offsets_follow_the_source_in_both_directions_up_to_the_copys_end,
     a_group_that_has_moved_keeps_its_offsets, the_source_is_followed_after_a_restart, consumer_and_streams_groups_go_on_here,
-    the_offsets_of_an_open_transaction_are_awaited,
+    a_commit_with_its_own_expiry_time_stays_after_a_restart, the_offsets_of_an_open_transaction_are_awaited,
     share_groups_get_their_start_offset, many_groups_are_written_only_when_they_change, a_promoted_topic_gets_no_more_offsets,
     offsets_are_committed_again_before_they_expire, missing_permissions_are_reported)
 target.stop()

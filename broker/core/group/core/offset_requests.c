@@ -58,6 +58,9 @@ static void write_commit(struct shard *shard, struct str group, struct str topic
                          const struct committed *committed)
 {
     struct offset_commit_key key = {.group = group, .topic = topic, .partition = committed->partition};
+    /* No version has both fields. Without its mark, the offset would be replaced by the source's after a
+     * restart. */
+    bool stores_expiry = committed->expire_ms >= 0 && !committed->overrides_mirror;
     struct offset_commit_value value;
 
     message_init(&offset_commit_value_schema, &value);
@@ -72,7 +75,7 @@ static void write_commit(struct shard *shard, struct str group, struct str topic
         shard->env->has_reached != NULL && shard->env->has_reached(shard->env->arg, &committed->topic_id,
                                                                    committed->partition, committed->offset);
     shard_write(shard, RECORD_OFFSET_COMMIT, &offset_commit_key_schema, &key, &offset_commit_value_schema,
-                committed->expire_ms >= 0 ? VALUE_VERSION_EXPIRING : VALUE_VERSION, &value);
+                stores_expiry ? VALUE_VERSION_EXPIRING : VALUE_VERSION, &value);
 }
 
 static enum pst_status decode_offset_value(struct shard *shard, struct str bytes, struct committed *ret)
