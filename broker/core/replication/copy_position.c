@@ -1,5 +1,7 @@
 #include "broker/core/replication/copy_position.h"
 
+#include "common/minmax.h"
+
 #include <stdlib.h>
 
 #define SEQUENCE_BITS 31
@@ -53,14 +55,35 @@ enum pst_status copy_position_read(struct partition *derived, const struct copy_
     return PST_OK;
 }
 
-bool copy_position_exists(struct partition *derived)
+/* For a producer of another topic, the result is a random number below 1 << EPOCH_SHIFT. */
+static int32_t partition_of_copy_producer(int64_t producer_id, const struct uuid *topic_id)
 {
-    struct log_producer *producers = NULL;
-    unsigned count = 0;
-    bool exists = partition_producers(derived, &producers, &count) != PST_OK;
+    return (int32_t)(((uint64_t)producer_id - first_copy_producer(&(struct copy_source){*topic_id, 0})) %
+                     (1u << EPOCH_SHIFT));
+}
 
-    for (unsigned i = 0; i < count; i++)
-        exists |= producers[i].producer_id >= PRODUCER_IDS_PERMANENT;
+enum pst_status copy_position_find_newest(struct partition *derived, const struct copy_source *source,
+                                          const struct uuid *other_id, int32_t partition_count,
+                                          struct newest_copies *ret)
+{
+    struct log_producer *producers;
+    unsigned count;
+    enum pst_status status = partition_producers(derived, &producers, &count);
+
+    if (status != PST_OK)
+        return status;
+    *ret = (struct newest_copies){-1, -1, -1};
+    for (unsigned i = 0; i < count; i++) {
+        int64_t id = producers[i].producer_id;
+        int64_t index = min_i64(partition_of_copy_producer(id, &source->topic_id),
+                                partition_of_copy_producer(id, other_id));
+        int64_t *newest = index == source->partition ? &ret->of_source
+                          : index < partition_count  ? &ret->of_other_partitions
+                                                     : &ret->of_other_topics;
+
+        if (id >= PRODUCER_IDS_PERMANENT)
+            *newest = max_i64(*newest, producers[i].last_offset);
+    }
     free(producers);
-    return exists;
+    return PST_OK;
 }

@@ -26,7 +26,19 @@ void copy_position_write(struct record_batch_builder *builder, const struct copy
  * partition_producers does. */
 MUST_CHECK enum pst_status copy_position_read(struct partition *derived, const struct copy_source *source,
                                               int32_t epoch_max, struct copy_position *ret);
-/* Whether the partition knows a position in any source, or cannot tell. */
-bool copy_position_exists(struct partition *derived);
+
+/* The offsets of the newest copies in the derived partition, or -1, by the source that they name. */
+struct newest_copies {
+    int64_t of_source;
+    int64_t of_other_partitions;
+    int64_t of_other_topics;
+};
+
+/* The source's topic has `partition_count` partitions, and is also known by `other_id`. Fails as
+ * partition_producers does. */
+MUST_CHECK enum pst_status copy_position_find_newest(struct partition *derived,
+                                                     const struct copy_source *source,
+                                                     const struct uuid *other_id, int32_t partition_count,
+                                                     struct newest_copies *ret);
 
 #endif

@@ -65,9 +65,17 @@ static void count_waiting_copies(struct relay_task *task)
 
 /* ---- the position ---- */
 
+/* Newer copies may name the source by its id in a third cluster. The copies of one source partition may also
+ * have been deleted before the mirror began. */
+static bool is_copy_position_unknown(const struct topic_copy *copy, const struct newest_copies *newest)
+{
+    return newest->of_other_topics > newest->of_source ||
+           (newest->of_source < 0 && newest->of_other_partitions >= 0 && copy->task.log.offsets.start > 0);
+}
+
 /* If a mirror has brought both topics from another cluster, the copies from there name the source by its id
- * in that cluster. If none does, because that cluster has copied nothing, the source's cut is the position.
- */
+ * in that cluster. The filtered topic may have been behind, so the source's cut only replaces a position that
+ * is unknown or above it. */
 static enum pst_status skip_mirrored_copies(const struct topic_copy *copy, struct copy_position *last)
 {
     const struct metadata_image *image = metadata_acquire(copy->task.context->env.metadata);
@@ -77,17 +85,23 @@ static enum pst_status skip_mirrored_copies(const struct topic_copy *copy, struc
     int64_t cut = mirror_noted_offset(image, MIRROR_CUT_PREFIX, &source.topic_id, source.partition);
     bool is_mirrored = origin.stage != MIRROR_STAGE_NONE &&
                        topic_mirror_setting(image, partition_topic(own)).stage != MIRROR_STAGE_NONE;
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &source.topic_id);
+    int32_t partition_count = topic == NULL ? 0 : topic->partition_count;
+    struct newest_copies newest;
     struct copy_position theirs;
     enum pst_status status;
 
     metadata_release(image);
     if (!is_mirrored)
         return PST_OK;
+    status = copy_position_find_newest(own, &source, &origin.topic_id, partition_count, &newest);
+    if (status != PST_OK)
+        return status;
     source.topic_id = origin.topic_id;
     status = copy_position_read(own, &source, INT32_MAX, &theirs);
     if (status != PST_OK)
         return status;
-    if (cut >= 0 && (theirs.offset >= cut || (theirs.offset < 0 && copy_position_exists(own))))
+    if (cut >= 0 && (theirs.offset >= cut || is_copy_position_unknown(copy, &newest)))
         theirs.offset = cut - 1;
     if (theirs.offset > last->offset)
         *last = (struct copy_position){-1, theirs.offset};
