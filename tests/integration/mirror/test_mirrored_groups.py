@@ -6,9 +6,10 @@ from tests.harness.groups import by_partition, commit_request, encode_subscripti
 from tests.harness.messages import ask
 from tests.harness.mirroring import Target, await_copy
 from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.permissions import acl_filter, creation
 from tests.harness.share_client import stored, topic_id
 from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW, copy_groups, groups_of, mirror_report, write
-from tests.harness.teams import TeamBroker, grant
+from tests.harness.teams import TeamBroker
 from tests.harness.transactions import Producer, patient
 
 DAY_MS = 86400000
@@ -219,22 +220,28 @@ def missing_permissions_are_reported():
     create(admin, "orders")
     write(strict, "orders", 5)
     commit(admin, "secret", 3)
-    rights = "READ Topic orders", "DESCRIBE_CONFIGS Topic orders"
-    grant(admin, "alice", *rights)
+
+    def allow(*rights: str) -> None:
+        """Keeps the earlier rights, because a copy gets no offsets for a while after a refused fetch."""
+        wanted = [creation(right, "127.0.0.1") | {"principal": "User:alice"} for right in rights]
+        assert not any(one["errorCode"] for one in ask(admin, "CreateAcls", 3, {"creations": wanted})["results"])
+
+    allow("READ Topic orders", "DESCRIBE_CONFIGS Topic orders")
     login = "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=alice", "sasl.password=secret"
     copy = Target([strict.port_of("USERS")], "strict-copy", FAST_GROUPS, properties=(*FAST_SOURCE, *login)).start()
     await_copy(strict, copy, "orders")
     assert copy_groups(copy)["mirrorGroupsMayBeHidden"]
     assert "--allow-no-groups" in copy.mirror("promote", *NOW, "--timeout", "1ms", status=1).stderr
     create(admin, "unread")
-    rights += "READ Topic unread", "DESCRIBE_CONFIGS Topic unread"
-    grant(admin, "alice", *rights)
+    allow("READ Topic unread", "DESCRIBE_CONFIGS Topic unread")
     await_copy(strict, copy, "unread")
     assert "promoted unread" in copy.mirror("promote", "unread", "--allow-no-groups", *NOW).stdout
-    grant(admin, "alice", *rights, "DESCRIBE Cluster kafka-cluster")
+    allow("DESCRIBE Cluster kafka-cluster")
     wait_for(lambda: "DESCRIBE on that group" in mirror_report(copy, refreshesMirror=True)["mirrorGroupsProblem"], "the problem")
     assert "DESCRIBE on that group" in copy.mirror("promote", *NOW, "--timeout", "1ms", status=1).stderr
-    grant(admin, "alice", *rights, "DESCRIBE Group secret")
+    allow("DESCRIBE Group secret")
+    (deleted,) = ask(admin, "DeleteAcls", 3, {"filters": [acl_filter(None) | {"resourceNameFilter": "kafka-cluster"}]})["filterResults"]
+    assert len(deleted["matchingAcls"]) == 1
     report = copy_groups(copy)
     assert not report["mirrorGroupsMayBeHidden"] and not report["mirrorGroupsProblem"]
     assert groups_of(copy).committed("secret") == {ORDERS: (3, "")}
