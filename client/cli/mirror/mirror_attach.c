@@ -215,6 +215,11 @@ int mirror_run_attach(void *arg)
 
     if (cli_connect(&command->cli) && take_fresh_view(&command->cli, &view))
         code = attach_viewed_topics(command, &view);
+    /* A filtered topic has lost its link, which a promotion can only take from the stored settings of the
+     * source. */
+    if (code == CLI_OK && command->cli.execute && !take_fresh_view(&command->cli, &view))
+        cli_error(&command->cli, "warning: the source's settings are not stored yet; if you promote the "
+                                 "topics now, set the links and filters of filtered topics again");
     mirror_view_free(&view);
     return code;
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """After a promotion, a filtered topic goes on with the first record that it lacks."""
-from tests.harness.admin import TOPIC, alter, create
+from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch
 from tests.harness.mirroring import Target, await_copy, committed_records, mirror_settings
 from tests.harness.penstock import Broker, run, wait_for
@@ -23,6 +23,10 @@ def send(node: Broker, value: bytes, partition: int = 0) -> list[bytes]:
     return wait_for(lambda: value in (values := [one.value for one in committed_records(node, "view")]) and values, "the copy", 60)
 
 
+def attach(node: Broker) -> None:
+    wait_for(lambda: Target.mirror(node, "attach", "orders", "view", "--execute", status=None).returncode == 0, "the attach", 60)
+
+
 def switch(active: Broker, standby: Broker | str, *, is_forced: bool = False) -> Broker:
     """Stops `active`, and returns the promoted node. `standby` is a stopped node, or the name of a new one."""
     node = Broker(standby, FAST_GROUPS).keep_port() if isinstance(standby, str) else standby
@@ -30,7 +34,7 @@ def switch(active: Broker, standby: Broker | str, *, is_forced: bool = False) ->
     node.settings += mirror_settings(node.dir + ".properties", active, properties=FAST_SOURCE)
     node.start()
     if node is standby:
-        wait_for(lambda: Target.mirror(node, "attach", "orders", "view", "--execute", status=None).returncode == 0, "the attach", 60)
+        attach(node)
     await_copy(active, node, "orders", "view")
     if is_forced:
         wait_for(lambda: Target.mirror(node, "status", "--max-lag", "0s", status=None).returncode == 0, "the settings", 60)
@@ -68,4 +72,17 @@ def the_copies_of_a_third_cluster_are_not_repeated():
     c.stop()
 
 
-run(a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated)
+def a_failover_right_after_an_attach_keeps_the_link():
+    old = first_node("old")
+    new = switch(old, "new")
+    old.settings += mirror_settings(old.dir + ".properties", new)
+    attach(old.start())
+    new.kill()
+    Target.mirror(old, "promote", "--force", "--execute")
+    assert own_settings(old.client(), TOPIC, "view").get("penstock.copy.of") == "orders"
+    assert send(old, b"last") == [b"first", b"last"]
+    old.stop()
+
+
+run(a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated,
+    a_failover_right_after_an_attach_keeps_the_link)
