@@ -114,7 +114,10 @@ class Client:
 
     def note_use(self, topic):
         """Returns whether the name was used before."""
-        key = self.socket.getpeername()[1], topic
+        try:
+            key = self.socket.getpeername()[1], topic
+        except OSError:  # the connection was reset, which the request reports as a ConnectionError
+            return False
         was_used = key in used_topics
         used_topics.add(key)
         return was_used
