@@ -14,7 +14,8 @@
 
 #include <stdlib.h>
 
-#define TOGETHER_MAX WRITE_PARTS_MAX /* the most batches in one write */
+#define TOGETHER_MAX     WRITE_PARTS_MAX /* the most batches in one write */
+#define DISK_BLOCK_BYTES 4096
 
 /* Whether the transaction that the batch would open has ended since it was verified with the coordinator.
  * No marker would ever end it again. */
@@ -318,6 +319,16 @@ enum pst_status append_make_room(struct log *log, const struct record_batch_info
     return status;
 }
 
+/* A batch that fits into the segment's last block takes no free space. A follower would still refuse it. */
+static bool may_fill_last_block(struct log *log, const struct append_batch *batch, int64_t base_offset)
+{
+    int64_t position = log_active(log)->size_bytes;
+
+    return batch->append->origin == APPEND_FROM_COORDINATOR && log->role == LOG_STANDALONE &&
+           batch->info.size_bytes <= (-position & (DISK_BLOCK_BYTES - 1)) &&
+           !append_roll_is_due(log, &batch->info, position, base_offset, 0);
+}
+
 /* Prepares the active segment for this batch. Returns false if the batch is refused because the disk is
  * full or the log has failed. */
 static bool make_segment_room(struct log *log, struct append_batch *batch, int64_t base_offset)
@@ -327,7 +338,7 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
 
     if (!log_dir_has_room(log->dir,
                           append->origin == APPEND_FROM_CLIENT ? LOG_CLAIM_CLIENT : LOG_CLAIM_INTERNAL) &&
-        !append->uses_reserve) {
+        !append->uses_reserve && !may_fill_last_block(log, batch, base_offset)) {
         append_refuse(append, APPEND_NO_SPACE, LOG_DIR_FULL_TEXT);
         return false;
     }

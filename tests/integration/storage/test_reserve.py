@@ -118,6 +118,21 @@ def commits_leave_room_and_the_status_names_the_topics():
     broker.kill()
 
 
+def a_group_may_fill_the_last_block_of_its_log():
+    disk = Disk("block", 32)
+    broker = start_on(disk, "group.initial.rebalance.delay.ms=0")
+    client = GroupClient(broker.port)
+    create(client, "events")
+    client.find_coordinator("billing")
+    assert client.commit("billing", {("events", 0): 0}) == 0
+    disk.fill()
+    broker.wait_for_event(" log.dir.full ")
+    assert client.commit("billing", {("events", 0): 1}) == 0
+    error, generation, _, _, member, _ = client.join("billing", session=300000)
+    assert error == 0 and client.sync("billing", generation, member, {member: b"all"}) == (0, b"all")
+    broker.kill()
+
+
 def a_broker_without_inodes_starts_and_frees_some():
     disk, numbers = Disk("inodes", 64), itertools.count()
     command("mount", "-o", "remount,nr_inodes=150", disk.path)
@@ -147,4 +162,4 @@ def a_broker_without_inodes_starts_and_frees_some():
 
 
 run(space_is_freed_on_ext4_and_xfs, commits_leave_room_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some,
-    a_log_that_has_lost_its_end_frees_space)
+    a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log)
