@@ -26,7 +26,10 @@ static void write_probe(struct worker_job *job)
         ssize_t ignored = pwrite(fd, "", 0, 0); /* pwritev may return before it reaches the file system */
 
         (void)ignored;
-    } else if (file_write_all(probe->files, fd, "\n", 1, 0) == PST_OK && probe->step == PROBE_SYNC) {
+    } else if (file_write_all(probe->files, fd, "\n", 1, 0) != PST_OK) {
+        if (errno == EROFS) /* only a failure makes a file system read-only while the lock file is open */
+            log_dir_fail(probe->dir, "the file system has become read-only");
+    } else if (probe->step == PROBE_SYNC) {
         probe->is_syncing = true;
         if (probe->files->fdatasync(fd) != 0 && errno == EIO)
             log_dir_fail(probe->dir, "syncing the lock file failed");

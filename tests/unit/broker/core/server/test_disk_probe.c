@@ -161,6 +161,22 @@ static void an_idle_disk_that_fails_goes_offline(void **state)
     assert_true(log_dir_is_offline(probed_dir));
 }
 
+static ssize_t refuse_probe_write(int fd, const struct iovec *parts, int count, off_t offset)
+{
+    (void)fd, (void)parts, (void)count, (void)offset;
+    errno = EROFS;
+    return -1;
+}
+
+static void an_idle_disk_that_turns_read_only_goes_offline(void **state)
+{
+    (void)state;
+    let_probe_idle();
+    hanging_files.pwritev = refuse_probe_write;
+    probe_for(PROBE_IDLE_MS);
+    assert_true(log_dir_is_offline(probed_dir));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -170,6 +186,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_the_probes_own_write_ends_a_stall, start_probing, stop_probing),
         cmocka_unit_test_setup_teardown(an_idle_directory_is_rarely_written, start_probing, stop_probing),
         cmocka_unit_test_setup_teardown(an_idle_disk_that_fails_goes_offline, start_probing, stop_probing),
+        cmocka_unit_test_setup_teardown(an_idle_disk_that_turns_read_only_goes_offline, start_probing,
+                                        stop_probing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
