@@ -19,7 +19,8 @@ class Scene:
     """A daemon with one partition in each of two log directories; the one in `bad_dir` appends through its mapping."""
 
     def __init__(self, name, parent=TMP):
-        self.broker = Broker(name, [HTTP])
+        # Neither the disk probe nor a checkpoint may find the failure before the append does.
+        self.broker = Broker(name, [HTTP, "penstock.log.dirs.stall.ms=0", "replica.high.watermark.checkpoint.interval.ms=3600000"])
         self.bad_dir = os.path.join(parent, name + "-bad")
         self.broker.settings.append("log.dirs=%s,%s" % (self.broker.dir, self.bad_dir))
         self.client = self.broker.start().client()
