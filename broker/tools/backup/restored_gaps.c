@@ -1,6 +1,7 @@
 #include "broker/tools/backup/restored_gaps.h"
 
 #include "broker/core/log/lost_end.h"
+#include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/metadata.h"
 #include "common/minmax.h"
@@ -64,13 +65,13 @@ static enum pst_status note_ends_of_series(void *arg, size_t index, struct store
     return bucket_is_damage(status) ? PST_OK : status;
 }
 
-/* No client keeps the offsets of an internal topic, and the mirror continues its copies where they end. */
+/* No client keeps the offsets of an internal topic. The mirror and undelete continue where a log ends. */
 static bool needs_restored_gap(const struct partition_history *history, int64_t reached)
 {
     const struct bucket_contents *bucket = history->bucket;
     struct str topic = str_of(history->topic->name);
 
-    if (metadata_name_is_internal(topic) ||
+    if (metadata_name_is_internal(topic) || extra_topic_is_being_filled(bucket->metadata.image, topic) ||
         topic_mirror_setting(bucket->metadata.image, topic).stage == MIRROR_STAGE_COPYING)
         return false;
     return reached > history->end || !history->is_final || history->problems.length > 0 ||

@@ -1,5 +1,6 @@
 #include "broker/tools/undelete/topic_import.h"
 
+#include "broker/core/log/lost_end.h"
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/history_records.h"
 #include "client/cli/core/json_line.h"
@@ -287,6 +288,29 @@ int64_t topic_import_shift(const struct topic_import *import, size_t source, int
     return shift;
 }
 
+/* A broker that has lost the end of a log continues it at a multiple of LOG_GAP_MIN_OFFSETS. The records
+ * below such an offset may never have been sent, and a closed topic cannot be read to find that out. */
+static enum pst_status check_end_of_earlier_attempt(const struct partition_sender *sender,
+                                                    struct store_error *error)
+{
+    const struct topic_import *import = sender->import;
+    const char *help = "delete the topic, and run the command again";
+    int64_t end = sender->request.install.known_end_offset;
+
+    if (end > topic_import_shift(import, import->mark.count, sender->index))
+        return store_fail(
+            error, PST_INVALID, help,
+            "%s-%d ends after its backup, so it has lost or gained records since an earlier attempt",
+            import->name, sender->index);
+    if (end % LOG_GAP_MIN_OFFSETS == 0 && end > sender->shift + sender->first_offset &&
+        end < sender->shift + sender->source->partitions[sender->index].end)
+        return store_fail(
+            error, PST_INVALID, help,
+            "%s-%d ends where a gap would end, so it may have lost records since an earlier attempt",
+            import->name, sender->index);
+    return PST_OK;
+}
+
 /* A log that ends with records that do not come back gets a marker there, as at the end of a gap. */
 static enum pst_status send_imported_partition(void *senders, size_t index, struct store_error *error)
 {
@@ -298,12 +322,8 @@ static enum pst_status send_imported_partition(void *senders, size_t index, stru
     buf_init(&sender->batches, INT32_MAX);
     sender->builder = record_batch_builder_new();
     status = sender->builder == NULL ? PST_NOMEM : flush_imported_batches(sender, error); /* finds the end */
-    if (status == PST_OK && sender->request.install.known_end_offset >
-                                topic_import_shift(sender->import, sender->import->mark.count, sender->index))
-        status = store_fail(
-            error, PST_INVALID, "delete the topic, and run the command again",
-            "%s-%d ends after its backup, so it has lost or gained records since an earlier attempt",
-            sender->import->name, sender->index);
+    if (status == PST_OK)
+        status = check_end_of_earlier_attempt(sender, error);
     if (status == PST_OK && sender->merges_delays)
         status = merged_delays_read(sender->import, (size_t)(sender->source - sender->import->sources),
                                     sender->index, &sender->delays, error);

@@ -11,4 +11,9 @@ static inline bool extra_topic_is_closed(const struct metadata_image *image, str
     return state.length > 0 && !str_starts_with(state, "done");
 }
 
+static inline bool extra_topic_is_being_filled(const struct metadata_image *image, struct str topic)
+{
+    return str_starts_with(extra_config_text(image, EXTRA_TOPIC_UNDELETE, topic), "filling");
+}
+
 #endif
