@@ -69,7 +69,8 @@ static bool describe_live_settings(const struct cli *cli, const char *name, stru
     struct str keys[CONFIG_COUNT];
     struct describe_configs_request_resource resource = {
         .resource_type = PST_RESOURCE_TOPIC, .resource_name = str_of(name), .configuration_keys = keys};
-    struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct describe_configs_request request = {
+        .resources = &resource, .resources_count = 1, .include_synonyms = true};
     struct client_call call = describe_configs_call(&request, call_deadline_us(cli->client, CLI_TIMEOUT_MS));
     const struct describe_configs_response *response;
     struct pst_outcome outcome = {0};
@@ -244,7 +245,26 @@ static bool is_lifted_limit(const struct topic_import *import, const struct conf
 {
     return row == &config_rows[TOPIC_RETENTION_MS] ||
            (row == &config_rows[TOPIC_RETENTION_BYTES] && import->mark.count > 1 &&
-            !str_is_null(deleted_topic_setting(import->sources, row)));
+            (import->has_default_size_limit || !str_is_null(deleted_topic_setting(import->sources, row))));
+}
+
+/* An earlier attempt may have lifted the limit, so this looks past the topic's own setting. */
+static bool read_default_size_limit(struct topic_import *import)
+{
+    struct reply settings = {0};
+    bool is_read = describe_live_settings(import->cli, import->name, &settings);
+    const struct describe_configs_response *response = settings.message;
+
+    for (int32_t i = 0; is_read && response->results_count > 0 && i < response->results->configs_count; i++) {
+        const struct describe_configs_response_resource_result *setting = &response->results->configs[i];
+        int32_t inherited = setting->config_source == PST_SOURCE_TOPIC ? 1 : 0;
+
+        if (str_equal_text(setting->name, config_rows[TOPIC_RETENTION_BYTES].name) &&
+            inherited < setting->synonyms_count)
+            import->has_default_size_limit = !str_equal_text(setting->synonyms[inherited].value, "-1");
+    }
+    reply_free(&settings);
+    return is_read;
 }
 
 /* Warns of the settings that a new topic of the same name is about to lose. Those that could remove old
@@ -374,6 +394,8 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
     struct settings_change change = {0};
     bool is_created = false;
 
+    if (state == IMPORT_FILLING && import->mark.count > 1 && !read_default_size_limit(import))
+        return false;
     import->mark.state = state;
     change_setting(&change, MARK_SETTING, format_import_mark(&import->mark, room));
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {

@@ -35,6 +35,7 @@ struct topic_import {
     struct str queue; /* null unless it comes back as a part of this queue */
     bool is_in_old_cluster;
     bool is_compacted;
+    bool has_default_size_limit; /* the broker has log.retention.bytes; known only in a merge */
     struct live_topic live;
     int64_t *live_ends; /* of its partitions once it is closed; NULL if it has no records */
     struct import_mark mark;

@@ -2,6 +2,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/bucket_rounds.h"
+#include "broker/tools/backup/history_records.h"
 #include "broker/tools/undelete/topic_import.h"
 #include "broker/tools/undelete/txn_outcomes.h"
 #include "client/cli/core/offline.h"
@@ -10,6 +11,7 @@
 #include "common/os/clock.h"
 #include "protocol/ops/queue/names.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 static const char usage[] =
@@ -245,12 +247,38 @@ static bool is_live_topic(const void *import, const struct bucket_topic *topic)
     return uuid_equal(&topic->id, &((const struct topic_import *)import)->live.id);
 }
 
+static enum pst_status refuse_keyless_record(void *arg, const struct record *record,
+                                             struct store_error *error)
+{
+    const struct partition_history *history = arg;
+
+    if (!str_is_null(record->key) || record->offset < history->start)
+        return PST_OK;
+    return store_fail(error, PST_INVALID, "choose another name with --as",
+                      "%s-%d: the new record at offset %" PRId64
+                      " has no key, so the deleted topic's compaction would remove it",
+                      history->topic->name, history->index, record->offset);
+}
+
+static bool check_keys_of_saved_topic(const struct deleted_topic *saved)
+{
+    for (size_t i = 0; i < saved->histories.count; i++) {
+        struct partition_history *history = &saved->histories.at[i];
+        struct store_error error = {0};
+
+        if (history_read_batches(history, history->start, NULL, history_walk_records,
+                                 &(struct history_walk){refuse_keyless_record, history}, &error) != PST_OK)
+            return bucket_fail(&saved->bucket, &error);
+    }
+    return true;
+}
+
 /* The topic is about to be deleted, so this reads all its objects. Its mark must be saved too, which leads
  * the next attempt to the earlier sources. */
 static bool await_saved_topic(const struct undelete *command, const struct topic_import *import)
 {
     struct deleted_topic saved = later_source_of(command);
-    bool is_read = true, is_saved = false;
+    bool is_read = true, is_saved = false, fits = true;
 
     for (int pauses = 0; is_read && !is_saved && pauses < ROUND_PAUSES_MAX; pauses++) {
         cli_sender_wait(NULL, pauses > 0 ? ROUND_PAUSE_US : 0);
@@ -260,6 +288,8 @@ static bool await_saved_topic(const struct undelete *command, const struct topic
                    saved.histories.damaged_count == 0 && import_mark_of(&saved).state == IMPORT_CHECKING;
         for (size_t i = 0; is_saved && i < saved.histories.count; i++)
             is_saved = saved.histories.at[i].end >= import->live_ends[i];
+        if (is_saved && import->is_compacted)
+            fits = check_keys_of_saved_topic(&saved);
         deleted_topic_close(&saved);
     }
     if (!is_saved)
@@ -268,7 +298,7 @@ static bool await_saved_topic(const struct undelete *command, const struct topic
                   "penstock cluster "
                   "status, or choose another name with --as",
                   import->name);
-    return is_saved;
+    return is_saved && fits;
 }
 
 /* Sets import->live_ends. */

@@ -7,10 +7,11 @@ import time
 
 from tests.harness.admin import TOPIC, create, own_settings
 from tests.harness.batches import batch
+from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.share_client import initialize, state, stored, topic_id
-from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS
+from tests.harness.tiering import EARLIEST_LOCAL, LATEST, SMALL_SEGMENTS
 from tests.harness.transactions import Producer, patient, read_committed
 
 broker = BackedUpBroker("running", FREQUENT).start()
@@ -155,7 +156,7 @@ def test_an_interrupted_merge_of_a_queue_goes_on():
     broker.cli("configs", "set", "-t", "halves", *map("=".join, SMALL_SEGMENTS.items()))
     old = broker.fill("halves", 5)
     damaged = wait_for(lambda: broker.objects("halves"), "an upload")[0]
-    broker.wait_for_offset("halves", EARLIEST_PENDING, 4)
+    broker.wait_for_offset("halves", EARLIEST_LOCAL, 4)
     broker.wait_for_round()
     broker.cli("queues", "delete", "halves")
     use_queue("halves", "new")
@@ -208,6 +209,19 @@ def test_a_merge_strands_no_key():
     assert last_values() == ["last"] * 9
 
 
+def test_a_merge_gives_no_record_without_a_key_to_compaction():
+    create(broker.client(), "table", {"cleanup.policy": "compact"})
+    old = broker.fill("table", 1)
+    assert broker.client().delete_topic("table") == 0
+    broker.undelete("table", "--dry-run")
+    create(broker.client(), "table")
+    assert broker.client().produce("table", batch([b"a", b"b"], keys=[b"k", None]))[0] == 0
+    assert "has no key" in broker.undelete("table", "--merge", code=1).errors
+    wait_for(lambda: broker.client().fetch("table", 0)[0] == 0, "the topic opens again")
+    broker.undelete("table", "--as", "table-old")
+    assert broker.values("table") == [b"a", b"b"] and broker.values("table-old") == old
+
+
 def test_the_limits_of_a_new_topic_remove_no_old_record():
     limits = {"retention.bytes": "5000", "penstock.ttl.ms": "3600000", "cleanup.policy": "compact,delete", "retention.ms": "7200000"}
     for topic, new_count in ("refilled", 0), ("merged", 1):
@@ -233,6 +247,51 @@ def test_a_merge_may_exceed_the_old_size_limit():
     assert own_settings(broker.client(), TOPIC, "full")["retention.bytes"] == "-1" and broker.values("full") == old + new
 
 
+def test_a_merge_may_exceed_the_brokers_size_limit():
+    limited = BackedUpBroker("limited", [*FREQUENT, "log.retention.bytes=7000"]).start()
+    create(limited.client(), "full", SMALL_SEGMENTS)
+    old = limited.fill("full", 6)
+    assert limited.client().delete_topic("full") == 0
+    limited.undelete("full", "--dry-run")
+    create(limited.client(), "full")
+    new = limited.fill("full", 6)
+    assert ("retention.bytes", None) in [(line["name"], line["value"]) for line in limited.undelete("full", "--merge").of("withheld")]
+    assert own_settings(limited.client(), TOPIC, "full")["retention.bytes"] == "-1" and limited.values("full") == old + new
+    limited.kill()
+
+
+def test_an_interrupted_undelete_takes_no_gap_for_records():
+    """The first restore takes the topic's offsets beyond the end of a gap, as those of a large topic are."""
+    restored = BackedUpBroker("restored", FREQUENT).start()
+    restored.keeps_gaps = True
+    restored.create_tiered("long", {"internal.segment.bytes": "5000000"})
+    for index in range(11):
+        assert restored.client().produce("long", batch([bytes([index]) * 900000]))[0] == 0
+    restored.wait_for_offset("long", EARLIEST_LOCAL, 10)
+    restored.stop()
+    restored.come_back("--at", "now")
+    restored.fill("long", 1)
+    wanted = [len(data) for data in restored.batches("long")]
+    assert restored.client().delete_topic("long") == 0
+    restored.undelete("long", "--dry-run")
+    second = restored.objects("long")[1]
+    with changed(second, flipped(7)):
+        restored.undelete("long", code=1)
+    ask(restored.client(), "Produce", 13, {"acks": -1, "timeoutMs": 30000, "install": {  # as if the broker had lost the log's end
+        "topicId": topic_id(restored.client(), "long"), "batches": batch([b"end"], base_offset=999999)}})
+    assert "delete the topic, and run the command again" in restored.undelete("long", code=1).errors
+    assert restored.client().delete_topic("long") == 0
+    restored.wait_for_round()
+    with changed(second, flipped(7)):
+        assert "damaged" in restored.undelete("long", code=1).errors
+    assert 0 < restored.offset("long", LATEST) < 10
+    restored.stop()
+    restored.come_back("--at", "now")
+    restored.undelete("long")
+    assert [len(data) for data in restored.batches("long")] == wanted
+    restored.kill()
+
+
 def test_a_merge_names_the_groups_that_skip_the_old_records():
     create(broker.client(), "news", partitions=2)
     broker.fill("news", 3)
@@ -251,6 +310,7 @@ try:
         test_an_interrupted_merge_of_a_queue_goes_on, test_an_id_chooses_all_parts_of_an_earlier_queue, test_a_queue_that_no_round_has_seen_is_waited_for,
         test_a_merge_strands_no_key, test_positions_follow_their_open_transactions, test_a_group_that_began_again_keeps_its_new_position,
         test_the_limits_of_a_new_topic_remove_no_old_record, test_a_merge_may_exceed_the_old_size_limit,
-        test_a_merge_names_the_groups_that_skip_the_old_records)
+        test_a_merge_names_the_groups_that_skip_the_old_records, test_a_merge_may_exceed_the_brokers_size_limit,
+        test_an_interrupted_undelete_takes_no_gap_for_records, test_a_merge_gives_no_record_without_a_key_to_compaction)
 finally:
     broker.stop()
