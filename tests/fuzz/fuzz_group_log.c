@@ -129,6 +129,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     void *group;
 
     group_fixture_init(&fixture);
+    fixture.syncs_at_once = true;
     topic_set(&fixture, "foo", 2);
     if (replay_records(&fixture, &reader)) {
         if (beats != NULL)
