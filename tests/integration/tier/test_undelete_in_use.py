@@ -11,7 +11,7 @@ from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.share_client import initialize, state, stored, topic_id
-from tests.harness.tiering import EARLIEST_LOCAL, LATEST, SMALL_SEGMENTS
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, LATEST, SMALL_SEGMENTS
 from tests.harness.transactions import Producer, patient, read_committed
 
 broker = BackedUpBroker("running", FREQUENT).start()
@@ -156,7 +156,7 @@ def test_an_interrupted_merge_of_a_queue_goes_on():
     broker.cli("configs", "set", "-t", "halves", *map("=".join, SMALL_SEGMENTS.items()))
     old = broker.fill("halves", 5)
     damaged = wait_for(lambda: broker.objects("halves"), "an upload")[0]
-    broker.wait_for_offset("halves", EARLIEST_LOCAL, 4)
+    broker.wait_for_offset("halves", EARLIEST_PENDING, 4)
     broker.wait_for_round()
     broker.cli("queues", "delete", "halves")
     use_queue("halves", "new")
