@@ -123,7 +123,8 @@ void metadata_publish(struct metadata *md, struct image_change *change)
     const struct metadata_image *old = md->image;
 
     ASSERT_OWNER(md);
-    for (unsigned i = 0; i < md->subscription_count; i++)
+    /* The backup must learn of a topic's deletion before the coordinators act on it. */
+    for (unsigned i = md->subscription_count; i-- > 0;)
         if (md->subscriptions[i].is_early)
             md->subscriptions[i].subscriber(md->subscriptions[i].arg, change->next, &change->delta);
     pthread_mutex_lock(&md->image_lock);

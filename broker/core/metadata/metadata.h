@@ -142,7 +142,7 @@ typedef void (*metadata_subscriber)(void *arg, const struct metadata_image *imag
 MUST_CHECK enum pst_status metadata_subscribe(struct metadata *md, metadata_subscriber subscriber, void *arg);
 /* Like metadata_subscribe, but the subscriber is called before metadata_acquire can return the image. Mail
  * that it posts therefore arrives before every request that was checked against this image. The subscriber
- * must be quick. */
+ * must be quick. The last one to subscribe is called first. */
 MUST_CHECK enum pst_status metadata_subscribe_early(struct metadata *md, metadata_subscriber subscriber,
                                                     void *arg);
 

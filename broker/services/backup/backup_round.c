@@ -112,6 +112,14 @@ static bool should_repeat_round(const struct backup_round *round)
     return false;
 }
 
+/* The groups lose their positions in a deleted topic before the metadata loses the topic. If a round had
+ * those tombstones and the topic, undelete would conclude that a user had deleted the positions. */
+static bool should_repeat_cut(const struct backup_round *round)
+{
+    return round->writer->deleted_offset > round->manifest.metadata_offset &&
+           round->writer->repeated_rounds++ < REPEATED_ROUNDS_MAX;
+}
+
 static enum pst_status publish_cut(struct backup_round *round)
 {
     struct backup_writer *writer = round->writer;
@@ -155,7 +163,8 @@ enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
     struct tier *tier = writer->settings->tier;
     enum pst_status status = deleted_topics_are_in_use(writer) ? PST_AGAIN : backup_cut(&round);
 
-    if (status == PST_OK && deleted_topics_are_in_use(writer)) /* a topic was deleted just before the cut */
+    /* A topic may have been deleted just before the cut, or during it. */
+    if (status == PST_OK && (deleted_topics_are_in_use(writer) || should_repeat_cut(&round)))
         status = PST_AGAIN;
     /* After the first manifest, a restart would no longer see that the data directory is an old copy. */
     if (status == PST_OK && tier_is_pause_pending(tier))

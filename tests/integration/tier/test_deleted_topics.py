@@ -109,6 +109,23 @@ def test_a_deleted_group_stays_deleted():
     broker.kill()
 
 
+def test_positions_stay_until_the_backup_knows_of_the_deletion():
+    """Otherwise a round could have the topic without them."""
+    broker = BackedUpBroker("ordered", FREQUENT, faults=True).start()
+    client, groups = broker.client(), broker.groups()
+    create(client, "t")
+    broker.fill("t", 3)
+    assert groups.commit("billing", {("t", 0): 2}) == 0
+    broker.fail("rename", ".topic.unsaved", "HOLD")
+    client.send_request("DeleteTopics", 1, {"timeoutMs": 30000, "topicNames": ["t"]})
+    wait_for(lambda: glob.glob(broker.dir + "/t-0/.topic.unsaved*"), "the mark")
+    assert broker.positions("billing") == {("t", 0): 2}
+    broker.work()
+    client.receive()
+    assert [(line["group"], line["offset"]) for line in broker.undelete("t").of("position")] == [("billing", 2)]
+    broker.kill()
+
+
 def test_the_first_groups_may_be_newer_than_the_last_round():
     """That round has all records, but no topic of a coordinator."""
     broker = BackedUpBroker("first", SELDOM).start()
@@ -358,5 +375,6 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
     test_the_last_of_several_deleted_topics_comes_back, test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure,
     test_folders_that_are_removed_during_an_outage_never_reach_the_bucket, test_positions_and_job_states_outlast_compaction_during_an_outage,
+    test_positions_stay_until_the_backup_knows_of_the_deletion,
     test_a_deleted_group_stays_deleted, test_the_first_groups_may_be_newer_than_the_last_round,
     test_an_erasure_waits_for_the_latest_deletions, test_release_0_5_goes_on_with_such_a_bucket)
