@@ -151,7 +151,6 @@ def report(series: Series) -> str:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     add_arguments(parser, ROOT, passes=5, kafka=False)
-    parser.set_defaults(minutes=1.5)
     options = parser.parse_args()
     redis = shutil.which("valkey-server") or shutil.which("redis-server")
     if redis is None or shutil.which("npm") is None:
