@@ -606,6 +606,7 @@ static int delete_groups(void *arg)
             code = CLI_FAILED;
         } else {
             cli_print_change(&groups->cli, "delete", "deleted", "group", removals[i].group_id);
+            warn_of_kept_redrive_group(&groups->cli, removals[i].group_id);
         }
     }
     free(removals);

@@ -139,7 +139,8 @@ void group_delete(struct shard *shard, struct shard_request *request)
         shard_respond(shard, request, id);
         return;
     }
-    if (queue_guard_progress(shard->image, PART_IS_CONSUMER_GROUP, *id) != NULL) {
+    if (!offsets_is_empty(&group->offsets) &&
+        queue_guard_progress(shard->image, PART_IS_CONSUMER_GROUP, *id) != NULL) {
         shard_refuse(shard, request, KAFKA_POLICY_VIOLATION);
         return;
     }

@@ -13,7 +13,8 @@ void group_leave(struct shard *shard, struct shard_request *request);
 
 /* Body: the group's id, a struct str. group_describe responds with a
  * describe_groups_response_described_group; group_delete ends with success or an error code, except that
- * it responds with the id if the caller must delete the group with a SHARE_CHANGE_DELETE_GROUP. */
+ * it responds with the id if the caller must delete the group with a SHARE_CHANGE_DELETE_GROUP.
+ * POLICY_VIOLATION means that the group stays, because it has the progress of a queue's redrives. */
 void group_describe(struct shard *shard, struct shard_request *request);
 void group_delete(struct shard *shard, struct shard_request *request);
 /* Body: struct list_groups_request. Responds with a list_groups_response that has this shard's groups. */

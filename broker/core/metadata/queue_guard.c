@@ -211,13 +211,6 @@ const struct metadata_topic *queue_guard_progress(const struct metadata_image *i
 
 const char *queue_guard_progress_refusal(struct str group, struct arena *arena)
 {
-    struct str redriven = part_owner_name(PART_QUEUE_REDRIVES, group);
-
-    if (!str_is_null(redriven))
-        return word_queue_refusal(arena, redriven,
-                                  "notes in this group which dead letters were sent back or discarded. To "
-                                  "get those back, reset the group's offsets. To remove the whole queue, run",
-                                  "delete", "");
     return word_queue_refusal(
         arena, group,
         "keeps its progress in this group, and would repeat its finished jobs. `penstock "

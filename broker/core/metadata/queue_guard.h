@@ -26,7 +26,7 @@ bool queue_guard_holds_jobs(const struct metadata_image *image, struct str topic
 /* Returns the topic in which the group's progress must not be deleted, or NULL. The image may be NULL. */
 const struct metadata_topic *queue_guard_progress(const struct metadata_image *image, enum part_type type,
                                                   struct str group);
-/* Returns the refusal of such a change. */
+/* Returns the refusal of such a change to the share group. */
 const char *queue_guard_progress_refusal(struct str group, struct arena *arena);
 
 #endif

@@ -610,6 +610,8 @@ static bool delete_queue_group(struct queue_client *client, struct str name)
         !queue_send(client, coordinator, API_DELETE_GROUPS, 2, &request, &response) ||
         !queue_has_results(client, response.results_count, 1))
         return false;
+    if (str_items(response.results->refusal).length > 0) /* the redrives' group stays without an error */
+        response.results->error_code = KAFKA_POLICY_VIOLATION;
     return response.results->error_code == KAFKA_GROUP_ID_NOT_FOUND ||
            response.results->error_code == KAFKA_NON_EMPTY_GROUP ||
            queue_succeeded(client, &group, response.results->error_code, str_null());

@@ -134,6 +134,13 @@ def dead_letters_are_paged_and_chosen() -> None:
     assert "sent 7 " in queues("redrive dlq") and sorted(worker.finish(7)) == sorted(at.keys() - {"7", "3", "9", "0", "11"})
 
 
+def groups(line: str) -> subprocess.CompletedProcess:
+    done = subprocess.run([os.path.join(BUILD, "penstock"), "groups", *line.split(), "-b", "127.0.0.1:%d" % broker.port],
+                          capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done
+    return done
+
+
 def the_progress_of_redrives_is_a_part_of_its_queue() -> None:
     group = "penstock-redrive:kept.dead:kept"
     queue_with_dead_letters("kept", 3)
@@ -142,14 +149,21 @@ def the_progress_of_redrives_is_a_part_of_its_queue() -> None:
     for action in ("discard", "redrive"):
         broker.wait_for_event('action="%s" topic="kept"' % action)
     assert all("admin" in line for line in broker.text().splitlines() if " queue.redrive " in line and "kept" in line)
-    assert "sent back or discarded" in refusal("delete " + group, command="groups")
+    done = groups("delete " + group)
+    assert done.stdout == "deleted %s\n" % group and "delete-offsets %s -t kept.dead" % group in done.stderr, done
+    assert groups("delete --dry-run " + group).stderr == done.stderr
+    assert broker.ask("DELETE", "/groups/" + group)[0] == 204
+    for version in range(4):
+        assert ask(broker.client(), "DeleteGroups", version, {"groupsNames": [group]})["results"][0]["errorCode"] == 0
+    broker.wait_for_event("queue.progress_kept")
+    assert not any(" group.deleted " in line and group in line for line in broker.text().splitlines())
     assert len(letters("kept")) == 1 and broker.get("/groups/" + group)["queue"] == "kept"
     broker.cli("groups", "reset-offsets", group, "-t", "kept.dead", "--to-earliest", "--execute")
     assert len(letters("kept")) == 3
     assert queues("discard kept --all") == "discarded 3\n"
-    done = subprocess.run([os.path.join(BUILD, "penstock"), "groups", "delete-offsets", group, "-t", "kept.dead", "-b", "127.0.0.1:%d" % broker.port],
-                          capture_output=True, text=True, timeout=120)
-    assert done.returncode == 0 and "runs them again" in done.stderr and len(letters("kept")) == 3, done
+    assert "runs them again" in groups("delete-offsets %s -t kept.dead" % group).stderr and len(letters("kept")) == 3
+    assert groups("delete " + group).stderr == "" and group not in broker.cli("groups", "list")
+    assert queues("discard kept --all") == "discarded 3\n"
     queues("delete kept")
     assert group not in broker.cli("groups", "list")
 

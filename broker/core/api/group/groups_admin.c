@@ -6,6 +6,7 @@
 #include "broker/core/request/coordinator_call.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/security/audit.h"
+#include "common/os/logger.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 
@@ -113,11 +114,26 @@ static void set_group_deletion_error(struct groups_deletion *deletion, int32_t i
     }
 }
 
+/* A script that deletes all idle groups must succeed, but must not make a queue repeat its redriven jobs. The
+ * client therefore gets no error, and only `refusal` shows that the group stays. */
+static void report_kept_progress(struct delete_groups_response_deletable_group_result *result)
+{
+    result->error_code = KAFKA_NONE;
+    result->refusal = STR_LITERAL("The queue keeps the progress of its redrives.");
+    LOG_WARN(
+        "queue.progress_kept",
+        "group=\"%.*s\" effect=\"the group stays, so that redriven and discarded jobs do not run again\"",
+        STR_FORMAT(result->group_id));
+}
+
 static void delete_refused(struct call_series *series, enum kafka_error error)
 {
     struct groups_deletion *deletion = series->response;
 
-    set_group_deletion_error(deletion, series->index, error);
+    if (error == KAFKA_POLICY_VIOLATION)
+        report_kept_progress(&deletion->response.results[series->index]);
+    else
+        set_group_deletion_error(deletion, series->index, error);
     deletion->is_share_group[series->index] = false;
 }
 
@@ -146,7 +162,8 @@ static void delete_share_groups(struct groups_deletion *deletion)
         response->results[deletion->index].error_code = error;
     }
     for (int32_t i = 0; i < response->results_count; i++)
-        if (response->results[i].error_code == KAFKA_NONE)
+        if (response->results[i].error_code == KAFKA_NONE &&
+            str_items(response->results[i].refusal).length == 0)
             audit_change(call->principal, "group.deleted", "group=\"%s\"",
                          audit_escape(response->results[i].group_id, &group));
     call_respond(call, response);
