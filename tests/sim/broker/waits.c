@@ -22,7 +22,9 @@ REDIRECTED(sem_wait);
 REDIRECTED(sem_post);
 REDIRECTED(sched_yield);
 REDIRECTED(usleep);
-REDIRECTED(poll);
+/* glibc 2.36 declares poll's array as write-only, and REDIRECTED would copy that mistake. */
+__attribute__((visibility("default"))) int __real_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
+__attribute__((visibility("default"))) int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
 
 static unsigned lock_waiters;
 
