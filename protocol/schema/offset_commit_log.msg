@@ -15,4 +15,6 @@ message OffsetCommitValue value 1 0-4 flexible 4+ {
     wasReached bool 4+ tag 1000 ignorable
     # A Penstock extension: a client committed it while the topic was a mirror's copy.
     overridesMirror bool 4+ tag 1001 ignorable
+    # A Penstock extension: the expireTimestamp of a commit that has overridesMirror.
+    overrideExpireTimestamp int64 4+ default -1 tag 1002 ignorable
 }

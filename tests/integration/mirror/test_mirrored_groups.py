@@ -108,6 +108,21 @@ def a_commit_with_its_own_expiry_time_stays_after_a_restart():
     assert offset_here("expiring") == 60
 
 
+def a_commit_keeps_its_own_expiry_time_after_a_restart():
+    copy = Target(source, "expiry", [*FAST_GROUPS, "offsets.retention.check.interval.ms=100"], topics="orders", faults=True).start()
+    await_copy(source, copy, "orders")
+    for partition, retention_ms in (ORDERS, 30 * DAY_MS), (("orders", 1), -1):
+        request = commit_request("lasting", {partition: 0}) | {"generationIdOrMemberEpoch": -1, "retentionTimeMs": retention_ms}
+        wait_for(lambda request=request, partition=partition:
+                 by_partition(ask(groups_of(copy), "OffsetCommit", 2, request))[partition]["errorCode"] == 0, "the commit", 60)
+    copy.stop()
+    copy.start().shift_clock(8 * DAY_MS)
+    here = groups_of(copy)
+    wait_for(lambda: ("orders", 1) not in here.committed("lasting"), "the usual expiry", 60)
+    assert ORDERS in here.committed("lasting")
+    copy.stop()
+
+
 def the_source_is_followed_after_a_restart():
     for group in "reset", "advanced":
         commit(there, group, 50)
@@ -253,7 +268,8 @@ def missing_permissions_are_reported():
 
 run(offsets_arrive_with_their_metadata_and_without_an_epoch, offsets_follow_the_source_in_both_directions_up_to_the_copys_end,
     a_group_that_has_moved_keeps_its_offsets, the_source_is_followed_after_a_restart, consumer_and_streams_groups_go_on_here,
-    a_commit_with_its_own_expiry_time_stays_after_a_restart, the_offsets_of_an_open_transaction_are_awaited,
+    a_commit_with_its_own_expiry_time_stays_after_a_restart, a_commit_keeps_its_own_expiry_time_after_a_restart,
+    the_offsets_of_an_open_transaction_are_awaited,
     share_groups_get_their_start_offset, many_groups_are_written_only_when_they_change, a_promoted_topic_gets_no_more_offsets,
     offsets_are_committed_again_before_they_expire, missing_permissions_are_reported)
 target.stop()

@@ -58,9 +58,10 @@ static void write_commit(struct shard *shard, struct str group, struct str topic
                          const struct committed *committed)
 {
     struct offset_commit_key key = {.group = group, .topic = topic, .partition = committed->partition};
-    /* No version has both fields. Without its mark, the offset would be replaced by the source's after a
-     * restart. */
-    bool stores_expiry = committed->expire_ms >= 0 && !committed->overrides_mirror;
+    /* Kafka's version with an expiry time has no tags. Without overridesMirror, the offset would be replaced
+     * by the source's after a restart. */
+    int16_t version =
+        committed->expire_ms >= 0 && !committed->overrides_mirror ? VALUE_VERSION_EXPIRING : VALUE_VERSION;
     struct offset_commit_value value;
 
     message_init(&offset_commit_value_schema, &value);
@@ -71,11 +72,12 @@ static void write_commit(struct shard *shard, struct str group, struct str topic
     value.expire_timestamp = committed->expire_ms;
     value.topic_id = committed->topic_id;
     value.overrides_mirror = committed->overrides_mirror;
+    value.override_expire_timestamp = committed->overrides_mirror ? committed->expire_ms : -1;
     value.was_reached =
         shard->env->has_reached != NULL && shard->env->has_reached(shard->env->arg, &committed->topic_id,
                                                                    committed->partition, committed->offset);
     shard_write(shard, RECORD_OFFSET_COMMIT, &offset_commit_key_schema, &key, &offset_commit_value_schema,
-                stores_expiry ? VALUE_VERSION_EXPIRING : VALUE_VERSION, &value);
+                version, &value);
 }
 
 static enum pst_status decode_offset_value(struct shard *shard, struct str bytes, struct committed *ret)
@@ -92,7 +94,7 @@ static enum pst_status decode_offset_value(struct shard *shard, struct str bytes
     ret->leader_epoch = value.leader_epoch;
     ret->metadata = value.metadata;
     ret->commit_ms = value.commit_timestamp;
-    ret->expire_ms = value.expire_timestamp;
+    ret->expire_ms = value.overrides_mirror ? value.override_expire_timestamp : value.expire_timestamp;
     ret->topic_id = value.topic_id;
     ret->overrides_mirror = value.overrides_mirror;
     return PST_OK;
