@@ -9,7 +9,7 @@ message DescribeLogDirsRequest request 35 0-5 flexible 2+ {
     WantsSourceAccess bool 2+ tag 1002 ignorable # with WantsMirror: asks for the source's ACLs and users
     OnlyMirrorPartitions bool 2+ tag 1003 ignorable # with WantsMirror: asks only for the states and offsets of MirrorPartitions
     WantsAttachable bool 2+ tag 1004 ignorable # with WantsMirror: asks for MirrorAttachable
-    WantsSettings bool 2+ tag 1005 ignorable # with WantsMirror: asks for MirrorSettings and NeedsReset
+    WantsSettings bool 2+ tag 1005 ignorable # with WantsMirror: asks for MirrorSettings, NeedsReset and LacksCopyPosition
     WantsCuts bool 2+ tag 1006 ignorable # with WantsMirror: asks for MirrorCuts
 }
 
@@ -96,6 +96,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         SkippedFirstOffset int64 2+ tag 0 ignorable
         SkippedEndOffset int64 2+ tag 1 ignorable # the last such offset + 1; 0: there is no such range
         NeedsReset bool 2+ tag 2 ignorable # a promotion may append the record that makes the log forget its producers
+        LacksCopyPosition bool 2+ tag 3 ignorable # records were deleted, and no producer has the position of a filtered topic
     }
     MirrorRefusedTopics []DescribeLogDirsMirrorRefusedTopic 2+ tag 1024 ignorable { # they match the pattern, but are not copied
         Name string 2+

@@ -42,6 +42,18 @@ static struct str keep_mirror_text(struct mirror_description *description, struc
 
 /* ---- partitions ---- */
 
+/* A filtered topic's position is in its producer state, which a copy gets only from the batches. */
+static bool lacks_copy_position(struct partition *partition, const struct log_producer *producers,
+                                unsigned count)
+{
+    struct log_offsets offsets;
+
+    for (unsigned i = 0; i < count; i++)
+        if (producers[i].producer_id >= PRODUCER_IDS_PERMANENT)
+            return false;
+    return partition_offsets(partition, &offsets) && offsets.start > 0;
+}
+
 /* A partition whose producers cannot be listed gets an unknown end, so that no promotion passes over them. */
 static void list_open_transactions(struct mirror_description *description, partition_row *row)
 {
@@ -55,12 +67,14 @@ static void list_open_transactions(struct mirror_description *description, parti
         row->end_offset = -1;
         return;
     }
-    if (partition_is_stalled(partition) || partition_producers(partition, &producers, &count) != PST_OK)
+    if (partition_is_stalled(partition) || partition_producers(partition, &producers, &count) != PST_OK) {
         row->end_offset = -1;
-    else if (description->request->wants_settings && topic != NULL)
+    } else if (description->request->wants_settings && topic != NULL) {
+        row->lacks_copy_position = lacks_copy_position(partition, producers, count);
         row->needs_reset = partition_may_need_reset(
             partition, mirror_shared_producers(description->mirror, description->image, &topic->id,
                                                row->partition_index));
+    }
     partition_unref(partition);
     for (unsigned i = 0; i < count; i++)
         if (producers[i].txn_first_offset >= 0)

@@ -2,6 +2,7 @@
 
 #include "broker/core/api/admin/config_entries.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
+#include "protocol/link_entry.h"
 #include "protocol/message_array.h"
 
 #include "msg/describe_log_dirs.h"
@@ -24,6 +25,7 @@ struct settings_update {
     struct hashmap *kept;            /* the keys of the notes that stay */
     struct metadata_config *changes; /* NOTES_PER_WRITE of them, in the batch's arena */
     unsigned count;
+    const struct describe_configs_response *links; /* of the topics that the resources' links write to */
     bool has_failed;
 };
 
@@ -237,6 +239,93 @@ static void note_local_settings(struct settings_update *update,
     }
 }
 
+/* Returns the topic that the setting makes the broker write to, or an empty string if it is no link. */
+static struct str target_of_link(struct str resource,
+                                 const struct describe_configs_response_resource_result *config)
+{
+    if (str_equal_text(config->name, config_rows[TOPIC_COPY_OF].name) && config->value.length > 0)
+        return resource;
+    return str_equal_text(config->name, config_rows[GROUP_DEAD_LETTERS_TOPIC].name) ? config->value
+                                                                                    : str_null();
+}
+
+static void add_link_target(struct describe_configs_request *body, struct str topic)
+{
+    static struct str key = {LINK_ENTRY_NAME, sizeof LINK_ENTRY_NAME - 1};
+
+    for (int32_t i = 0; i < body->resources_count; i++) {
+        if (str_equal(body->resources[i].resource_name, topic))
+            return;
+    }
+    body->resources[body->resources_count++] =
+        (struct describe_configs_request_resource){METADATA_RESOURCE_TOPIC, topic, &key, 1};
+}
+
+/* Sets update->links, unless none of the resources has a link. */
+static bool ask_for_source_links(struct settings_update *update,
+                                 const struct describe_configs_response *described)
+{
+    struct describe_configs_request *body = arena_alloc_zero(update->batch->arena, sizeof *body);
+    const char *fault;
+
+    if (body == NULL ||
+        !MESSAGE_ARRAY(update->batch->arena, body->resources, (size_t)described->results_count))
+        return false;
+    body->resources_count = 0;
+    for (int32_t i = 0; i < described->results_count; i++) {
+        const struct describe_configs_response_result *result = &described->results[i];
+        struct str target = str_null();
+
+        for (int32_t k = 0; k < result->configs_count && target.length == 0; k++)
+            target = target_of_link(result->resource_name, &result->configs[k]);
+        if (target.length > 0)
+            add_link_target(body, target);
+    }
+    return body->resources_count == 0 ||
+           (topic_batch_describe(update->batch, body, &update->links, &fault) && fault == NULL);
+}
+
+/* Returns why the source has stopped the setting's link, or a null string. Several groups can have a link
+ * into one topic, and a group that the mirror may not describe can be any of them. */
+static struct str problem_of_source_link(const struct settings_update *update, struct str resource,
+                                         const struct describe_configs_response_resource_result *config)
+{
+    struct str target = target_of_link(resource, config);
+    struct str fields[LINK_ENTRY_FIELDS];
+
+    for (int32_t i = 0; target.length > 0 && i < update->links->results_count; i++) {
+        const struct describe_configs_response_result *result = &update->links->results[i];
+
+        for (int32_t k = 0; k < result->configs_count && str_equal(result->resource_name, target); k++) {
+            if (!link_entry_split(result->configs[k].name, result->configs[k].value, fields) ||
+                str_is_null(fields[LINK_ENTRY_PROBLEM]) ||
+                !str_equal_text(fields[LINK_ENTRY_DIRECTION], "in") ||
+                !str_equal(fields[LINK_ENTRY_SETTING], config->name))
+                continue;
+            if (update->type == METADATA_RESOURCE_TOPIC || str_is_null(fields[LINK_ENTRY_OTHER]) ||
+                str_equal(fields[LINK_ENTRY_OTHER], resource))
+                return fields[LINK_ENTRY_PROBLEM];
+        }
+    }
+    return str_null();
+}
+
+/* A link acts here for the user who promotes, so a stopped one would move the records that the source
+ * withholds. */
+static void note_source_setting(struct settings_update *update, struct str resource,
+                                const struct describe_configs_response_resource_result *config)
+{
+    struct str problem = problem_of_source_link(update, resource, config);
+
+    if (str_is_null(problem))
+        keep_setting_note(update, resource, config->name, '=', config->value);
+    else
+        keep_setting_note(
+            update, resource, config->name, '!',
+            str_of(arena_printf(update->batch->arena, "the source has stopped this link with %.*s: %.*s",
+                                STR_FORMAT(config->value), STR_FORMAT(problem))));
+}
+
 static void note_described_resource(struct settings_update *update,
                                     const struct describe_configs_response_result *result)
 {
@@ -247,8 +336,7 @@ static void note_described_resource(struct settings_update *update,
     }
     for (int32_t i = 0; i < result->configs_count; i++) {
         if (is_setting_noted(update, &result->configs[i]))
-            keep_setting_note(update, result->resource_name, result->configs[i].name, '=',
-                              result->configs[i].value);
+            note_source_setting(update, result->resource_name, &result->configs[i]);
     }
     if (result->error_code != KAFKA_NONE) {
         keep_setting_note(
@@ -275,7 +363,8 @@ static void note_source_resources(struct settings_update *update, const struct s
     for (size_t i = 0; i < count; i++)
         body->resources[i] =
             (struct describe_configs_request_resource){(int8_t)update->type, names[i], NULL, -1};
-    update->has_failed = !topic_batch_describe(update->batch, body, &response, &fault) || fault != NULL;
+    update->has_failed = !topic_batch_describe(update->batch, body, &response, &fault) || fault != NULL ||
+                         !ask_for_source_links(update, response);
     for (int32_t i = 0; !update->has_failed && i < response->results_count; i++)
         note_described_resource(update, &response->results[i]);
 }

@@ -97,7 +97,7 @@ static bool is_row_sent(const struct carrier *carrier, const carried_row *row)
 {
     if (row->resource_type != PST_RESOURCE_TOPIC)
         return !carrier->only_checks || !str_starts_with(row->name, DEAD_LETTER_SETTINGS);
-    return !str_equal_text(row->name, FILTERED_TOPIC_SETTING) && !str_equal_text(row->name, FILTER_SETTING);
+    return !str_equal_text(row->name, FILTER_SETTING);
 }
 
 static void carry_rows_of_type(struct carrier *carrier, int8_t type)
@@ -109,7 +109,8 @@ static void carry_rows_of_type(struct carrier *carrier, int8_t type)
     for (int32_t i = 0; i < response->mirror_settings_count; i++) {
         const carried_row *row = &response->mirror_settings[i];
 
-        if (row->resource_type != type || !is_row_chosen(carrier, row))
+        if (row->resource_type != type || !is_row_chosen(carrier, row) ||
+            str_equal_text(row->name, FILTERED_TOPIC_SETTING))
             continue;
         if (row->problem.length > 0 && carrier->only_checks)
             warn_of_setting(carrier, row, row->problem);
@@ -123,22 +124,64 @@ static void carry_rows_of_type(struct carrier *carrier, int8_t type)
     carry_rows(carrier, rows, count);
 }
 
-/* Without its filter, a link would reveal all records. So the topic gets both or neither. `filter` may be
- * NULL. */
+/* The view has only the named topics, but the brokers report the partitions of all copies. */
+static bool stays_a_copy(const struct mirror_view *view, struct str name)
+{
+    const struct viewed_topic *topic = mirror_view_find(view, name);
+
+    if (topic != NULL)
+        return !topic->is_chosen && topic->setting.stage == MIRROR_STAGE_COPYING;
+    for (size_t i = 0; i < view->broker_count; i++) {
+        const struct describe_log_dirs_response *response = &view->brokers[i].response;
+
+        for (int32_t k = 0; k < response->mirror_partitions_count; k++)
+            if (str_equal(response->mirror_partitions[k].topic, name) &&
+                response->mirror_partitions[k].state != MIRROR_PARTITION_READY)
+                return true;
+    }
+    return false;
+}
+
+/* Returns why the link could reveal or repeat records here, or a null string. */
+static struct str objection_to_link(const struct mirror_view *view, const carried_row *link,
+                                    const carried_row *filter)
+{
+    const struct viewed_topic *topic = mirror_view_find(view, link->resource_name);
+
+    if (link->problem.length > 0)
+        return link->problem;
+    if (filter != NULL && filter->problem.length > 0)
+        return STR_LITERAL("its filter is not carried over");
+    for (int32_t i = 0; link->value.length > 0 && i < topic->partition_count; i++)
+        if (topic->partitions[i].row != NULL && topic->partitions[i].row->lacks_copy_position)
+            return STR_LITERAL(
+                "the mirror has missed the deleted records of a partition, so its position is unknown; if "
+                "you set the link, the partition gets those again that are within its retention.ms");
+    if (stays_a_copy(view, link->value))
+        return STR_LITERAL("that topic is still a copy; promote both together, or set the link after you "
+                           "have promoted that topic");
+    return str_null();
+}
+
+/* Without its filter, a link would reveal all records. So one request sets both, and the filter is also set
+ * if the link is left to the operator. `filter` may be NULL. */
 static void carry_link(struct carrier *carrier, const carried_row *link, const carried_row *filter)
 {
     struct mirror_setting setting = mirror_view_find(carrier->view, link->resource_name)->setting;
     carried_row rows[] = {*link, *link, filter != NULL ? *filter : *link};
+    struct str refusal = objection_to_link(carrier->view, link, filter);
     char room[MIRROR_SETTING_BYTES_MAX];
-    struct str refusal;
 
     setting.stage = MIRROR_STAGE_PROMOTED;
     rows[0].name = STR_LITERAL(MIRROR_SETTING);
     rows[0].value = mirror_setting_format(&setting, room);
-    refusal = rows[2].problem.length > 0 ? STR_LITERAL("its filter is not carried over")
-                                         : send_carried_rows(carrier, rows, filter != NULL ? 3 : 2);
-    if (!str_is_null(refusal))
-        warn_of_setting(carrier, link, refusal);
+    if (str_is_null(refusal) && !carrier->only_checks)
+        refusal = send_carried_rows(carrier, rows, filter != NULL ? 3 : 2);
+    if (str_is_null(refusal))
+        return;
+    warn_of_setting(carrier, link, refusal);
+    if (filter != NULL && filter->problem.length == 0)
+        carry_rows(carrier, filter, 1);
 }
 
 /* The settings of a topic are sorted by name, so its filter comes before its link. */
@@ -154,7 +197,7 @@ static void carry_links(struct carrier *carrier)
             continue;
         if (str_equal_text(row->name, FILTER_SETTING))
             filter = row;
-        else if (str_equal_text(row->name, FILTERED_TOPIC_SETTING) && row->problem.length == 0)
+        else if (str_equal_text(row->name, FILTERED_TOPIC_SETTING))
             carry_link(carrier, row,
                        filter != NULL && str_equal(filter->resource_name, row->resource_name) ? filter
                                                                                               : NULL);
@@ -171,8 +214,7 @@ static enum view_outcome carry_settings(const struct cli *cli, struct mirror_vie
     }
     carry_rows_of_type(&carrier, PST_RESOURCE_TOPIC);
     carry_rows_of_type(&carrier, PST_RESOURCE_GROUP);
-    if (!only_checks)
-        carry_links(&carrier);
+    carry_links(&carrier);
     return carrier.must_retry ? VIEW_RETRY : VIEW_DONE;
 }
 

@@ -1,18 +1,20 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""After a promotion, a filtered topic goes on with the first record that it lacks."""
-from tests.harness.admin import TOPIC, alter, create, own_settings
-from tests.harness.batches import batch
+"""After a promotion, a filtered topic goes on with the first record that it lacks, or the command says why its link stays behind."""
+from tests.harness.admin import GROUP, TOPIC, alter, create, own_settings
+from tests.harness.batches import batch, record
 from tests.harness.mirroring import Target, await_copy, committed_records, mirror_settings
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW
+from tests.harness.teams import TeamBroker, grant
 
+COPY_OF, LETTERS_TO = "penstock.copy.of", "errors.deadletterqueue.topic.name"
 LARGE = b"x" * 1000  # it waits until the filtered topic's limit is raised
 
 
 def first_node(name: str, partitions: int = 1) -> Broker:
     node = Broker(name, FAST_GROUPS).keep_port().start()
     create(node.client(), "orders", {}, partitions)
-    create(node.client(), "view", {"penstock.copy.of": "orders", "max.message.bytes": "500"})
+    create(node.client(), "view", {COPY_OF: "orders", "max.message.bytes": "500"})
     send(node, b"first")
     return node
 
@@ -27,6 +29,10 @@ def attach(node: Broker) -> None:
     wait_for(lambda: Target.mirror(node, "attach", "orders", "view", "--execute", status=None).returncode == 0, "the attach", 60)
 
 
+def await_settings(node: Broker) -> None:
+    wait_for(lambda: Target.mirror(node, "status", "--max-lag", "0s", status=None).returncode == 0, "the settings", 60)
+
+
 def switch(active: Broker, standby: Broker | str, *, is_forced: bool = False) -> Broker:
     """Stops `active`, and returns the promoted node. `standby` is a stopped node, or the name of a new one."""
     node = Broker(standby, FAST_GROUPS).keep_port() if isinstance(standby, str) else standby
@@ -37,7 +43,7 @@ def switch(active: Broker, standby: Broker | str, *, is_forced: bool = False) ->
         attach(node)
     await_copy(active, node, "orders", "view")
     if is_forced:
-        wait_for(lambda: Target.mirror(node, "status", "--max-lag", "0s", status=None).returncode == 0, "the settings", 60)
+        await_settings(node)
         active.stop()
         Target.mirror(node, "promote", "--force", "--execute")
     else:
@@ -79,10 +85,92 @@ def a_failover_right_after_an_attach_keeps_the_link():
     attach(old.start())
     new.kill()
     Target.mirror(old, "promote", "--force", "--execute")
-    assert own_settings(old.client(), TOPIC, "view").get("penstock.copy.of") == "orders"
+    assert own_settings(old.client(), TOPIC, "view").get(COPY_OF) == "orders"
     assert send(old, b"last") == [b"first", b"last"]
     old.stop()
 
 
+def standby_of(active: Broker, name: str) -> Target:
+    node = Target(active, name, FAST_GROUPS, properties=FAST_SOURCE).start()
+    await_copy(active, node, "orders", "view")
+    await_settings(node)
+    return node
+
+
+def promote_without_link(node: Target, reason: str, *arguments: str) -> None:
+    plan, result = (node.mirror("promote", *arguments, *more).stderr for more in ([], ["--execute"]))
+    assert COPY_OF not in own_settings(node.client(), TOPIC, "view")
+    assert "of the topic view: " + reason in plan and "of the topic view: " + reason in result
+
+
+def a_link_that_the_source_has_stopped_stays_behind():
+    source = TeamBroker("strict", FAST_GROUPS).start()
+    admin, alice = source.client(120), source.client_of("alice")
+    create(admin, "orders")
+    create(admin, "dlq.all", {"errors.deadletterqueue.group.enable": "true"})
+    grant(admin, "alice", "READ Topic orders", "ALL Topic view", "WRITE Topic dlq.all", "ALL Group view")
+    for user, name, origin in (alice, "view", "orders"), (admin, "allowed", "view"):
+        create(user, name, {COPY_OF: origin, "penstock.copy.filter": "tag:a"})
+        assert alter(user, GROUP, name, {LETTERS_TO: "dlq.all"})[0] == 0
+    node = standby_of(source, "strict-standby")
+    grant(admin, "alice", "ALL Topic view")
+    source.await_status("view", "copy", problem="may not read its source")
+    for value, tag in (b"other", b"b"), (b"withheld", b"a"):
+        assert admin.produce("orders", batch([value], records=record(0, None, value, headers={"tag": tag})))[0] == 0
+    await_copy(source, node, "orders", "allowed", "dlq.all")
+    wait_for(lambda: node.mirror("promote").stderr.count("the source has stopped") == 2, "the warnings", 60)
+    source.stop()
+    promote_without_link(node, "the source has stopped", "--force")
+    assert not committed_records(node, "view") and not own_settings(node.client(), GROUP, "view")
+    assert COPY_OF in own_settings(node.client(), TOPIC, "allowed") and LETTERS_TO in own_settings(node.client(), GROUP, "allowed")
+    assert alter(node.client(), TOPIC, "view", {COPY_OF: "orders"})[0] == 0
+    assert [one.value for one in wait_for(lambda: committed_records(node, "view"), "the copy", 60)] == [b"withheld"]
+    node.stop()
+
+
+def a_link_stays_behind_if_the_mirror_has_missed_the_deleted_copies():
+    source = first_node("emptied")
+    away = standby_of(source, "away-meanwhile")
+    away.stop()
+    send(source, b"second")
+    present = standby_of(source, "present")
+    assert source.client().delete_records("view", 2)[0] == 0
+    late = standby_of(source, "late")
+    promote_without_link(late, "the mirror has missed", "--idle", "0s")
+    for node in away.start(), present:
+        wait_for(lambda node=node: node.client().list_offset("view", -2)[2] == 2, "the deletion", 60)
+    source.stop()
+    promote_without_link(away, "the mirror has missed", "--force")
+    present.stop()
+    present.start().mirror("promote", "--force", "--execute")
+    assert send(present, b"last") == [b"last"]
+    for node in away, present, late:
+        node.stop()
+
+
+def a_link_stays_behind_while_the_topic_that_it_reads_is_a_copy():
+    source = first_node("early")
+    node = standby_of(source, "early-standby")
+    promote_without_link(node, "that topic is still a copy", "view", "--idle", "0s")
+    send(source, b"second")
+    node.mirror("promote", "orders", *NOW)
+    source.stop()
+    assert alter(node.client(), TOPIC, "view", {COPY_OF: "orders"})[0] == 0
+    assert send(node, b"last") == [b"first", b"second", b"last"]
+    node.stop()
+
+
+def a_link_is_carried_over_after_the_topic_that_it_reads():
+    source = first_node("in-order")
+    node = standby_of(source, "in-order-standby")
+    for topic in "orders", "view":
+        node.mirror("promote", topic, *NOW)
+    source.stop()
+    assert send(node, b"last") == [b"first", b"last"]
+    node.stop()
+
+
 run(a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated,
-    a_failover_right_after_an_attach_keeps_the_link)
+    a_failover_right_after_an_attach_keeps_the_link, a_link_that_the_source_has_stopped_stays_behind,
+    a_link_stays_behind_if_the_mirror_has_missed_the_deleted_copies, a_link_stays_behind_while_the_topic_that_it_reads_is_a_copy,
+    a_link_is_carried_over_after_the_topic_that_it_reads)
