@@ -31,6 +31,11 @@ void copy_position_write(struct record_batch_builder *builder, const struct copy
         (int32_t)(last.offset & INT32_MAX) - (record_batch_builder_count(builder) - 1));
 }
 
+static int64_t last_copied_offset(const struct log_producer *producer)
+{
+    return producer->producer_epoch * (INT64_C(1) << SEQUENCE_BITS) + producer->last_sequence;
+}
+
 enum pst_status copy_position_read(struct partition *derived, const struct copy_source *source,
                                    int32_t epoch_max, struct copy_position *ret)
 {
@@ -48,8 +53,7 @@ enum pst_status copy_position_read(struct partition *derived, const struct copy_
 
         if (one->producer_id >= PRODUCER_IDS_PERMANENT && one->producer_epoch >= 0 &&
             distance % (1u << EPOCH_SHIFT) == 0 && epoch >= ret->leader_epoch && epoch <= epoch_max)
-            *ret = (struct copy_position){(int32_t)epoch, ((int64_t)one->producer_epoch << SEQUENCE_BITS) +
-                                                              one->last_sequence};
+            *ret = (struct copy_position){(int32_t)epoch, last_copied_offset(one)};
     }
     free(producers);
     return PST_OK;
@@ -72,7 +76,7 @@ enum pst_status copy_position_find_newest(struct partition *derived, const struc
 
     if (status != PST_OK)
         return status;
-    *ret = (struct newest_copies){-1, -1, -1};
+    *ret = (struct newest_copies){-1, -1, -1, -1};
     for (unsigned i = 0; i < count; i++) {
         int64_t id = producers[i].producer_id;
         int64_t index = min_i64(partition_of_copy_producer(id, &source->topic_id),
@@ -81,8 +85,11 @@ enum pst_status copy_position_find_newest(struct partition *derived, const struc
                           : index < partition_count  ? &ret->of_other_partitions
                                                      : &ret->of_other_topics;
 
-        if (id >= PRODUCER_IDS_PERMANENT)
-            *newest = max_i64(*newest, producers[i].last_offset);
+        if (id < PRODUCER_IDS_PERMANENT || producers[i].last_offset <= *newest)
+            continue;
+        *newest = producers[i].last_offset;
+        if (newest == &ret->of_other_topics)
+            ret->offset_in_other_topic = last_copied_offset(&producers[i]);
     }
     free(producers);
     return PST_OK;

@@ -32,6 +32,7 @@ struct newest_copies {
     int64_t of_source;
     int64_t of_other_partitions;
     int64_t of_other_topics;
+    int64_t offset_in_other_topic; /* of the original of the copy at of_other_topics */
 };
 
 /* The source's topic has `partition_count` partitions, and is also known by `other_id`. Fails as

@@ -87,6 +87,8 @@ static enum pst_status skip_mirrored_copies(const struct topic_copy *copy, struc
                        topic_mirror_setting(image, partition_topic(own)).stage != MIRROR_STAGE_NONE;
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, &source.topic_id);
     int32_t partition_count = topic == NULL ? 0 : topic->partition_count;
+    const struct metadata_topic *own_topic = metadata_topic_find(image, partition_topic(own));
+    bool has_one_source = own_topic != NULL && own_topic->partition_count >= partition_count;
     struct newest_copies newest;
     struct copy_position theirs;
     enum pst_status status;
@@ -101,7 +103,11 @@ static enum pst_status skip_mirrored_copies(const struct topic_copy *copy, struc
     status = copy_position_read(own, &source, INT32_MAX, &theirs);
     if (status != PST_OK)
         return status;
-    if (cut >= 0 && (theirs.offset >= cut || is_copy_position_unknown(copy, &newest)))
+    /* A third cluster's copy does not tell its source partition, so its offset counts only if there is one.
+     */
+    if (cut >= 0 && has_one_source && newest.of_other_topics > newest.of_source)
+        theirs.offset = min_i64(max_i64(theirs.offset, newest.offset_in_other_topic), cut - 1);
+    else if (cut >= 0 && (theirs.offset >= cut || is_copy_position_unknown(copy, &newest)))
         theirs.offset = cut - 1;
     if (theirs.offset > last->offset)
         *last = (struct copy_position){-1, theirs.offset};

@@ -78,6 +78,15 @@ def the_copies_of_a_third_cluster_are_not_repeated():
     c.stop()
 
 
+def the_copies_of_a_third_cluster_are_not_repeated_from_several_partitions():
+    first = first_node("narrow", 2)
+    send(first, b"second")
+    send(first, b"third", 1)
+    node = switch(switch(first, "narrow-second"), "narrow-third")
+    assert send(node, b"last") == [b"first", b"second", b"third", b"last"]
+    node.stop()
+
+
 def a_failover_right_after_an_attach_keeps_the_link():
     old = first_node("old")
     new = switch(old, "new")
@@ -149,7 +158,7 @@ def a_link_stays_behind_if_the_mirror_has_missed_the_deleted_copies():
 
 
 def a_link_stays_behind_while_the_topic_that_it_reads_is_a_copy():
-    source = first_node("early")
+    source = switch(first_node("earliest"), "early")  # so the last copy is a third cluster's
     node = standby_of(source, "early-standby")
     promote_without_link(node, "that topic is still a copy", "view", "--idle", "0s")
     send(source, b"second")
@@ -173,4 +182,4 @@ def a_link_is_carried_over_after_the_topic_that_it_reads():
 run(a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated,
     a_failover_right_after_an_attach_keeps_the_link, a_link_that_the_source_has_stopped_stays_behind,
     a_link_stays_behind_if_the_mirror_has_missed_the_deleted_copies, a_link_stays_behind_while_the_topic_that_it_reads_is_a_copy,
-    a_link_is_carried_over_after_the_topic_that_it_reads)
+    a_link_is_carried_over_after_the_topic_that_it_reads, the_copies_of_a_third_cluster_are_not_repeated_from_several_partitions)
