@@ -186,6 +186,36 @@ static void retention_checks_a_segment_without_a_summary(void **state)
     assert_int_equal(log_retain(fixture.log), 3);
 }
 
+static int refuse_segment_open(const char *path, int flags, mode_t mode)
+{
+    if (!text_ends_with(path, ".log"))
+        return failing_files.open(path, flags, mode);
+    errno = EMFILE;
+    return -1;
+}
+
+static void retention_keeps_a_segment_that_it_cannot_check_now(void **state)
+{
+    static struct file_ops files;
+
+    (void)state;
+    files = failing_files;
+    fixture.env.files = &files;
+    remove_summaries();
+    backdate(0);
+    reopen(true);
+    workers_drain(fixture.workers);
+    log_close_files(fixture.log);
+    files.open = refuse_segment_open;
+    assert_int_equal(log_retain(fixture.log), 0);
+    workers_drain(fixture.workers);
+    files.open = failing_files.open;
+    assert_int_equal(log_retain(fixture.log), 0);
+    assert_int_equal(log_fixture_read_all(&fixture), END);
+    manual_clock_advance_ms(&fixture.clock, 2 * HOUR_MS);
+    assert_int_equal(log_retain(fixture.log), 3);
+}
+
 static void retention_checks_an_active_segment_without_a_summary(void **state)
 {
     (void)state;
@@ -461,6 +491,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(every_changed_byte_of_an_index_is_repaired, fill_log, free_log),
         cmocka_unit_test_setup_teardown(retention_checks_a_segment_without_a_summary, fill_log, free_log),
+        cmocka_unit_test_setup_teardown(retention_keeps_a_segment_that_it_cannot_check_now, fill_log,
+                                        free_log),
         cmocka_unit_test(retention_checks_an_active_segment_without_a_summary),
         cmocka_unit_test_setup_teardown(a_full_disk_does_not_stop_retention_without_summaries, fill_log,
                                         free_log),
