@@ -117,7 +117,7 @@ struct log_config {
     int64_t copy_lag_bytes;        /* remote.copy.lag.bytes, likewise */
     bool copy_disabled;            /* remote.log.copy.disable */
     bool deletes_on_disable;       /* remote.log.delete.on.disable */
-    bool may_be_restored;          /* it may have a remote part, even without `uploads` */
+    bool may_have_remote_part;     /* even without `uploads`, as after a restore */
     int64_t local_retention_ms;    /* -1: unlimited; Kafka's -2 is resolved */
     int64_t local_retention_bytes; /* likewise */
 };

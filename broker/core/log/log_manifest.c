@@ -583,7 +583,7 @@ enum pst_status log_apply_manifest(struct log *log, const struct log_opening *op
     enum pst_status status = manifest_load(log->path, &manifest);
 
     if (status != PST_OK)
-        log_assume_remote_start(log, bounds->start_offset);
+        log_assume_remote_start(log, bounds->start_offset, opening->cleaner_checkpoint);
     atomic_store(&log->manifest.is_stale,
                  log->segment_count > 1 || log->remote.start >= 0 || status != PST_NOT_FOUND);
     if (status == PST_NOT_FOUND)

@@ -137,10 +137,12 @@ enum pst_status log_load_remote_start(struct log *log, bool *epochs_lost)
     return PST_OK;
 }
 
-void log_assume_remote_start(struct log *log, int64_t checkpoint_offset)
+void log_assume_remote_start(struct log *log, int64_t checkpoint_offset, int64_t cleaned_offset)
 {
     int64_t local_start = log->segment_count > 0 ? log->segments[0]->base_offset : checkpoint_offset;
-    bool may_have_objects = log->config.uploads || log->config.may_be_restored;
+    /* Compaction runs only without a remote part, and older objects may have values that it has removed. */
+    bool was_compacted = log->config.compact && cleaned_offset > start_by_epochs(log);
+    bool may_have_objects = log->config.uploads || (log->config.may_have_remote_part && !was_compacted);
 
     if (!may_have_objects || log->remote.start >= 0 || start_by_epochs(log) >= local_start)
         return;

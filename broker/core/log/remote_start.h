@@ -18,6 +18,6 @@ MUST_CHECK enum pst_status log_save_remote_start(struct log *log);
 MUST_CHECK enum pst_status log_load_remote_start(struct log *log, bool *epochs_lost);
 /* Recovery calls this for a log without a valid manifest. If the checkpoint is gone too, the local start must
  * not become the log start, because the tier would delete all objects below it. */
-void log_assume_remote_start(struct log *log, int64_t checkpoint_offset);
+void log_assume_remote_start(struct log *log, int64_t checkpoint_offset, int64_t cleaned_offset);
 
 #endif

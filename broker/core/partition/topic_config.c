@@ -53,6 +53,8 @@ static void resolve_tiering(const struct metadata_configs *own, const struct bro
 
     ret->is_tiered = can_upload && is_enabled;
     ret->uploads = can_upload && (is_enabled || options->tier_backup);
+    /* The broker's default policy may change to compaction after a topic has been tiered. */
+    ret->may_have_remote_part = options->tier_url[0] != '\0' && is_enabled;
     ret->copy_disabled = is_enabled && tier_config_is_on(TOPIC_REMOTE_LOG_COPY_DISABLE, own);
     ret->deletes_on_disable = !is_enabled && tier_config_is_on(TOPIC_REMOTE_LOG_DELETE_ON_DISABLE, own);
     ret->local_retention_ms = config_number(TOPIC_LOCAL_RETENTION_MS, own, options);

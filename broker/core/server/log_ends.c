@@ -324,7 +324,7 @@ static bool may_be_in_backup(const struct api_env *api, struct partition *partit
 
     return api->hooks.remote != NULL && partition_end_of(partition, &end) && end.may_lack_synced &&
            (api->options->tier_backup ||
-            (partition_log_config(partition, &config) && (config.uploads || config.may_be_restored)));
+            (partition_log_config(partition, &config) && (config.uploads || config.may_have_remote_part)));
 }
 
 static void settle_short_partition(const struct api_env *api, struct partition *partition)

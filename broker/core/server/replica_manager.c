@@ -108,12 +108,13 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
         resolve_delivery(replicas, image, topic, ret);
     }
     topic_writer_resolve(topic_mirror_setting(image, topic).stage, ret);
-    ret->may_be_restored = is_restored_broker(replicas->env) && !ret->compact && !must_stay_local(topic, ret);
-    if (ret->uploads &&
+    if ((ret->uploads || ret->may_have_remote_part) &&
         (must_stay_local(topic, ret) || kafka_remote_logs_are_used(replicas->env, image, topic))) {
         ret->uploads = false;
         ret->is_tiered = false;
+        ret->may_have_remote_part = false;
     }
+    ret->may_have_remote_part |= is_restored_broker(replicas->env) && !must_stay_local(topic, ret);
 }
 
 /* Returns true if the list is "*" or contains "PARTITION:BROKER". */

@@ -6,9 +6,10 @@ import subprocess
 from pathlib import Path
 
 from tests.harness.admin import BROKER, TOPIC, alter, create
+from tests.harness.batches import batch
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import BackedUpBroker
-from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker, value_at
 
 HOUR_MS = 3600000
 
@@ -116,6 +117,66 @@ def a_restored_log_that_is_not_tiered_keeps_its_start():
     broker.stop()
 
 
+def restored_and_then_compacted(name):
+    """Returns a running broker whose first four records are only in the bucket. All records have the same key."""
+    broker = BackedUpBroker(name, ["log.cleaner.backoff.ms=20"]).start()
+    create(broker.client(), "t", SMALL_SEGMENTS)
+    values = [value_at(offset) for offset in range(5)]
+    assert all(broker.client().produce("t", batch([value], keys=[b"k"]))[0] == 0 for value in values)
+    broker.wait_for_offset("t", EARLIEST_PENDING, 4)
+    broker.stop()
+    broker.come_back()
+    broker.resume_cleanup()
+    assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": "compact"})[0] == 0 and broker.offset("t", EARLIEST_LOCAL) == 4
+    return broker, values
+
+
+def a_restored_log_keeps_its_start_under_compaction():
+    broker, values = restored_and_then_compacted("compact")
+    broker.stop()
+    lose_saved_starts(broker)
+    assert broker.start().offset("t", EARLIEST) == 0 and broker.values("t") == values
+    broker.stop()
+
+
+def a_restored_log_that_cannot_be_compacted_is_reported():
+    broker, values = restored_and_then_compacted("reported")
+    for policy in "compact", "delete", "compact":
+        assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": policy})[0] == 0
+        wait_for(lambda policy=policy: ("t-0: its oldest records are only in the bucket" in broker.cli("cluster", "status")) == (policy == "compact"), "the status")
+    broker.wait_for_event(" log.compaction.failed ").stop()
+    broker.come_back("--download")
+    broker.resume_cleanup()
+    wait_for(lambda: values[0] not in broker.batches("t")[0], "the compaction")
+    assert values[4] in broker.batches("t")[-1] and "only in the bucket" not in broker.cli("cluster", "status")
+    broker.stop()
+
+
+def a_tiered_log_keeps_its_start_if_compaction_becomes_the_default():
+    broker, values = with_history("default")
+    lose_saved_starts(broker)
+    broker.settings.append("log.cleanup.policy=compact")
+    assert broker.start().offset("t", EARLIEST) == 0 and broker.values("t") == values
+    broker.stop()
+
+
+def a_log_that_was_compacted_looks_for_no_start_in_the_bucket():
+    broker = BackedUpBroker("table", ["log.cleaner.backoff.ms=20"]).start()
+    create(broker.client(), "t", {**SMALL_SEGMENTS, "cleanup.policy": "compact,delete"})
+    broker.stop()
+    broker.come_back()
+    broker.resume_cleanup()
+    broker.fill("t", 5)
+    broker.wait_for_event(" log.compacted path=%s/t-0 " % broker.dir)
+    assert broker.client().delete_records("t", 4) == (0, 4)
+    wait_for(lambda: broker.segment_bases("t") == [4], "the first segment goes")
+    broker.stop()
+    lose_saved_starts(broker)
+    os.remove(broker.dir + "/t-0/leader-epoch-checkpoint")
+    assert broker.start().offset("t", EARLIEST) == 4 and not broker.has_logged("log.remote.checkpoint.missing")
+    broker.stop()
+
+
 def a_backup_outlives_the_first_segment_and_the_manifest():
     broker = BackedUpBroker("front").start()
     create(broker.client(), "t", SMALL_SEGMENTS)
@@ -144,4 +205,6 @@ def a_pause_also_holds_back_delete_on_disable():
 
 run(a_log_without_checkpoint_and_manifest_keeps_its_start, an_emptied_folder_deletes_no_object, a_folder_that_was_given_up_is_reported_and_changes_nothing,
     an_outdated_retention_waits_for_the_operator, a_later_manifest_pauses_retention, a_restored_log_that_is_not_tiered_keeps_its_start,
+    a_restored_log_keeps_its_start_under_compaction, a_restored_log_that_cannot_be_compacted_is_reported,
+    a_log_that_was_compacted_looks_for_no_start_in_the_bucket, a_tiered_log_keeps_its_start_if_compaction_becomes_the_default,
     a_backup_outlives_the_first_segment_and_the_manifest, a_pause_also_holds_back_delete_on_disable)

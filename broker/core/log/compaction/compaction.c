@@ -142,6 +142,11 @@ bool log_is_compacted(struct log *log)
     return log_config_of(log).compact && !log_has_remote_part(log);
 }
 
+bool log_cannot_be_compacted(struct log *log)
+{
+    return log_has_remote_part(log) && log_config_of(log).compact;
+}
+
 bool log_wants_compaction(struct log *log, const struct log_dirty_range *range)
 {
     struct log_config config = log_config_of(log);

@@ -24,7 +24,8 @@ struct log_dirty_range {
     bool future;
 };
 
-bool log_is_compacted(struct log *log); /* cleanup.policy has "compact" */
+bool log_is_compacted(struct log *log);        /* cleanup.policy has "compact", and all records are local */
+bool log_cannot_be_compacted(struct log *log); /* it has "compact", but the log has a remote part */
 /* Blocks on the disk when a compaction lag is configured. */
 void log_measure_dirty_range(struct log *log, struct log_dirty_range *ret);
 /* Returns the dirty share of the measured bytes, or 0 if nothing is dirty. */

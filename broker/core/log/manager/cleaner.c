@@ -17,7 +17,11 @@
 
 #define TURN_MS                                                                                              \
     3750 /* a check takes one turn of idle logs (log_visits.h) for each such time since the last */
-#define SAVE_MS  1000 /* between writes of the checkpoint, while more logs wait */
+#define SAVE_MS 1000 /* between writes of the checkpoint, while more logs wait */
+
+#define REMOTE_PART_TEXT                                                                                     \
+    "its oldest records are only in the bucket. To compact it, stop the brokers cleanly, and restore again " \
+    "with --download. Otherwise set cleanup.policy=delete"
 
 #define LOAD_MIN 0.01
 #define LOAD_MAX 0.99
@@ -143,12 +147,24 @@ static void warn_future_timestamps(struct manager_log *entry, const struct log_d
                  log_path(entry->log), range->end);
 }
 
+/* A topic may get cleanup.policy=compact after a restore has left its closed segments in the bucket. */
+static void warn_of_remote_part(struct manager_log *entry)
+{
+    bool needs_download = log_cannot_be_compacted(entry->log);
+
+    if (!atomic_exchange(&entry->needs_download, needs_download) && needs_download)
+        LOG_WARN("log.compaction.failed", "path=%s reason=\"%s\"", log_path(entry->log), REMOTE_PART_TEXT);
+    if (needs_download) /* so that the next check sees a change */
+        log_mark_busy(entry->log);
+}
+
 /* Measures the log's dirty part, and returns true if it needs compaction. */
 static bool needs_compaction(const struct cleaner *cleaner, struct manager_log *entry,
                              struct log_dirty_range *range)
 {
     bool needed = false;
 
+    warn_of_remote_part(entry);
     if (log_is_compacted(entry->log) && !log_is_offline(entry->log)) {
         log_roll_overdue(entry->log);
         log_measure_dirty_range(entry->log, range);
@@ -455,6 +471,9 @@ bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret)
 
         if (entry->failed_rounds > 0 && ret->failed++ == 0)
             describe_failed_round(entry, ret);
+        if (entry->failed_rounds == 0 && entry->needs_download && ret->failed++ == 0)
+            snprintf(ret->first_failure, sizeof ret->first_failure, "%s-%" PRId32 ": " REMOTE_PART_TEXT,
+                     entry->topic, entry->partition);
         if (since_ms != 0 && time_ms - since_ms > ret->oldest_ms)
             ret->oldest_ms = time_ms - since_ms;
     }

@@ -43,7 +43,7 @@ struct cleaner_counts {
     uint64_t read_bytes;
     uint64_t written_bytes;
     unsigned waiting;         /* logs that needed compaction at the last check */
-    unsigned failed;          /* logs whose last round has failed */
+    unsigned failed;          /* logs whose last round has failed, or that cannot have one */
     int64_t oldest_ms;        /* the longest time that a log has been waiting; 0 if none is */
     char first_failure[1024]; /* if `failed` is not 0: one such log, the reason and the remedy */
 };

@@ -121,12 +121,13 @@ struct manager_log {
     size_t topic_length;
     int32_t partition;
     unsigned dir;
-    enum log_loss loss;         /* as found when the log was opened */
-    unsigned users;             /* jobs that hold this entry; mutex */
-    bool cleaning;              /* being compacted or moved, which exclude each other; mutex */
-    bool hidden;                /* switching directories, so jobs must skip it; mutex */
-    _Atomic bool future_warned; /* the cleaner has warned of timestamps in the future */
-    bool uncleanable;           /* compaction failed, and a retry would too; mutex */
+    enum log_loss loss;          /* as found when the log was opened */
+    unsigned users;              /* jobs that hold this entry; mutex */
+    bool cleaning;               /* being compacted or moved, which exclude each other; mutex */
+    bool hidden;                 /* switching directories, so jobs must skip it; mutex */
+    _Atomic bool future_warned;  /* the cleaner has warned of timestamps in the future */
+    _Atomic bool needs_download; /* its remote part prevents the compaction that its settings ask for */
+    bool uncleanable;            /* compaction failed, and a retry would too; mutex */
     /* Index of the move's destination, whose checkpoints also list the log, or -1. Written under
      * mutex. */
     _Atomic int copied_to;
