@@ -10,7 +10,7 @@ from tests.harness.copying import NEVER_CLEANED
 from tests.harness.penstock import run
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
 from tests.harness.teams import AUTHORIZER
-from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST, TIERED
 
 HOUR_MS = 3600000
 
@@ -228,6 +228,24 @@ def test_an_empty_partition_gets_a_gap_if_its_topic_has_records():
     broker.kill()
 
 
+def test_a_topic_whose_records_are_all_gone_gives_out_no_offset_twice():
+    broker = BackedUpBroker("drained", FREQUENT).start()
+    broker.keeps_gaps = True
+    topics = {"deleted": {}, "compacted": {"cleanup.policy": "compact,delete"}, "tiered": TIERED, "expired": {"retention.ms": "1"}}
+    for topic, settings in topics.items():
+        create(broker.client(), topic, settings)
+        broker.fill(topic, 5)
+        assert topic == "expired" or broker.client().delete_records(topic, 5) == (0, 5)
+        broker.wait_for_offset(topic, EARLIEST, 5)
+    broker.stop()
+    for flags, end in ((), 5), ((), 2000000), (("--download",), 4000000):  # only the first restore follows a clean stop
+        broker.come_back(*flags)
+        assert [broker.offset(topic, LATEST) for topic in topics] == [end] * 4
+        assert all(broker.client().delete_records(topic, end) == (0, end) for topic in topics)
+        broker.wait_for_round()
+    broker.kill()
+
+
 def test_a_later_round_without_the_logs_end_does_not_widen_the_gap():
     broker, _ = with_orders("endless")
     broker.keeps_gaps = True
@@ -248,6 +266,7 @@ def test_a_queue_is_restored_with_all_its_topics():
 
 
 run(test_a_later_round_without_the_logs_end_does_not_widen_the_gap, test_an_empty_partition_gets_a_gap_if_its_topic_has_records,
+    test_a_topic_whose_records_are_all_gone_gives_out_no_offset_twice,
     test_a_second_restore_gives_out_no_offset_twice, test_a_queue_is_restored_with_all_its_topics,
     test_a_rehearsal_changes_nothing_in_the_bucket, test_a_trial_on_a_second_bucket_does_not_freeze_it, test_an_original_outlives_its_clone,
     test_a_mistake_that_was_undone_is_not_repeated, test_an_earlier_round_undoes_mistakes, test_a_kept_round_has_what_a_lost_folder_held,
