@@ -100,6 +100,28 @@ static enum pst_status decode_commit_of_topic(const struct position_reading *rea
     return uuid_is_zero(&value->topic_id) || uuid_equal(&value->topic_id, &topic->id) ? PST_OK : PST_EOF;
 }
 
+/* The groups of a queue are deleted with it, and come back with it. */
+static bool is_group_of_deleted_queue(const struct position_reading *reading, bool is_share, struct str group)
+{
+    return reading->queue.length > 0 &&
+           str_equal(part_owner_name(is_share ? PART_QUEUE_WORKERS : PART_QUEUE_REDRIVES, group),
+                     reading->queue);
+}
+
+/* OffsetDelete writes its tombstone twice in a row, and a topic's deletion writes it once. */
+static void read_offset_tombstone(const struct position_reading *reading, const struct record *record,
+                                  const struct offset_commit_key *key)
+{
+    struct old_position *position =
+        deleted_topic_position(reading->deleted, false, key->group, key->partition);
+
+    if (position == NULL || is_group_of_deleted_queue(reading, false, key->group))
+        return;
+    if (position->ended_offset < 0)
+        position->ended_offset = record->offset;
+    position->is_deleted |= record->offset == position->ended_offset + 1;
+}
+
 static enum pst_status read_committed_offset(const struct position_reading *reading,
                                              const struct record *record)
 {
@@ -108,6 +130,8 @@ static enum pst_status read_committed_offset(const struct position_reading *read
     struct offset_commit_key key;
     enum pst_status status = decode_commit_of_topic(reading, record, &key, &value);
 
+    if (status == PST_OK && str_is_null(record->value))
+        read_offset_tombstone(reading, record, &key);
     if (status == PST_OK)
         status = position_of_record(reading, record, false, key.group, key.partition,
                                     !uuid_is_zero(&value.topic_id), &position);
@@ -116,8 +140,8 @@ static enum pst_status read_committed_offset(const struct position_reading *read
     free(position->metadata);
     position->metadata = str_dup(value.metadata);
     position->old_offset = value.offset;
-    position->is_group_deleted = false;
-    position->ended_ms = -1;
+    position->is_deleted = false;
+    position->ended_ms = position->ended_offset = -1;
     return position->metadata != NULL || str_is_null(value.metadata) ? PST_OK : PST_NOMEM;
 }
 
@@ -163,9 +187,40 @@ static enum pst_status read_share_state(const struct position_reading *reading, 
                : PST_CORRUPT;
 }
 
+/* A share group lists a topic as being deleted only if a user deletes its offsets there, or the whole group.
+ */
+static enum pst_status read_share_partitions(const struct position_reading *reading,
+                                             const struct record *record, struct str group)
+{
+    const struct bucket_topic *topic = reading->deleted->topic;
+    struct share_group_state_partition_metadata_value value = {0};
+    bool is_deleted = str_is_null(record->value);
+    struct old_position *position;
+
+    if (!is_deleted &&
+        !latest_record_decode(record->value, &share_group_state_partition_metadata_value_schema, false,
+                              reading->scratch, &value))
+        return PST_CORRUPT;
+    for (int32_t i = 0; i < value.deleting_topics_count; i++)
+        is_deleted |= uuid_equal(&value.deleting_topics[i].topic_id, &topic->id);
+    for (int32_t i = 0; i < topic->partition_count && is_deleted; i++)
+        if ((position = deleted_topic_position(reading->deleted, true, group, i)) != NULL)
+            position->is_deleted = true;
+    for (int32_t i = 0; i < value.initialized_topics_count; i++) {
+        const struct share_group_state_partition_metadata_value_topic_partitions_info *used =
+            &value.initialized_topics[i];
+
+        for (int32_t k = 0; k < used->partitions_count && uuid_equal(&used->topic_id, &topic->id); k++)
+            if ((position = deleted_topic_position(reading->deleted, true, group, used->partitions[k])) !=
+                NULL)
+                position->is_deleted = false;
+    }
+    return PST_OK;
+}
+
 /* A consumer group's deletion writes its tombstone together with those of its offsets, with one timestamp. A
  * later tombstone may only mean that the group has expired, because the topic's deletion has left it without
- * offsets. A share group never expires. The groups of a queue are deleted with it, and come back with it. */
+ * offsets. A share group never expires. */
 static enum pst_status read_group_deletion(const struct position_reading *reading,
                                            const struct record *record)
 {
@@ -182,15 +237,15 @@ static enum pst_status read_group_deletion(const struct position_reading *readin
         return PST_OK;
     if (!latest_record_decode(record->key, &group_metadata_key_schema, true, reading->scratch, &key))
         return PST_CORRUPT;
-    if (reading->queue.length > 0 &&
-        str_equal(part_owner_name(is_share ? PART_QUEUE_WORKERS : PART_QUEUE_REDRIVES, key.group),
-                  reading->queue))
+    if (is_group_of_deleted_queue(reading, is_share, key.group))
         return PST_OK;
+    if (is_share)
+        return read_share_partitions(reading, record, key.group);
     for (int32_t i = 0; i < reading->deleted->topic->partition_count; i++) {
-        struct old_position *position = deleted_topic_position(reading->deleted, is_share, key.group, i);
+        struct old_position *position = deleted_topic_position(reading->deleted, false, key.group, i);
 
-        if (position != NULL && (is_share || position->ended_ms == record->timestamp_ms))
-            position->is_group_deleted = is_tombstone;
+        if (position != NULL && position->ended_ms == record->timestamp_ms)
+            position->is_deleted = true;
     }
     return PST_OK;
 }

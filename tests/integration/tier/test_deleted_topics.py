@@ -38,10 +38,10 @@ def bring_store_back(broker):
     os.rename(broker.bucket + ".away", broker.bucket)
 
 
-def set_share_offset(broker, group, offset):
+def set_share_offset(broker, group, offset, topic="t"):
     def alter_offset():
         response = ask(broker.groups(), "AlterShareGroupOffsets", 0, {"groupId": group, "topics": [
-            {"topicName": "t", "partitions": [{"partitionIndex": 0, "startOffset": offset}]}]})
+            {"topicName": topic, "partitions": [{"partitionIndex": 0, "startOffset": offset}]}]})
         return response["errorCode"] == 0 and response["responses"][0]["partitions"][0]["errorCode"] == 0
 
     wait_for(alter_offset, "the start offset of " + group)
@@ -106,6 +106,41 @@ def test_a_deleted_group_stays_deleted():
     bring_store_back(broker)
     wait_until_saved(broker)
     assert [(line["group"], line["offset"]) for line in broker.undelete("t").of("position")] == [("idle", 2), ("sharers", 1)]
+    broker.kill()
+
+
+def test_deleted_offsets_stay_deleted():
+    """No round lies between the deletions. The group "kept" loses only its offset in a later topic of the same name."""
+    def delete_offset(group):
+        response = ask(broker.groups(), "OffsetDelete", 0, {"groupId": group, "topics": [{"name": "t", "partitions": [{"partitionIndex": 0}]}]})
+        assert response["errorCode"] == response["topics"][0]["partitions"][0]["errorCode"] == 0
+
+    broker = BackedUpBroker("offsets", SELDOM).start()
+    for topic in "t", "other":
+        create(broker.client(), topic)
+    broker.fill("t", 3)
+    for group in "kept", "deleted", "again":
+        assert broker.groups().commit(group, {("t", 0): 2}) == 0
+        set_share_offset(broker, "share-" + group, 2)
+    set_share_offset(broker, "share-moved", 2)
+    broker.stop()
+    broker.start()
+    take_store_away(broker)
+    broker.cli("groups", "delete", "share-moved")
+    set_share_offset(broker, "share-moved", 0, "other")
+    for group in "deleted", "again":
+        delete_offset(group)
+        response = ask(broker.groups(), "DeleteShareGroupOffsets", 0, {"groupId": "share-" + group, "topics": [{"topicName": "t"}]})
+        assert response["errorCode"] == response["responses"][0]["errorCode"] == 0
+    set_share_offset(broker, "share-again", 1)
+    assert broker.groups().commit("again", {("t", 0): 1}) == broker.client().delete_topic("t") == 0
+    create(broker.client(), "t")
+    assert broker.groups().commit("kept", {("t", 0): 0}) == 0
+    delete_offset("kept")
+    bring_store_back(broker)
+    wait_until_saved(broker)
+    found = {line["group"]: line["offset"] for line in broker.undelete("t").of("position")}
+    assert found == {"kept": 2, "again": 1, "share-kept": 2, "share-again": 1}
     broker.kill()
 
 
@@ -375,6 +410,6 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
     test_the_last_of_several_deleted_topics_comes_back, test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure,
     test_folders_that_are_removed_during_an_outage_never_reach_the_bucket, test_positions_and_job_states_outlast_compaction_during_an_outage,
-    test_positions_stay_until_the_backup_knows_of_the_deletion,
+    test_positions_stay_until_the_backup_knows_of_the_deletion, test_deleted_offsets_stay_deleted,
     test_a_deleted_group_stays_deleted, test_the_first_groups_may_be_newer_than_the_last_round,
     test_an_erasure_waits_for_the_latest_deletions, test_release_0_5_goes_on_with_such_a_bucket)

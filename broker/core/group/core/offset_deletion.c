@@ -17,15 +17,21 @@
 
 #define MINUTE_MS INT64_C(60000)
 
-/* Deletes an offset, in memory and in the log. Each tombstone is a separate operation, so any number of them
- * can be written in one go. */
-static void delete_committed_offset(struct shard *shard, struct group *group, struct str topic,
-                                    int32_t partition)
+/* Each tombstone is a separate operation, so any number of them can be written in one go. */
+static void write_offset_tombstone(struct shard *shard, const struct group *group, struct str topic,
+                                   int32_t partition)
 {
     struct offset_commit_key key = {.group = group_id(group), .topic = topic, .partition = partition};
 
     shard_write(shard, RECORD_OFFSET_COMMIT, &offset_commit_key_schema, &key, NULL, 0, NULL);
     shard_end_operation(shard);
+}
+
+/* Deletes an offset, in memory and in the log. */
+static void delete_committed_offset(struct shard *shard, struct group *group, struct str topic,
+                                    int32_t partition)
+{
+    write_offset_tombstone(shard, group, topic, partition);
     txn_offsets_remove(group, topic, partition);
     offsets_remove(&group->offsets, topic, partition); /* last, because this may free `topic` */
 }
@@ -141,9 +147,12 @@ static enum kafka_error delete_one(struct shard *shard, struct group *group, str
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (group->protocol->is_subscribed(group, topic))
         return KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
-    if (offsets_find(&group->offsets, topic, partition) != NULL ||
-        txn_offsets_are_open(group, topic, partition))
-        delete_committed_offset(shard, group, topic, partition);
+    if (offsets_find(&group->offsets, topic, partition) == NULL &&
+        !txn_offsets_are_open(group, topic, partition))
+        return KAFKA_NONE;
+    /* The tombstone is written twice, so that penstock undelete can tell this deletion from the topic's. */
+    write_offset_tombstone(shard, group, topic, partition);
+    delete_committed_offset(shard, group, topic, partition);
     return KAFKA_NONE;
 }
 
