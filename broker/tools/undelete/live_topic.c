@@ -182,12 +182,28 @@ bool live_topic_check_filtered(const struct topic_import *import)
     return search.fits;
 }
 
+/* A merge frees the space of the new topic before it writes that topic's records again. So they need more
+ * room only if some are in the bucket alone, as after a restore or with tiering. */
+static int64_t live_bytes_only_in_bucket(const struct pst_log_dirs *dirs, const char *name)
+{
+    int64_t bytes = 0;
+
+    for (size_t i = 0; i < dirs->remote_size_count; i++)
+        if (strcmp(dirs->remote_sizes[i].topic, name) == 0)
+            bytes += dirs->remote_sizes[i].remote_bytes + dirs->remote_sizes[i].backlog_bytes;
+    for (size_t i = 0; i < dirs->count; i++)
+        for (size_t k = 0; k < dirs->dirs[i].replica_count; k++)
+            if (strcmp(dirs->dirs[i].replicas[k].topic, name) == 0)
+                bytes -= dirs->dirs[i].replicas[k].size_bytes;
+    return max_i64(bytes, 0);
+}
+
 /* A queue leaves out its finished jobs, so its size is unknown. A user may lack the permission to ask. */
 bool live_topic_check_space(const struct topic_import *import)
 {
     const struct deleted_topic *old = import->sources;
     char needed[UNITS_TEXT_BYTES], usable[UNITS_TEXT_BYTES];
-    int64_t needed_bytes = 0, usable_bytes = 0;
+    int64_t needed_bytes, usable_bytes = 0;
     const struct pst_log_dirs *dirs;
     struct pst_error error;
 
@@ -196,6 +212,7 @@ bool live_topic_check_space(const struct topic_import *import)
         return true;
     for (size_t i = 0; i < dirs->count; i++)
         usable_bytes += dirs->dirs[i].usable_bytes;
+    needed_bytes = live_bytes_only_in_bucket(dirs, import->name);
     pst_result_free(dirs);
     for (int32_t i = 0; i < old->topic->partition_count; i++)
         needed_bytes += old->partitions[i].object_bytes + old->partitions[i].copy_bytes;
@@ -249,32 +266,29 @@ static bool is_lifted_limit(const struct topic_import *import, const struct conf
 }
 
 /* An earlier attempt may have lifted the limit, so this looks past the topic's own setting. */
-static bool read_default_size_limit(struct topic_import *import)
+static bool inherits_size_limit(const struct describe_configs_response *response)
 {
-    struct reply settings = {0};
-    bool is_read = describe_live_settings(import->cli, import->name, &settings);
-    const struct describe_configs_response *response = settings.message;
-
-    for (int32_t i = 0; is_read && response->results_count > 0 && i < response->results->configs_count; i++) {
+    for (int32_t i = 0; response->results_count > 0 && i < response->results->configs_count; i++) {
         const struct describe_configs_response_resource_result *setting = &response->results->configs[i];
         int32_t inherited = setting->config_source == PST_SOURCE_TOPIC ? 1 : 0;
 
         if (str_equal_text(setting->name, config_rows[TOPIC_RETENTION_BYTES].name) &&
             inherited < setting->synonyms_count)
-            import->has_default_size_limit = !str_equal_text(setting->synonyms[inherited].value, "-1");
+            return !str_equal_text(setting->synonyms[inherited].value, "-1");
     }
-    reply_free(&settings);
-    return is_read;
+    return false;
 }
 
 /* Warns of the settings that a new topic of the same name is about to lose. Those that could remove old
- * records are deleted with `change`. That is NULL if the whole topic is deleted. */
-static bool give_up_new_settings(const struct topic_import *import, struct settings_change *change)
+ * records are deleted with `change`. That is NULL if the whole topic is deleted. Sets
+ * import->has_default_size_limit. */
+static bool give_up_new_settings(struct topic_import *import, struct settings_change *change)
 {
     struct reply settings = {0};
     bool is_read = describe_live_settings(import->cli, import->name, &settings);
     const struct describe_configs_response *response = settings.message;
 
+    import->has_default_size_limit = is_read && inherits_size_limit(response);
     for (int32_t i = 0; is_read && response->results_count > 0 && i < response->results->configs_count; i++) {
         struct str name = response->results->configs[i].name, value = response->results->configs[i].value,
                    old;
@@ -394,10 +408,10 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
     struct settings_change change = {0};
     bool is_created = false;
 
-    if (state == IMPORT_FILLING && import->mark.count > 1 && !read_default_size_limit(import))
-        return false;
     import->mark.state = state;
     change_setting(&change, MARK_SETTING, format_import_mark(&import->mark, room));
+    if (state == IMPORT_FILLING && !(grow_live_topic(import) && give_up_new_settings(import, &change)))
+        return false;
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
         if (!is_restorable_setting(row))
             continue;
@@ -409,8 +423,7 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
                                            : state == IMPORT_FILLING)
             restore_setting(import, &change, row);
     }
-    if ((state == IMPORT_FILLING && !(grow_live_topic(import) && give_up_new_settings(import, &change))) ||
-        (import->live.partition_count == 0 && !create_live_topic(import, change.at->value, &is_created)) ||
+    if ((import->live.partition_count == 0 && !create_live_topic(import, change.at->value, &is_created)) ||
         (!is_created && !send_settings_change(import, PST_RESOURCE_TOPIC, &change)))
         return false;
     for (const struct config_row *row = config_rows; state == IMPORT_DONE && row < config_rows + CONFIG_COUNT;
@@ -430,7 +443,7 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
 }
 
 /* pst_delete_topics would wait for the brokers, and the topic's clients would create it again meanwhile. */
-bool live_topic_delete(const struct topic_import *import)
+bool live_topic_delete(struct topic_import *import)
 {
     struct cli_sender sender = cli_sender_of(import->cli, CLI_TIMEOUT_MS);
     struct delete_topics_request_delete_topic_state topic = {.topic_id = import->live.id};

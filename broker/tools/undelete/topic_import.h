@@ -35,7 +35,7 @@ struct topic_import {
     struct str queue; /* null unless it comes back as a part of this queue */
     bool is_in_old_cluster;
     bool is_compacted;
-    bool has_default_size_limit; /* the broker has log.retention.bytes; known only in a merge */
+    bool has_default_size_limit; /* the broker has log.retention.bytes */
     struct live_topic live;
     int64_t *live_ends; /* of its partitions once it is closed; NULL if it has no records */
     struct import_mark mark;
@@ -63,7 +63,7 @@ bool live_topic_describe(const struct cli *cli, const char *name, bool with_sett
 /* Creates the topic if it is missing, and stores import->mark with this state. IMPORT_FILLING and IMPORT_DONE
  * also apply the old settings, and IMPORT_NONE opens the topic as it was. Updates import->live. */
 bool live_topic_mark(struct topic_import *import, enum import_state state);
-bool live_topic_delete(const struct topic_import *import);
+bool live_topic_delete(struct topic_import *import);
 /* Fails if a filtered topic would copy all records a second time. */
 bool live_topic_check_filtered(const struct topic_import *import);
 /* Fails if the records must stay on the disks, and exceed their free space. */

@@ -27,7 +27,7 @@ broker.wait_for_offset("events", EARLIEST_LOCAL, COUNT - 3)
 assert broker.client().delete_topic("plain") == 0
 broker.stop()
 broker = BackedUpBroker("disk/data", [*FREQUENT, "penstock.tier.chunk.bytes=1000000", "log.segment.delete.delay.ms=60000",
-                                      "remote.log.manager.task.interval.ms=300"], bucket=broker.bucket)
+                                      "remote.log.manager.task.interval.ms=300"], bucket=broker.bucket, http=True)
 broker.come_back()
 
 
@@ -55,5 +55,16 @@ def test_a_topic_that_must_stay_on_the_disk_is_refused():
     assert "free space" in broker.undelete("plain", code=1).errors and "plain" not in broker.cli("topics", "list")
 
 
-run(test_recover_leaves_the_objects_in_the_bucket, test_undelete_waits_for_the_uploads, test_a_topic_that_must_stay_on_the_disk_is_refused)
+def test_a_merge_needs_room_for_the_new_records_in_the_bucket():
+    """The deleted topic was not tiered, so the merged one would not be."""
+    create(broker.client(), "small")
+    broker.fill("small", 1)
+    assert broker.client().delete_topic("small") == 0
+    wait_for(lambda: (broker.get("/dirs")["store"]["remote_bytes"] or 0) > (COUNT - 3) * len(VALUE), "the size of the objects")
+    assert "free space" in broker.undelete("small", "--merge", "--as", "events", code=1).errors
+    check_events()
+
+
+run(test_a_merge_needs_room_for_the_new_records_in_the_bucket,
+    test_recover_leaves_the_objects_in_the_bucket, test_undelete_waits_for_the_uploads, test_a_topic_that_must_stay_on_the_disk_is_refused)
 broker.kill()
