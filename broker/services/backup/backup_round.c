@@ -116,8 +116,12 @@ static bool should_repeat_round(const struct backup_round *round)
  * those tombstones and the topic, undelete would conclude that a user had deleted the positions. */
 static bool should_repeat_cut(const struct backup_round *round)
 {
-    return round->writer->deleted_offset > round->manifest.metadata_offset &&
-           round->writer->repeated_rounds++ < REPEATED_ROUNDS_MAX;
+    struct backup_writer *writer = round->writer;
+    bool repeats = writer->deleted_offset > round->manifest.metadata_offset &&
+                   writer->repeated_cuts < REPEATED_ROUNDS_MAX;
+
+    writer->repeated_cuts = repeats ? writer->repeated_cuts + 1 : 0;
+    return repeats;
 }
 
 static enum pst_status publish_cut(struct backup_round *round)
