@@ -253,7 +253,7 @@ static void dirs_assigned(struct metadata_op *op)
         LOG_WARN("partition.place", "reason=\"%s\" effect=\"the broker tries again\"", op->error_text);
     dirs->last_error = op->error;
     /* A request from before replica_dirs_settle may have carried the epoch of an earlier registration. */
-    if (op->error != KAFKA_NONE && dirs->is_settling)
+    if (op->error != KAFKA_NONE && op->error != KAFKA_REQUEST_TIMED_OUT && dirs->is_settling)
         report_dirs_settled(dirs, op->error_text != NULL ? op->error_text : kafka_error_text(op->error));
     else if (dirs->settled != NULL || (op->error == KAFKA_NONE && (has_more || in_cluster(dirs->env->peers))))
         queue_dirs_pass(dirs);

@@ -39,7 +39,9 @@ struct replica_dirs {
 void replica_dirs_init(struct replica_dirs *dirs, const struct api_env *env);
 /* Queues a pass because replicas were added or moved. Any thread, including metadata subscribers. */
 void replica_dirs_changed(struct replica_dirs *dirs);
-/* Calls `settled` once the metadata is correct for all replicas (`error` is NULL) or a request has failed. */
+/* Calls `settled` once the metadata is correct for all replicas (`error` is NULL) or the controllers have
+ * refused a request. It waits for silent controllers without a limit, because a combined node that gave up
+ * would take a voter from their quorum. */
 void replica_dirs_settle(struct replica_dirs *dirs, void (*settled)(void *arg, const char *error), void *arg);
 /* Queues a pass if one is needed. Call it about once a second, from any thread. */
 void replica_dirs_tick(struct replica_dirs *dirs);

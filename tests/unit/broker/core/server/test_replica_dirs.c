@@ -128,37 +128,56 @@ static void note_settled(void *arg, const char *error)
 static void refuse_request(struct worker_job *job)
 {
     (void)job;
-    starting.op.error = KAFKA_STALE_BROKER_EPOCH;
-    starting.op.error_text = "the broker epoch has changed";
+    starting.op.error_text = kafka_error_text(starting.op.error);
     starting.op.done(&starting.op);
     has_next_pass = starting.job.state == WORKER_JOB_QUEUED;
     starting_health.state = HEALTH_STOPPING; /* that pass would need metadata */
 }
 
-/* A starting broker has no ticks, so nothing else would begin another pass. */
-static void a_start_goes_on_after_a_request_of_the_earlier_registration_fails(void **state)
+static void fail_request_during_start(enum kafka_error error, bool is_settling)
 {
     struct api_env env = {.health = &starting_health};
     struct worker_job response = {.run = refuse_request};
 
-    (void)state;
+    starting_health.state = HEALTH_STARTING;
+    has_settled = false;
     assert_int_equal(workers_new("control", 1, &env.control), PST_OK);
     replica_dirs_init(&starting, &env);
+    starting.op.error = error;
+    starting.is_settling = is_settling;
     starting.is_in_flight = true;
     replica_dirs_settle(&starting, note_settled, NULL);
     workers_drain(env.control);
     workers_submit(env.control, &response);
     workers_drain(env.control);
     workers_free(env.control);
+}
+
+/* A starting broker has no ticks, so nothing else would begin another pass. */
+static void a_start_goes_on_after_a_request_of_the_earlier_registration_fails(void **state)
+{
+    (void)state;
+    fail_request_during_start(KAFKA_STALE_BROKER_EPOCH, false);
     assert_false(has_settled);
     assert_true(has_next_pass);
+}
+
+static void a_start_waits_for_silent_controllers_but_ends_with_a_refusal(void **state)
+{
+    (void)state;
+    fail_request_during_start(KAFKA_REQUEST_TIMED_OUT, true);
+    assert_false(has_settled);
+    assert_true(has_next_pass);
+    fail_request_during_start(KAFKA_STALE_BROKER_EPOCH, true);
+    assert_true(has_settled);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_assignment_is_repeated_until_it_has_taken_effect),
-        cmocka_unit_test(a_start_goes_on_after_a_request_of_the_earlier_registration_fails)};
+        cmocka_unit_test(a_start_goes_on_after_a_request_of_the_earlier_registration_fails),
+        cmocka_unit_test(a_start_waits_for_silent_controllers_but_ends_with_a_refusal)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
