@@ -286,28 +286,29 @@ static bool ask_for_source_links(struct settings_update *update,
 }
 
 /* Returns why the source has stopped the setting's link, or a null string. Several groups can have a link
- * into one topic, and a group that the mirror may not describe can be any of them. */
+ * into one topic, and a group that the mirror may not describe can be any of those without a name. */
 static struct str problem_of_source_link(const struct settings_update *update, struct str resource,
                                          const struct describe_configs_response_resource_result *config)
 {
     struct str target = target_of_link(resource, config);
     struct str fields[LINK_ENTRY_FIELDS];
+    struct str of_hidden_group = str_null();
 
     for (int32_t i = 0; target.length > 0 && i < update->links->results_count; i++) {
         const struct describe_configs_response_result *result = &update->links->results[i];
 
         for (int32_t k = 0; k < result->configs_count && str_equal(result->resource_name, target); k++) {
             if (!link_entry_split(result->configs[k].name, result->configs[k].value, fields) ||
-                str_is_null(fields[LINK_ENTRY_PROBLEM]) ||
                 !str_equal_text(fields[LINK_ENTRY_DIRECTION], "in") ||
                 !str_equal(fields[LINK_ENTRY_SETTING], config->name))
                 continue;
-            if (update->type == METADATA_RESOURCE_TOPIC || str_is_null(fields[LINK_ENTRY_OTHER]) ||
-                str_equal(fields[LINK_ENTRY_OTHER], resource))
+            if (update->type == METADATA_RESOURCE_TOPIC || str_equal(fields[LINK_ENTRY_OTHER], resource))
                 return fields[LINK_ENTRY_PROBLEM];
+            if (str_is_null(fields[LINK_ENTRY_OTHER]) && str_is_null(of_hidden_group))
+                of_hidden_group = fields[LINK_ENTRY_PROBLEM];
         }
     }
-    return str_null();
+    return of_hidden_group;
 }
 
 /* A link acts here for the user who promotes, so a stopped one would move the records that the source

@@ -137,6 +137,26 @@ def a_link_that_the_source_has_stopped_stays_behind():
     node.stop()
 
 
+def a_hidden_group_with_a_stopped_link_holds_back_no_other():
+    """The mirror's user may read the settings of both groups, but may describe only one."""
+    source = TeamBroker("hiding", FAST_GROUPS).start()
+    admin = source.client(120)
+    create(admin, "dlq.all", {"errors.deadletterqueue.group.enable": "true"})
+    grant(admin, "alice", "WRITE Topic dlq.all", "ALL Group hidden")
+    for user, group in (source.client_of("alice"), "hidden"), (admin, "visible"):
+        assert alter(user, GROUP, group, {LETTERS_TO: "dlq.all"})[0] == 0
+    grant(admin, "alice", "ALL Group hidden")
+    grant(admin, "bob", "ALL Topic dlq.all", "ALL Group visible", "DESCRIBE_CONFIGS Group hidden", "ALL Cluster kafka-cluster")
+    login = "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=bob", "sasl.password=secret"
+    node = Target([source.port_of("USERS")], "hiding-standby", FAST_GROUPS, properties=(*FAST_SOURCE, *login)).start()
+    await_copy(source, node, "dlq.all")
+    wait_for(lambda: "of the group hidden: the source has stopped" in node.mirror("promote").stderr, "the warning", 60)
+    node.mirror("promote", *NOW)
+    assert LETTERS_TO in own_settings(node.client(), GROUP, "visible") and not own_settings(node.client(), GROUP, "hidden")
+    node.stop()
+    source.stop()
+
+
 def a_link_stays_behind_if_the_mirror_has_missed_the_deleted_copies():
     source = first_node("emptied")
     away = standby_of(source, "away-meanwhile")
@@ -181,5 +201,6 @@ def a_link_is_carried_over_after_the_topic_that_it_reads():
 
 run(a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated,
     a_failover_right_after_an_attach_keeps_the_link, a_link_that_the_source_has_stopped_stays_behind,
+    a_hidden_group_with_a_stopped_link_holds_back_no_other,
     a_link_stays_behind_if_the_mirror_has_missed_the_deleted_copies, a_link_stays_behind_while_the_topic_that_it_reads_is_a_copy,
     a_link_is_carried_over_after_the_topic_that_it_reads, the_copies_of_a_third_cluster_are_not_repeated_from_several_partitions)
