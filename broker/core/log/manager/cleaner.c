@@ -20,8 +20,8 @@
 #define SAVE_MS 1000 /* between writes of the checkpoint, while more logs wait */
 
 #define REMOTE_PART_TEXT                                                                                     \
-    "its oldest records are only in the bucket. To compact it, stop the brokers cleanly, and restore again " \
-    "with --download. Otherwise set cleanup.policy=delete"
+    "its oldest records are only in the bucket. Set cleanup.policy=delete for the topic, or copy its "       \
+    "records to a new compacted topic"
 
 #define LOAD_MIN 0.01
 #define LOAD_MAX 0.99
