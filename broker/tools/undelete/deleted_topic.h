@@ -16,9 +16,8 @@ struct old_position {
     bool has_ended;  /* the topic's deletion may have removed it, so later commits may be another topic's */
     bool is_deleted; /* by a user, alone or with its group */
     int32_t partition;
-    int64_t ended_ms; /* the timestamp of such a tombstone; -1 after a commit */
-    int64_t
-        ended_offset; /* of the first tombstone since the last commit, in the coordinator's log; -1: none */
+    int64_t ended_ms;     /* the timestamp of such a tombstone; -1 after a commit */
+    int64_t ended_offset; /* of the first tombstone since the last commit; -1: there is none */
     int64_t old_offset;
     int64_t offset;               /* in the new topic; -1: there is none */
     struct state_batches batches; /* of a share group, from old_offset on */

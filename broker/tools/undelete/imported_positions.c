@@ -67,9 +67,8 @@ static void rewind_to_unread_source(const struct topic_import *import, size_t so
             continue;
         cli_error(import->cli,
                   "warning: %s-%d: group %s had no position in the deleted topic, so it gets the old "
-                  "records, and then "
-                  "the new ones again; to skip them, stop its members, and set it to offset %" PRId64
-                  " with penstock groups reset",
+                  "records, and then the new ones again; to skip them, stop its members, and set it to "
+                  "offset %" PRId64 " with penstock groups reset",
                   import->name, index, position->group, position->offset);
         position->offset = first;
         return;
