@@ -157,7 +157,7 @@ def the_progress_of_redrives_is_a_part_of_its_queue() -> None:
         assert ask(broker.client(), "DeleteGroups", version, {"groupsNames": [group]})["results"][0]["errorCode"] == 0
     broker.wait_for_event("queue.progress_kept")
     assert not any(" group.deleted " in line and group in line for line in broker.text().splitlines())
-    assert len(letters("kept")) == 1 and broker.get("/groups/" + group)["queue"] == "kept"
+    assert len(letters("kept")) == 1 and broker.get("/groups/" + group)["queue"] is None
     broker.cli("groups", "reset-offsets", group, "-t", "kept.dead", "--to-earliest", "--execute")
     assert len(letters("kept")) == 3
     assert queues("discard kept --all") == "discarded 3\n"

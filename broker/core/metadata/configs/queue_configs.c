@@ -49,17 +49,6 @@ bool queue_is_in_service(const struct metadata_image *image, struct str name)
            topic_is_of_queue(image, name, QUEUE_JOBS);
 }
 
-struct str queue_of_group(const struct metadata_image *image, struct str group)
-{
-    FOR_EACH_PART (part, OWNER_QUEUE) {
-        struct str queue = part_owner_name(part->id, group);
-
-        if (part->type != PART_IS_TOPIC && queue_is_in_service(image, queue))
-            return queue;
-    }
-    return str_null();
-}
-
 bool queue_is_ready(const struct metadata_image *image, struct str name)
 {
     char room[QUEUE_TOPIC_BYTES];

@@ -15,9 +15,6 @@ struct str queue_of_topic(const struct metadata_image *image, struct str topic);
 struct str queue_listed_by_topic(const struct metadata_image *image, struct str topic);
 /* Returns whether the queue was completely created and still has the topic of its jobs. */
 bool queue_is_in_service(const struct metadata_image *image, struct str name);
-/* Returns the name of the queue in service that the group is part of, as a part of `group`, or a null string.
- */
-struct str queue_of_group(const struct metadata_image *image, struct str group);
 /* Returns whether there is a complete queue of this name, so that its three topics exist. */
 bool queue_is_ready(const struct metadata_image *image, struct str name);
 /* Returns whether the queue is complete, and copies the jobs that it gives up to its dead letter topic. */

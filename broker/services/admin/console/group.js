@@ -68,7 +68,8 @@ export function Group({ names: [group] }) {
   const offsets = usePolled(groupPath(group, '/offsets'));
   const topics = [...new Set(offsets.data?.partitions.filter((p) => p.committed != null).map((p) => p.topic))];
   const isShare = about.data?.protocol === 'share';
-  const needsReset = !isShare && !group.startsWith('penstock-redrive:'); // these continue by themselves, and would repeat finished records
+  const isOfRedrives = group.startsWith('penstock-redrive:');
+  const needsReset = !isShare && !isOfRedrives; // these continue by themselves, and would repeat finished records
   const close = () => setDialog(null);
   const remove = async () => {
     await send('DELETE', groupPath(group));
@@ -110,6 +111,9 @@ export function Group({ names: [group] }) {
       close();
       offsets.load();
     }} />`}
-    ${dialog === 'delete' && html`<${Confirm} title="Delete group" button="Delete" word=${group} act=${remove} onClose=${close}><p>This permanently deletes the group and all its offsets.</p><//>`}
+    ${dialog === 'delete' && html`<${Confirm} title="Delete group" button="Delete" word=${group} act=${remove} onClose=${close}>
+      <p>This permanently deletes the group and all its offsets.</p>
+      ${isOfRedrives && html`<p>If the group belongs to a queue, however, it stays as long as it has offsets, so that redriven and discarded jobs do not run again.</p>`}
+    <//>`}
   `;
 }

@@ -43,7 +43,7 @@ export const Badge = ({ kind = '', children }) => html`<span class=${`badge ${ki
 
 /** Marks a topic or a group that belongs to a queue. */
 export function QueueBadge({ of: { queue, name, group } }) {
-  const part = group != null ? (group === queue ? 'workers' : 'redrives') : name === queue ? 'jobs' : name === `${queue}.dead` ? 'dead letters' : 'delayed jobs';
+  const part = group != null ? 'workers' : name === queue ? 'jobs' : name === `${queue}.dead` ? 'dead letters' : 'delayed jobs';
   return queue && html` <${Badge}>queue: ${part}<//>`;
 }
 

@@ -154,7 +154,7 @@ static void put_queue_of_group(struct http_call *call, struct str group)
 {
     const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
 
-    json_put_text(&call->response_body, "queue", queue_of_group(image, group));
+    json_put_text(&call->response_body, "queue", queue_is_in_service(image, group) ? group : str_null());
     metadata_release(image);
 }
 
