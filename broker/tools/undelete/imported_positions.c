@@ -45,14 +45,14 @@ static void place_imported_position(const struct topic_import *import, size_t so
     }
 }
 
-/* A group that has a position only in a later source has not finished the earlier ones, so it goes back to
- * their first record. */
-static void rewind_to_unread_source(const struct topic_import *import, size_t source,
-                                    struct old_position *position)
+/* A group that has a position only in a later source stays there, although it has never read the earlier
+ * ones. */
+static void warn_of_skipped_sources(const struct topic_import *import, size_t source,
+                                    const struct old_position *position)
 {
     int32_t index = position->partition;
 
-    for (size_t i = 0; i < source; i++) {
+    for (size_t i = source; i-- > 0;) {
         const struct deleted_topic *earlier = &import->sources[i];
         const struct old_position *old =
             deleted_topic_position(earlier, position->is_share, str_of(position->group), index);
@@ -63,15 +63,12 @@ static void rewind_to_unread_source(const struct topic_import *import, size_t so
         if (index >= earlier->topic->partition_count)
             continue;
         first = topic_import_shift(import, i, index) + earlier->partitions[index].start;
-        if (first >= end || position->offset < end)
-            continue;
-        cli_error(import->cli,
-                  "warning: %s-%d: group %s had no position in the deleted topic, so it gets the old "
-                  "records, and then the new ones again; to skip them, stop its members, and set it to "
-                  "offset %" PRId64 " with penstock groups reset",
-                  import->name, index, position->group, position->offset);
-        position->offset = first;
-        return;
+        if (first < end && end <= position->offset)
+            cli_error(import->cli,
+                      "warning: %s-%d: group %s skips the offsets %" PRId64 " to %" PRId64
+                      ", because it had no position in the deleted topic; if it needs them, stop its members "
+                      "and run penstock groups reset",
+                      import->name, index, position->group, first, end - 1);
     }
 }
 
@@ -268,7 +265,7 @@ bool imported_positions_commit(const struct topic_import *import)
                 continue;
             if (!carry_over_redrives(import, value))
                 return bucket_lacks_memory(&import->sources->bucket);
-            rewind_to_unread_source(import, source, value);
+            warn_of_skipped_sources(import, source, value);
             positions[count++] = value;
         }
     qsort(positions, count, sizeof(struct old_position *), compare_imported_positions);

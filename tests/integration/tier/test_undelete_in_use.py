@@ -60,7 +60,6 @@ def test_positions_follow_their_open_transactions():
     for topic in "input", "other":
         create(broker.client(), topic)
     broker.fill("input", 3)
-    assert broker.groups().commit("slow", {("input", 0): 3}) == 0
     begin("unrelated", "other", 2)
     producers = [(begin("%s-%s" % (epochs, commit), "input", 2, epochs), commit) for epochs in (True, False) for commit in (True, False)]
     broker.wait_for_round()  # which has the coordinators' topics
@@ -293,21 +292,17 @@ def test_an_interrupted_undelete_takes_no_gap_for_records():
     restored.kill()
 
 
-def test_no_group_skips_the_old_records_of_a_merge():
-    """The old topic has no records in its second partition."""
+def test_a_merge_names_the_groups_that_skip_the_old_records():
     create(broker.client(), "news", partitions=2)
     broker.fill("news", 3)
-    assert broker.client().delete_records("news", 1) == (0, 1)
     assert broker.groups().commit("early", {("news", 0): 3}) == broker.client().delete_topic("news") == 0
     broker.undelete("news", "--dry-run")
     create(broker.client(), "news", partitions=2)
-    for partition in 0, 1:
-        broker.fill("news", 2, partition)
+    broker.fill("news", 2)
     for group in "early", "late":
-        assert broker.groups().commit(group, {("news", 0): 1, ("news", 1): 1}) == 0
-    errors = broker.undelete("news", "--merge").errors
-    assert broker.positions("early") == {("news", 0): 4, ("news", 1): 1} and broker.positions("late") == {("news", 0): 1, ("news", 1): 1}
-    assert re.findall(r"(\S+): group (\S+) had no position .* offset (\d+)", errors) == [("news-0", "late", "4")]
+        assert broker.groups().commit(group, {("news", 0): 1, ("news", 1): 0}) == 0
+    assert re.findall(r"(\S+): group (\S+) skips the offsets 0 to 2,", broker.undelete("news", "--merge").errors) == [("news-0", "late")]
+    assert broker.positions("early") == broker.positions("late") == {("news", 0): 4, ("news", 1): 0}
 
 
 try:
@@ -315,7 +310,7 @@ try:
         test_an_interrupted_merge_of_a_queue_goes_on, test_an_id_chooses_all_parts_of_an_earlier_queue, test_a_queue_that_no_round_has_seen_is_waited_for,
         test_a_merge_strands_no_key, test_positions_follow_their_open_transactions, test_a_group_that_began_again_keeps_its_new_position,
         test_the_limits_of_a_new_topic_remove_no_old_record, test_a_merge_may_exceed_the_old_size_limit,
-        test_no_group_skips_the_old_records_of_a_merge, test_a_merge_may_exceed_the_brokers_size_limit,
+        test_a_merge_names_the_groups_that_skip_the_old_records, test_a_merge_may_exceed_the_brokers_size_limit,
         test_an_interrupted_undelete_takes_no_gap_for_records, test_a_merge_gives_no_record_without_a_key_to_compaction)
 finally:
     broker.stop()
