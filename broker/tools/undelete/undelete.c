@@ -193,6 +193,8 @@ static bool refuse_stranded_keys(const struct topic_import *import)
                import->sources->topic->name);
     cli_printf(stderr, "  penstock consume %s-newer -o beginning -e -J | penstock produce -J -t %s -p any\n",
                name, name);
+    cli_printf(stderr, "  # Then delete %s-newer, and erase it from the bucket: it is a second copy.\n",
+               name);
     return false;
 }
 

@@ -52,6 +52,8 @@ def send_again(case: Case, name: str, refusal: str) -> None:
         put_back_settings(case, case.must(*words))
     assert (result := case.execute([*produce, "-X", "partitioner=consistent"], stdin=case.execute([*consume, "-q"]).text)).status == 0, result.text
     case.must("topics", "delete", consume[1], done=GONE)
+    if "erase it from the bucket" in refusal:
+        case.must("bucket", "erase", case.site.url, consume[1], "--execute", "--wait", done="no deleted topic")
     sent, count = case.expected.sent, len(case.site.leaders()[name])
     for content in list(sent[name, 0]):
         if index := zlib.crc32(content[1]) % count:
