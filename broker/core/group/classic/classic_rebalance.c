@@ -8,6 +8,8 @@
 #include "protocol/error_codes.h"
 #include "protocol/ops/redrive/dead_letter.h"
 
+#define REJOIN_CHECK_MS_MIN 100
+
 /* ---- sessions ---- */
 
 void classic_drop_member(struct shard *shard, struct classic_member *member, enum kafka_error error)
@@ -185,7 +187,10 @@ static void complete_join(struct shard *shard, struct group *group)
     shard_timer_stop(shard, &classic->rebalance);
     drop_absent_members(shard, group);
     if (classic->member_count > 0 && !elect_leader(classic)) {
-        start_timer(shard, classic, joins_expired, classic_group_rebalance_timeout_ms(classic));
+        /* Only absent static members are left. With a rebalance timeout of 0, the thread would repeat this
+         * check without a pause until their sessions expire. */
+        start_timer(shard, classic, joins_expired,
+                    max_i64(classic_group_rebalance_timeout_ms(classic), REJOIN_CHECK_MS_MIN));
         return;
     }
     classic->generation++;
