@@ -232,7 +232,7 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
 /* Counts the batch's records. Returns true if flush.messages requires a flush. */
 static bool note_unflushed(struct log *log, const struct append_batch *batch)
 {
-    log->unflushed_records += batch->info.last_offset_delta + 1;
+    log->unflushed_records += (int64_t)batch->info.last_offset_delta + 1;
     if (log->unflushed_records >= log->config.flush_messages) {
         log->unflushed_records = 0;
         return true;
@@ -398,7 +398,7 @@ static bool batch_follows(const struct record_batch_info *last, const struct rec
         return true;
     return next->producer_id == last->producer_id && next->producer_epoch == last->producer_epoch &&
            next->base_sequence > last->base_sequence && /* not across a sequence wraparound */
-           next->base_sequence - last->base_sequence == last->last_offset_delta + 1 &&
+           next->base_sequence == (int64_t)last->base_sequence + last->last_offset_delta + 1 &&
            ((next->attributes ^ last->attributes) & RECORD_BATCH_TRANSACTIONAL) == 0;
 }
 
