@@ -284,7 +284,8 @@ def quotas_are_set_listed_and_deleted():
 
 def bash_completes_users_permissions_and_quotas():
     # A login in an emulator can take longer than the two seconds that the completion waits.
-    script = 'timeout() { command timeout 60 "${@:2}"; }; . "$1"; shift; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _penstock; printf "%s\\n" "${COMPREPLY[@]}"'
+    script = 'timeout() { command timeout 60 "${@:2}"; }; '
+    script += '. "$1"; shift; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _penstock; printf "%s\\n" "${COMPREPLY[@]}"'
     path = os.path.join(ROOT, "conf/completion/penstock.bash")
 
     def complete(*words):

@@ -143,7 +143,8 @@ def a_restored_log_that_cannot_be_compacted_is_reported():
     broker, values = restored_and_then_compacted("reported")
     for policy in "compact", "delete", "compact":
         assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": policy})[0] == 0
-        wait_for(lambda policy=policy: ("t-0: its oldest records are only in the bucket" in broker.cli("cluster", "status")) == (policy == "compact"), "the status")
+        wait_for(lambda policy=policy: ("t-0: its oldest records are only in the bucket" in broker.cli("cluster", "status")) == (policy == "compact"),
+                 "the status")
     broker.wait_for_event(" log.compaction.failed ").stop()
     broker.come_back("--download")
     broker.resume_cleanup()
