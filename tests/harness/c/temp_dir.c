@@ -15,7 +15,7 @@ char *temp_dir_make(void)
     const char *base = getenv("TMPDIR");
     char *path;
 
-    if (asprintf(&path, "%s/penstock-test-XXXXXX", base == NULL ? "/tmp" : base) < 0 || mkdtemp(path) == NULL)
+    if (asprintf(&path, "%s/penstock_test_XXXXXX", base == NULL ? "/tmp" : base) < 0 || mkdtemp(path) == NULL)
         err(1, "mkdtemp");
     return path;
 }
