@@ -911,9 +911,11 @@ static enum pst_status finish_opening(const struct scan *scan)
     log_check_end(log, &found);
     prepare_segments(log);
     log_verify_suspects(log);
-    /* The manifest must not name segments that the log now goes on without. */
+    /* The manifest must not name segments that the log now goes on without, or a start above new records.
+     * Until a gap is on the disk, however, that start may be the only evidence of the lost offsets. */
     if ((log->manifest.exists || log->remote.start >= 0) &&
-        (found.lacks_last_segment || log->start_offset < scan->bounds.start_offset)) {
+        (found.lacks_last_segment ||
+         (log->start_offset < scan->bounds.start_offset && log_end_verdict(log).action != END_LEAVE_GAP))) {
         pthread_mutex_lock(&log->files_lock);
         status = log_save_manifest(log);
         pthread_mutex_unlock(&log->files_lock);

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import shutil
+import signal
 import subprocess
 import time
 from pathlib import Path
@@ -79,6 +80,20 @@ def a_checkpoint_is_enough() -> None:
     assert losses(broker) == ["t-0 first_offset=0 end_offset=10 cause=end_missing"]
     assert "kafka-go" in broker.cli("cluster", "losses")
     broker.kill()
+
+
+def a_log_start_is_enough_although_a_start_is_killed_before_the_gap() -> None:
+    for kept in 0, 4:
+        broker = filled("deleted%d" % kept, NO_CHECKPOINTS, faults=True)
+        broker.cli("records", "delete", "t", "-p", "0", "-o", "8")
+        broker.lose_power()
+        keep_records(broker, kept)
+        broker.fail("pwritev", "/t-0/*.log", "KILL")
+        assert broker.launch().process.wait(60) == -signal.SIGKILL
+        broker.work()
+        assert broker.start().client().produce("t", batch([b"new"])) == (0, AFTER_GAP)
+        assert consume(broker.restart(), "-o", "beginning") == ["%d=new" % AFTER_GAP]
+        broker.kill()
 
 
 def a_group_that_was_put_beyond_the_end_causes_no_gap() -> None:
@@ -291,7 +306,7 @@ def a_lost_folder_is_reported_although_a_start_could_not_open_its_log() -> None:
         broker.kill()
 
 
-run(a_lost_folder_is_reported_although_a_start_could_not_open_its_log,
+run(a_lost_folder_is_reported_although_a_start_could_not_open_its_log, a_log_start_is_enough_although_a_start_is_killed_before_the_gap,
     a_group_inside_a_gap_stays_in_range_until_a_later_record_expires, kafka_skips_the_markers_among_the_transactions, an_interrupted_creation_is_no_loss,
     a_group_gets_every_record_that_is_written_after_a_power_loss, a_checkpoint_is_enough, a_group_that_was_put_beyond_the_end_causes_no_gap,
     a_topic_does_not_inherit_the_offsets_of_a_deleted_one, a_share_group_gets_the_new_records, a_filtered_topic_has_its_source_on_record,
