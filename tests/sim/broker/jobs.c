@@ -256,6 +256,13 @@ static void expose_to_power_cut(struct job *job)
         job->arrived_us = 0;
 }
 
+/* A lock that has expired is still on the disk if the disk had no room for its expiry. */
+static bool may_have_stored_lock(const struct job *job)
+{
+    return job->running_until_us > run->clock.now_us ||
+           (job->attempts_min < job->attempts_max && disk_was_full_since(job->running_until_us - SECOND));
+}
+
 void jobs_end_life(enum ending ending)
 {
     while (jobs->open_fetches > 0)
@@ -264,7 +271,7 @@ void jobs_end_life(enum ending ending)
         jobs_end_purge(false);
     FOR_EACH_JOB (job) {
         job->spare_dead_letters += may_be_given_up(job) && !job->is_accepted;
-        if (job->running_until_us > run->clock.now_us) /* a stored lock begins again when it is loaded */
+        if (may_have_stored_lock(job)) /* it begins again when it is loaded */
             job->running_until_us = NEVER;
         if (ending != ENDING_STOP)
             job->locked_until_us = 0;
