@@ -441,6 +441,9 @@ unsigned log_last_epochs(struct log *log, struct epoch_entry *ret, unsigned coun
  * an offset above the high watermark. Segments entirely below the new start are unlinked in the
  * background. */
 MUST_CHECK enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start);
+/* log_raise_start frees space, so it succeeds even if neither the disk nor its reserve has room for the new
+ * start. This saves such a start, or returns PST_NOSPACE. It blocks. */
+MUST_CHECK enum pst_status log_save_start(struct log *log);
 /* With config.floor: lets retention delete the segments that end at or below this offset.
  * It is 0 when the log is opened, so a follower deletes only what its leader has deleted. Any thread. */
 void log_keep_from(struct log *log, int64_t offset);

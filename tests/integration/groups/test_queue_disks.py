@@ -19,7 +19,7 @@ from tests.harness.share_client import SETTINGS
 from tests.harness.stores import SLOW_DOWN, S3Mock
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TIERED, TieredBroker, value_at
 
-REQUEST_TIMED_OUT = 7
+REQUEST_TIMED_OUT, KAFKA_STORAGE_ERROR = 7, 56
 SMALL = [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]
 RARE_CHECKS = [*SMALL, "log.retention.check.interval.ms=%d" % HOUR]
 try:
@@ -191,6 +191,19 @@ def queues_are_emptied_on_a_disk_that_another_program_has_filled() -> None:
     broker.kill()
 
 
+def a_purge_fails_until_it_has_stored_the_removal_of_the_delayed_jobs() -> None:
+    broker = RelayBroker("unsaved", RARE_CHECKS).start()
+    create_queue(broker, "mail").put({"body": "job", "delay_ms": HOUR})
+    purge = {"topics": [{"name": "mail.later", "partitions": [{"partitionIndex": 0, "offset": 0}]}], "timeoutMs": 30000, "purgesQueue": True}
+    broker.fail("pwritev", "/mail.later-0/.manifest", "ENOSPC")
+    for _ in range(2):
+        assert ask(broker.client(), "DeleteRecords", 2, purge)["topics"][0]["partitions"][0]["errorCode"] == KAFKA_STORAGE_ERROR
+    broker.work()
+    broker.cli("queues", "purge", "mail")
+    assert broker.restart().client().list_offset("mail.later", EARLIEST)[2] > 0
+    broker.stop()
+
+
 def a_purge_or_a_deletion_does_not_wait_for_the_next_check() -> None:
     broker = Broker("early", RARE_CHECKS, http=True).start()
     for name in ("restarted", "purged", "other"):
@@ -230,4 +243,4 @@ def a_purge_waits_for_due_jobs_that_are_on_their_way() -> None:
 run(a_job_is_deleted_only_after_its_end_is_synced, the_bucket_keeps_unfinished_jobs, a_job_in_the_bucket_waits_for_the_end_of_an_outage,
     a_queue_that_has_filled_the_disk_can_free_it_at_once, a_purge_or_a_deletion_does_not_wait_for_the_next_check,
     a_purge_waits_for_due_jobs_that_are_on_their_way, queues_are_emptied_on_a_disk_that_another_program_has_filled,
-    a_sync_of_the_group_that_a_kill_has_interrupted_is_repeated)
+    a_sync_of_the_group_that_a_kill_has_interrupted_is_repeated, a_purge_fails_until_it_has_stored_the_removal_of_the_delayed_jobs)

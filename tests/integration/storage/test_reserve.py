@@ -161,5 +161,17 @@ def a_broker_without_inodes_starts_and_frees_some():
     broker.kill()
 
 
+def deleted_records_stay_deleted_after_a_kill():
+    disk = Disk("deletion", 32)
+    broker = start_on(disk, "penstock.log.append.mode=write")
+    client = broker.client()
+    create(client, "t")
+    assert client.produce("t", batch([b"deleted", b"kept"]))[0] == 0
+    disk.fill()
+    broker.cli("records", "delete", "t", "-p", "0", "-o", "1")
+    assert broker.restart().client().list_offset("t", EARLIEST)[2] == 1
+    broker.kill()
+
+
 run(space_is_freed_on_ext4_and_xfs, commits_leave_room_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some,
-    a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log)
+    a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log, deleted_records_stay_deleted_after_a_kill)
