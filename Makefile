@@ -535,7 +535,7 @@ check-scenarios: all $(CORE)/penstockd $(BUILD)/penstockd-faults $(BUILD)/store-
 	tests/run --jobs 1 --timeout 1800 --build $(BUILD) --only cluster $(SCENARIOS)
 
 .PHONY: check-deploy
-check-deploy: all $(STATIC) $(IMAGE_PROGRAMS) controller ## run the images and packages in real Docker, systemd, Kubernetes and Prometheus; needs root
+check-deploy: test-programs $(STATIC) $(IMAGE_PROGRAMS) controller ## run the images and packages in real Docker, systemd, Kubernetes and Prometheus; needs root
 	$(Q)DPKG_DEB_COMPRESSOR_LEVEL=0 $(MAKE) --no-print-directory deb-files image-files PACKAGES=$(BUILD)/deploy
 	tests/run --jobs 1 --timeout 3600 --build $(BUILD) --only deploy $(SCENARIOS)
 
