@@ -56,9 +56,18 @@ def is_full(node: CombinedNode) -> bool:
     return text.rfind(" log.dir.full ") > text.rfind(" log.dir.space ")
 
 
+def fill_the_followers(topic: str) -> bool:
+    """Node 3 has the most room. It gives up a new topic if it has not yet noticed that its disk has room again, so it must be elected."""
+    routes.ask_any("ElectLeaders", 1, {"electionType": 0, "timeoutMs": 5000, "topicPartitions": [{"topic": topic, "partitions": [0]}]})
+    assert routes.leader(topic, 0) == 3
+    error = next(filter(None, (produce(topic) for _ in range(20))), 0)
+    assert error == NOT_ENOUGH_REPLICAS, (error, in_sync(topic), [free_bytes(disk) for disk in disks.values()])
+    return True
+
+
 def fill_all_disks(topic: str) -> None:
     """The last disk takes only writes that do not wait for the ISR."""
-    eventually(lambda: any(produce(topic) == NOT_ENOUGH_REPLICAS for _ in range(20)), SECONDS, "two full disks")
+    eventually(lambda: fill_the_followers(topic), SECONDS, "two full disks")
     eventually(lambda: any(produce(topic, 1) == STORAGE_ERROR for _ in range(20)) and all(map(is_full, cluster.brokers.values())), SECONDS,
                "three full disks")
 
