@@ -82,6 +82,7 @@ struct end_state {
     int64_t first_lost_offset;   /* this and the next: of the gap that is being written, or 0 */
     int64_t next_offset;
     struct uuid topic_id;   /* as in struct log_opening */
+    int64_t stored_start;   /* constant: the log start on the disk, which may be above the end */
     int64_t checked_offset; /* the end at the last log_replace_removed_active */
 };
 

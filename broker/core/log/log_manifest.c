@@ -195,6 +195,9 @@ void log_refresh_manifest(struct log *log)
 
     if (!log->manifest.is_stale || !log_may(log, LOG_SAVE))
         return;
+    /* Until the gap is on the disk, the stored start may be the only evidence of the lost offsets. */
+    if (log_is_in(log, LOG_SHORT) && log->start_offset < log->end.stored_start)
+        return;
     log_flush_sealed(log, sealed_end_offset(log)); /* recovery seals segments without a flush */
     pthread_mutex_lock(&log->files_lock);
     status = log_may(log, LOG_SAVE) ? try_to_save(log, NULL, 0, false) : PST_OK;

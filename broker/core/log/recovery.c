@@ -817,6 +817,7 @@ static enum pst_status adopt_scanned_end(struct scan *scan)
     int64_t start = clamp_i64(scan->bounds.start_offset, log->segments[0]->base_offset, end);
     enum pst_status status;
 
+    log->end.stored_start = log->remote.start >= 0 ? log->remote.start : scan->bounds.start_offset;
     atomic_store(&log->remote.start, min_i64(log->remote.start, start));
     atomic_store(&log->start_offset, start);
     atomic_store(&log->end_offset, end);

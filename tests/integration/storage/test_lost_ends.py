@@ -96,6 +96,20 @@ def a_log_start_is_enough_although_a_start_is_killed_before_the_gap() -> None:
         broker.kill()
 
 
+def a_log_start_is_enough_although_a_run_has_no_room_for_the_gap() -> None:
+    broker = filled("deleted-full", NO_CHECKPOINTS, faults=True)
+    broker.cli("records", "delete", "t", "-p", "0", "-o", "8")
+    broker.lose_power()
+    keep_records(broker, 4)
+    broker.fail("pwritev", "/t-0/*.log", "ENOSPC")
+    broker.start().stop()  # the stop waits for the seal before the gap, which refreshes the manifest
+    for path in Path(broker.dir).glob("*-checkpoint"):  # a crash or a full disk can prevent these
+        path.unlink()
+    broker.work()
+    assert broker.start().client().produce("t", RECORD) == (0, AFTER_GAP)
+    broker.kill()
+
+
 def a_group_that_was_put_beyond_the_end_causes_no_gap() -> None:
     broker = filled("ahead", "replica.high.watermark.checkpoint.interval.ms=20")
     for group, offset in ("near", 11), ("ahead", 500), ("far", 1 << 31), ("farthest", 1 << 60):
@@ -311,4 +325,5 @@ run(a_lost_folder_is_reported_although_a_start_could_not_open_its_log, a_log_sta
     a_group_gets_every_record_that_is_written_after_a_power_loss, a_checkpoint_is_enough, a_group_that_was_put_beyond_the_end_causes_no_gap,
     a_topic_does_not_inherit_the_offsets_of_a_deleted_one, a_share_group_gets_the_new_records, a_filtered_topic_has_its_source_on_record,
     a_partition_whose_folder_was_deleted_goes_on_above_its_offsets, a_folder_that_is_deleted_under_the_broker_is_created_again,
-    a_log_is_offline_until_the_disk_has_room_for_its_gap, a_stale_checkpoint_of_the_cleaner_causes_no_gap)
+    a_log_is_offline_until_the_disk_has_room_for_its_gap, a_stale_checkpoint_of_the_cleaner_causes_no_gap,
+    a_log_start_is_enough_although_a_run_has_no_room_for_the_gap)
