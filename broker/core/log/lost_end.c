@@ -6,6 +6,7 @@
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_tier.h"
+#include "broker/core/log/remote_start.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -296,6 +297,20 @@ void log_repeat_gap(struct log *log, int64_t next_offset)
     log_note_reached(log, next_offset);
 }
 
+/* The backup may have supplied records that were deleted before the loss. */
+static void restore_stored_start(struct log *log)
+{
+    int64_t start;
+
+    pthread_mutex_lock(&log->files_lock);
+    pthread_mutex_lock(&log->append_lock);
+    start = min_i64(log->end.stored_start, log->end_offset);
+    if (start > log_offsets(log).start)
+        log_advance_start(log, start);
+    pthread_mutex_unlock(&log->append_lock);
+    pthread_mutex_unlock(&log->files_lock);
+}
+
 enum pst_status log_settle_end(struct log *log)
 {
     struct end_verdict verdict = log_end_verdict(log);
@@ -304,6 +319,8 @@ enum pst_status log_settle_end(struct log *log)
 
     if (!log_is_short(log))
         return PST_OK;
+    if (log_awaits_backup(log))
+        restore_stored_start(log);
     planned = read_planned_offset(log);
     if (planned > 0 && verdict.reached_offset == log->end_offset)
         verdict.action = planned == log->end_offset ? END_GO_ON : END_LEAVE_GAP;

@@ -58,6 +58,20 @@ def test_lost_folders_come_back() -> None:
     broker.stop()
 
 
+def test_deleted_records_do_not_come_back_with_the_end() -> None:
+    broker = BackedUpBroker("deleted", SETTINGS).start()
+    create(broker.client(), "t")
+    values = broker.fill("t", 10)
+    broker.stop()
+    broker.start()
+    assert broker.client().delete_records("t", 8)[0] == 0
+    broker.lose_power()
+    os.truncate(Path(broker.dir, "t-0", "%020d.log" % 0), 4 * len(batch(values[:1])))
+    assert produce_when_online(broker.start(), "t") == 10
+    assert broker.offset("t", -2) == 8 and broker.values("t", 8) == [*values[8:], b"new"]
+    broker.stop()
+
+
 def test_a_killed_start_loses_nothing() -> None:
     """The first start hangs at a FIFO while it opens the logs."""
     broker = BackedUpBroker("interrupted", SETTINGS).start()
@@ -346,7 +360,7 @@ def test_a_power_loss_needs_no_store() -> None:
 
 
 run(test_a_killed_start_loses_nothing,
-    test_a_gap_in_the_store_expires_only_with_a_later_record,
+    test_a_gap_in_the_store_expires_only_with_a_later_record, test_deleted_records_do_not_come_back_with_the_end,
     test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
