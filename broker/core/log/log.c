@@ -713,7 +713,8 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
     }
     *ret_start = log_offsets(log).start;
     pthread_mutex_unlock(&log->append_lock);
-    reserve_enter(log_dir_reserve(log->dir), RESERVE_FOR_CLEANUP);
+    /* A new manifest keeps its room, so deletions that free no segment must leave the cleanup's share. */
+    reserve_enter(log_dir_reserve(log->dir), below != NULL ? RESERVE_FOR_CLEANUP : RESERVE_FOR_COORDINATORS);
     log_discard_front(log, below, count);
     if (must_save && status == PST_OK && log_may_finish(log, LOG_SAVE))
         status = log_save_manifest(log); /* otherwise a crash could bring back the deleted records */
@@ -727,7 +728,9 @@ enum pst_status log_save_start(struct log *log)
     bool is_saved;
 
     pthread_mutex_lock(&log->files_lock);
+    reserve_enter(log_dir_reserve(log->dir), RESERVE_FOR_START); /* other deletions cannot use this up */
     is_saved = log->manifest.exists || !log_may(log, LOG_SAVE) || log_try_save_manifest(log);
+    reserve_leave();
     pthread_mutex_unlock(&log->files_lock);
     return is_saved ? PST_OK : PST_NOSPACE;
 }

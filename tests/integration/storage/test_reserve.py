@@ -173,5 +173,25 @@ def deleted_records_stay_deleted_after_a_kill():
     broker.kill()
 
 
+def deletions_that_free_nothing_leave_room_for_a_compaction():
+    disk, count = Disk("deletions", 32), 150  # their manifests are larger than the cleanup's share of the reserve
+    broker = start_on(disk, "penstock.log.append.mode=write")
+    client = broker.client()
+    create(client, "wide", partitions=count)
+    create(client, "compacted")
+    assert all(client.produce("wide", batch([b"deleted", b"kept"]), index)[0] == 0 for index in range(count))
+    assert all(client.produce("compacted", DATA)[0] == 0 for _ in range(RECORDS))
+    client = broker.restart().client()
+    disk.fill()
+    broker.wait_for_event(" log.dir.full ")
+    disk.fill()
+    partitions = [{"partitionIndex": index, "offset": 1} for index in range(count)]
+    ask(client, "DeleteRecords", 2, {"topics": [{"name": "wide", "partitions": partitions}], "timeoutMs": 30000})
+    assert alter(client, TOPIC, "compacted", {"cleanup.policy": "compact"})[0] == 0
+    wait_for(lambda: shutil.disk_usage(disk.path).free > 2 << 20, "the compaction", 60)
+    broker.kill()
+
+
 run(space_is_freed_on_ext4_and_xfs, commits_leave_room_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some,
-    a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log, deleted_records_stay_deleted_after_a_kill)
+    a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log, deleted_records_stay_deleted_after_a_kill,
+    deletions_that_free_nothing_leave_room_for_a_compaction)
