@@ -72,6 +72,21 @@ def test_deleted_records_do_not_come_back_with_the_end() -> None:
     broker.stop()
 
 
+def test_an_emptied_folder_keeps_the_records_below_its_local_start() -> None:
+    """The checkpoint of the log starts has only the local start."""
+    broker = BackedUpBroker("local-start", SETTINGS).start()
+    broker.create_tiered("t")
+    values = broker.fill("t", 14)
+    wait_for(lambda: broker.segment_bases("t") == [12], "local retention")
+    broker.stop()
+    for path in Path(broker.dir, "t-0").iterdir():
+        if path.name != "partition.metadata":
+            path.unlink()
+    assert produce_when_online(broker.start(), "t") == 14
+    assert broker.offset("t", -2) == 0 and broker.values("t") == [*values, b"new"]
+    broker.stop()
+
+
 def test_a_killed_start_loses_nothing() -> None:
     """The first start hangs at a FIFO while it opens the logs."""
     broker = BackedUpBroker("interrupted", SETTINGS).start()
@@ -359,7 +374,7 @@ def test_a_power_loss_needs_no_store() -> None:
     broker.kill()
 
 
-run(test_a_killed_start_loses_nothing,
+run(test_a_killed_start_loses_nothing, test_an_emptied_folder_keeps_the_records_below_its_local_start,
     test_a_gap_in_the_store_expires_only_with_a_later_record, test_deleted_records_do_not_come_back_with_the_end,
     test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
