@@ -131,7 +131,7 @@ class Members:
         for out in self.files:
             with open(out) as f:
                 # A killed member's last line may be incomplete. In that case its offset was not committed.
-                found.update(int(line.split()[2]) for line in f if line.endswith("\n"))
+                found.update(int(line.split()[2]) for line in f.read().split("\n")[:-1])
         return found
 
 

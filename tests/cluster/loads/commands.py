@@ -51,8 +51,8 @@ class Command(Worker):
     def new_lines(self) -> list[list[bytes]]:
         with open(self.log + ".out", "rb") as out:
             out.seek(self.position)
-            lines = [line for line in out if line.endswith(b"\n")]
-        self.position += sum(map(len, lines))
+            lines = out.read().split(b"\n")[:-1]  # a loop over the growing file could return one line in two parts
+        self.position += sum(len(line) + 1 for line in lines)
         return [line.split() for line in lines]
 
     def expect(self, *statuses: int | None) -> None:
