@@ -423,12 +423,14 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
                                            : state == IMPORT_FILLING)
             restore_setting(import, &change, row);
     }
-    if ((import->live.partition_count == 0 && !create_live_topic(import, change.at->value, &is_created)) ||
-        (!is_created && !send_settings_change(import, PST_RESOURCE_TOPIC, &change)))
-        return false;
+    /* A repeated command skips a topic that is done, so the advice must be out before that mark. */
     for (const struct config_row *row = config_rows; state == IMPORT_DONE && row < config_rows + CONFIG_COUNT;
          row++)
         print_withheld_setting(import, row);
+    fflush(stdout);
+    if ((import->live.partition_count == 0 && !create_live_topic(import, change.at->value, &is_created)) ||
+        (!is_created && !send_settings_change(import, PST_RESOURCE_TOPIC, &change)))
+        return false;
     /* In a cluster, a broker hears of a new topic a moment after the controller has confirmed it. */
     for (int pauses = 0; import->live.partition_count == 0;
          cli_sender_wait(NULL, pauses++ > 0 ? 100000 : 0)) {

@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import time
+from pathlib import Path
 
 from tests.harness.admin import TOPIC, create, own_settings
 from tests.harness.batches import batch
@@ -305,12 +306,48 @@ def test_a_merge_names_the_groups_that_skip_the_old_records():
     assert broker.positions("early") == broker.positions("late") == {("news", 0): 4, ("news", 1): 0}
 
 
+def test_a_command_that_is_killed_at_its_last_step_has_named_the_lifted_retention():
+    """The broker dies at each change of the metadata in turn, after the write and before the response."""
+    dying = BackedUpBroker("dying", FREQUENT, faults=True).start()
+    for passed in range(20):
+        topic = "t%d" % passed
+        create(dying.client(), topic)
+        dying.fill(topic, 1)
+        assert dying.client().delete_topic(topic) == 0
+        dying.undelete(topic, "--dry-run")
+        dying.fail("fdatasync", "/__cluster_metadata-0/*.log", "KILL", passed)
+        words = [os.path.join(BUILD, "penstock"), "undelete", "-b", "127.0.0.1:%d" % dying.port, dying.url, topic]
+        with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as command:
+            try:
+                dying.process.wait(120)
+            finally:
+                command.kill()
+            output = command.stdout.read()
+        dying.work()
+        if b"done," in b"".join(path.read_bytes() for path in Path(dying.start().dir).glob("__cluster_metadata-0/*.log")):
+            break
+    assert "penstock configs delete -t %s retention.ms" % topic in output
+    dying.kill()
+
+
+def test_the_topic_opens_although_nobody_reads_the_output():
+    create(broker.client(), "unread")
+    wanted = broker.fill("unread", 1)
+    assert broker.client().delete_topic("unread") == 0
+    reader, writer = os.pipe()
+    os.close(reader)
+    subprocess.run([os.path.join(BUILD, "penstock"), "undelete", "-b", "127.0.0.1:%d" % broker.port, broker.url, "unread"], stdout=writer, timeout=120)
+    os.close(writer)
+    assert read_committed(broker.client(), "unread") == wanted
+
+
 try:
     run(test_an_open_transaction_gets_its_outcome, test_a_lost_outcome_is_refused, test_a_queue_that_was_created_again_is_merged,
         test_an_interrupted_merge_of_a_queue_goes_on, test_an_id_chooses_all_parts_of_an_earlier_queue, test_a_queue_that_no_round_has_seen_is_waited_for,
         test_a_merge_strands_no_key, test_positions_follow_their_open_transactions, test_a_group_that_began_again_keeps_its_new_position,
         test_the_limits_of_a_new_topic_remove_no_old_record, test_a_merge_may_exceed_the_old_size_limit,
         test_a_merge_names_the_groups_that_skip_the_old_records, test_a_merge_may_exceed_the_brokers_size_limit,
-        test_an_interrupted_undelete_takes_no_gap_for_records, test_a_merge_gives_no_record_without_a_key_to_compaction)
+        test_an_interrupted_undelete_takes_no_gap_for_records, test_a_merge_gives_no_record_without_a_key_to_compaction,
+        test_a_command_that_is_killed_at_its_last_step_has_named_the_lifted_retention, test_the_topic_opens_although_nobody_reads_the_output)
 finally:
     broker.stop()
