@@ -15,7 +15,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define BLOCK_BYTES        4096       /* the alignment that O_DIRECT needs */
+/* O_DIRECT needs this alignment. On some CPUs, a copy from the page cache is also much faster with it. */
+#define BLOCK_BYTES        4096
 #define SLICE_BUFFER_BYTES (64 << 10) /* stays in the CPU's cache between the copy and the CRC */
 #define SCRUB_BUFFER_BYTES (1 << 20)
 
@@ -183,7 +184,7 @@ static void prepare_cold_read(const struct log_slice *slice)
 enum pst_status log_verify_slice(struct log *log, struct log_fetch *fetch)
 {
     struct log_slice *slice = &fetch->slice;
-    uint8_t buffer[SLICE_BUFFER_BYTES];
+    _Alignas(BLOCK_BYTES) uint8_t buffer[SLICE_BUFFER_BYTES];
     struct verifier verifier = {.fd = slice->fd,
                                 .buffer = buffer,
                                 .capacity = sizeof buffer,
@@ -213,7 +214,7 @@ enum pst_status log_verify_slice(struct log *log, struct log_fetch *fetch)
 
 void log_verify_suspects(struct log *log)
 {
-    uint8_t buffer[SLICE_BUFFER_BYTES];
+    _Alignas(BLOCK_BYTES) uint8_t buffer[SLICE_BUFFER_BYTES];
 
     for (unsigned i = 0; i < log->segment_count; i++) {
         struct segment *segment = log->segments[i];
