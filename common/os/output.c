@@ -1,12 +1,14 @@
 #include "common/os/output.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdio_ext.h>
 #include <string.h>
 #include <unistd.h>
 
 static int first_reason; /* errno; 0: not known */
+static bool ignores_closed_pipe;
 
 /* musl writes the first line at once, and the rest in pieces of 1 KiB. If such a write fails, nothing is left
  * for output_close to learn the reason from. */
@@ -17,6 +19,12 @@ void output_open(void)
 
     setvbuf(stdout, buffer, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF, sizeof buffer);
 #endif
+}
+
+void output_ignore_closed_pipe(void)
+{
+    signal(SIGPIPE, SIG_IGN);
+    ignores_closed_pipe = true;
 }
 
 bool output_flush(void)
@@ -40,5 +48,5 @@ bool output_close(const char *program)
     if (failed && reason != EPIPE)
         fprintf(stderr, "%s: standard output could not be written%s%s\n", program, reason == 0 ? "" : ": ",
                 reason == 0 ? "" : strerror(reason));
-    return !failed;
+    return !failed || (reason == EPIPE && ignores_closed_pipe);
 }

@@ -6,6 +6,8 @@
 
 /* Call this before the first output. */
 void output_open(void);
+/* From now on, a reader that closes the pipe neither ends the program nor makes output_close fail. */
+void output_ignore_closed_pipe(void);
 /* Flushes standard output. Returns false if this or an earlier write failed; output_close reports the
  * reason. */
 bool output_flush(void);

@@ -6,6 +6,7 @@
 #include "client/cli/ops/cli_sender.h"
 #include "client/core/call.h"
 #include "common/minmax.h"
+#include "common/os/output.h"
 #include "protocol/api.h"
 #include "protocol/ops/queue/queue_types.h"
 
@@ -427,7 +428,7 @@ bool live_topic_mark(struct topic_import *import, enum import_state state)
     for (const struct config_row *row = config_rows; state == IMPORT_DONE && row < config_rows + CONFIG_COUNT;
          row++)
         print_withheld_setting(import, row);
-    fflush(stdout);
+    output_flush();
     if ((import->live.partition_count == 0 && !create_live_topic(import, change.at->value, &is_created)) ||
         (!is_created && !send_settings_change(import, PST_RESOURCE_TOPIC, &change)))
         return false;

@@ -9,10 +9,10 @@
 #include "client/cli/core/print.h"
 #include "client/cli/ops/cli_sender.h"
 #include "common/os/clock.h"
+#include "common/os/output.h"
 #include "protocol/ops/queue/names.h"
 
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 
 static const char usage[] =
@@ -504,7 +504,7 @@ static bool execute_undelete(struct undelete *command)
     bool was_done = first->mark.state == IMPORT_DONE, has_positions = true;
     char when[ROUND_TIME_BYTES];
 
-    signal(SIGPIPE, SIG_IGN); /* the topics must open even if the reader of the output has exited */
+    output_ignore_closed_pipe(); /* the topics must open even if the reader of the output has exited */
     if (!was_done && !fill_topics(command, &has_positions)) {
         for (const struct topic_import *import = first; import < first + command->import_count; import++)
             if (import->live.mark.state == IMPORT_CHECKING || import->live.mark.state == IMPORT_FILLING)

@@ -336,8 +336,10 @@ def test_the_topic_opens_although_nobody_reads_the_output():
     assert broker.client().delete_topic("unread") == 0
     reader, writer = os.pipe()
     os.close(reader)
-    subprocess.run([os.path.join(BUILD, "penstock"), "undelete", "-b", "127.0.0.1:%d" % broker.port, broker.url, "unread"], stdout=writer, timeout=120)
+    words = [os.path.join(BUILD, "penstock"), "undelete", "-J", "-b", "127.0.0.1:%d" % broker.port, broker.url, "unread"]
+    done = subprocess.run(words, stdout=writer, stderr=subprocess.PIPE, text=True, timeout=120)
     os.close(writer)
+    assert done.returncode == 0 and "standard output" not in done.stderr, done
     assert read_committed(broker.client(), "unread") == wanted
 
 
