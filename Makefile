@@ -8,7 +8,10 @@ MAKEFLAGS += --no-builtin-rules
 comma := ,
 
 CONFIG ?= release
-BUILD  ?= build/$(CONFIG)
+# ASSERTIONS=yes builds the release's code with its assertions, in build/assertions. The sanitizers' builds always have them.
+ASSERTIONS ?= $(if $(filter soak check-cluster check-scenarios,$(MAKECMDGOALS)),yes,no)
+$(if $(filter yes no,$(ASSERTIONS)),,$(error ASSERTIONS=$(ASSERTIONS) is neither yes nor no))
+BUILD  ?= build/$(if $(filter release-yes,$(CONFIG)-$(ASSERTIONS)),assertions,$(CONFIG))
 GEN    := $(BUILD)/gen
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
@@ -60,7 +63,7 @@ $(error CONFIG=$(CONFIG) is not one of release debug asan tsan fuzz)
 endif
 
 ALL_CFLAGS  := -std=c11 -D_GNU_SOURCE -I. -I$(GEN) -fPIC -fvisibility=hidden -pthread $(WARNINGS) $(MODE) \
-               -DPENSTOCK_VERSION='"$(VERSION)"' $(CFLAGS)
+               -DPENSTOCK_VERSION='"$(VERSION)"' $(if $(filter yes,$(ASSERTIONS)),-DASSERTIONS_ENABLED=1) $(CFLAGS)
 ALL_LDFLAGS := -pthread $(filter -fsanitize%,$(MODE)) $(if $(filter release,$(CONFIG)),-Wl$(comma)-z$(comma)relro$(comma)-z$(comma)now) $(LDFLAGS)
 BASE_LIBS   := -lssl -lcrypto -lz -ldeflate -llz4 -lzstd -lsnappy -lpcre2-8
 DAEMON_LIBS := -levent_core -levent_extra -levent_openssl -ljansson -lyaml

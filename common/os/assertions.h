@@ -1,5 +1,5 @@
-/* Assertions that only sanitizer builds check. Other builds compile their arguments, but evaluate nothing.
- * BUG_ON in common/bug.h is for what every build must check. */
+/* Assertions that only a sanitizer's build and `make ASSERTIONS=yes` check. Other builds compile their
+ * arguments, but evaluate nothing. BUG_ON in common/bug.h is for what every build must check. */
 #ifndef PENSTOCK_COMMON_OS_ASSERTIONS_H
 #define PENSTOCK_COMMON_OS_ASSERTIONS_H
 
