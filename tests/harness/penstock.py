@@ -6,6 +6,8 @@ from pathlib import Path
 
 from tests.harness.assertions import explain_assertions
 from tests.harness.client import Client
+from tests.harness.failures import report_crashes
+from tests.harness.network import is_isolated_by_test
 from tests.harness.processes import is_suspended, thread_files
 from tests.harness.waiting import wait_for
 
@@ -13,6 +15,8 @@ BUILD = os.environ.get("PENSTOCK_BUILD", "build/release")
 TMP = os.environ.get("PENSTOCK_TMP") or tempfile.mkdtemp(prefix="penstock-")
 FREE_HTTP_PORT = "penstock.http.listener=http://127.0.0.1:0"
 DEFAULT_PORT = re.compile(r" (daemon\.ready|\w+\.listening) .*address=\S*:(8081|9092|9093|9644)\b")
+
+report_crashes()
 
 
 @contextlib.contextmanager
@@ -123,9 +127,9 @@ class Broker:
         return self
 
     def refuse_default_ports(self) -> None:
-        """They belong to the developer's own broker, except in a network namespace that has no route to other machines."""
+        """They belong to the developer's own broker, except in a network namespace that the test has made."""
         taken = DEFAULT_PORT.search(self.text(self.log_offset))
-        if taken and Path("/proc/%d/net/route" % self.process.pid).read_text().splitlines()[1:]:
+        if taken and not is_isolated_by_test(self.process.pid):
             self.kill()
             raise AssertionError("the broker took a default port; give it port 0, or use tests/isolated:" + taken[0])
 

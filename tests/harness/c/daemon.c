@@ -137,11 +137,18 @@ static void run_program(const struct daemon *daemon, pid_t parent)
     _exit(127);
 }
 
+/* tests/run fails a test that has printed this line. */
+static void report_crash(int status)
+{
+    if (WIFSIGNALED(status) && WTERMSIG(status) != SIGKILL && WTERMSIG(status) != SIGTERM)
+        fprintf(stderr, "\ncrash: a child of the test ended with signal %d\n", WTERMSIG(status));
+}
+
 void daemon_start(struct daemon *daemon)
 {
     int64_t until_ms = clock_monotonic_us(&real_clock) / 1000 + READY_WITHIN_MS;
     pid_t parent = getpid();
-    int status;
+    int status = 0;
 
     free(daemon->log);
     if (asprintf(&daemon->log, "%s/log.%u", daemon->dir, daemon->starts++) < 0)
@@ -154,6 +161,7 @@ void daemon_start(struct daemon *daemon)
         run_program(daemon, parent);
     while ((daemon->port = find_port(daemon)) == 0) {
         if (waitpid(daemon->pid, &status, WNOHANG) != 0) {
+            report_crash(status);
             show_log(daemon);
             errx(1, "%s has ended", daemon->program);
         }
@@ -170,6 +178,15 @@ uint16_t daemon_port(const struct daemon *daemon)
     return daemon->pid == 0 ? 0 : daemon->port;
 }
 
+/* A case that has failed does not stop its daemon, so nobody has asked how that has ended. */
+__attribute__((destructor)) static void report_unnoticed_crashes(void)
+{
+    int status;
+
+    while (waitpid(-1, &status, WNOHANG) > 0)
+        report_crash(status);
+}
+
 static int end_by(struct daemon *daemon, int signal_number)
 {
     int status = 0;
@@ -177,6 +194,7 @@ static int end_by(struct daemon *daemon, int signal_number)
     kill(daemon->pid, signal_number);
     if (waitpid(daemon->pid, &status, 0) != daemon->pid)
         err(1, "waitpid");
+    report_crash(status);
     daemon->pid = 0;
     return status;
 }
