@@ -105,7 +105,7 @@ AREAS = {
     "manual": Area("README.md */docs", "*/test_docs.py */test_migration_guide.py"),
     "simulations": Area("tests/sim", "sim"),
     "faults": Area("tests/harness/faults", "*/test_io_errors.py */test_route_allocations.py */test_upload_faults.py */test_directory_store.py"),
-    "runner": Area("tests/run tests/*.txt tests/lint", "*/test_selection.py */test_layout_rules.py"),
+    "runner": Area("tests/run tests/*.txt tests/lint .ci", "*/test_selection.py */test_runner.py */test_ci.py */test_layout_rules.py"),
 }
 
 

@@ -2,6 +2,7 @@
 import concurrent.futures, os, re
 
 from tests.clients.install import CACHE, INSTALL, Failure, command, java, tail
+from tests.harness.shards import shard
 
 TESTS = """0018 0019 0026 0029 0030 0031 0033 0034 0040 0045 0050 0051 0056 0061 0069 0089 0091 0099 0102 0103 0112 0113 0118
            0122 0130 0132 0140""".split()
@@ -58,7 +59,7 @@ def librdkafka_tests(protocol):
     def run_suite(suite):
         INSTALL["librdkafka-tests"]()
         INSTALL["java"]()
-        wanted = os.environ.get("TESTS", "").split() or TESTS
+        wanted = os.environ.get("TESTS", "").split() or TESTS[shard(os.environ.get("SHARD", "1/1"))]
         numbers = [number for number in wanted if protocol == "classic" or number not in CLASSIC_ONLY]
         with concurrent.futures.ThreadPoolExecutor(TOGETHER) as pool:
             list(pool.map(lambda number: suite.test(number, run_test, suite, number, protocol), numbers))

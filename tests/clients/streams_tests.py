@@ -6,6 +6,7 @@ from tests import ROOT
 from tests.clients.install import CACHE, HERE, INSTALL, QUICK_JVM, Failure, command, java
 from tests.cluster.combined import controller_settings
 from tests.harness import penstock
+from tests.harness.shards import shard
 
 FOLDER = Path(CACHE, "streams")
 TEST_CLASS = re.compile(r"/integration/\w+Test\w*(\$With\w+Test)?\.class$")  # a nested class repeats the cases with other settings
@@ -60,7 +61,7 @@ def streams_tests(suite):
     INSTALL["streams-tests"]()
     controller_settings()  # downloads the jars while there is a network
     classes = classes_matching(SETS_PROTOCOL if only_new else STARTS_BROKER)
-    names = os.environ.get("TESTS", "").split() or [name for name in classes if name not in CANNOT_RUN]
+    names = os.environ.get("TESTS", "").split() or [name for name in classes if name not in CANNOT_RUN][shard(os.environ.get("SHARD", "1/1"))]
     passed = []
     with concurrent.futures.ThreadPoolExecutor(TOGETHER) as pool:
         list(pool.map(lambda name: suite.test(name, run_class, suite, name, classes[name], passed, only_new), names))

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Fails for a test that `.ci/run --all` does not run: a test file, a runner, a client suite, or a function that its test file never uses.
+"""Fails for a test that the release check does not run: a test file, a runner, a client suite, or a function that its test file never uses.
 
 The compiler reports the unused functions of C tests."""
 import ast, re, shlex, subprocess, sys
@@ -34,9 +34,9 @@ def unused_functions(path):
 
 
 def main():
-    in_ci = {test for line in output_of(".ci/run", "--all", "--dry-run") for test in tests_of(shlex.split(line))}
+    in_ci = {test for line in output_of(".ci/run", "--release", "--dry-run") for test in tests_of(shlex.split(line))}
     files = [path for path in output_of("git", "ls-files") if TEST_FILE.search(path) and not path.startswith((".ci/", *NOT_TESTS))]
-    problems = ["%s: no step of `.ci/run --all` runs this test; add it to a step, or move it to where tests/run finds it" % test
+    problems = ["%s: no part of the release check runs this test; add it in .ci/steps.sh, or move it to where tests/run finds it" % test
                 for test in [*files, *SUITES, *LONG_SUITES] if test not in in_ci]
     problems += ["%s: nothing calls %s; add it to run(...), or delete it" % (path, name)
                  for path in files if path.endswith(".py") for name in unused_functions(path)]

@@ -1,6 +1,6 @@
 """Compares a single penstockd with a reference model on random histories, and shortens a history that shows a difference.
 
-It needs penstockd-faults in $PENSTOCK_BUILD (default: build/release). Exit status: 0 no difference, 1 a difference."""
+It needs penstockd-faults in $PENSTOCK_BUILD (default: build/assertions). Exit status: 0 no difference, 1 a difference."""
 import argparse
 import concurrent.futures
 import functools
@@ -101,7 +101,7 @@ def main() -> int:
     try:
         options = parse_options()
         if not os.path.exists(os.path.join(BUILD, "penstockd-faults")):
-            sys.exit("run make %s first" % os.path.join(BUILD, "penstockd-faults"))
+            sys.exit("run make ASSERTIONS=yes %s first" % os.path.join(BUILD, "penstockd-faults"))
         return replay(options) if options.replay else run_seeds(options)
     finally:
         if "PENSTOCK_TMP" not in os.environ and not os.listdir(TMP):

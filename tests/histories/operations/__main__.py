@@ -15,6 +15,7 @@ from pathlib import Path
 from tests.harness.penstock import BUILD, TMP
 from tests.harness.promotion import RESERVED
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+from tests.harness.shards import shard
 from tests.histories import known
 from tests.histories.checks import Finding
 from tests.histories.operations import applications, matrix
@@ -76,6 +77,7 @@ def read_arguments() -> argparse.Namespace:
     parser.add_argument("--singles", action="store_true", help="each operation three times in a row, and under each condition")
     parser.add_argument("--pairs", action="store_true", help="each operation after each other one, in an order that depends on the seed")
     parser.add_argument("--java", action="store_true", help="the cases with a cluster or Apache Kafka")
+    parser.add_argument("--shard", type=shard, default=slice(None), metavar="I/N", help="run only the Ith of N equal shares of these cases")
     parser.add_argument("--build", default=BUILD, help="the folder with penstockd and penstock (default: %(default)s)")
     parser.add_argument("--seed", type=int, default=1, help="chooses the first random case, the damage and the times of the kills")
     parser.add_argument("--seconds", type=float, help="begin no case after this time (default: 60 for random cases)")
@@ -90,7 +92,8 @@ def chosen_cases(arguments: argparse.Namespace) -> Iterator[tuple[Plan, int]]:
     plans = [*arguments.cases, *map(matrix.parse, matrix.CI_CASES * arguments.ci + matrix.JAVA_CASES * arguments.java),
              *(matrix.single_cases() if arguments.singles else ()), *(matrix.pairs(arguments.seed) if arguments.pairs else ())]
     end = time.monotonic() + (arguments.seconds or (float("inf") if plans else 60))
-    cases = [(plan, arguments.seed) for plan in plans] or ((matrix.random_case(seed), seed) for seed in itertools.count(arguments.seed))
+    random_cases = ((matrix.random_case(seed), seed) for seed in itertools.count(arguments.seed))
+    cases = [(plan, arguments.seed) for plan in plans[arguments.shard]] if plans else random_cases
     return itertools.takewhile(lambda _: time.monotonic() < end, cases)
 
 

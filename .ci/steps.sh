@@ -1,0 +1,192 @@
+# shellcheck shell=bash disable=SC2034,SC2317 # .ci/run reads the variables, and calls the functions by name
+# The stages of CI, and the parts of the release check. .ci/run includes this file.
+#
+# A part takes at most 20 minutes on two CPUs. Its name is that of its step, alone or with a hyphen and a suffix.
+
+export PENSTOCK_STRICT_SKIPS=1
+# A checkout in another folder can then use the same cached objects.
+export CCACHE_NOHASHDIR=1
+
+packages() { for group; do conf/deps.sh ${group:+"--$group"} || return; done; }
+compile() { make -j"$(nproc)" CC=gcc CCACHE="$(command -v ccache)" WERROR=1 "$@"; }
+check() { compile PROGRESS= "$@"; }
+run() { "$@"; }
+
+only_print_commands() {
+    packages() { :; }
+    compile() { :; }
+    check() { MAKEFLAGS='' make --dry-run PROGRESS= "$@" | { grep '^tests/' || true; }; }
+    run() { echo "${@@Q}"; }
+}
+
+# Most tests run on build/assertions. With PGO=yes, those of build/release run the daemon that the packages contain.
+asserting=ASSERTIONS=yes
+# A sanitizer's report needs only line numbers, and mold links the test programs in less than half of ld's time.
+sanitizing=(CFLAGS=-g1 LDFLAGS=-fuse-ld=mold)
+# The scripts wait for about half of their time.
+jobs=$((2 * $(nproc)))
+
+before_commit() {
+    lint_style && make -j"$(nproc)" CC=gcc WERROR=1 CONFIG=asan "${sanitizing[@]}" SINCE="$1" test &&
+        make --silent -j"$(nproc)" CC=gcc WERROR=1 CONFIG=asan "${sanitizing[@]}" conf/penstock.properties.check
+}
+
+# ---- CI ----
+
+stage linters lint_style
+stage readme readme_commands
+stage slow slow_tests
+stage nodes three_nodes
+stage sanitized units_under_asan
+stage analysis lint_code
+
+lint_style() { packages develop && compile lint-style; }
+lint_code() { packages develop && compile $asserting lint-code site; }
+readme_commands() { packages develop && packages '' && check $asserting demo && packages '' && check $asserting -k check; }
+
+slow_tests() {
+    packages develop && check $asserting check-slow SPEED=ci JOBS=$jobs &&
+        run tests/run --build build/assertions --command "tests/histories/operations/run --ci --jobs $jobs"
+}
+
+three_nodes() {
+    packages cluster && compile $asserting controller test-programs &&
+        run tests/run --build build/assertions --command "tests/cluster/run --ci --combined --faults kill,kill_controller,empty_node"
+}
+
+# The simulations that open a log thousands of times would take minutes here, and the step asan has them.
+units_under_asan() {
+    local build=build/asan-unoptimized tests programs
+    mapfile -t tests < <(tests/run --build $build --list | grep -E '^tests/(unit|fuzz|sim/node)/')
+    programs=("${tests[@]/#/$build/}")
+    packages develop && compile CONFIG=asan BUILD=$build CFLAGS="-O0 -g1" LDFLAGS=-fuse-ld=mold "${programs[@]%.c}" &&
+        run tests/run --build $build --jobs $(($(nproc) + 1)) --exact "${tests[@]}"
+}
+
+# ---- the release check: linters, compilers and sanitizers ----
+
+# A change of a Markdown file does not make these steps run again.
+without_manual=(clang tsan core debian13 oldest musl combined accidents life operations chaos matrix streams librdkafka histories search)
+
+part style lint_style
+part lint lint_code
+part clang with_clang
+shards gcc 2 with_packaged_daemon
+shards asan 4 under_asan
+part tsan under_tsan
+part core without_services
+part debian13 platform debian-13
+part oldest platform toolchain oldest
+part musl platform toolchain musl
+for name in oldest musl newest; do part "toolchains-$name" platform toolchain $name check; done
+shards arm64 4 emulated
+
+# Unlike gcc's warnings, clang's do not depend on optimization.
+with_clang() { packages develop && compile CC=clang CONFIG=debug BUILD=build/clang CFLAGS="-O0 -g0" LDFLAGS=-fuse-ld=mold unit-bins; }
+
+with_packaged_daemon() {
+    packages develop && compile PGO=yes unit-bins package-programs earlier-releases &&
+        run tests/run --build build/release --jobs $jobs --shard "$1"
+}
+
+# 1,024 open files is the limit of a login shell.
+under_asan() {
+    packages develop && compile CONFIG=asan "${sanitizing[@]}" unit-bins earlier-releases && ulimit -n 1024 &&
+        run tests/run --build build/asan --jobs $(($(nproc) + 1)) --shard "$1"
+}
+
+under_tsan() { packages develop && compile CONFIG=tsan "${sanitizing[@]}" build/tsan/penstock{,d} && check "${sanitizing[@]}" check-threads; }
+without_services() { packages develop && check $asserting check-core; }
+platform() { packages develop && run "tests/platforms/$1" "${@:2}"; }
+emulated() { packages release && platform arm64 --shard "$1"; }
+
+# ---- the release check: clusters and histories ----
+
+cluster_scenarios="test_manual test_combined test_divergence test_two_teams test_control_thread test_links_in_cluster test_http_workers"
+accident_scenarios="test_elections test_repair test_full_cluster test_stalled_disk test_shutdown test_coordinators test_healthy_txns test_lost_ends"
+long_scenarios="test_upgrade test_releases test_migrating test_mirror_kafka test_mirror test_promote_steps test_kafka3_and_back"
+
+part chart scenarios test_chart
+part cluster-chaos cluster_run --ci
+part cluster-scenarios scenarios "$cluster_scenarios"
+part combined cluster_run --ci --combined --faults kill,kill_controller,freeze_node,empty_node,random_links
+part accidents-single cluster_run --accidents --single --ci
+part accidents-cluster cluster_run --accidents --ci
+part accidents-scenarios scenarios "$accident_scenarios"
+part life cluster_run --life --ci
+part operations operations --ci
+for name in $long_scenarios; do part "scenarios-${name#test_}" scenarios "$name"; done
+shards scenarios 12 other_scenarios
+part chaos-combined cluster_run --ci --combined
+shards chaos-accidents 2 named_accidents
+part tiered-clients client_suites tiered
+part tiered-faults tiered_faults
+part tiered-model model --tiered --seed 1 --histories 30
+part tiered-chaos cluster_run --ci --tiered
+part matrix-java operations --java --jobs 1
+shards matrix 8 operations --singles --pairs --jobs $jobs --shard
+part histories-model model --seed 1 --histories 100
+part histories-kafka kafka_histories --histories 200 --shrink 1
+part histories-streams kafka_histories --streams --histories 150
+shards search 3 new_seeds
+
+cluster_run() { packages develop cluster && compile $asserting earlier-releases && check check-cluster CLUSTER_ARGS="$*"; }
+scenarios() { packages develop cluster browser && check check-scenarios SCENARIOS="--exact $*"; }
+other_scenarios() { scenarios --shard "$1" --except test_chart "$cluster_scenarios $accident_scenarios $long_scenarios"; }
+operations() { packages develop cluster && compile $asserting all earlier-releases && run tests/histories/operations/run "$@"; }
+on_assertions() { packages develop cluster && compile $asserting test-programs && run "$@"; }
+model() { on_assertions tests/histories/model/run "$@"; }
+kafka_histories() { on_assertions tests/histories/kafka/run "$@"; }
+
+named_accidents() {
+    cluster_run --accidents --seed 1 --faults "$(tests/cluster/run --accidents --list | sed -n "${1/\//\~}s/ .*//p" | paste -sd,)"
+}
+
+tiered_faults() {
+    PENSTOCK_KILL_STRIDE=1 on_assertions tests/run --build build/assertions tier/test_upload_faults &&
+        PENSTOCK_SEED=2 PENSTOCK_ROUNDS=18 run tests/run --build build/assertions tier/test_power_loss
+}
+
+new_seeds() {
+    packages develop cluster && compile $asserting test-programs build/assertions/tests/sim/broker/test_histories earlier-releases &&
+        run tests/histories/search --seconds 600 --jobs $((($(nproc) + 1) / 2))
+}
+
+# ---- the release check: other projects' programs, and the packages ----
+
+part browser in_browser
+shards clients 2 client_suites --no-kafka --shard
+shards kafka 4 client_suites answers same-tools own-tools apache-kafka cleaners gaps-kafka mirror-kafka queues-kafka streams-kafka streams-tool turns \
+    ruby-kafka --shard
+part schemas client_suites registry-clients generated-python schema-pairs protoc
+part streams-cluster client_suites streams-cluster
+shards streams 10 streams_tests
+shards librdkafka 3 librdkafka_tests
+for name in tests/deploy/test_*.py; do name=$(basename "$name" .py) && part "deploy-${name#test_}" deployed "$name"; done
+part release-files release_files
+part release-install release_installed
+part release-daemon release_daemon
+
+in_browser() { packages develop browser && CI=1 check PGO=yes check-browser; }
+
+# Debian 12's Go and Node.js are too old for some clients, and Debian has no micromamba, so a machine may lack them.
+client_suites() {
+    packages develop cluster && compile PGO=yes all unit-bins &&
+        run tests/clients/run --build build/release --require "$@" \
+            --may-skip 'no (go|node|npm|ruby|gem) on this machine|needs (Go|Node|oauth2-proxy)|ruby-kafka could not be installed'
+}
+
+streams_tests() { SHARD=$1 client_suites streams-tests; }
+librdkafka_tests() { packages develop cluster && SHARD=$1 check PGO=yes check-librdkafka; }
+deployed() { packages deploy && check PGO=yes check-deploy SCENARIOS="--exact $1"; }
+make_release() { packages develop release deploy && compile PGO=yes release; }
+release_files() { make_release && run tests/platforms/release && run tests/platforms/wheel "git+file://$PWD#subdirectory=conf/packages/python"; }
+release_installed() { make_release && run tests/platforms/install-release; }
+
+# A release has its own profile, and so its own machine code.
+release_daemon() {
+    local native
+    native=$(dpkg --print-architecture)
+    make_release && run conf/packages/cross-make.sh "$native" -j"$(nproc)" WERROR=1 PGO=yes test-programs &&
+        run tests/run --build "build/$native" --only integration --speed quick protocol/ storage/ groups/
+}
