@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""The nightly test of the migration guide, which needs Apache Kafka, has every procedure and every code block of that page."""
+"""The test of the migration guide, which needs Apache Kafka, has every procedure and every code block of that page."""
 import sys
 
 from tests.cluster.scenarios.migration_steps import untested
