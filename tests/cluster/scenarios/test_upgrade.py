@@ -15,9 +15,10 @@ from tests.cluster.readback import check_replicas, check_writer
 from tests.cluster.routes import Routes
 from tests.cluster.workers import Writer
 from tests.harness.penstock import BUILD, TMP, run
-from tests.harness.releases import COMPARED_RELEASES, PREVIOUS_RELEASE, build_commit
+from tests.harness.releases import COMPARED_RELEASES, build_commit
 
 NEWEST_LEVELS = {"metadata.version": 33, "share.version": 2, "streams.version": 1}
+WITH_OLDER_CONTROLLER = "0.4.0", "0.5.0"  # the later releases bundle the same version of Kafka as this build
 TOPIC, PARTITIONS = "orders", 3
 
 
@@ -80,7 +81,7 @@ def the_nodes_go_back_with_the_changes_of_the_new_controllers() -> None:
     penstock("topics", "create", "later", "-r", "3")
     penstock("configs", "set", "-t", "later", "retention.ms=123456789")
     replace_each_node(older)
-    if sys.argv[1] != PREVIOUS_RELEASE:  # which bundles the same controller as this build
+    if sys.argv[1] in WITH_OLDER_CONTROLLER:
         assert not any(map(runs_the_newest_controller, cluster.brokers.values()))
     eventually(lambda: has_whole_quorum(routes, identities), START_SECONDS)
     assert "retention.ms=123456789" in penstock("configs", "describe", "-t", "later")

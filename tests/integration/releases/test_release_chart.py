@@ -1,4 +1,4 @@
-"""The same values with the charts of two earlier releases and with this one, alone and as a dependency, as `helm template` renders them."""
+"""The same values with the charts of earlier releases and with this one, alone and as a dependency, as `helm template` renders them."""
 import os
 import re
 import shutil
