@@ -1,7 +1,14 @@
-"""The programs of earlier commits, built from git below build/. As a command, this builds the releases that the tests compare with."""
+"""The programs of earlier commits, built from git below build/. As a command, this builds the releases that the tests compare with.
+
+With PENSTOCK_EARLIER_RELEASES=no, the cases that are marked with @needs_earlier_release are left out, and building a commit is an error."""
+import argparse
 import fcntl
+import functools
 import os
+import re
 import subprocess
+from collections.abc import Callable
+from pathlib import Path
 
 from tests import ROOT
 
@@ -12,6 +19,25 @@ RELEASES = {"0.1.0": "af1d173", "0.2.0": "6e35cba", "0.3.0": "60a87a8a", "0.4.0"
 COMPARED_RELEASES = tuple(RELEASES)[3:]
 PREVIOUS_RELEASE = COMPARED_RELEASES[-1]
 PROGRAMS = ("penstockd", "penstock", "libpenstock.so")
+
+
+def allows_earlier_releases() -> bool:
+    return os.environ.get("PENSTOCK_EARLIER_RELEASES") != "no"
+
+
+def report_left_out(case: str) -> None:
+    print("left out: %s needs an earlier release, and PENSTOCK_EARLIER_RELEASES is no" % case, flush=True)
+
+
+def needs_earlier_release(case: Callable[[], None]) -> Callable[[], None]:
+    """Marks a test function that builds an earlier release or starts one of its programs."""
+    return case if allows_earlier_releases() else functools.wraps(case)(lambda: report_left_out(case.__name__))
+
+
+def marked_tests() -> list[str]:
+    """Returns the unit and integration tests that have a marked case, as paths from the repository's root."""
+    paths = [path for folder in ("unit", "integration") for path in Path(ROOT, "tests", folder).rglob("test_*.py")]
+    return sorted(str(path.relative_to(ROOT)) for path in paths if re.search(r"(?m)^ *@(\w+\.)*needs_earlier_release\b", path.read_text()))
 
 
 def commit_of(name: str) -> str:
@@ -32,6 +58,8 @@ def build_commit(commit: str, programs: tuple[str, ...] = ("penstockd",), optimi
     """Builds these programs of a commit, and returns their folder. Only a benchmark needs `optimized`, which takes three times as long.
 
     Tests that run at the same time share one build."""
+    if not allows_earlier_releases():
+        raise RuntimeError("PENSTOCK_EARLIER_RELEASES=no forbids building %s; mark the test's case with @needs_earlier_release" % commit)
     tree = commit_tree(commit)
     config, flags = ("release", "") if optimized else ("debug", "-O0 -g1")
     os.makedirs(tree, exist_ok=True)
@@ -49,6 +77,15 @@ def build_commit(commit: str, programs: tuple[str, ...] = ("penstockd",), optimi
     return os.path.join(tree, "build", config)
 
 
-if __name__ == "__main__":
+def main() -> None:
+    parser = argparse.ArgumentParser("python3 -m tests.harness.releases", description=__doc__)
+    parser.add_argument("--list-tests", action="store_true", help="build nothing, and print the unit and integration tests that have marked cases")
+    if parser.parse_args().list_tests:
+        print(*marked_tests(), sep="\n")
+        return
     for release in filter(has_commit, COMPARED_RELEASES):
         build_commit(release, PROGRAMS)
+
+
+if __name__ == "__main__":
+    main()

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from tests.harness.penstock import BUILD, TMP
 from tests.harness.promotion import RESERVED
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
+from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, allows_earlier_releases, build_commit, report_left_out
 from tests.harness.shards import shard
 from tests.histories import known
 from tests.histories.checks import Finding
@@ -94,7 +94,11 @@ def chosen_cases(arguments: argparse.Namespace) -> Iterator[tuple[Plan, int]]:
     end = time.monotonic() + (arguments.seconds or (float("inf") if plans else 60))
     random_cases = ((matrix.random_case(seed), seed) for seed in itertools.count(arguments.seed))
     cases = [(plan, arguments.seed) for plan in plans[arguments.shard]] if plans else random_cases
-    return itertools.takewhile(lambda _: time.monotonic() < end, cases)
+    for plan, seed in itertools.takewhile(lambda _: time.monotonic() < end, cases):
+        if plan.needs_earlier_release and not allows_earlier_releases():
+            report_left_out(str(plan))
+        else:
+            yield plan, seed
 
 
 def print_result(plan: Plan, seed: int, options: Options, findings: dict, folder: Path, seconds: float) -> bool:

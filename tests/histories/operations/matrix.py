@@ -63,7 +63,7 @@ WITHOUT_JAVA = [name for name, operation in OPERATIONS.items() if operation.appl
 JAVA_CASES = ["promote,replace-node+busy+transaction", "restore,promote,replace-node+twice+interrupted", "restore,kafka,kafka+busy+transaction"]
 CI_CASES = ["switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+transaction", "restore,fail-over+transaction",
             "restore-stopped,recover+interrupted", "restart,repair,restore-stopped,remove-defaults,confirm-defaults+twice",
-            "restore-earlier,restore-earlier",
+            "restore-earlier,restore-earlier", "crash+busy+transaction",
             "restore-stopped+clone", "undelete+transaction", "undelete-queues,undelete-linked", "undelete-queues+creating", "merge", "erase",
             "purge,delete-idle-groups", "purge+mailing", "start-compacting,delete-keys,wait", "delete-records,shorten-retention,recreate,wait",
             "recreate,erase-at-once+slow-backup"]
@@ -80,6 +80,10 @@ class Plan(NamedTuple):
     @property
     def has_short_period(self) -> bool:
         return "wait" in self.operations or "disk-image" in self.conditions
+
+    @property
+    def needs_earlier_release(self) -> bool:
+        return self.operations[0] == "upgrade" or "downgrade" in self.operations
 
     def is_possible(self) -> bool:
         """Some operations need earlier rounds. Those must not have expired, lost a topic or stayed with the other installation.

@@ -10,7 +10,7 @@ from tests.harness.penstock import BUILD, left_out, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.queue_status import await_counts
 from tests.harness.relaying import HOUR
-from tests.harness.releases import PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.share_client import RELEASE, SETTINGS, Queue
 from tests.harness.teams import TeamBroker
 from tests.harness.transactions import Producer
@@ -215,6 +215,7 @@ def workers_and_senders_see_their_queue_but_cannot_empty_it() -> None:
     await_counts(broker, "team", [0, 0, 0, 0])
 
 
+@needs_earlier_release
 def the_commands_of_release_0_5_still_work() -> None:
     if not has_commit("0.5.0"):
         left_out("release 0.5.0 is not in this clone")

@@ -5,7 +5,7 @@ from tests.harness.admin import GROUP, alter, create
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.messages import ask
 from tests.harness.penstock import Broker, run
-from tests.harness.releases import PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.streams_example import SETTINGS, TOPOLOGY
 from tests.harness.streams_protocol import MISSING_CLIENT_TAGS, Member, StreamsClient, settle
 from tests.harness.teams import SECURITY, grant, log_in
@@ -110,25 +110,35 @@ def the_settings_reach_the_members_and_their_offsets_are_described():
     assert (described["taskOffsets"], described["taskEndOffsets"]) == (offsets, offsets[1:])
 
 
-def a_static_member_is_replaced_after_a_kill_and_after_release_0_5():
+def replace_static_member(group, earlier_program=None):
     def static_member(name, instance):
-        return Member(client, "static", name, TOPOLOGY, instanceId=instance, processId=instance)
+        return Member(client, group, name, TOPOLOGY, instanceId=instance, processId=instance)
 
     first, other = static_member("a", "one"), static_member("b", "two")
     settle(first, other)
-    assert client.commit("static", {("words", 0): 1}, first.epoch, first.id, version=9) == 0
+    assert client.commit(group, {("words", 0): 1}, first.epoch, first.id, version=9) == 0
     assert static_member("a2", "one").beat()["errorCode"] == UNRELEASED_INSTANCE_ID
     assert first.stop()["memberEpoch"] == -2
-    before = client.streams_describe("static")
+    before = client.streams_describe(group)
     assert [(one["instanceId"], one["memberEpoch"]) for one in before["members"]] == [("one", -2), ("two", other.epoch)]
-    if has_commit("0.5.0"):
-        restart(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
-        assert client.streams_describe("static") == before and client.committed("static") == {("words", 0): (1, "")}
+    if earlier_program:
+        restart(earlier_program)
+        assert client.streams_describe(group) == before and client.committed(group) == {("words", 0): (1, "")}
     restart()
     successor = static_member("a2", "one")
     successor.beat()
     assert (successor.epoch, successor.active, successor.standby) == (first.epoch, first.active, first.standby)
-    assert [client.commit("static", {("words", 0): 2}, first.epoch, name, version=9) for name in ("a", "a2")] == [UNKNOWN_MEMBER_ID, 0]
+    assert [client.commit(group, {("words", 0): 2}, first.epoch, name, version=9) for name in ("a", "a2")] == [UNKNOWN_MEMBER_ID, 0]
+
+
+def a_static_member_is_replaced_after_a_kill():
+    replace_static_member("static")
+
+
+@needs_earlier_release
+def a_static_member_is_replaced_after_release_0_5():
+    if has_commit("0.5.0"):
+        replace_static_member("static-with-0.5", os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
 
 
 broker = Broker("data", [*SETTINGS, *SECURITY, AUTHORIZER, "offsets.topic.num.partitions=1"]).start()
@@ -137,5 +147,5 @@ create(client, "words", partitions=2)
 create(client, "more")
 run(each_member_is_asked_for_the_description_and_the_latest_is_shown, a_wrong_description_is_refused,
     a_description_is_shown_only_to_those_who_may_see_all_its_topics, the_settings_reach_the_members_and_their_offsets_are_described,
-    a_static_member_is_replaced_after_a_kill_and_after_release_0_5)
+    a_static_member_is_replaced_after_a_kill, a_static_member_is_replaced_after_release_0_5)
 broker.stop()

@@ -11,7 +11,7 @@ from tests.harness.client import Client
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.relaying import RelayBroker, read, read_until, values
-from tests.harness.releases import PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.restoring import FREQUENT, BackedUpBroker
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.teams import TeamBroker, grant
@@ -207,6 +207,7 @@ def an_undeleted_copy_is_an_ordinary_topic_without_the_sources_producers():
     broker.stop()
 
 
+@needs_earlier_release
 def release_0_5_starts_only_without_copies():
     if not has_commit("0.5.0"):
         return

@@ -6,7 +6,7 @@ from tests.harness.batches import batch
 from tests.harness.mirroring import Target, await_copy, committed_records
 from tests.harness.old_mirrors import FIXTURES, SOURCE_PRODUCER, WITH_MARKER, has_noted, unpack
 from tests.harness.penstock import Broker, left_out, run, wait_for
-from tests.harness.releases import COMPARED_RELEASES, PROGRAMS, build_commit, has_commit
+from tests.harness.releases import COMPARED_RELEASES, PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.transactions import Producer
 
 POLICY_VIOLATION = 44
@@ -62,16 +62,19 @@ def upgrade_after(end, release):
     source.stop()
 
 
+@needs_earlier_release
 def the_copies_outlast_a_stop():
     for release in WITH_MIRROR:
         upgrade_after(Broker.stop, release)
 
 
+@needs_earlier_release
 def the_copies_outlast_a_kill():
     for release in WITH_MIRROR:
         upgrade_after(Broker.kill, release)
 
 
+@needs_earlier_release
 def a_stopped_copy_keeps_its_records_and_gets_safe_advice():
     source = Broker("overtaking", SMALL).start()
     create(source.client(), "t")

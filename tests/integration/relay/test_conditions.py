@@ -5,7 +5,7 @@ from tests.harness.admin import GROUP, TOPIC, alter, create
 from tests.harness.batches import Sent
 from tests.harness.penstock import run
 from tests.harness.relaying import RelayBroker, read, read_until, send, values
-from tests.harness.releases import PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.share_client import SETTINGS, Queue, offsets
 
 SHARE, COPY, SOURCE = "penstock.share.filter", "penstock.copy.filter", "penstock.copy.of"
@@ -62,6 +62,7 @@ def a_filtered_topic_waits_at_such_a_record() -> None:
     assert values(read_until(client, "seven", b"last")) == [b"first", b"last"]
 
 
+@needs_earlier_release
 def release_0_5_drops_nothing() -> None:
     if not has_commit("0.5.0"):
         return

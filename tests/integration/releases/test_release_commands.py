@@ -7,7 +7,7 @@ from tests.harness.admin import create
 from tests.harness.batches import Sent, batch_of
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.penstock import wait_for
-from tests.harness.releases import PREVIOUS_RELEASE
+from tests.harness.releases import PREVIOUS_RELEASE, needs_earlier_release
 from tests.harness.transactions import Producer
 from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, compare, mark_varying, observe
 from tests.integration.releases.installation import PATIENCE, TIME, USAGE_ERROR, Installation, home_of, without_later_flags
@@ -230,4 +230,9 @@ def run_cases(release):
     return dict(results)
 
 
-compare("commands", without_later_flags(observe(run_cases, ALL_RELEASES)), RIGHT)
+@needs_earlier_release
+def the_commands_agree():
+    compare("commands", without_later_flags(observe(run_cases, ALL_RELEASES)), RIGHT)
+
+
+the_commands_agree()

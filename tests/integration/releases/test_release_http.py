@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tests import ROOT
 from tests.harness.penstock import wait_for
-from tests.harness.releases import PREVIOUS_RELEASE, commit_tree
+from tests.harness.releases import PREVIOUS_RELEASE, commit_tree, needs_earlier_release
 from tests.integration.releases.comparison import LAST_RELEASES, THIS_BUILD, compare, mark_varying, observe
 from tests.integration.releases.installation import PATIENCE, home_of, programs_of
 
@@ -108,4 +108,9 @@ def run_cases(release):
     return results
 
 
-compare("http", observe(run_cases, LAST_RELEASES), RIGHT)
+@needs_earlier_release
+def the_responses_agree():
+    compare("http", observe(run_cases, LAST_RELEASES), RIGHT)
+
+
+the_responses_agree()

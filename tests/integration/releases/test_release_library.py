@@ -6,7 +6,7 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.penstock import TMP, is_sanitized, wait_for
-from tests.harness.releases import commit_tree, has_commit
+from tests.harness.releases import commit_tree, has_commit, needs_earlier_release
 from tests.integration.releases.comparison import LAST_RELEASES, THIS_BUILD, compare, observe, skip
 from tests.integration.releases.installation import PATIENCE, Installation, programs_of
 
@@ -78,9 +78,14 @@ def run_cases(release):
     return results
 
 
-if is_sanitized():
-    skip("plain programs cannot load a library that has a sanitizer")
-for earlier in LAST_RELEASES[:-1]:
-    if has_commit(earlier):
-        compile_programs(earlier)
-    compare("library", observe(run_cases, (earlier, THIS_BUILD)), RIGHT)
+@needs_earlier_release
+def the_programs_run_with_this_library():
+    if is_sanitized():
+        skip("plain programs cannot load a library that has a sanitizer")
+    for earlier in LAST_RELEASES[:-1]:
+        if has_commit(earlier):
+            compile_programs(earlier)
+        compare("library", observe(run_cases, (earlier, THIS_BUILD)), RIGHT)
+
+
+the_programs_run_with_this_library()

@@ -15,6 +15,7 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.penstock import wait_for
+from tests.harness.releases import needs_earlier_release
 from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, THIS_BUILD, compare, in_parallel, observe
 from tests.integration.releases.installation import PATIENCE, Installation
 
@@ -206,4 +207,9 @@ def run_cases(release):
     return by_name(results)
 
 
-compare("pipes", observe(run_cases, ALL_RELEASES), by_name(CASES))
+@needs_earlier_release
+def the_readers_get_the_same():
+    compare("pipes", observe(run_cases, ALL_RELEASES), by_name(CASES))
+
+
+the_readers_get_the_same()

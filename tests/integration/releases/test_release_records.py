@@ -2,6 +2,7 @@
 from tests.harness.admin import create
 from tests.harness.batches import Sent, batch_of
 from tests.harness.groups import GroupClient
+from tests.harness.releases import needs_earlier_release
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.transactions import Producer
 from tests.integration.releases.comparison import ALL_RELEASES, compare, observe
@@ -159,5 +160,10 @@ def run_cases(release):
     return results
 
 
-compare("records", without_later_flags(observe(run_cases, ALL_RELEASES)),
-        {"%s: %s" % (command, case[0]): case[-1] for command, cases in (("produce", PRODUCE), ("consume", CONSUME)) for case in cases if case[-1]})
+@needs_earlier_release
+def the_records_agree():
+    compare("records", without_later_flags(observe(run_cases, ALL_RELEASES)),
+            {"%s: %s" % (command, case[0]): case[-1] for command, cases in (("produce", PRODUCE), ("consume", CONSUME)) for case in cases if case[-1]})
+
+
+the_records_agree()

@@ -17,7 +17,7 @@ from tests.harness.batches import CONTROL, batch, is_intact, parse_batches, raw_
 from tests.harness.groups import GroupClient, by_partition
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.schemas import Schemas
 from tests.harness.share_client import initialize, topic_id
@@ -434,6 +434,7 @@ def summaries_come_along_in_a_restore_and_a_move():
     node.stop()
 
 
+@needs_earlier_release
 def release_0_5_opens_the_directory_and_leaves_no_stale_summary():
     if not has_commit("0.5.0"):
         left_out("going back needs the commit of release 0.5.0")

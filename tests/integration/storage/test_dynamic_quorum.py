@@ -10,7 +10,7 @@ from tests.harness.batches import CONTROL, decode_records, raw_batches
 from tests.harness.kafka_data import unpack
 from tests.harness.messages import decode
 from tests.harness.penstock import TMP, Broker, run
-from tests.harness.releases import PROGRAMS, build_commit
+from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
 
 LEADER_CHANGE = b"\0\0\0\2"
 RELEASE_WITH_VERSION_1 = "0.5.0"
@@ -42,6 +42,7 @@ def start_earlier_release(broker: Broker) -> Broker:
     return broker
 
 
+@needs_earlier_release
 def a_start_hides_the_version_that_an_earlier_release_wrote() -> None:
     broker = broker_on_kafkas_directory("old")
     start_earlier_release(broker).stop()
@@ -53,6 +54,7 @@ def a_start_hides_the_version_that_an_earlier_release_wrote() -> None:
     assert versions_that_kafka_reads(broker) == [0]
 
 
+@needs_earlier_release
 def an_interrupted_repair_loses_nothing_and_allows_a_rollback() -> None:
     """Each round begins with the earlier release, which opens what the last round has left, and writes version 1 again."""
     broker, topics = broker_on_kafkas_directory("interrupted", faults=True), ["audit"]

@@ -12,7 +12,7 @@ from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.metrics import scrape
 from tests.harness.penstock import TMP, Broker, left_out, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TieredBroker
 
@@ -206,6 +206,7 @@ def upgrade(broker, *settings):
     return restart_with(broker, *settings)
 
 
+@needs_earlier_release
 def old_records_show_that_the_line_went_missing_in_an_upgrade():
     broker = upgrade(with_history("upgraded", "log.retention.hours=336", program=previous_daemon(), ages=(10, 1)))
     assert "nothing expires" in missing_defaults(broker)[0]
@@ -219,6 +220,7 @@ def old_records_show_that_the_line_went_missing_in_an_upgrade():
     broker.stop()
 
 
+@needs_earlier_release
 def old_objects_show_it_too():
     broker = TieredBroker("tiered", [NINETY_DAYS])
     broker.program = previous_daemon()
@@ -234,6 +236,7 @@ def old_objects_show_it_too():
     broker.stop()
 
 
+@needs_earlier_release
 def a_producer_with_an_unset_clock_proves_nothing():
     broker = with_history("unset", program=previous_daemon(), ages=(30,))
     wait_for(lambda: first_offset(broker, "history") == 1, "retention")
@@ -244,6 +247,7 @@ def a_producer_with_an_unset_clock_proves_nothing():
     broker.stop()
 
 
+@needs_earlier_release
 def a_replay_expires_while_the_store_is_still_checked():
     broker = TieredBroker("replayed", [FREQUENT_CHECKS])
     broker.program = previous_daemon()
@@ -258,6 +262,7 @@ def a_replay_expires_while_the_store_is_still_checked():
     broker.stop()
 
 
+@needs_earlier_release
 def a_user_who_set_nothing_sees_nothing():
     broker = with_history("absent", program=previous_daemon(), ages=(6,), faults=True)
     broker.shift_clock(14 * DAY_MS)

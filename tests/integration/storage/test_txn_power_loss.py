@@ -6,7 +6,7 @@ from tests.harness.admin import create
 from tests.harness.batches import raw_batches
 from tests.harness.messages import ask
 from tests.harness.penstock import Broker, left_out, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, has_commit
+from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.transactions import Producer, fetch, patient, read_committed
 
 STATE, OFFSETS = "__transaction_state", "__consumer_offsets"
@@ -167,6 +167,7 @@ def a_clock_that_is_behind_after_the_power_loss_changes_nothing():
     broker.stop()
 
 
+@needs_earlier_release
 def a_change_of_release_after_a_kill_is_no_power_loss():
     """The machine has lost power long ago, and release 0.5.0 has noted the time."""
     if not has_commit("0.5.0"):

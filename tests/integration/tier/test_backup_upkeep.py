@@ -8,7 +8,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.penstock import run, wait_for
-from tests.harness.releases import build_commit
+from tests.harness.releases import build_commit, needs_earlier_release
 from tests.harness.restoring import flipped
 from tests.harness.stores import KEY_CHECK, S3Mock
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS
@@ -146,6 +146,7 @@ def test_the_files_of_the_bucket_move_with_the_metadata():
     assert broker.bucket_files() == before and "rehearsal" in problems["backup_behind"]
 
 
+@needs_earlier_release
 def test_a_downgrade_leaves_one_history():
     broker = CopyingBroker("downgraded", [WEEK]).start_with_table(NEVER_CLEANED, 3)
     broker.stop_completely()
@@ -161,6 +162,7 @@ def test_a_downgrade_leaves_one_history():
     broker.kill()
 
 
+@needs_earlier_release
 def test_a_release_without_writers_sees_no_copy():
     """The chart names the writer with an upgrade, and takes the name away with a rollback."""
     broker = CopyingBroker("rolled-back", [WEEK])

@@ -10,7 +10,7 @@ from tests.harness.batches import batch, parse_batches
 from tests.harness.copying import COMPACTED
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit
+from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL
@@ -383,6 +383,7 @@ def test_positions_and_job_states_outlast_compaction_during_an_outage():
     broker.kill()
 
 
+@needs_earlier_release
 def test_release_0_5_goes_on_with_such_a_bucket():
     broker = BackedUpBroker("back", SELDOM).start()
     for topic in "stays", "goes":
