@@ -1,4 +1,4 @@
-# Publishes the files of `make release` for a tag such as v0.6.0. conf/packages/README.md describes the procedure.
+# Publishes the files of `make release` for a tag such as v0.8.0. conf/packages/README.md describes the procedure.
 name: Release
 
 on:
@@ -16,19 +16,22 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  release-check:
+    uses: ./.github/workflows/release-check.yml
+
   build:
     runs-on: ubuntu-latest
     container: debian:12
     timeout-minutes: 60
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Check that the tag has the Makefile's version
         run: grep -Fx "VERSION := ${GITHUB_REF_NAME#v}" Makefile
       - run: conf/deps.sh --release
       - run: make release IMAGE_REPOSITORY="ghcr.io/${GITHUB_REPOSITORY,,}"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist
           path: build/dist
@@ -43,8 +46,8 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: {name: dist, path: build/dist}
       - run: tests/platforms/release
       - name: Run the images and the package
@@ -58,7 +61,7 @@ jobs:
           penstock cluster ping
 
   publish:
-    needs: [ci, try]
+    needs: [ci, release-check, try]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -67,8 +70,8 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: {name: dist, path: build/dist}
       - name: Push the images
         run: |
@@ -88,7 +91,7 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {name: dist, path: release}
       - run: mkdir dist && mv release/*.whl dist/
       - uses: pypa/gh-action-pypi-publish@release/v1

@@ -3,12 +3,14 @@
 #
 # The script needs no root, runs no program of the packages, and leaves this machine's package database alone. It does nothing if
 # DIRECTORY already holds the current versions. DEBIAN_MIRROR replaces http://deb.debian.org.
+# Debian 11 comes from DEBIAN_ARCHIVE, by default http://archive.debian.org, or from the mirror if the archive cannot be reached.
 set -eu
 umask 022
-[ $# -ge 4 ] || { sed -n '2,5s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+[ $# -ge 4 ] || { sed -n '2,6s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 suite=$1 architecture=$2 root=$(realpath -m "$3")
 shift 3
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org}
+archive=${DEBIAN_ARCHIVE:-http://archive.debian.org}
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 state=$root.apt
 
@@ -17,10 +19,13 @@ if [ -e "$root" ] && [ ! -d "$state" ]; then
     exit 1
 fi
 
-# Debian 11's support has ended, and the mirrors are deleting its security updates. Only tests use that suite.
-print_sources() {
-    echo "deb [signed-by=$keyring] $mirror/debian $suite main"
-    [ "$suite" = bullseye ] || echo "deb [signed-by=$keyring] $mirror/debian-security $suite-security main"
+# update_from URL: reads the lists of packages. Debian 11's support has ended, and its security updates are being deleted. Only tests use that suite.
+update_from() {
+    {
+        echo "deb [signed-by=$keyring] $1/debian $suite main"
+        [ "$suite" = bullseye ] || echo "deb [signed-by=$keyring] $1/debian-security $suite-security main"
+    } >"$state/etc/apt/sources.list"
+    apt-get -qq update --error-on=any
 }
 
 # apt gets this machine's network settings, but none of its sources, hooks or installed packages.
@@ -28,7 +33,6 @@ configure_apt() {
     mkdir -p "$state/etc/apt/apt.conf.d" "$state/etc/apt/preferences.d" "$state/var/lib/apt/lists/partial" \
         "$state/var/cache/apt/archives/partial"
     : >"$state/status"
-    print_sources >"$state/etc/apt/sources.list"
     cat >"$state/apt.conf" <<END
 $(apt-config dump Acquire::http Acquire::https)
 Dir "$state";
@@ -57,7 +61,12 @@ unpack() {
 }
 
 configure_apt
-apt-get -qq update --error-on=any
+if [ "$suite" != bullseye ]; then
+    update_from "$mirror"
+elif ! update_from "$archive"; then
+    echo "$archive did not give the packages of Debian 11, so they come from $mirror" >&2
+    update_from "$mirror"
+fi
 apt-get clean
 apt-get -qq install --print-uris "$@" >"$state/wanted"
 [ ! -d "$root" ] || ! cmp -s "$state/wanted" "$state/unpacked" || exit 0

@@ -1,0 +1,61 @@
+# Runs all parts of the release check side by side: each night, on request, and for a release.
+name: Release check
+
+on:
+  schedule:
+    - cron: "47 2 * * *"
+  workflow_dispatch:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  list:
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    outputs:
+      parts: ${{ steps.list.outputs.parts }}
+    steps:
+      - uses: actions/checkout@v7
+      # A list that is empty or cut short would let a release pass without its checks, so both fail this step.
+      - id: list
+        run: |
+          names=$(.ci/run --release --list)
+          test -n "$names"
+          parts=$(jq -cnR '[inputs]' <<<"$names")
+          echo "parts=$parts" >>"$GITHUB_OUTPUT"
+
+  part:
+    needs: list
+    name: ${{ matrix.part }}
+    runs-on: ubuntu-latest
+    # ci.yml explains the image and its options.
+    container:
+      image: debian:12
+      options: --privileged --init --volume /tmp
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
+    env:
+      PART: ${{ matrix.part }}
+    steps:
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0 # some tests build earlier releases
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/actions/tools
+      - run: .ci/run "$PART"
+      - name: Show the part's new line of .ci/release-check.txt
+        if: ${{ !cancelled() }}
+        run: git diff --unified=0 -- .ci/release-check.txt | sed -n '/^+++/d; s/^+/    /p' | tee -a "$GITHUB_STEP_SUMMARY"
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v7
+        with:
+          name: logs-${{ matrix.part }}
+          path: |
+            build/ci
+            build/*/*-logs
