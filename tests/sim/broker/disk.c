@@ -79,11 +79,14 @@ static int64_t bytes_freed_by_removing(const char *path)
     return is_full() && stat(path, &info) == 0 && info.st_nlink == 1 ? info.st_blocks * 512 : 0;
 }
 
-/* Takes the blocks that the file lacks up to `end`, or sets errno. */
+/* Takes the blocks that the file lacks up to `end`, or sets errno. Like posix_files, it first lets the broker
+ * release its reserve. */
 static bool take_space(int fd, int64_t end)
 {
     int64_t needed = (end + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES - allocated_bytes(fd);
 
+    while (is_full() && needed > space->free_bytes && file_make_room != NULL && file_make_room())
+        continue;
     if (!is_full() || needed <= 0)
         return true;
     if (needed > space->free_bytes) {
