@@ -37,6 +37,8 @@ extern struct sim_node {
     int64_t reading_us;  /* passes with each reading of the monotonic clock, so that work takes time */
     bool is_behind;      /* the controllers */
     int64_t silence_ms;  /* of the controllers */
+    /* Runs while the replicas of a deleted topic still exist, as an early subscriber does; may be NULL. */
+    metadata_subscriber before_deletion;
 } node;
 
 void node_open(void);
@@ -60,7 +62,7 @@ unsigned node_logged(const char *text);
 
 /* `partitions` has each partition's replicas, as in "12 21". They are in sync, and the first leads. */
 void node_add_topic(const char *topic, const char *partitions);
-void node_delete_topic(const char *topic);
+void node_delete_topic(const char *topic); /* if node.disk.env has a trash, the folders go there */
 /* The first of `isr` leads, or no broker if it is empty. A new leader gets a new epoch. May add a partition.
  */
 void node_assign(const char *topic, int32_t index, const char *replicas, const char *isr);

@@ -149,11 +149,15 @@ static bool apply_node_topic(void *arg, const struct metadata_topic *topic)
     return true;
 }
 
-static void publish_node_change(enum pst_status status)
+static void finish_node_change(enum pst_status status)
 {
     assert_int_equal(status, PST_OK);
     cluster.change.next->offset++;
     assert_int_equal(image_change_finish(&cluster.change), PST_OK);
+}
+
+static void announce_node_change(void)
+{
     metadata_release(cluster.image);
     cluster.image = cluster.change.next;
     cluster.change.next = NULL;
@@ -163,6 +167,12 @@ static void publish_node_change(enum pst_status status)
     image_change_end(&cluster.change);
     assert_int_equal(image_change_begin(cluster.image, &cluster.change), PST_OK);
     node_settle();
+}
+
+static void publish_node_change(enum pst_status status)
+{
+    finish_node_change(status);
+    announce_node_change();
 }
 
 void node_metadata_open(void)
@@ -181,11 +191,12 @@ void node_metadata_close(void)
 {
     for (unsigned i = 0; i < cluster.replica_count; i++) {
         struct partition *partition = cluster.replicas[i];
-        bool is_offline = log_is_offline(partition_log(partition));
+        struct log *log = partition_log(partition);
+        bool is_offline = log != NULL && log_is_offline(log);
 
         assert_int_equal(partition->references, 1);
         assert_int_equal(partition->pins[0] | partition->pins[1], 0);
-        assert_true(log_close(partition_log(partition)) == PST_OK || is_offline);
+        assert_true(log == NULL || log_close(log) == PST_OK || is_offline);
         partition_unref(partition);
     }
     image_change_end(&cluster.change);
@@ -239,6 +250,8 @@ static void delete_node_replica(struct partition *partition, void *arg)
 {
     (void)arg;
     partition_set_deleted(partition);
+    if (node.disk.env.trash != NULL)
+        assert_int_equal(log_delete(partition_exchange_log(partition, NULL)), PST_OK);
     partition_unref(partition);
 }
 
@@ -246,8 +259,11 @@ void node_delete_topic(const char *topic)
 {
     struct uuid id = node_topic_id(topic);
 
+    finish_node_change(change_remove_topic(&cluster.change, &id));
+    if (node.before_deletion != NULL)
+        node.before_deletion(NULL, cluster.change.next, &cluster.change.delta);
     partition_table_remove(node.env.partition_table, &id, delete_node_replica, NULL);
-    publish_node_change(change_remove_topic(&cluster.change, &id));
+    announce_node_change();
 }
 
 void node_assign(const char *topic, int32_t index, const char *replicas, const char *isr)

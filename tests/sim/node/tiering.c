@@ -1,6 +1,7 @@
 #include "tests/sim/node/tiering.h"
 
 #include "broker/core/log/files/text_file.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/log/upload/log_capture.h"
 #include "broker/services/backup/backup_round.h"
 #include "broker/services/backup/sweep.h"
@@ -21,12 +22,14 @@
 struct tiering tiering;
 
 static struct tiering_parts {
-    char *bucket;       /* NULL while the fixture is closed */
-    struct store *view; /* the test's own access to the bucket */
+    char *bucket;             /* NULL while the fixture is closed */
+    struct log_manager *logs; /* has no logs, and only lends its trash; may be NULL */
+    char *logs_dir;
     struct store_driver driver;
     struct tier_settings settings;
     struct backup_settings backup;
     struct backup_writer writer;
+    struct bucket_sweeper sweeper;
     struct tier_key prefix;
     struct buf requests; /* one on each line */
     uint64_t runs;
@@ -85,7 +88,12 @@ static bool matches_pattern(const char *pattern, const char *text)
     return pattern != NULL && fnmatch(pattern, text, 0) == 0;
 }
 
-static bool admit_request(const char *verb, const char *key, struct store_error *error)
+static enum request_fate chosen_fate(const char *verb, const char *key)
+{
+    return tiering.choose_fate != NULL ? tiering.choose_fate(verb, key) : REQUEST_SUCCEEDS;
+}
+
+static enum request_fate admit_request(const char *verb, const char *key)
 {
     struct tier_key request = tier_key_of("%s %s", verb, key);
     bool were_allowed = faults_allow(false);
@@ -98,10 +106,12 @@ static bool admit_request(const char *verb, const char *key, struct store_error 
         node.holds_workers = false;
     }
     faults_allow(were_allowed);
-    if (!matches_pattern(tiering.failing, request.text))
-        return true;
-    store_fail(error, PST_IO, "wait", "the store is down");
-    return false;
+    return matches_pattern(tiering.failing, request.text) ? REQUEST_IS_REFUSED : chosen_fate(verb, key);
+}
+
+static enum pst_status fail_request(struct store_error *error)
+{
+    return store_fail(error, PST_IO, "wait", "the store is down");
 }
 
 /* The store's clock is the node's. */
@@ -116,8 +126,19 @@ static enum pst_status stamp_object(const char *key, enum pst_status status)
 static enum pst_status put_if_admitted(struct store *store, const char *key, const struct store_body *body,
                                        struct store_error *error)
 {
-    return admit_request("PUT", key, error) ? stamp_object(key, directory_driver.put(store, key, body, error))
-                                            : PST_IO;
+    enum request_fate fate = admit_request("PUT", key);
+    enum pst_status status = fate == REQUEST_IS_REFUSED
+                                 ? PST_IO
+                                 : stamp_object(key, directory_driver.put(store, key, body, error));
+
+    return fate == REQUEST_SUCCEEDS ? status : fail_request(error);
+}
+
+static enum pst_status get_if_admitted(struct store *store, const char *key, struct store_download *download,
+                                       struct store_error *error)
+{
+    return chosen_fate("GET", key) == REQUEST_SUCCEEDS ? directory_driver.get(store, key, download, error)
+                                                       : fail_request(error);
 }
 
 static enum pst_status list_if_admitted(struct store *store, const struct store_listing *listing,
@@ -125,17 +146,22 @@ static enum pst_status list_if_admitted(struct store *store, const struct store_
 {
     const char *key = listing->after[0] == '\0' ? listing->prefix : listing->after;
 
-    return admit_request("LIST", key, error) ? directory_driver.list(store, listing, error) : PST_IO;
+    return admit_request("LIST", key) == REQUEST_SUCCEEDS ? directory_driver.list(store, listing, error)
+                                                          : fail_request(error);
 }
 
 static enum pst_status sync_if_admitted(struct store *store, const char *prefix, struct store_error *error)
 {
-    return admit_request("SYNC", prefix, error) ? directory_driver.sync(store, prefix, error) : PST_IO;
+    return admit_request("SYNC", prefix) == REQUEST_SUCCEEDS ? directory_driver.sync(store, prefix, error)
+                                                             : fail_request(error);
 }
 
 static enum pst_status remove_if_admitted(struct store *store, const char *key, struct store_error *error)
 {
-    return admit_request("DELETE", key, error) ? directory_driver.remove(store, key, error) : PST_IO;
+    enum request_fate fate = admit_request("DELETE", key);
+    enum pst_status status = fate == REQUEST_IS_REFUSED ? PST_IO : directory_driver.remove(store, key, error);
+
+    return fate == REQUEST_SUCCEEDS ? status : fail_request(error);
 }
 
 unsigned tiering_requests(const char *pattern)
@@ -202,6 +228,8 @@ static void start_tier_service(void)
                                             .clock = node.env.clock,
                                             .tier = tiering.tier,
                                             .partition_table = node.env.partition_table,
+                                            .logs = parts.logs,
+                                            .log_env = &node.disk.env,
                                             .metadata = node.env.metadata,
                                             .files = settings->files,
                                             .dir = settings->dir,
@@ -210,6 +238,7 @@ static void start_tier_service(void)
     backup_writer_init(&parts.writer, &parts.backup, backup_logs_new(&parts.backup));
     assert_non_null(parts.writer.logs);
     parts.writer.publisher.run = parts.runs += 2; /* those of the peers are odd */
+    parts.sweeper = (struct bucket_sweeper){node.env.clock, parts.runs, .dir = settings->dir};
     tiering.writer = &parts.writer;
 }
 
@@ -233,6 +262,7 @@ int tiering_set_up(void **state)
     tiering = (struct tiering){0};
     parts = (struct tiering_parts){.bucket = temp_dir_make(), .driver = directory_driver};
     parts.driver.put = put_if_admitted;
+    parts.driver.get = get_if_admitted;
     parts.driver.list = list_if_admitted;
     parts.driver.sync = sync_if_admitted;
     parts.driver.remove = remove_if_admitted;
@@ -241,7 +271,7 @@ int tiering_set_up(void **state)
     node.options.tier_url = strdup(arena_printf(node.arena, "file://%s", parts.bucket));
     node.options.remote_log_manager_task_interval_ms = TICK_MS;
     node.options.tier_delete_delay_ms = DELAY_TICKS * TICK_MS;
-    parts.view = open_bucket();
+    tiering.view = open_bucket();
     node_add_topic("t", "1");
     node_set_topic("t", "remote.storage.enable", "true");
     id = node_topic_id("t");
@@ -256,11 +286,15 @@ int tiering_tear_down(void **state)
     assert_null(parts.awaited);
     assert_null(tiering.pause);
     stop_tier_service();
-    store_close(parts.view);
+    store_close(tiering.view);
     buf_free(&parts.requests);
     temp_dir_remove(parts.bucket);
     parts.bucket = NULL;
     node_stop();
+    if (parts.logs != NULL) {
+        assert_int_equal(log_manager_close(parts.logs), PST_OK);
+        temp_dir_remove(parts.logs_dir);
+    }
     node_close();
     return 0;
 }
@@ -284,6 +318,27 @@ void tiering_restore(void)
     tiering_restart();
 }
 
+static void mark_deleted_topics(void *arg, const struct metadata_image *image,
+                                const struct metadata_delta *delta)
+{
+    (void)arg;
+    deleted_topics_mark(&parts.writer, image, delta);
+}
+
+void tiering_save_deleted_topics(void)
+{
+    const char *dir = parts.logs_dir = temp_dir_make();
+    const struct log_manager_settings settings = {
+        .env = &node.disk.env, .dirs = &dir, .dir_count = 1, .node_id = NODE_ID, .broker_epoch = -1};
+    char *text = NULL;
+
+    assert_int_equal(log_manager_new(&settings, &parts.logs, &text), PST_OK);
+    node.disk.env.trash = log_manager_trash(parts.logs);
+    node.before_deletion = mark_deleted_topics;
+    node.options.tier_backup = true;
+    tiering_restart();
+}
+
 static void retain_replica(struct partition *partition, void *arg)
 {
     (void)arg;
@@ -303,7 +358,6 @@ void tiering_run(void)
 {
     struct manifest_index index = {parts.settings.store, "c"};
     struct store_error error;
-    struct bucket_sweeper sweeper = {node.env.clock, parts.runs, true, node.options.tier_delete_delay_ms};
     bool has_published = false;
 
     tier_tick(tiering.tier);
@@ -312,8 +366,11 @@ void tiering_run(void)
     for (int i = 0; i < 3 && (tier_take_wishes(tiering.tier) != 0 || i == 0); i++)
         has_published = note_writing(backup_survey(&parts.writer)) &&
                         note_writing(backup_run_round(&parts.writer, false));
-    if (has_published && tier_may_expire(tiering.tier))
-        tier_note_outside_work(tiering.tier, TIER_SWEEPING, bucket_sweep(&sweeper, &index, &error), &error);
+    parts.sweeper.has_published |= has_published;
+    parts.sweeper.period_ms = node.options.tier_delete_delay_ms;
+    if ((has_published || tiering.sweeps_after_failure) && tier_may_expire(tiering.tier))
+        tier_note_outside_work(tiering.tier, TIER_SWEEPING, bucket_sweep(&parts.sweeper, &index, &error),
+                               &error);
     faults_allow(false);
     manifest_index_free(&index);
 }
@@ -419,7 +476,7 @@ void tiering_put_key(const char *key, int64_t size_bytes)
     struct str zeros = str_of_bytes(arena_alloc_zero(node.arena, (size_t)size_bytes + 1), (size_t)size_bytes);
     struct store_error error;
 
-    assert_int_equal(stamp_object(key, store_put_bytes(parts.view, key, zeros, &error)), PST_OK);
+    assert_int_equal(stamp_object(key, store_put_bytes(tiering.view, key, zeros, &error)), PST_OK);
 }
 
 void tiering_put(struct tier_object object)
@@ -449,7 +506,8 @@ void tiering_publish_peers(const struct tier_object *objects, size_t count)
             assert_true(manifest_log_add_object(log, &objects[k]));
         assert_int_equal(bucket_manifest_store(&manifest, &stored), PST_OK);
         assert_int_equal(
-            stamp_object(key.text, store_put_bytes(parts.view, key.text, buf_view(&stored), &error)), PST_OK);
+            stamp_object(key.text, store_put_bytes(tiering.view, key.text, buf_view(&stored), &error)),
+            PST_OK);
         buf_free(&stored);
         bucket_manifest_free(&manifest);
     }
@@ -476,7 +534,7 @@ static enum pst_status visit_matching_key(void *context, const struct store_entr
     if (!matches_pattern(search->pattern, entry->key.at))
         return PST_OK;
     search->count++;
-    return search->removes ? store_delete(parts.view, entry->key.at, &error) : PST_OK;
+    return search->removes ? store_delete(tiering.view, entry->key.at, &error) : PST_OK;
 }
 
 static unsigned search_keys(struct key_search search)
@@ -484,7 +542,7 @@ static unsigned search_keys(struct key_search search)
     const struct store_listing listing = {.prefix = "c/", .visit = visit_matching_key, .context = &search};
     struct store_error error;
 
-    assert_int_equal(store_list(parts.view, &listing, &error), PST_OK);
+    assert_int_equal(store_list(tiering.view, &listing, &error), PST_OK);
     return search.count;
 }
 
@@ -528,6 +586,6 @@ const char *tiering_objects(void)
         .prefix = parts.prefix.text, .visit = describe_key, .context = &text};
     struct store_error error;
 
-    assert_int_equal(store_list(parts.view, &listing, &error), PST_OK);
+    assert_int_equal(store_list(tiering.view, &listing, &error), PST_OK);
     return text + strspn(text, " ");
 }

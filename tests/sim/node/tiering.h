@@ -15,12 +15,18 @@
 #define MANY_TICKS  (2 * DELAY_TICKS + 3) /* enough for any deletion */
 #define HOUR_MS     INT64_C(3600000)
 
+enum request_fate { REQUEST_SUCCEEDS, REQUEST_IS_REFUSED, REQUEST_LOSES_RESPONSE };
+
 /* A request is PUT, LIST, SYNC or DELETE, a space, and a key. The cluster's id is "c", and the key of a
  * listing is the one after which it begins. Patterns are those of fnmatch. */
 extern struct tiering {
     struct tier *tier;
     struct backup_writer *writer;
     const char *failing; /* the requests that match fail; may be NULL */
+    /* Runs before each request, also before a GET; may be NULL. */
+    enum request_fate (*choose_fate)(const char *verb, const char *key);
+    struct store *view;        /* the test's own access to the bucket */
+    bool sweeps_after_failure; /* of a round, as the backup's job does */
     bool is_standalone;
     bool has_faulty_writer;    /* faults_sweep also strikes the manifests and the sweep */
     void (*after_cut)(void);   /* runs once, before the logs are captured */
@@ -37,6 +43,9 @@ void tiering_restart(void);
 void tiering_upgrade(void);
 /* Restarts as the broker of the second generation. */
 void tiering_restore(void);
+/* Restarts with a backup that saves the last records of deleted topics. The logs that open later use
+ * node.disk.env.trash, which the test empties. */
+void tiering_save_deleted_topics(void);
 /* Runs the tier, publishes a manifest, and sweeps. */
 void tiering_run(void);
 /* Each tick lets TICK_MS pass, does that, and applies the logs' retention. */
