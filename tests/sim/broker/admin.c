@@ -1,5 +1,6 @@
 #include "tests/sim/broker/admin.h"
 
+#include "common/bug.h"
 #include "common/minmax.h"
 #include "tests/sim/broker/ledger.h"
 
@@ -75,39 +76,74 @@ static void add_first_configs(struct client *client, struct create_topics_reques
         add_config(topic, "flush.messages", STR_LITERAL("1"));
 }
 
+static struct create_topics_request_creatable_topic describe_topic(struct client *client, const char *name)
+{
+    struct create_topics_request_creatable_topic topic = {
+        .name = str_of(name), .num_partitions = 1, .replication_factor = 1};
+
+    topic.configs = arena_array(client->arena, SETTINGS, sizeof *topic.configs);
+    return topic;
+}
+
+static bool request_topic(struct client *client, struct create_topics_request_creatable_topic *topic)
+{
+    struct create_topics_request request = {
+        .topics = topic, .topics_count = 1, .timeout_ms = REQUEST_TIMEOUT_MS};
+    struct create_topics_response response;
+
+    return ask(client, API_CREATE_TOPICS, 7, &request, &response) &&
+           (response.topics->error_code == KAFKA_TOPIC_ALREADY_EXISTS ||
+            succeeded("CreateTopics", response.topics->error_code));
+}
+
 bool create_topic(struct client *client)
 {
-    struct create_topics_request_creatable_topic_config configs[SETTINGS];
-    struct create_topics_request_creatable_topic topic = {.name = str_of(topic_names[client->topic]),
-                                                          .num_partitions = 1,
-                                                          .replication_factor = 1,
-                                                          .configs = configs};
-    struct create_topics_request request = {
-        .topics = &topic, .topics_count = 1, .timeout_ms = REQUEST_TIMEOUT_MS};
-    struct create_topics_response response;
+    struct create_topics_request_creatable_topic topic = describe_topic(client, topic_names[client->topic]);
     bool *exists = &ledger->topics[client->topic].exists;
 
     if (*exists)
         return true;
     add_first_configs(client, &topic);
-    if (ask(client, API_CREATE_TOPICS, 7, &request, &response))
-        *exists |= response.topics->error_code == KAFKA_TOPIC_ALREADY_EXISTS ||
-                   succeeded("CreateTopics", response.topics->error_code);
+    if (request_topic(client, &topic))
+        *exists = true;
     return *exists;
 }
 
-static bool alter(struct client *client, int8_t type, const char *name, enum setting setting)
+bool create_fixed_topic(struct client *client, const char *name, const struct fixed_config *configs)
 {
-    struct incremental_alter_configs_request_alterable_config config = {
-        .name = str_of(choices[setting].key),
-        .value = request_value(client, setting, PICK(&client->dice, choices[setting].values))};
+    struct create_topics_request_creatable_topic topic = describe_topic(client, name);
+
+    for (; configs->key != NULL; configs++) {
+        BUG_ON(topic.configs_count == SETTINGS);
+        add_config(&topic, configs->key, str_of(configs->value));
+    }
+    return request_topic(client, &topic);
+}
+
+static bool request_config(struct client *client, int8_t type, const char *name, const char *key,
+                           struct str value)
+{
+    struct incremental_alter_configs_request_alterable_config config = {.name = str_of(key), .value = value};
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = type, .resource_name = str_of(name), .configs = &config, .configs_count = 1};
     struct incremental_alter_configs_request request = {.resources = &resource, .resources_count = 1};
     struct incremental_alter_configs_response response;
 
-    if (!ask(client, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response) ||
-        !succeeded("IncrementalAlterConfigs", response.responses->error_code))
+    return ask(client, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response) &&
+           succeeded("IncrementalAlterConfigs", response.responses->error_code);
+}
+
+bool set_fixed_config(struct client *client, const char *topic, struct fixed_config config)
+{
+    trace("set %s=%s on %s", config.key, config.value, topic);
+    return request_config(client, RESOURCE_TOPIC, topic, config.key, str_of(config.value));
+}
+
+static bool alter(struct client *client, int8_t type, const char *name, enum setting setting)
+{
+    struct str value = request_value(client, setting, PICK(&client->dice, choices[setting].values));
+
+    if (!request_config(client, type, name, choices[setting].key, value))
         return false;
     setting_confirmed(client->topic, setting);
     return true;

@@ -6,6 +6,7 @@
 #include "tests/sim/broker/producers.h"
 #include "tests/sim/broker/queue_clients.h"
 #include "tests/sim/broker/readers.h"
+#include "tests/sim/broker/reminders.h"
 #include "tests/sim/broker/transactions.h"
 
 static void insist_on_each_topic(struct client *client, bool (*action)(struct client *client),
@@ -54,6 +55,7 @@ void audit_at_end(void)
     for (client.index = 0; client.index < 2; client.index++)
         insist(&client, transact_and_commit, "commit a transaction");
     drain_queue(&client);
+    collect_reminders(&client);
     insist(&client, read_commits, "read the committed offsets");
     insist(&client, commit_offset, "commit an offset");
     insist_on_each_topic(&client, read_at_rest, "see the transactions and the retention end in");

@@ -9,6 +9,7 @@
 #include "tests/sim/broker/jobs.h"
 #include "tests/sim/broker/machine.h"
 #include "tests/sim/broker/power_cut.h"
+#include "tests/sim/broker/reminders.h"
 #include "tests/sim/broker/scheduler.h"
 #include "tests/sim/broker/server.h"
 #include "tests/sim/crash_disk.h"
@@ -42,13 +43,16 @@ static _Noreturn void end_life(enum ending ending)
     trace("%s", names[ending]);
     run->events[events[ending]]++;
     run->chance = dice_of(progress->next_seed++);
-    if (ending == ENDING_POWER_CUT)
+    if (ending == ENDING_POWER_CUT) {
+        reminders_before_power_cut(root);
         power_cut(root);
-    else if (!run->is_complete)
+    } else if (!run->is_complete) {
         crash_disk_save_synced(synced_fd);
+    }
     ledger_end_life(ending);
     commits_end_life(ending);
     jobs_end_life(ending);
+    reminders_end_life(ending);
     if (ending == ENDING_POWER_CUT || (ending == ENDING_STOP && !disk_was_full_since(NEVER)))
         run->unsynced_since_us = now_us();
     run->clock.now_us += dice_hit(&run->chance, 4) ? 15 * SECOND : 100 * MS;
@@ -88,6 +92,14 @@ bool life_plan_kill(struct client *client)
 bool life_plan_power_cut(struct client *client)
 {
     return plan_crash(ENDING_POWER_CUT, &client->dice);
+}
+
+void life_cut_power_before(unsigned operation, struct dice *dice)
+{
+    plan_crash(ENDING_POWER_CUT, dice);
+    operations_left = operation;
+    if (operation == 0)
+        end_life(ENDING_POWER_CUT);
 }
 
 static void sometimes_plan_crash(struct dice *dice)

@@ -20,5 +20,7 @@ bool life_stop(struct client *client);
  * steps. */
 bool life_plan_kill(struct client *client);
 bool life_plan_power_cut(struct client *client);
+/* The cut comes before the file operation with this number, or at once with 0. */
+void life_cut_power_before(unsigned operation, struct dice *dice);
 
 #endif

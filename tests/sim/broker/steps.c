@@ -7,6 +7,7 @@
 #include "tests/sim/broker/producers.h"
 #include "tests/sim/broker/queue_clients.h"
 #include "tests/sim/broker/readers.h"
+#include "tests/sim/broker/reminders.h"
 #include "tests/sim/broker/scheduler.h"
 #include "tests/sim/broker/transactions.h"
 
@@ -46,6 +47,8 @@ static const struct step_kind kinds[] = {
     {"send jobs", send_jobs, ACTOR_SENDER, 1, 14},
     {"work on jobs", work_on_jobs, ACTOR_WORKER, 2, 20},
     {"purge the queue", purge_jobs, ACTOR_OPERATOR, 1, 2},
+    {"send reminders", send_reminders, ACTOR_PLANNER, 1, 2},
+    {"cut the power during a move", cut_power_during_move, ACTOR_MACHINE, 1, 1},
     {"change a setting", change_setting, ACTOR_OPERATOR, 1, 8},
     {"pause or resume the cleanup", pause_or_resume_cleanup, ACTOR_OPERATOR, 1, 2},
     {"delete records", delete_records, ACTOR_OPERATOR, 1, 3},

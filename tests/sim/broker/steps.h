@@ -15,6 +15,7 @@ enum actor {
     ACTOR_WORKER = 6,
     ACTOR_SENDER = 8,
     ACTOR_OPERATOR,
+    ACTOR_PLANNER,
     ACTOR_MACHINE
 };
 
