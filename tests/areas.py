@@ -17,7 +17,7 @@ class Area(NamedTuple):
 
 
 STORAGE = "sim integration/storage fuzz/fuzz_log_recovery.c fuzz/fuzz_small_files.c integration/protocol/test_fetch.py "
-BUCKET = "integration/tier sim/test_bucket_* sim/node/test_backup_* sim/node/test_tier_* "
+BUCKET = "integration/tier sim/test_bucket_* sim/node/test_backup_* sim/node/test_tier_* sim/node/test_store_faults.c "
 LOGINS = "*/test_login* */test_oauth.* */test_kerberos_* */test_secure_path.py */test_user_files.py */test_client_security.c */test_cli_security.py "
 FIRST_STEPS = "*/test_basics.py */test_cli.py "
 AREAS = {
@@ -49,7 +49,7 @@ AREAS = {
                     */test_transactions.py */test_shared_disk.py */test_log_dirs.py */test_schema_validation.py */test_permissions.py
                     */test_oracle.py */test_quotas.py */test_data_path.py"""),
     "log": Area("broker/core/log protocol/record_check.h",
-                STORAGE + "unit/broker/core/log fuzz/fuzz_loss_list.c fuzz/fuzz_key_index.c integration/tier */test_offline.py"),
+                STORAGE + "unit/broker/core/log fuzz/fuzz_loss_list.c fuzz/fuzz_key_index.c integration/tier */test_offline.py */test_moved_records.py"),
     "partition": Area("broker/core/partition", STORAGE + "integration/protocol unit/broker/core/api fuzz/fuzz_absences.c fuzz/fuzz_install.c"),
     "replication": Area("broker/core/replication", "sim unit/broker/core/partition */test_bucket_repairs.py fuzz/fuzz_leader.c"),
     "metadata": Area("broker/core/metadata broker/core/peers",
@@ -90,7 +90,7 @@ AREAS = {
                   fuzz/fuzz_redrive.c */test_release_http.py */test_job_cost.py */test_repeated_sends.py"""),
     "relay": Area("broker/services/relay", "integration/relay sim/broker */test_relay_parts.c */test_copying.c */test_scheduling.c fuzz/fuzz_relay.c"),
     "schemas": Area("broker/services/schemas client/cli/schemas", "integration/registry */test_route_* */test_release_http.py fuzz/fuzz_schema_records.c"),
-    "tier": Area("broker/services/tier", BUCKET + "*/test_tiered.py */test_crash_tiered.c fuzz/fuzz_tier_*"),
+    "tier": Area("broker/services/tier", BUCKET + "*/test_tiered.py */test_crash_tiered.c */test_queue_disks.py fuzz/fuzz_tier_*"),
     "tools": Area("broker/tools", """integration/tier */test_offline.py */test_recover.py */test_promote.py */test_ownership.py */test_backup.py
                   */test_promote_files.py fuzz/fuzz_join_file.c fuzz/fuzz_node_address.c
                   */test_metadata_damage.py */test_user_files.py */test_release_commands.py fuzz/fuzz_dump.c"""),

@@ -159,6 +159,9 @@ BUCKET_BUGS = {
         "!needs_copy && earlier->object_count == 0", "earlier->object_count == 0"),
     "a loss keeps no manifest": (
         "node/test_tier_deletion", "broker/services/backup/log_entry.c", "if (id.run == 0)", "if (id.run != 0)"),
+    "a deleted topic's folders go although their upload has failed": (
+        "node/test_store_faults", "broker/services/backup/deleted_topics.c",
+        "i < count && status == PST_OK; i++) release_unsaved_folder(", "i < count; i++) release_unsaved_folder("),
     "a segment leaves before its manifest": (
         "node/test_tier_uploads", "broker/services/tier/remote/catalog.c",
         "end_of_adjoining(entries, offset, true)", "end_of_adjoining(entries, offset, false)"),
@@ -166,6 +169,7 @@ BUCKET_BUGS = {
         "node/test_tier_uploads", "broker/services/tier/listing.c", "(catalog_named_end(", "(catalog_covered_end("),
 }
 
+UNSYNCED_MOVE = "broker/core/log/retention.c", "count > 0 && log_flush(log) == PST_OK", "count > 0"
 # description: (source file, original code, mutated code)
 HISTORY_BUGS = {
     "a fetch lists no aborted transactions": (
@@ -184,6 +188,9 @@ HISTORY_BUGS = {
         "broker/core/share/spans/in_flight.c", "span->delivery_count >= flight->rules->delivery_count_limit",
         "span->delivery_count > flight->rules->delivery_count_limit"),
     "a new segment's name is not synced": ("broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
+    "a delayed record goes before its moved copy is synced": UNSYNCED_MOVE,
+    "a sync reveals the batches that have arrived during it": (
+        "broker/core/log/flusher.c", "atomic_store(&log->hidden_from, log->next_hidden_from);", "atomic_store(&log->hidden_from, INT64_MAX);"),
 }
 SIMULATION_BUGS = {
     **{"histories: " + name: ("broker/test_histories", *change) for name, change in HISTORY_BUGS.items()},
@@ -301,6 +308,14 @@ RULE_BUGS = {
         "tests/sim/test_crash_log.c", "broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
     "a synced append does not wait for the ISR": Bug(
         "tests/sim/node/test_leader.c", "broker/core/partition/partition_acks.c", "else if (ack->replicated &&", "else if (false &&"),
+    "a delayed record goes before its moved copy is synced": Bug("tests/integration/relay/test_moved_records.py", *UNSYNCED_MOVE),
+    "unfinished jobs expire in the bucket": Bug(
+        "tests/integration/groups/test_queue_disks.py", "broker/services/tier/expiry.c", "walk.offset <= kept_from", "kept_from >= 0"),
+    "a filtered topic skips the records of a failed append": Bug(
+        "tests/sim/node/test_copying.c", "broker/services/relay/copy.c", "problem == NULL && (batch->count", "batch->status == PST_OK && (batch->count"),
+    "a receive does not check the login again after waiting": Bug(
+        "tests/integration/http/test_http_queue_access.py", "broker/services/queue/api_receive.c",
+        "receive->has_waited && !http_admit_again(call)", "false && !http_admit_again(call)"),
     "a log that has grown past a truncation replaces its backup": Bug(
         "tests/sim/node/test_tier_deletion.c", "broker/services/backup/log_entry.c", " && epoch_end >= end", ""),
     "a send that fails still cancels the delayed job": Bug(

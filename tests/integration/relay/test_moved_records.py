@@ -122,10 +122,10 @@ def a_move_waits_for_room_on_the_disk() -> None:
 def the_original_stays_until_its_copy_is_on_the_disk() -> None:
     """The power fails at the first sync, and the segment with the copy is lost."""
     broker, client = started("power", [at(b"a", DUE)])
-    last = max(glob.glob(broker.dir + "/later-0/*.log"))
+    original, *_, last = sorted(glob.glob(broker.dir + "/later-0/*.log"))
     size = os.path.getsize(last)
     expire_with_fault(broker, client, "KILL", 0, "fdatasync", os.path.basename(last))
-    wait_for(lambda: broker.process.poll() or "log.segments.deleted" in broker.text(), "the sync", 60)
+    wait_for(lambda: broker.process.poll() or not os.path.exists(original), "the sync or the deletion", 60)
     broker.kill()
     os.truncate(last, size)
     assert finish(broker) == [(b"a", 0)]
