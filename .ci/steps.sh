@@ -71,8 +71,10 @@ without_manual=(clang tsan core debian13 oldest musl combined accidents life ope
 part style lint_style
 part lint lint_code
 part clang with_clang
-shards gcc 2 with_packaged_daemon
-shards asan 4 under_asan
+shards gcc 2 with_packaged_daemon share_of_tests
+part gcc-releases with_packaged_daemon beside_earlier_releases
+shards asan 4 under_asan share_of_tests
+part asan-releases under_asan beside_earlier_releases
 part tsan under_tsan
 part core without_services
 part debian13 platform debian-13
@@ -84,15 +86,19 @@ shards arm64 4 emulated
 # Unlike gcc's warnings, clang's do not depend on optimization.
 with_clang() { packages develop && compile CC=clang CONFIG=debug BUILD=build/clang CFLAGS="-O0 -g0" LDFLAGS=-fuse-ld=mold unit-bins; }
 
-with_packaged_daemon() {
-    packages develop && compile PGO=yes unit-bins package-programs earlier-releases &&
-        run tests/run --build build/release --jobs $jobs --shard "$1"
-}
+with_packaged_daemon() { packages develop && compile PGO=yes unit-bins package-programs && "$@" --build build/release --jobs $jobs; }
 
 # 1,024 open files is the limit of a login shell.
 under_asan() {
-    packages develop && compile CONFIG=asan "${sanitizing[@]}" unit-bins earlier-releases && ulimit -n 1024 &&
-        run tests/run --build build/asan --jobs $(($(nproc) + 1)) --shard "$1"
+    packages develop && compile CONFIG=asan "${sanitizing[@]}" unit-bins && ulimit -n 1024 && "$@" --build build/asan --jobs $(($(nproc) + 1))
+}
+
+share_of_tests() { PENSTOCK_EARLIER_RELEASES=no run tests/run --shard "$@"; }
+
+beside_earlier_releases() {
+    local tests
+    mapfile -t tests < <(python3 -m tests.harness.releases --list-tests)
+    compile earlier-releases && run tests/run "$@" --exact "${tests[@]}"
 }
 
 under_tsan() { packages develop && compile CONFIG=tsan "${sanitizing[@]}" build/tsan/penstock{,d} && check "${sanitizing[@]}" check-threads; }
@@ -130,11 +136,11 @@ part histories-kafka kafka_histories --histories 200 --shrink 1
 part histories-streams kafka_histories --streams --histories 150
 shards search 3 new_seeds
 
-cluster_run() { packages develop cluster && compile $asserting earlier-releases && check check-cluster CLUSTER_ARGS="$*"; }
+cluster_run() { packages develop cluster && check check-cluster CLUSTER_ARGS="$*"; }
 scenarios() { packages develop cluster browser && check check-scenarios SCENARIOS="--exact $*"; }
 other_scenarios() { scenarios --shard "$1" --except test_chart "$cluster_scenarios $accident_scenarios $long_scenarios"; }
-operations() { packages develop cluster && compile $asserting all earlier-releases && run tests/histories/operations/run "$@"; }
 on_assertions() { packages develop cluster && compile $asserting test-programs && run "$@"; }
+operations() { on_assertions tests/histories/operations/run "$@"; }
 model() { on_assertions tests/histories/model/run "$@"; }
 kafka_histories() { on_assertions tests/histories/kafka/run "$@"; }
 
@@ -148,7 +154,7 @@ tiered_faults() {
 }
 
 new_seeds() {
-    packages develop cluster && compile $asserting test-programs build/assertions/tests/sim/broker/test_histories earlier-releases &&
+    packages develop cluster && compile $asserting test-programs build/assertions/tests/sim/broker/test_histories &&
         run tests/histories/search --seconds 600 --jobs $((($(nproc) + 1) / 2))
 }
 
