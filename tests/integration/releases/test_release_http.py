@@ -28,7 +28,7 @@ REFUSED = [
 # The fields that differ from run to run or are prose, by the paths that have them.
 VARYING = {
     "*": "detail message receipt cluster_id kafka-cluster *_s started_ms now_ms time_ms due_ms written_ms from_ms open_ms oldest_ms newest_ms",
-    "/api/v1/overview": "version bytes health disk connections groups_behind",
+    "/api/v1/overview": "version bytes health disk connections groups_behind port",
     "/api/v1/series*": "series", "/api/v1/dirs": "*_bytes topics", "/api/v1/cluster": "address bytes",
     "/api/v1/connections": "connections total", "/api/v1/errors": "errors total totals", "*/settings": "text",
     "/api/v1/topics": "id bytes", "/api/v1/topics/t": "id", "/api/v1/groups*": "word trend digest", "/api/v1/queues": "status"}
