@@ -581,15 +581,21 @@ conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.propertie
 site: ## build the manual as a site with navigation and search, in build/site/html
 	$(Q)conf/site/build.sh build/site $(SOURCE_URL)
 
-.PHONY: lint-style lint-code
+.PHONY: lint-style lint-tests lint-scripts lint-javascript lint-code
 lint: lint-style lint-code ## check layers, module cycles and self-contained headers; run clang-format, cppcheck, shellcheck, ruff, mypy, ESLint and tsc
 
-# These checks need no compiler, and take about a minute.
-lint-style: lint-layout
+# These checks need no compiler, and take about a minute with -j.
+lint-style: lint-tests lint-scripts lint-javascript lint-layout
 	tests/lint/format.sh
+
+lint-tests:
 	tests/lint/unused_tests.py
 	tests/lint/harness.py
+
+lint-scripts:
 	tests/lint/scripts.sh $(BUILD)
+
+lint-javascript:
 	tests/lint/javascript.sh $(BUILD)
 
 lint-code: conf/penstock.properties.check generated
