@@ -22,6 +22,7 @@ VERSION := 0.8.0
 SOVERSION := 0
 
 CC     ?= cc
+NM     ?= nm
 OBJCOPY ?= objcopy
 PKG_CONFIG ?= pkg-config
 # conf/packages/cross-make.sh sets these two, to build for another system: its GNU triplet, and a directory with its Debian packages.
@@ -32,6 +33,7 @@ ifneq ($(TRIPLET),)
 CC      := $(TRIPLET)-gcc --sysroot=$(SYSROOT) -B$(SYSROOT)/usr/lib/$(TRIPLET)
 AR      := $(TRIPLET)-ar
 LD      := $(TRIPLET)-ld
+NM      := $(TRIPLET)-nm
 OBJCOPY := $(TRIPLET)-objcopy
 PKG_CONFIG := PKG_CONFIG_LIBDIR=$(SYSROOT)/usr/lib/$(TRIPLET)/pkgconfig pkg-config
 override LDFLAGS += $(addprefix -L,$(wildcard $(SYSROOT)/usr/lib/gcc/$(TRIPLET)/*))
@@ -42,6 +44,9 @@ CFLAGS ?=
 WERROR ?=
 # CCACHE=ccache takes the ordinary objects from a compiler cache.
 CCACHE ?=
+# UNITS=no compiles each file separately, instead of each folder as one unit (conf/units.mk). ANY_FLAGS takes the tree as it was built.
+UNITS  := $(if $(if $(ANY_FLAGS),$(filter UNITS=no,$(file <$(BUILD)/flags)),$(filter debug,$(CONFIG))),no,yes)
+$(if $(filter yes no,$(UNITS)),,$(error UNITS=$(UNITS) is neither yes nor no))
 # V=1 prints the full commands.
 V      ?=
 Q      := $(if $(V),,@)
@@ -51,22 +56,28 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prot
             -Wno-missing-field-initializers $(if $(WERROR),-Werror)
 # Some distributions' compilers define _FORTIFY_SOURCE themselves.
 HARDEN   := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
-MODE_release := -O2 -g $(HARDEN)
+# -g1 is enough for backtraces and profiles. CFLAGS=-g adds the types and variables.
+MODE_release := -O2 -g1 $(HARDEN)
 MODE_debug   := -Og -g3 -DXXH_NO_INLINE_HINTS=1 # xxhash.h cannot be inlined with -Og
-MODE_asan    := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
-MODE_tsan    := -O1 -g -fno-omit-frame-pointer -fsanitize=thread
-MODE_fuzz    := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined,fuzzer-no-link \
+MODE_asan    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
+MODE_tsan    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=thread
+MODE_fuzz    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined,fuzzer-no-link \
                 -fno-sanitize-recover=undefined
 MODE := $(MODE_$(CONFIG))
 ifeq ($(MODE),)
 $(error CONFIG=$(CONFIG) is not one of release debug asan tsan fuzz)
 endif
 
-ALL_CFLAGS  := -std=c11 -D_GNU_SOURCE -I. -I$(GEN) -fPIC -fvisibility=hidden -pthread $(WARNINGS) $(MODE) \
+# The linker takes a unit whole, and then drops the sections that nothing uses. Within a unit, __FILE__ would begin with "./".
+UNIT_CFLAGS := -ffunction-sections -fdata-sections -fmacro-prefix-map=./=
+ALL_CFLAGS  := -std=c11 -D_GNU_SOURCE -I. -I$(GEN) -fPIC -fvisibility=hidden -pthread $(WARNINGS) $(MODE) $(UNIT_CFLAGS) \
                -DPENSTOCK_VERSION='"$(VERSION)"' $(if $(filter yes,$(ASSERTIONS)),-DASSERTIONS_ENABLED=1) $(CFLAGS)
-ALL_LDFLAGS := -pthread $(filter -fsanitize%,$(MODE)) $(if $(filter release,$(CONFIG)),-Wl$(comma)-z$(comma)relro$(comma)-z$(comma)now) $(LDFLAGS)
+ALL_LDFLAGS := -pthread -Wl,--gc-sections $(filter -fsanitize%,$(MODE)) $(if $(filter release,$(CONFIG)),-Wl$(comma)-z$(comma)relro$(comma)-z$(comma)now) $(LDFLAGS)
 BASE_LIBS   := -lssl -lcrypto -lz -ldeflate -llz4 -lzstd -lsnappy -lpcre2-8
 DAEMON_LIBS := -levent_core -levent_extra -levent_openssl -ljansson -lyaml
+SANITIZED   := $(filter -fsanitize%,$(MODE) $(CFLAGS))
+# ASan refers to every variable, so the linker keeps the broker's event loop even in a program that never starts it.
+TOOL_LIBS   := $(if $(SANITIZED),$(DAEMON_LIBS),-lyaml)
 # What a static link needs differs between distributions. Not all of them have a pkg-config file for snappy, which is C++.
 static_libs  = $(or $(strip $(shell $(PKG_CONFIG) --static --libs-only-l $(1))),$(2))
 BASE_STATIC_LIBS   = $(call static_libs,libssl libcrypto zlib libdeflate liblz4 libzstd libpcre2-8,$(BASE_LIBS)) -lsnappy -lstdc++ -lm
@@ -94,15 +105,18 @@ FUZZ_SRC     := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_MAIN    := $(if $(filter fuzz,$(CONFIG)),,tests/fuzz/replay.c)
 
 objects = $(patsubst %.c,$(BUILD)/%.o,$(1))
-BASE_OBJ     := $(call objects,$(COMMON_SRC) $(PROTOCOL_SRC)) $(patsubst %.c,%.o,$(GEN_SOURCES)) $(GEN)/schemas.o
-BROKER_OBJ   := $(call objects,$(BROKER_SRC)) $(GEN)/console_files.o
-CLIENT_OBJ   := $(call objects,$(CLIENT_SRC))
+# The messages of frequent requests, which PGO=yes compiles again.
+PGO_MESSAGES := request_header response_header produce fetch heartbeat offset_commit offset_commit_log
+include conf/units.mk
+BASE_OBJ     := $(call product_objects,$(COMMON_SRC) $(PROTOCOL_SRC) $(GEN_SOURCES)) $(GEN)/schemas.o
+BROKER_OBJ   := $(call product_objects,$(BROKER_SRC)) $(GEN)/console_files.o
+CLIENT_OBJ   := $(call product_objects,$(CLIENT_SRC))
 # What libpenstock may use of common/ and protocol/. `make library` compiles nothing else, and so needs none of the broker's packages.
 CLIENT_BASE_SRC := $(filter-out common/os/page_cache.c protocol/msgc.c,$(wildcard $(addsuffix /*.c,common $(addprefix common/,auth codec http json os text) \
                                                                       protocol protocol/groups protocol/link protocol/settings)))
 CLIENT_MESSAGES := $(sort $(shell sed -n 's|^.include "\(msg/.*\)\.h"|\1|p' $(CLIENT_SRC) $(CLIENT_BASE_SRC) $(wildcard client/*/*.h protocol/*.h protocol/groups/*.h protocol/link/*.h)))
-CLIENT_BASE_OBJ := $(call objects,$(CLIENT_BASE_SRC)) $(CLIENT_MESSAGES:%=$(GEN)/%.o)
-CLI_OBJ      := $(call objects,$(CLI_SRC))
+CLIENT_BASE_OBJ := $(call product_objects,$(CLIENT_BASE_SRC) $(CLIENT_MESSAGES:%=$(GEN)/%.c))
+CLI_OBJ      := $(call product_objects,$(CLI_SRC))
 SUPPORT_OBJ  := $(call objects,$(SUPPORT_SRC))
 FUZZ_OBJ     := $(call objects,tests/fuzz/fuzz.c $(FUZZ_MAIN))
 UNIT_BIN     := $(patsubst %.c,$(BUILD)/%,$(UNIT_SRC))
@@ -121,6 +135,7 @@ MANUALS    := $(addprefix $(BUILD)/man/,penstock.1 penstockd.8 libpenstock.3)
 
 .PHONY: all help clean generated
 .DELETE_ON_ERROR:
+.DEFAULT_GOAL := all
 
 all: $(BUILD)/penstockd $(BUILD)/penstock $(CLIENT_A) $(CLIENT_SO) $(MANUALS) ## build the daemon, the command line, the library and the manuals (default)
 
@@ -160,12 +175,12 @@ generated: $(GEN_HEADERS) $(GEN_SOURCES) $(GEN)/schemas.c $(GEN)/console_files.c
 # --- compilation: a change of flags rebuilds everything ---
 # The comparison is outside the recipe, so that `make -n` and `make -q` know its result.
 # tests/run does not know the flags of a build, so it sets ANY_FLAGS when it asks whether the programs are up to date.
-ifneq ($(strip $(file <$(BUILD)/flags)),$(strip $(CC) $(ALL_CFLAGS)))
+ifneq ($(strip $(file <$(BUILD)/flags)),$(strip $(CC) $(ALL_CFLAGS) UNITS=$(UNITS)))
 $(BUILD)/flags: $(if $(ANY_FLAGS),,FORCE)
 endif
 $(BUILD)/flags:
 	@mkdir -p $(@D)
-	@printf '%s\n' '$(subst ','\'',$(CC) $(ALL_CFLAGS))' >$@
+	@printf '%s\n' '$(subst ','\'',$(CC) $(ALL_CFLAGS) UNITS=$(UNITS))' >$@
 .PHONY: FORCE
 FORCE:
 
@@ -178,6 +193,20 @@ $(GEN)/%.o: $(GEN)/%.c $(BUILD)/flags | $(GEN_HEADERS)
 	@mkdir -p $(@D)
 	$(call say,CC)
 	$(Q)$(CCACHE) $(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
+
+UNIT_HINT := The files of a folder are compiled as one unit. If two of them define the same name, rename one, or see CLASHING in conf/units.mk.
+$(BUILD)/units/%.o: conf/units.sh $(BUILD)/flags | $(GEN_HEADERS)
+	@mkdir -p $(@D) && rm -f $@
+	$(call say,CC)
+	$(Q)conf/units.sh write $(UNIT_FILES) >$(@:.o=.c) && $(CCACHE) $(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $(@:.o=.c) || { echo '$(UNIT_HINT)' >&2; exit 1; }
+
+# These folders handle no records: they read settings, or ask a broker and print its answer. gcc compiles them 40 % faster with -O1.
+COLD_FOLDERS := $(addprefix broker/,core/api/admin core/options core/reconfig services/apply services/controller tools/cluster tools/users) \
+                $(addprefix client/,admin cli/access cli/cluster cli/schemas) protocol/ops/apply
+COLD_SRC     := $(wildcard $(COLD_FOLDERS:=/*.c))
+ifeq ($(CONFIG)$(filter -O%,$(CFLAGS)),release)
+$(call product_objects,$(COLD_SRC)): private ALL_CFLAGS += -O1
+endif
 
 $(BASE_LIB): $(BASE_OBJ)
 $(CLIENT_BASE_LIB): $(CLIENT_BASE_OBJ)
@@ -212,12 +241,12 @@ $(CLIENT_LIB): $(BASE_OBJ) $(CLIENT_OBJ)
 $(CLIENT_A): $(CLIENT_OBJ) $(CLIENT_BASE_LIB)
 	@rm -f $@
 	$(call say,AR)
-	$(Q)$(LD) -r -o $(BUILD)/penstock.o $^
+	$(Q)$(LD) -r --gc-sections --gc-keep-exported -o $(BUILD)/penstock.o $^
 	$(Q)$(OBJCOPY) --wildcard --keep-global-symbol='pst_*' $(BUILD)/penstock.o
 	$(Q)$(AR) rcs $@ $(BUILD)/penstock.o
 
 # A function that is missing from CLIENT_BASE_SRC fails the link. With a sanitizer, the program supplies some symbols.
-$(CLIENT_SO): private ALL_LDFLAGS += $(if $(filter -fsanitize%,$(MODE) $(CFLAGS)),,-Wl$(comma)--no-undefined)
+$(CLIENT_SO): private ALL_LDFLAGS += $(if $(SANITIZED),,-Wl$(comma)--no-undefined)
 $(CLIENT_SO): $(CLIENT_OBJ) $(CLIENT_BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -shared -Wl,--as-needed,-soname,libpenstock.so.$(SOVERSION) -o $@.$(SOVERSION) $^ $(ALL_LDFLAGS) $(BASE_LIBS)
@@ -238,7 +267,6 @@ endif
 # Only the code of frequent requests is compiled again. The profile of crc32c.c would depend on this machine's processor.
 PGO_FOLDERS  := common common/os protocol $(addprefix broker/core/,api api/data api/group coordinator group/core log log/files log/sizing \
                                                                    net partition request)
-PGO_MESSAGES := request_header response_header produce fetch heartbeat offset_commit offset_commit_log
 PGO_SRC      := $(filter-out common/crc32c.c protocol/msgc.c,$(wildcard $(PGO_FOLDERS:=/*.c))) $(PGO_MESSAGES:%=$(GEN)/msg/%.c)
 PGO_INSTRUMENTED := $(PGO_SRC:%.c=$(PGO_DIR)/instrumented/%.o)
 PGO_OPTIMIZED    := $(PGO_SRC:%.c=$(PGO_DIR)/optimized/%.o)
@@ -292,7 +320,7 @@ $(BUILD)/penstockd: $(DAEMON_INPUTS)
 # The tools link the daemon's code for logs, metadata and backups, so they cannot interpret a file differently.
 $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) -lyaml $(BASE_LIBS)
+	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(TOOL_LIBS) $(BASE_LIBS)
 
 # Static programs for the archive and the wheel. They cannot load libcurl. The linker's warnings about glibc's NSS plug-ins are
 # hidden: lookups in files and DNS are built in. A release lists its components from the linker's map.
@@ -313,6 +341,7 @@ IMAGE_LIBDIR   := /usr/share/penstock/lib
 
 $(BUILD)/image/penstockd: $(DAEMON_INPUTS)
 $(BUILD)/image/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
+$(BUILD)/image/penstock: private DAEMON_LIBS := $(TOOL_LIBS)
 $(IMAGE_PROGRAMS):
 	@mkdir -p $(@D)
 	$(call say,LINK)
@@ -333,18 +362,22 @@ UNOPTIMIZED_SRC := $(filter-out tests/sim/test_%,$(UNIT_SRC)) $(if $(FUZZ_MAIN),
 $(call objects,$(UNOPTIMIZED_SRC)): private ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
 # cmocka 2 deprecates assert_in_range, but cmocka 1 lacks its successors. Version 2.0.1 knows only this spelling of the macro.
 $(BUILD)/tests/%.o: private ALL_CFLAGS += -DCMOCKA_DISABLE_DEPRECTATION_WARNINGS
-# Each of hundreds of programs would have its own copy of the debug information. CONFIG=debug and the sanitizers keep it.
+# Each of hundreds of programs would have its own copy of the line tables. CONFIG=debug and the sanitizers keep them.
 ifeq ($(CONFIG),release)
 FAST_LINKER := $(if $(LDFLAGS),,$(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=mold))
 $(BUILD)/tests/%.o: private ALL_CFLAGS += -g0
 $(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -Wl,--strip-debug $(FAST_LINKER)
 endif
 
-# Linking archives lets each test pull in only the objects that it uses.
+# Linking archives lets a test replace one of their members.
 TEST_ARCHIVES := $(SUPPORT_LIB) $(CLI_LIB) $(BROKER_LIB) $(CLIENT_LIB)
+# If a test wraps or replaces a function of a unit, the unit still calls its own. Only these flags let such a link succeed.
+REDIRECTS    = $(filter-out %=bind,$(filter -Wl$(comma)--wrap=% %--allow-multiple-definition,$(ALL_LDFLAGS)))
+check_units  = NM='$(NM)' conf/units.sh check $(filter %.o %.a,$^)
+checked_link = $(CC) -o $@ $(1) $(if $(REDIRECTS),&& $(check_units),|| { $(check_units); exit 1; })
 $(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(TEST_ARCHIVES) $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $(filter %.o,$^) $(TEST_ARCHIVES) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+	$(Q)$(call checked_link,$(filter %.o,$^) $(TEST_ARCHIVES) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS))
 
 $(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/tests/harness/faults/default_ports.o
 $(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -Wl,--wrap=bind
@@ -392,12 +425,12 @@ $(BUILD)/tests/harness/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_H
 
 $(BUILD)/penstockd-faults: $(BUILD)/broker/main.o $(FAULTS_OBJ) $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
+	$(Q)$(call checked_link,$^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS))
 
 # The broker without services. Only the table is compiled again. The core's objects are linked directly, and not from an archive, so
-# the link fails if any of them uses a service.
+# the link fails if the core uses a service.
 CORE     := $(BUILD)/core
-CORE_OBJ := $(BUILD)/broker/main.o $(BUILD)/broker/startup.o $(CORE)/services.o $(filter $(BUILD)/broker/core/%,$(BROKER_OBJ))
+CORE_OBJ := $(BUILD)/broker/main.o $(BUILD)/broker/startup.o $(CORE)/services.o $(call product_objects,$(filter broker/core/%,$(BROKER_SRC)))
 CORE_BIN := $(addprefix $(CORE)/,penstockd penstockd-faults penstock flags)
 
 $(CORE)/services.o: broker/services.c $(BUILD)/flags | $(GEN_HEADERS)
@@ -428,7 +461,7 @@ endif
 # Python tests call the object stores through this program.
 $(BUILD)/store-driver: $(call objects,tests/harness/faults/store_driver.c tests/harness/faults/manifest_edits.c) $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(BASE_LIBS)
+	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(TOOL_LIBS) $(BASE_LIBS)
 
 # The examples are built like an application: with the public headers and the shared library.
 EXAMPLE_BIN := $(patsubst client/%.c,$(BUILD)/%,$(wildcard client/examples/*.c))
@@ -607,7 +640,7 @@ format: ## format all C sources with clang-format
 
 # For editors and clangd. A dry run prints every compiler command. The `generated` prerequisite creates the headers that clangd needs.
 compile_commands.json: generated FORCE ## write the compilation database for editors
-	$(Q)$(MAKE) --no-print-directory -nB V=1 all unit-bins | conf/compile_commands.py >$@
+	$(Q)$(MAKE) --no-print-directory -nB V=1 UNITS=no all unit-bins | conf/compile_commands.py >$@
 
 demo: ## start a broker, produce a file, consume it back, stop
 	+$(Q)$(build_on_all_cpus) $(BUILD)/penstockd $(BUILD)/penstock

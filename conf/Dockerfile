@@ -18,7 +18,7 @@ COPY protocol protocol
 COPY client client
 COPY broker broker
 COPY conf/packages conf/packages
-COPY conf/progress.sh conf/
+COPY conf/progress.sh conf/units.mk conf/units.sh conf/
 RUN grep -rlIZP '\r$' . | xargs -0r sed -i 's/\r$//' && chmod -R +x .
 # --build-arg PGO=no and --build-arg CFLAGS=-O0 each compile sooner, and give a slower broker.
 ARG PGO=yes

@@ -12,8 +12,6 @@
 #define REASON_BYTES_MAX 1000u
 #define JAAS_ARENA_BYTES (64u * 1024u)
 
-#define OPTION_NONE      OPTION_COUNT
-
 static const char *setting_text(const struct pst_config *config, enum option_id id)
 {
     return id == OPTION_NONE ? "" : config->text[id];

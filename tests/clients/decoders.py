@@ -51,7 +51,7 @@ def protoc(suite: Any) -> None:
     need(compiler[0])
     judge, seed = [python_with_judges(), os.path.join(HERE, "python", "judge_protobuf.py"), tool], os.environ.get("SEED", "1")
     suite.run([*compiler, "-std=c11", "-D_GNU_SOURCE", "-I", ROOT, os.path.join(HERE, "protobuf_tool.c"), "-o", tool,
-               *(os.path.join(penstock.BUILD, name) for name in ("libbroker.a", "libbase.a")), "-pthread", "-lpcre2-8", "-lm"])
+               *(os.path.join(penstock.BUILD, name) for name in ("libbroker.a", "libbase.a")), "-Wl,--gc-sections", "-pthread", "-lpcre2-8", "-lm"])
     for part in "abc":  # each run has its own time limit
         suite.test("protoc agrees on random files, valid or not (%s)" % part, suite.run, [*judge, "random", seed + part, "20"])
     suite.test("protoc agrees on Google's files", suite.run, [*judge, "files"])

@@ -77,7 +77,7 @@ class Tree:
                 copy.chmod((ROOT / name).stat().st_mode)
 
     def make(self, *arguments):
-        command = [os.environ.get("MAKE", "make"), "-sk", "V=1", "CONFIG=release", "BUILD=" + BUILD, "CFLAGS=" + QUICK_CFLAGS, *arguments]
+        command = [os.environ.get("MAKE", "make"), "-sk", "V=1", "CONFIG=release", "UNITS=no", "BUILD=" + BUILD, "CFLAGS=" + QUICK_CFLAGS, *arguments]
         command += ["CC=ccache cc"] if shutil.which("ccache") and "CC" not in os.environ else []
         command += ["LDFLAGS=-fuse-ld=mold"] if shutil.which("mold") else []
         if subprocess.run(command, cwd=self.folder, close_fds=False).returncode != 0:  # make's job server needs its descriptors

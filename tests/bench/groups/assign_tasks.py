@@ -104,7 +104,7 @@ def time_table(sides, series):
 
 def compile_ours(folder, tree):
     sources = [HERE + "/assign_tasks.c", os.path.join(ROOT, "tests/harness/c/topologies.c"), tree + "/libbroker.a", tree + "/libbase.a"]
-    program, errors = build.compiled(folder, "assign_tasks", ["-I", ROOT, "-I", tree + "/gen", *sources, "-lcrypto", "-pthread"])
+    program, errors = build.compiled(folder, "assign_tasks", ["-I", ROOT, "-I", tree + "/gen", *sources, "-Wl,--gc-sections", "-lcrypto", "-pthread"])
     return program or sys.exit(errors)
 
 

@@ -87,7 +87,8 @@ def the_library_builds_without_the_packages_of_the_broker():
     empty = os.path.join(TMP, "empty")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("MAKE") and name != "MFLAGS"}
     commands = output("make", "-n", "V=1", "BUILD=" + empty, "library", cwd=ROOT, env=environment)
-    sources = re.findall(r" -c -o \S+ (\S+)$", commands.replace(empty, os.path.abspath(BUILD)), re.M)
+    compilations = " ".join(line for line in commands.replace(empty, os.path.abspath(BUILD)).splitlines() if " -c -o " in line)
+    sources = [word for word in compilations.split() if word.endswith(".c") and "/units/" not in word]
     assert "client/producer/producer.c" in sources and not re.search(r" (broker|client/cli|tests)/|python", commands), commands
     assert set(re.findall(r" -l(\S+)", commands)) == {"ssl", "crypto", "z", "deflate", "lz4", "zstd", "snappy", "pcre2-8"}
     headers = output(*os.environ.get("CC", "cc").split(), "-M", "-w", "-D_GNU_SOURCE", "-I.", "-I", os.path.abspath(BUILD) + "/gen", "-xc", "-",

@@ -65,7 +65,7 @@ def make_test_selects_the_test_that_catches_each_listed_bug():
 def the_build_links_each_object_once_and_declares_the_switch():
     build = os.path.join(TMP, "build")
     command = ["make", "--dry-run", "-f", "Makefile", "-f", "tests/mutants/mutants.mk", "BUILD=" + build, "MUTATED=broker/broker.c",
-               build + "/tests/sim/broker/test_histories"]
+               "UNITS=no", build + "/tests/sim/broker/test_histories"]
     lines = subprocess.check_output(command, cwd=ROOT, env=dict(os.environ, MAKEFLAGS=""), text=True).splitlines()
     assert [line.count("/one_case.o") for line in lines if "--wrap=_cmocka" in line] == [1]
     assert {"tests/mutants/switch.h" in line for line in lines if " -c " in line and line.endswith(" broker/broker.c")} == {True}
