@@ -79,6 +79,7 @@ class Case:
         self.installations: list[Installation] = []
         self.apps = Applications(self.new_installation())
         self.standby: Installation | None = None
+        self.deleted_since_switch: set[str] = set()  # the standby still has the former topics of these names
         self.findings: dict[tuple[str, str], str | None] = {}  # by step and text: the name of the known fault
         self.earlier: tuple[str, Expectation] | None = None  # a round of the backup, and what it has
         self.needs_download = False  # the last restore has warned that Kafka cannot read all its records

@@ -15,7 +15,7 @@ from tests.histories.operations.expectation import FINISHED
 from tests.histories.operations.filling import create_all
 from tests.histories.operations.installation import PATIENCE_SECONDS
 
-LINKED = ("tagged", "filtered", "delivered", "delayed")
+LINKED = ("tagged", "delivered", "delayed", "filtered")  # in the order of their return; busy applications avoid the links until the last is back
 UNLINKED = [name for name in TOPICS if name not in LINKED]
 DESTROYED = ("plain", "compacted", "tiered", "debits", QUEUE)
 GONE = "(?i)does not exist|unknown.topic|no queue|no such|not.found"
@@ -28,6 +28,7 @@ def delete(case: Case, names: Iterable[str]) -> list[str]:
     topics = [name for name in names if name not in QUEUES]
     case.let_applications_work()
     case.apps.deleted.update(names)
+    case.deleted_since_switch.update(names if case.standby else ())
     were_running, case.are_applications_running = case.are_applications_running, False  # a repeated deletion would take what they create
     if topics:
         case.must("topics", "delete", *topics, done=GONE)

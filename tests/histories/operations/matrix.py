@@ -66,7 +66,7 @@ CI_CASES = ["switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+t
             "restore-earlier,restore-earlier", "crash+busy+transaction",
             "restore-stopped+clone", "undelete+transaction", "undelete-queues,undelete-linked", "undelete-queues+creating", "merge", "erase",
             "purge,delete-idle-groups", "purge+mailing", "start-compacting,delete-keys,wait", "delete-records,shorten-retention,recreate,wait",
-            "recreate,erase-at-once+slow-backup"]
+            "recreate,erase-at-once+slow-backup", "switch,recreate,switch"]
 
 
 class Plan(NamedTuple):
@@ -86,12 +86,9 @@ class Plan(NamedTuple):
         return self.operations[0] == "upgrade" or "downgrade" in self.operations
 
     def is_possible(self) -> bool:
-        """Some operations need earlier rounds. Those must not have expired, lost a topic or stayed with the other installation.
-
-        The way back refuses a topic that was deleted since the switch."""
+        """Some operations need earlier rounds. Those must not have expired, lost a topic or stayed with the other installation."""
         has_expired = self.has_short_period and re.search("undelete|merge|erase|restore-earlier", str(self))
-        has_diverged = re.search("switch.*(undelete|merge|recreate|erase).*(switch|fail-over)", str(self))
-        return not (has_expired or has_diverged or re.search("(erase|switch|fail-over).*restore-earlier", str(self)))
+        return not (has_expired or re.search("(erase|switch|fail-over).*restore-earlier", str(self)))
 
 
 def parse(text: str) -> Plan:

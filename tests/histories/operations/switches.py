@@ -6,12 +6,20 @@ from tests.harness.switching import copy_groups
 from tests.histories.checks import Finding
 from tests.histories.operations.case import Abandoned, Case
 from tests.histories.operations.contents import PASSWORD, QUEUES, TOPICS, USER
-from tests.histories.operations.deletions import delete
+from tests.histories.operations.deletions import GONE, delete
 from tests.histories.operations.installation import PATIENCE_SECONDS, Installation
 from tests.histories.operations.picture import commits, read_partitions
 
 NOT_MIRRORED = (*QUEUES, "delayed", "expiring")  # as the manual says
 MIRRORED = [name for name in (*TOPICS, "_schemas") if name not in NOT_MIRRORED]
+
+
+def give_up_former_topic(case: Case, standby: Installation, name: str) -> None:
+    """The topic was deleted since the last switch, so the standby's topic of that name is another one. It must not become a copy."""
+    result = case.execute(["mirror", "attach", name, "--execute"], standby)
+    assert result.status == 1 and name + " is not attached" in result.text, "the standby does not refuse the former %s: %s" % (name, result.text)
+    case.must("topics", "delete", name, site=standby, done=GONE)
+    case.deleted_since_switch.remove(name)
 
 
 def await_caught_up(case: Case, standby: Installation) -> None:
@@ -20,7 +28,11 @@ def await_caught_up(case: Case, standby: Installation) -> None:
     while (result := case.execute(["mirror", "status", "--max-lag", "0s"], standby)).status or set(MIRRORED) - set(standby.leaders()):
         assert time.monotonic() < end, "the standby does not catch up: " + result.text
         if topics := set(re.findall(r"mirror attach (\w+)", result.text)).intersection(MIRRORED):
-            case.run("mirror", "attach", *sorted(topics), "--execute", site=standby)
+            if former := topics & case.deleted_since_switch:
+                for name in sorted(former):
+                    give_up_former_topic(case, standby, name)
+            else:
+                case.run("mirror", "attach", *sorted(topics), "--execute", site=standby)
         time.sleep(0.3)
 
 
@@ -61,6 +73,7 @@ def move_applications(case: Case, standby: Installation) -> None:
     case.standby, case.apps.site = case.site, standby
     case.start_node()
     case.expected.destroyed.clear()
+    case.deleted_since_switch.clear()
 
 
 def leave_behind(case: Case) -> None:
