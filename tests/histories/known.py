@@ -9,7 +9,7 @@ from tests.histories.checks import Finding
 
 LIST = Path(__file__).with_name("known.ini")
 KINDS = ("lives", "operations", "simulations")
-REQUIRED = {"kind", "fault", "where", "findings"}
+REQUIRED = {"kind", "fault", "where", "findings", "met_by"}
 
 
 class Known(NamedTuple):
@@ -17,7 +17,7 @@ class Known(NamedTuple):
     fault: str
     where: re.Pattern
     findings: list[re.Pattern]
-    met_by: str  # a seed or a case of CI that must find the fault, or ""
+    met_by: str  # the seed, the case or the kinds of steps that must find the fault
 
 
 def load(kind: str, path: Path = LIST) -> list[Known]:
@@ -26,10 +26,10 @@ def load(kind: str, path: Path = LIST) -> list[Known]:
     parser.read_string(path.read_text(), str(path))
     for name in parser.sections():
         entry = parser[name]
-        if set(entry) - {"met_by"} != REQUIRED or entry["kind"] not in KINDS:
+        if set(entry) != REQUIRED or not all(entry.values()) or entry["kind"] not in KINDS:
             raise ValueError("%s: give [%s] the keys %s, and one of the kinds %s" % (path, name, ", ".join(sorted(REQUIRED)), ", ".join(KINDS)))
         findings = [re.compile(line, re.S) for line in entry["findings"].splitlines() if line]
-        entries[entry["kind"]].append(Known(name, " ".join(entry["fault"].split()), re.compile(entry["where"]), findings, entry.get("met_by", "")))
+        entries[entry["kind"]].append(Known(name, " ".join(entry["fault"].split()), re.compile(entry["where"]), findings, entry["met_by"]))
     return entries[kind]
 
 

@@ -27,10 +27,15 @@ from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
 from tests.histories import known
 from tests.histories.checks import Finding
 
-IN_CI = {2: 10, 43839: 6}  # seeds, and how many of their steps CI takes: every step of a single node, and a promotion
+# Seeds, and how many of their steps CI takes: every step of a single node, a promotion, and short lives for the known findings.
+IN_CI = {2: 10, 43839: 6, 20548: 4, 3750: 3, 10832: 2}
 LOOKS_FOR_A_LOSS = 6  # half a second apart, because the status may lag behind
 SECOND_CHANCES = 2  # for a seed that has missed its known fault, because timing can hide one
 KNOWN = known.load("lives")
+
+
+def has_promotion(history: list[Step]) -> bool:
+    return any(step.name == "promote" for step in history)
 
 
 class Life:
@@ -107,9 +112,11 @@ class LifeTrial:
     def seeds(self) -> Iterator[int]:
         """A seed has the same history with and without --single, which passes over the seeds whose lives have a promotion."""
         seed, end = self.options.seed, time.monotonic() + self.options.seconds
-        yield from IN_CI if self.options.ci else []
+        for fixed in IN_CI if self.options.ci else []:
+            if not (self.options.single and has_promotion(steps.draw(fixed)[:IN_CI[fixed]])):
+                yield fixed
         while not self.counts["lives"] or time.monotonic() < end:
-            if not (self.options.single and any(step.name == "promote" for step in steps.draw(seed))):
+            if not (self.options.single and has_promotion(steps.draw(seed))):
                 yield seed
             seed = random.Random("after %d" % seed).randrange(1 << 32)
 
@@ -125,7 +132,7 @@ class LifeTrial:
     def outdated_entries(self) -> list[str]:
         """An entry that outlives its fault would hide the fault's return, so it is a violation."""
         def missed() -> dict[str, int]:
-            return {entry.name: int(entry.met_by) for entry in KNOWN if entry.met_by and not self.known[entry.name]}
+            return {entry.name: int(entry.met_by) for entry in KNOWN if not self.known[entry.name]}
         for _ in range(SECOND_CHANCES):
             if found := [violation for seed in set(missed().values()) for violation in self.live(seed)]:
                 return found

@@ -33,6 +33,7 @@ CONDITIONS = {
     "transaction": "A transaction is open when each command begins, and is committed later.",
     "creating": "The applications are busy, and create each topic and queue that is missing.",
     "mailing": "Thousands of delayed jobs fall due when the operation begins.",
+    "uploading": "The broker is killed while it writes records to the bucket.",
     "slow-backup": "The backup has its default interval of ten minutes.",
     "clone": "While the broker is stopped, a tester uses a copy of its directory.",
     "disk-image": "While the broker is stopped, a tester uses an image of its disk for longer than the bucket's period.",

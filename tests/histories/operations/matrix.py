@@ -66,7 +66,9 @@ CI_CASES = ["switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+t
             "restore-earlier,restore-earlier", "crash+busy+transaction",
             "restore-stopped+clone", "undelete+transaction", "undelete-queues,undelete-linked", "undelete-queues+creating", "merge", "erase",
             "purge,delete-idle-groups", "purge+mailing", "start-compacting,delete-keys,wait", "delete-records,shorten-retention,recreate,wait",
-            "recreate,erase-at-once+slow-backup", "switch,recreate,switch"]
+            "recreate,erase-at-once+slow-backup", "switch,recreate,switch",
+            # These meet the known findings.
+            "restart+disk-image", "restore,restore,restore", "crash,recreate,wait+uploading", "restore,start-compacting"]
 
 
 class Plan(NamedTuple):

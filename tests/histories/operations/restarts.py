@@ -1,4 +1,5 @@
 """The operations that stop the broker: restarts, other releases, other settings, restores and repairs."""
+import contextlib
 import copy
 import json
 import os
@@ -63,8 +64,31 @@ def restart(case: Case) -> None:
     case.start_node()
 
 
+def is_uploading(case: Case, value: bytes) -> bool:
+    with contextlib.suppress(FileNotFoundError):
+        return any(value in path.read_bytes() for path in case.site.bucket.glob(".uploads/*"))
+    return False
+
+
+def kill_during_upload(case: Case) -> bool:
+    """An upload is so short that an attempt can miss it."""
+    case.apps.write_everywhere()
+    case.site.hasten_backup()
+    value, end = list(case.expected.sent["plain", 0])[-1][0], time.monotonic() + 0.5
+    while time.monotonic() < end:
+        if is_uploading(case, value):
+            case.site.node.kill()
+            if is_uploading(case, value):
+                return True
+            case.start_node()
+    return False
+
+
 def crash(case: Case) -> None:
-    case.site.node.kill()
+    if "uploading" in case.conditions:
+        wait_for(lambda: kill_during_upload(case), "a kill during an upload", PATIENCE_SECONDS)
+    else:
+        case.site.node.kill()
     case.start_node()
 
 

@@ -59,7 +59,16 @@ def a_transaction_is_whole_and_an_offset_names_one_record():
 def a_known_fault_needs_its_kind_its_place_and_its_finding():
     known.load("lives")
     path = Path(TMP, "known.ini")
-    path.write_text("[it]\nkind = lives\nfault = Some.\nwhere = kill .*\nfindings =\n  moved: t-0 .*\n  missing: t-0 .*\n")
+    text = "[it]\nkind = lives\nfault = Some.\nwhere = kill .*\nfindings =\n  moved: t-0 .*\n  missing: t-0 .*\n"
+    for met_by in "", "met_by =\n":
+        path.write_text(text + met_by)
+        try:
+            known.load("lives", path)
+        except ValueError as error:
+            assert "met_by" in str(error)
+        else:
+            raise AssertionError("an entry needs no met_by")
+    path.write_text(text + "met_by = 2\n")
     entries = known.load("lives", path)
     assert known.match(entries, "kill 1", Finding("missing", "t-0 lacks")) == "it" and known.load("operations", path) == []
     for where, *finding in ("restore", "missing", "t-0 x"), ("kill 1", "doubled", "t-0 x"), ("kill 1", "missing", "t-1 x"):

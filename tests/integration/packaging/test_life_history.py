@@ -121,8 +121,8 @@ def a_plain_folder_keeps_what_the_bucket_has():
 
 
 def an_entry_that_outlives_its_fault_fails_the_run():
-    trial.KNOWN = [SimpleNamespace(name=name, met_by=seed) for name, seed in (("fixed", "2"), ("shy", "33"), ("rare", ""))]
-    runner, lives = trial.LifeTrial(SimpleNamespace(plain_folders=True, ci=True, seed=1, seconds=0)), []
+    trial.KNOWN = [SimpleNamespace(name=name, met_by=seed) for name, seed in (("fixed", "2"), ("shy", "33"))]
+    runner, lives = trial.LifeTrial(SimpleNamespace(plain_folders=True, ci=True, single=False, seed=1, seconds=0)), []
 
     def live(seed):
         runner.counts["lives"] += 1
@@ -131,7 +131,7 @@ def an_entry_that_outlives_its_fault_fails_the_run():
             runner.known["shy"].add(33)
         return []
     runner.live = live
-    with mock.patch.object(trial, "IN_CI", (2, 33)):
+    with mock.patch.object(trial, "IN_CI", {2: 1, 33: 1}):
         (violation,) = runner.run()
     assert "seed 2 no longer finds fixed" in violation and sorted(lives) == [2, 2, 2, 33, 33]
 
@@ -139,6 +139,7 @@ def an_entry_that_outlives_its_fault_fails_the_run():
 def the_lives_of_ci_have_every_step_of_a_single_node_and_a_cluster():
     taken = {step.name for seed, count in trial.IN_CI.items() for step in steps.draw(seed)[:count]}
     assert taken == {"move", "promote", *steps.possible([], False), *steps.possible(["upgrade", "back_up"], False)}
+    assert {int(entry.met_by) for entry in KNOWN} <= set(trial.IN_CI)
 
 
 run(wrong_records_are_findings, only_a_report_of_its_offset_excuses_a_destroyed_record, a_false_alarm_is_a_finding,

@@ -25,7 +25,7 @@ def some_topic_has_each_setting():
 def the_fixed_cases_have_each_operation():
     used = {name for text in matrix.CI_CASES + matrix.JAVA_CASES for name in matrix.parse(text).operations}
     assert used == set(matrix.OPERATIONS)
-    assert {entry.met_by for entry in known.load("operations")} <= {"", *matrix.CI_CASES}
+    assert {entry.met_by for entry in known.load("operations")} <= set(matrix.CI_CASES)
 
 
 def a_command_must_name_the_topic_and_the_setting():
