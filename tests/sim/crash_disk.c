@@ -517,6 +517,12 @@ static void empty(const char *path)
 
 void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice)
 {
+    crash_disk_watched_image(to, kind, dice, NULL);
+}
+
+void crash_disk_watched_image(const char *to, enum crash_kind kind, struct dice *dice,
+                              void (*written)(const char *name, const char *image_path, int newest_fd))
+{
     static struct name names[NAMES_MAX];
     unsigned count = 0;
     uint32_t all = kind == CRASH_KILL ? 0 : dice_roll(dice, 4);
@@ -539,6 +545,8 @@ void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice)
         mkdir(path, 0755);
         *slash = '/';
         write_file(path, names[count - 1].inode, content, dice);
+        if (written != NULL)
+            written(names[count - 1].path, path, names[count - 1].inode->fd);
         free(names[--count].path);
     }
 }

@@ -41,6 +41,10 @@ enum crash_kind {
 };
 /* Writes a crash state into `to`, which is created or emptied first. */
 void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice);
+/* The same, and calls `written` for each file of the image. `name` is relative to the root, and `newest_fd`
+ * reads that file as it was before the crash, even if it has been renamed or removed. */
+void crash_disk_watched_image(const char *to, enum crash_kind kind, struct dice *dice,
+                              void (*written)(const char *name, const char *image_path, int newest_fd));
 
 /* crash_disk_repeat runs simulate(seed, image), which returns its number of crashes, with consecutive
  * seeds until `crashes` have been checked. The seeds are the same in every run, so a failure points to a

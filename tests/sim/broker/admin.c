@@ -6,6 +6,7 @@
 
 #include "msg/create_topics.h"
 #include "msg/delete_records.h"
+#include "msg/describe_configs.h"
 #include "msg/incremental_alter_configs.h"
 
 #include <inttypes.h>
@@ -133,6 +134,23 @@ static bool request_config(struct client *client, int8_t type, const char *name,
            succeeded("IncrementalAlterConfigs", response.responses->error_code);
 }
 
+bool read_fixed_config(struct client *client, const char *topic, const char *key, struct str *ret_value)
+{
+    struct str wanted = str_of(key);
+    struct describe_configs_request_resource resource = {.resource_type = RESOURCE_TOPIC,
+                                                         .resource_name = str_of(topic),
+                                                         .configuration_keys = &wanted,
+                                                         .configuration_keys_count = 1};
+    struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct describe_configs_response response;
+
+    if (!ask(client, API_DESCRIBE_CONFIGS, 4, &request, &response) ||
+        !succeeded("DescribeConfigs", response.results->error_code))
+        return false;
+    *ret_value = response.results->configs_count > 0 ? response.results->configs->value : str_null();
+    return true;
+}
+
 bool set_fixed_config(struct client *client, const char *topic, struct fixed_config config)
 {
     trace("set %s=%s on %s", config.key, config.value, topic);
@@ -184,7 +202,7 @@ bool delete_records(struct client *client)
         state->may_delete_below = before;
     if (!succeeded("DeleteRecords", response.topics->partitions->error_code))
         return false;
-    state->deleted_below = partition.offset;
+    state->deleted_below = state->start_min = partition.offset;
     state->deleted_us = now_us();
     return true;
 }

@@ -10,12 +10,13 @@ bool change_setting(struct client *client);
 bool pause_or_resume_cleanup(struct client *client);
 bool delete_records(struct client *client);
 
-/* These two are for topics whose settings the model does not follow. A NULL key ends the list. */
+/* These three are for topics whose settings the model does not follow. A NULL key ends the list. */
 struct fixed_config {
     const char *key, *value;
 };
 bool create_fixed_topic(struct client *client, const char *name, const struct fixed_config *configs);
 bool set_fixed_config(struct client *client, const char *topic, struct fixed_config config);
+bool read_fixed_config(struct client *client, const char *topic, const char *key, struct str *ret_value);
 
 /* Sometimes adds, changes or removes log.cleanup.policy in the file of a broker that is about to start.
  * Returns the value, or NULL without such a line. */

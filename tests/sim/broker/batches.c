@@ -12,7 +12,6 @@
 
 #define BATCH_BYTES_MAX (1 << 20)
 #define VALUE_BYTES_MAX 8192
-#define ID_HEADER       "id"
 
 /* Each value is another part of one random text. */
 static char all_values[2 * VALUE_BYTES_MAX];

@@ -9,6 +9,7 @@
 
 #define TOMBSTONE         (-1)
 #define BATCH_RECORDS_MAX 4
+#define ID_HEADER         "id"
 
 struct content {
     unsigned id; /* in a header; it also decides the value's bytes */

@@ -3,10 +3,13 @@
 #include "common/bug.h"
 
 #include "msg/offset_commit.h"
+#include "msg/offset_commit_log.h"
 #include "msg/offset_fetch.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+#define OFFSET_COMMIT_RECORD 1
 
 const char *const group_names[GROUPS] = {"billing", "shipping", "audit"};
 
@@ -29,12 +32,37 @@ struct sent_commit *commits_add(unsigned group, unsigned topic, struct sent_txn 
     return commit;
 }
 
+static struct sent_commit *commit_in(const struct stored_record *stored)
+{
+    struct offset_commit_value value;
+
+    if (!stored_decode(stored, OFFSET_COMMIT_RECORD, NULL, NULL, &offset_commit_value_schema, &value))
+        return NULL;
+    for (struct sent_commit *commit = commits->at; commit < commits->at + commits->count; commit++) {
+        if (str_equal_text(value.metadata, commit->name))
+            return commit;
+    }
+    return NULL;
+}
+
+static struct sent_txn *txn_of_commit(const struct stored_record *stored)
+{
+    struct sent_commit *commit = commit_in(stored);
+
+    return commit == NULL ? NULL : commit->txn;
+}
+
 void commits_end_life(enum ending ending)
 {
+    const struct stored_log *log = stored_log_of("__consumer_offsets");
+
     if (ending != ENDING_POWER_CUT || run->syncs_everything)
         return;
-    for (struct sent_commit *commit = commits->at; commit < commits->at + commits->count; commit++) {
-        if (commit->txn == NULL && commit->stored_us >= run->unsynced_since_us)
+    ledger_tear_txns(log, txn_of_commit);
+    FOR_EACH_STORED (stored, log) {
+        struct sent_commit *commit = stored->is_taken ? commit_in(stored) : NULL;
+
+        if (commit != NULL && commit->txn == NULL && commit->stored_us >= run->unsynced_since_us)
             commit->stored_us = 0;
     }
 }

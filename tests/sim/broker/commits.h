@@ -13,7 +13,7 @@ struct sent_commit {
     unsigned group, topic;
     int64_t offset;
     struct sent_txn *txn; /* may be NULL */
-    int64_t stored_us;    /* when it was acknowledged or read; a power cut clears this unless it was synced */
+    int64_t stored_us;    /* when it was acknowledged or read; a power cut that takes it clears this */
 };
 
 struct sent_commit *commits_add(unsigned group, unsigned topic, struct sent_txn *txn);

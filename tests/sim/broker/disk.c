@@ -22,6 +22,10 @@ static unsigned running_syncs;
 static struct {
     int64_t full_until_us;
     int64_t free_bytes; /* counted only while the disk is full */
+    unsigned refusal_count;
+    struct refusals {
+        int64_t first_us, last_us;
+    } refusals[2048];
 } * space;
 LASTING(space)
 
@@ -44,6 +48,26 @@ void disk_add_free_bytes(int64_t bytes)
 bool disk_was_full_since(int64_t time_us)
 {
     return space->full_until_us >= time_us;
+}
+
+bool disk_has_refused(int64_t from_us, int64_t until_us)
+{
+    for (unsigned i = 0; i < space->refusal_count; i++) {
+        if (space->refusals[i].first_us <= until_us && space->refusals[i].last_us >= from_us)
+            return true;
+    }
+    return false;
+}
+
+/* The broker repeats a refused write, so refusals that are close together share an entry. */
+static void note_refusal(void)
+{
+    int64_t time_us = run->clock.now_us;
+
+    REACHED(writes_without_space);
+    if (space->refusal_count < COUNT_OF(space->refusals) && !disk_has_refused(time_us - 100 * MS, time_us))
+        space->refusals[space->refusal_count++].first_us = time_us;
+    space->refusals[space->refusal_count - 1].last_us = time_us;
 }
 
 static bool is_full(void)
@@ -90,7 +114,7 @@ static bool take_space(int fd, int64_t end)
     if (!is_full() || needed <= 0)
         return true;
     if (needed > space->free_bytes) {
-        REACHED(writes_without_space);
+        note_refusal();
         errno = ENOSPC;
         return false;
     }

@@ -17,5 +17,7 @@ void disk_fill(int64_t left_bytes);
 void disk_make_room(void);
 void disk_add_free_bytes(int64_t bytes);
 bool disk_was_full_since(int64_t time_us);
+/* Whether a write has failed for lack of space in that time. */
+bool disk_has_refused(int64_t from_us, int64_t until_us);
 
 #endif

@@ -3,7 +3,7 @@
 #include "common/bug.h"
 #include "common/minmax.h"
 #include "tests/sim/broker/disk.h"
-#include "tests/sim/broker/power_cut.h"
+#include "tests/sim/broker/stored_jobs.h"
 
 #include <inttypes.h>
 
@@ -14,6 +14,7 @@ struct job {
     int64_t sent_us, stored_us;
     int64_t arrived_us, offset;                  /* of its first delivery */
     int64_t dead_us, dead_offset;                /* of its last dead letter */
+    int64_t lock_owner;                          /* of its last delivery: the time at which the fetch began */
     int64_t locked_until_us;                     /* at least */
     int64_t running_until_us;                    /* at most */
     int64_t released_us, finished_us, purged_us; /* confirmed */
@@ -21,7 +22,7 @@ struct job {
     int last_attempt;
     unsigned refused_writes; /* by the disk, before the job was sent */
     int spare_dead_letters;
-    int spare_copies; /* for each power cut that may have taken the record of its delayed delivery */
+    int spare_copies; /* for each power cut that has taken the record of its delayed delivery */
     int copy_count;
     int64_t last_copy_offset;
     bool is_accepted;
@@ -33,7 +34,7 @@ static struct {
     unsigned count;
     unsigned open_fetches;
     bool is_purging;
-    int64_t purge_began_us;
+    int64_t purge_began_us, purge_ended_us;
     struct job at[1024];
 } * jobs;
 LASTING(jobs)
@@ -130,8 +131,8 @@ void jobs_delivered(const struct fetched_record *got, int attempt, int64_t fetch
     forbid(time_us < due_us(job), "job early", job, "is delivered before it is due");
     forbid(time_us < job->released_us + JOB_BACKOFF_MS * MS - ROUNDING_US, "job early", job,
            "is delivered during its back-off");
-    forbid(time_us < job->locked_until_us && !disk_was_full_since(job->locked_until_us - JOB_LOCK_MS * MS),
-           "lock broken", job, "is delivered while a worker holds it");
+    forbid(time_us < job->locked_until_us && !disk_has_refused(job->lock_owner, time_us), "lock broken", job,
+           "is delivered while a worker holds it");
     forbid(attempt <= job->attempts_min || attempt > job->attempts_max + 1 || attempt > JOB_ATTEMPTS_MAX,
            "wrong attempt", job, "has a wrong delivery count");
     check_not_purged(job, fetch_began_us);
@@ -139,7 +140,9 @@ void jobs_delivered(const struct fetched_record *got, int attempt, int64_t fetch
     run->events[EVENT_jobs_delayed] += job->content.delay_ms > 0;
     if (job->arrived_us == 0)
         job->arrived_us = time_us;
-    job->offset = got->offset;
+    job->offset = job->last_copy_offset = got->offset;
+    job->copy_count = 1;
+    job->lock_owner = fetch_began_us;
     job->attempts_max = job->last_attempt = attempt;
     job->locked_until_us = fetch_began_us + JOB_LOCK_MS * MS - ROUNDING_US;
     job->running_until_us = time_us + JOB_LOCK_MS * MS + SECOND;
@@ -211,6 +214,7 @@ void jobs_end_purge(bool has_succeeded)
 
     trace("the purge has %s", has_succeeded ? "succeeded" : "failed");
     jobs->is_purging = false;
+    jobs->purge_ended_us = time_us;
     run->events[EVENT_purges] += has_succeeded;
     FOR_EACH_JOB (job) {
         if (was_before(job->finished_us, jobs->purge_began_us))
@@ -228,55 +232,79 @@ static void forget_if_unsynced(int64_t *time_us)
         *time_us = 0;
 }
 
-/* Each of the queue's four logs can lose its own unsynced end. */
-static void expose_to_power_cut(struct job *job)
+static void forget_state(struct job *job)
 {
-    bool has_hit_jobs = power_cut_has_hit(STR_LITERAL("mail-0"));
-    bool has_hit_delayed = power_cut_has_hit(STR_LITERAL("mail.later-0")) && job->content.delay_ms > 0;
-    bool has_hit_state = power_cut_has_hit(STR_LITERAL("__share_group_state-0"));
-    bool was_in_queue =
-        was_before(job->content.delay_ms > 0 ? job->arrived_us : job->stored_us, run->unsynced_since_us);
+    forget_if_unsynced(&job->finished_us);
+    forget_if_unsynced(&job->released_us);
+    forget_if_unsynced(&job->purged_us);
+    job->is_accepted &= job->finished_us != 0;
+    job->attempts_min = 0;
+    if (job->attempts_max > 0)
+        job->running_until_us = NEVER;
+}
 
-    if (!was_in_queue && (has_hit_jobs || has_hit_delayed)) {
+/* The delay topic has kept the job, but no record of its delivery. A purge may have deleted it there. */
+static bool waits_again(const struct job *job, const struct stored_job *stored)
+{
+    return stored->is_announcement_taken && !stored->is_announced && !stored->is_original_taken &&
+           jobs->purge_ended_us < job->sent_us;
+}
+
+/* Each of the queue's four logs can lose its own unsynced end. What was synced stays owed, even if it is gone
+ * from the disk. */
+static void expose_to_power_cut(struct job *job, const struct stored_job *stored)
+{
+    bool was_stored = was_before(job->stored_us, run->unsynced_since_us);
+    bool was_in_queue =
+        job->content.delay_ms > 0 ? was_before(job->arrived_us, run->unsynced_since_us) : was_stored;
+    bool has_left_queue = stored->has_taken_copy && !stored->has_kept_copy;
+
+    if (!was_in_queue && !stored->has_kept_copy &&
+        ((stored->has_taken_copy && !waits_again(job, stored)) ||
+         (stored->is_original_taken && !was_stored))) {
         job->may_be_gone = true;
-        job->spare_copies += has_hit_delayed;
+        REACHED(jobs_taken);
     }
-    if (may_be_given_up(job) && power_cut_has_hit(STR_LITERAL("mail.dead-0")))
+    if (may_be_given_up(job) && stored->is_finished && stored->has_taken_dead_letter &&
+        !stored->has_kept_dead_letter)
         job->may_be_gone = true;
-    if (has_hit_state || (has_hit_jobs && !was_in_queue)) {
-        forget_if_unsynced(&job->finished_us);
-        forget_if_unsynced(&job->released_us);
-        forget_if_unsynced(&job->purged_us);
-        job->is_accepted &= job->finished_us != 0;
-        job->attempts_min = 0;
-        if (job->attempts_max > 0)
-            job->running_until_us = NEVER;
-    }
-    if (has_hit_jobs && !was_in_queue)
+    if (!was_in_queue && !stored->is_original_taken &&
+        (stored->is_announcement_taken || stored->is_arrival_in_doubt))
+        job->spare_copies += !has_left_queue || job->spare_copies > 0;
+    if (stored->is_state_taken || (stored->has_taken_copy && !was_in_queue))
+        forget_state(job);
+    if (has_left_queue && !was_in_queue) {
         job->arrived_us = 0;
+        job->copy_count = 0;
+    }
 }
 
 /* A lock that has expired is still on the disk if the disk had no room for its expiry. */
-static bool may_have_stored_lock(const struct job *job)
+static bool may_have_stored_lock(const struct job *job, const struct stored_job *stored)
 {
     return job->running_until_us > run->clock.now_us ||
-           (job->attempts_min < job->attempts_max && disk_was_full_since(job->running_until_us - SECOND));
+           (stored->lock_owner != 0 && disk_has_refused(job->lock_owner, job->running_until_us));
 }
 
 void jobs_end_life(enum ending ending)
 {
+    static struct stored_job all_stored[COUNT_OF(jobs->at)];
+
+    stored_jobs_read(all_stored, jobs->count);
     while (jobs->open_fetches > 0)
         jobs_end_fetch(false);
     if (jobs->is_purging)
         jobs_end_purge(false);
     FOR_EACH_JOB (job) {
+        const struct stored_job *stored = &all_stored[job->content.id];
+
         job->spare_dead_letters += may_be_given_up(job) && !job->is_accepted;
-        if (may_have_stored_lock(job)) /* it begins again when it is loaded */
+        if (may_have_stored_lock(job, stored)) /* it begins again when it is loaded */
             job->running_until_us = NEVER;
-        if (ending != ENDING_STOP)
+        if (ending != ENDING_STOP && stored->lock_owner != job->lock_owner)
             job->locked_until_us = 0;
         if (ending == ENDING_POWER_CUT && !run->syncs_everything)
-            expose_to_power_cut(job);
+            expose_to_power_cut(job, stored);
     }
 }
 

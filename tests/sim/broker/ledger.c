@@ -1,14 +1,18 @@
 #include "tests/sim/broker/ledger.h"
 
+#include "broker/core/txn/txn.h"
 #include "common/bug.h"
 #include "common/minmax.h"
 #include "tests/sim/broker/disk.h"
-#include "tests/sim/broker/power_cut.h"
+#include "tests/sim/broker/known.h"
+
+#include "msg/transaction_log.h"
 
 #include <inttypes.h>
 
 /* The manual says that a log's end is saved every five seconds. The saving takes time too. */
 #define CHECKPOINT_US (6 * SECOND)
+#define FORGOTTEN_TXN "interrupted-transaction-commits"
 
 struct ledger *ledger;
 LASTING(ledger)
@@ -34,9 +38,10 @@ struct sent_record *ledger_add_record(unsigned topic, struct sent_txn *txn, stru
     return record;
 }
 
-struct sent_txn *ledger_add_txn(void)
+struct sent_txn *ledger_add_txn(const char *transactional_id)
 {
     BUG_ON(ledger->txn_count == LEDGER_TXNS_MAX);
+    ledger->txns[ledger->txn_count].transactional_id = transactional_id;
     ledger->txns[ledger->txn_count].is_synced = run->syncs_everything;
     ledger->txns[ledger->txn_count].began_us = now_us();
     return &ledger->txns[ledger->txn_count++];
@@ -72,6 +77,8 @@ void ledger_observe_txn(struct sent_txn *txn, bool is_committed)
                 txn - ledger->txns);
     if (!is_committed && txn->outcome == OUTCOME_COMMITTED)
         finding("commit undone", "a part of the committed transaction %td is aborted", txn - ledger->txns);
+    if (!is_committed && txn->is_confirmed && txn->may_be_forgotten)
+        known_finding(FORGOTTEN_TXN);
     if (txn->outcome != OUTCOME_TORN)
         txn->outcome = is_committed ? OUTCOME_COMMITTED : OUTCOME_ABORTED;
 }
@@ -85,16 +92,16 @@ void ledger_begin_commit(struct sent_txn *txn)
         txn->outcome = OUTCOME_UNKNOWN;
 }
 
-void ledger_check_whole(const struct sent_txn *txn)
+void ledger_check_whole(struct sent_txn *txn)
 {
-    if (txn->may_be_forgotten) {
-        known_finding("interrupted-transaction-commits");
-        return;
-    }
+    txn->is_confirmed = true;
     for (unsigned i = 0; i < ledger->record_count; i++) {
-        if (ledger->records[i].txn == txn && ledger->records[i].is_lost)
+        if (ledger->records[i].txn != txn || !ledger->records[i].is_lost)
+            continue;
+        if (!txn->may_be_forgotten)
             record_finding("half a transaction", &ledger->records[i],
                            "was lost before its transaction committed");
+        known_finding(FORGOTTEN_TXN);
     }
 }
 
@@ -110,6 +117,8 @@ static void expose_to_power_cut(struct sent_record *record)
 {
     const struct sent_txn *txn = record->txn;
 
+    if (record->offset < stored_log_of(topic_names[record->topic])->kept_end)
+        return;
     if (record->is_removed_or_lost)
         record->may_be_lost = record->may_be_lost_silently = true;
     if (topic_is_synced(record->topic) || record->placed_us < run->unsynced_since_us ||
@@ -119,21 +128,85 @@ static void expose_to_power_cut(struct sent_record *record)
     record->may_be_lost_silently = may_lack_checkpoint(record->placed_us);
 }
 
+static void tear_if_unsynced(struct sent_txn *txn)
+{
+    if (!txn->is_synced && txn->commit_sent_us >= run->unsynced_since_us)
+        txn->outcome = OUTCOME_TORN;
+}
+
+/* A transaction's marker is the next control record of its producer. */
+static bool is_marker_taken(const struct stored_log *log, const struct stored_record *record)
+{
+    for (const struct stored_record *later = record; later < log->records + log->count; later++) {
+        if (stored_is_control(later) && later->batch.producer_id == record->batch.producer_id)
+            return later->is_taken;
+    }
+    return false;
+}
+
+void ledger_tear_txns(const struct stored_log *log, struct sent_txn *(*txn_of)(const struct stored_record *))
+{
+    FOR_EACH_STORED (stored, log) {
+        struct sent_txn *txn = txn_of(stored);
+
+        if (txn != NULL && (stored->is_taken || is_marker_taken(log, stored)))
+            tear_if_unsynced(txn);
+    }
+}
+
+static struct sent_txn *txn_of_record(const struct stored_record *stored)
+{
+    unsigned id = stored_id(stored);
+
+    return id < ledger->record_count ? ledger->records[id].txn : NULL;
+}
+
+/* Whether the cut has taken a record in which the coordinator gives the transaction this state. Such a record
+ * names only the transactional id, so it belongs to the transaction that this id had at that time. */
+static bool is_txn_state_taken(const struct sent_txn *txn, enum txn_state state)
+{
+    const struct stored_log *log = stored_log_of("__transaction_state");
+    const struct sent_txn *next = txn + 1, *end = ledger->txns + ledger->txn_count;
+    struct transaction_log_key key;
+    struct transaction_log_value value;
+
+    while (next < end && next->transactional_id != txn->transactional_id)
+        next++;
+    FOR_EACH_STORED (stored, log) {
+        if (stored->is_taken &&
+            stored_decode(stored, 0, &transaction_log_key_schema, &key, &transaction_log_value_schema,
+                          &value) &&
+            str_equal_text(key.transactional_id, txn->transactional_id) &&
+            value.transaction_status == (int8_t)state &&
+            stored->record.timestamp_ms >= wall_ms_at(txn->began_us) &&
+            (next == end || stored->record.timestamp_ms <= wall_ms_at(next->began_us)))
+            return true;
+    }
+    return false;
+}
+
 void ledger_end_life(enum ending ending)
 {
     for (struct topic_state *topic = ledger->topics; topic < ledger->topics + TOPICS; topic++) {
         if ((ending != ENDING_STOP || disk_was_full_since(NEVER)) && may_lack_checkpoint(topic->deleted_us) &&
             disk_was_full_since(run->unsynced_since_us))
-            topic->deleted_below = 0;
+            topic->deleted_below = topic->start_min = 0;
     }
     if (ending != ENDING_POWER_CUT)
         return;
     for (unsigned i = 0; i < ledger->record_count; i++)
         expose_to_power_cut(&ledger->records[i]);
+    for (unsigned topic = 0; topic < TOPICS; topic++) {
+        const struct stored_log *log = stored_log_of(topic_names[topic]);
+
+        ledger_tear_txns(log, txn_of_record);
+        if (!topic_is_synced(topic))
+            ledger->topics[topic].start_min = min_i64(ledger->topics[topic].start_min, log->kept_end);
+    }
     for (struct sent_txn *txn = ledger->txns; txn < ledger->txns + ledger->txn_count; txn++) {
-        if (!txn->is_synced && txn->commit_sent_us >= run->unsynced_since_us)
-            txn->outcome = OUTCOME_TORN;
-        else if (!txn->is_synced && txn->began_us >= run->unsynced_since_us)
-            txn->may_be_forgotten |= power_cut_has_hit(STR_LITERAL("__transaction_state-0"));
+        if (is_txn_state_taken(txn, TXN_PREPARE_COMMIT))
+            tear_if_unsynced(txn);
+        if (!txn->is_synced && txn->commit_sent_us == 0 && txn->began_us >= run->unsynced_since_us)
+            txn->may_be_forgotten |= is_txn_state_taken(txn, TXN_ONGOING);
     }
 }

@@ -4,6 +4,7 @@
 
 #include "tests/sim/broker/batches.h"
 #include "tests/sim/broker/settings.h"
+#include "tests/sim/broker/stored_logs.h"
 
 #define LEDGER_RECORDS_MAX 2048
 #define LEDGER_TXNS_MAX    256
@@ -14,11 +15,12 @@ struct sent_txn {
         OUTCOME_UNKNOWN, /* the commit has no response; the first reader learns the outcome */
         OUTCOME_COMMITTED,
         OUTCOME_ABORTED,
-        OUTCOME_TORN, /* a power cut followed its unsynced commit, so each partition may have either outcome
-                       */
+        OUTCOME_TORN, /* a power cut took a part of it, so each partition may have either outcome */
     } outcome;
+    const char *transactional_id;
     bool is_synced;
-    bool may_be_forgotten; /* it was open and unsynced when a power cut hit the coordinator's log */
+    bool is_confirmed;     /* its commit has succeeded */
+    bool may_be_forgotten; /* it was open and unsynced when a power cut took a coordinator's record of it */
     int64_t began_us, commit_sent_us;
 };
 
@@ -44,6 +46,7 @@ struct topic_state {
     int64_t end; /* the highest that a client has seen, since the broker's start */
     int64_t may_delete_below;
     int64_t deleted_below, deleted_us; /* of the last confirmed DeleteRecords */
+    int64_t start_min; /* deleted_below, unless a power cut has since ended the log below it */
 };
 
 extern struct ledger {
@@ -58,14 +61,17 @@ extern struct ledger {
         if (name->topic == (of_topic) && !name->is_lost)
 
 struct sent_record *ledger_add_record(unsigned topic, struct sent_txn *txn, struct dice *dice);
-struct sent_txn *ledger_add_txn(void);
+struct sent_txn *ledger_add_txn(const char *transactional_id);
 /* A producer or a reader has got the record's offset. Checks it against all other offsets. */
 void ledger_place(struct sent_record *record, int64_t offset);
 /* A reader has found a part of the transaction committed, or aborted. */
 void ledger_observe_txn(struct sent_txn *txn, bool is_committed);
 void ledger_begin_commit(struct sent_txn *txn);
 /* The broker has confirmed a commit, so no record of the transaction may be lost. */
-void ledger_check_whole(const struct sent_txn *txn);
+void ledger_check_whole(struct sent_txn *txn);
+/* After a power cut: notes the transactions that have lost a record or their marker in this log. `txn_of`
+ * returns the transaction of a record, or NULL. */
+void ledger_tear_txns(const struct stored_log *log, struct sent_txn *(*txn_of)(const struct stored_record *));
 void ledger_end_life(enum ending ending);
 
 _Noreturn void record_finding(const char *kind, const struct sent_record *record, const char *what);

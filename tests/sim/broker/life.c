@@ -12,6 +12,7 @@
 #include "tests/sim/broker/reminders.h"
 #include "tests/sim/broker/scheduler.h"
 #include "tests/sim/broker/server.h"
+#include "tests/sim/broker/stored_logs.h"
 #include "tests/sim/crash_disk.h"
 
 #include <stdio.h>
@@ -48,6 +49,7 @@ static _Noreturn void end_life(enum ending ending)
         power_cut(root);
     } else if (!run->is_complete) {
         crash_disk_save_synced(synced_fd);
+        stored_logs_read(root, false);
     }
     ledger_end_life(ending);
     commits_end_life(ending);

@@ -4,6 +4,7 @@
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/broker/disk.h"
 #include "tests/sim/broker/machine.h"
+#include "tests/sim/broker/stored_logs.h"
 #include "tests/sim/crash_disk.h"
 
 #include <fcntl.h>
@@ -45,36 +46,16 @@ void power_cut_forget(void)
     hit->forgotten = hit->count;
 }
 
-static bool has_lost_bytes(const char *before_path, const char *after_path)
+static void note_hit_partitions(void)
 {
-    size_t before_bytes, after_bytes = 0;
-    char *before = file_get(before_path, &before_bytes);
-    char *after = path_exists(after_path) ? file_get(after_path, &after_bytes) : NULL;
-    bool has_lost =
-        before_bytes > after_bytes || (before_bytes > 0 && memcmp(before, after, before_bytes) != 0);
+    const struct stored_log *log;
 
-    free(before);
-    free(after);
-    return has_lost;
-}
-
-static void note_hit_partitions(const char *root, const char *image)
-{
-    glob_t segments;
-
-    if (glob(path_in(root, "*/*.log"), 0, NULL, &segments) != 0)
-        return;
-    for (size_t i = 0; i < segments.gl_pathc; i++) {
-        const char *name = segments.gl_pathv[i] + strlen(root) + 1;
-        struct str partition = str_of_bytes(name, strcspn(name, "/"));
-
-        if (power_cut_has_hit(partition) || !has_lost_bytes(segments.gl_pathv[i], path_in(image, name)))
+    for (unsigned i = 0; (log = stored_log_at(i)) != NULL; i++) {
+        if (log->kept_end >= log->end || power_cut_has_hit(str_of(log->partition)))
             continue;
-        trace("the cut takes bytes of %s", name);
         BUG_ON(hit->count == COUNT_OF(hit->names));
-        snprintf(hit->names[hit->count++], sizeof hit->names[0], "%.*s", STR_FORMAT(partition));
+        strcpy(hit->names[hit->count++], log->partition);
     }
-    globfree(&segments);
 }
 
 /* An image has only the folders that have files. */
@@ -118,10 +99,11 @@ void power_cut(const char *root)
     char image[PATH_MAX];
 
     snprintf(image, sizeof image, "%s.image", root);
-    crash_disk_image(image, CRASH_POWER, &run->chance);
+    crash_disk_watched_image(image, CRASH_POWER, &run->chance, stored_logs_note_image);
     keep_empty_partitions(root, image);
     BUG_ON(ftw(image, fill_holes, 4) != 0);
-    note_hit_partitions(root, image);
+    stored_logs_read(root, true);
+    note_hit_partitions();
     if (disk_was_full_since(NEVER))
         disk_add_free_bytes(bytes_in(root) - bytes_in(image));
     temp_dir_remove(strdup(root));

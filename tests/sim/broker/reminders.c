@@ -3,9 +3,10 @@
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/broker/admin.h"
 #include "tests/sim/broker/batches.h"
+#include "tests/sim/broker/known.h"
 #include "tests/sim/broker/life.h"
-#include "tests/sim/broker/power_cut.h"
 #include "tests/sim/broker/scheduler.h"
+#include "tests/sim/broker/stored_logs.h"
 
 #include <glob.h>
 #include <inttypes.h>
@@ -14,6 +15,8 @@
 #define DELAY_TOPIC  "reminders"
 #define TARGET_TOPIC "reminded"
 #define DELAY_KEY    "penstock.deliver.delay.ms"
+#define DELAY_MS     "86400000"
+#define TARGET_KEY   "penstock.deliver.to"
 #define FILLER_ID    1000000
 #define MOVE_WAIT_US (6 * SECOND) /* for two passes of retention, and the relay's check between them */
 
@@ -26,6 +29,7 @@ struct reminder {
 
 static struct {
     bool has_topics;
+    bool is_creation_unconfirmed; /* a request for the delay topic has ended without a success */
     unsigned count;
     int64_t read_offset; /* in the target */
     struct reminder at[HISTORY_STEPS * BATCH_RECORDS_MAX];
@@ -37,18 +41,50 @@ LASTING(reminders)
 
 /* ---- the steps ---- */
 
-static bool create_reminder_topics(struct client *client)
+static bool create_reminded_topic(struct client *client)
 {
     static const struct fixed_config target[] = {
         {"cleanup.policy", "delete"}, {"retention.ms", "-1"}, {NULL}};
-    static const struct fixed_config delay[] = {
-        {"cleanup.policy", "delete"},          {"retention.ms", "500"}, {"segment.ms", "3000"},
-        {"penstock.deliver.to", TARGET_TOPIC}, {DELAY_KEY, "86400000"}, {NULL}};
 
-    if (!reminders->has_topics && create_fixed_topic(client, TARGET_TOPIC, target) &&
-        create_fixed_topic(client, DELAY_TOPIC, delay))
-        reminders->has_topics = true;
-    return reminders->has_topics;
+    return create_fixed_topic(client, TARGET_TOPIC, target);
+}
+
+/* An earlier attempt may have created the delay topic without its link. */
+static bool complete_delay_topic(struct client *client)
+{
+    struct str target;
+
+    if (!read_fixed_config(client, DELAY_TOPIC, TARGET_KEY, &target))
+        return false;
+    if (str_equal_text(target, TARGET_TOPIC))
+        return true;
+    known_finding("interrupted-creation-lacks-settings");
+    return set_fixed_config(client, DELAY_TOPIC, (struct fixed_config){DELAY_KEY, DELAY_MS}) &&
+           set_fixed_config(client, DELAY_TOPIC, (struct fixed_config){TARGET_KEY, TARGET_TOPIC});
+}
+
+static bool create_reminder_topics(struct client *client)
+{
+    static const struct fixed_config delay[] = {{"cleanup.policy", "delete"}, {"retention.ms", "500"},
+                                                {"segment.ms", "3000"},       {TARGET_KEY, TARGET_TOPIC},
+                                                {DELAY_KEY, DELAY_MS},        {NULL}};
+    bool is_repeated = reminders->is_creation_unconfirmed;
+
+    if (reminders->has_topics || !create_reminded_topic(client))
+        return reminders->has_topics;
+    reminders->is_creation_unconfirmed = true;
+    if (!create_fixed_topic(client, DELAY_TOPIC, delay) || (is_repeated && !complete_delay_topic(client)))
+        return false;
+    reminders->is_creation_unconfirmed = false;
+    reminders->has_topics = true;
+    return true;
+}
+
+bool cut_power_during_creation(struct client *client)
+{
+    if (!reminders->has_topics && !reminders->is_creation_unconfirmed && create_reminded_topic(client))
+        life_cut_power_before(1 + dice_roll(&client->dice, 12), &client->dice);
+    return create_reminder_topics(client);
 }
 
 /* The timestamps are old, so that the next progress record closes the segment, and it expires at once. A move
@@ -135,12 +171,14 @@ void reminders_before_power_cut(const char *root)
  * copy. */
 void reminders_end_life(enum ending ending)
 {
-    if (ending != ENDING_POWER_CUT || run->syncs_everything ||
-        !power_cut_has_hit(STR_LITERAL(DELAY_TOPIC "-0")))
+    int64_t kept_end = stored_log_of(DELAY_TOPIC)->kept_end;
+
+    if (ending != ENDING_POWER_CUT || run->syncs_everything)
         return;
     FOR_EACH_REMINDER (reminder)
-        reminder->may_be_lost |=
-            reminder->stored_us >= run->unsynced_since_us && !reminder->has_lost_original;
+        reminder->may_be_lost |= reminder->offset >= kept_end &&
+                                 reminder->stored_us >= run->unsynced_since_us &&
+                                 !reminder->has_lost_original;
 }
 
 static bool read_arrivals(struct client *client)

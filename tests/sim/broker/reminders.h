@@ -10,6 +10,8 @@ bool send_reminders(struct client *client);
 /* Sends reminders, and plans a cut once the log has a copy of one, or once retention has deleted the
  * original. Gives up after a few seconds, because a full disk or a paused cleanup prevents the move. */
 bool cut_power_during_move(struct client *client);
+/* Creates the topics, and plans a cut for the first attempt. */
+bool cut_power_during_creation(struct client *client);
 
 void reminders_before_power_cut(const char *root);
 void reminders_end_life(enum ending ending);

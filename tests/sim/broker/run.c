@@ -1,7 +1,6 @@
 #include "tests/sim/broker/run.h"
 
 #include "common/bug.h"
-#include "tests/harness/c/temp_dir.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,7 +8,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define KNOWN_LIST    "tests/histories/known.ini"
 #define SHARED_BYTES  (4u << 20)
 /* This lies in the past, so the real times of files never make them look old. */
 #define FIRST_WALL_MS INT64_C(1700000000000)
@@ -80,25 +78,4 @@ void finding(const char *kind, const char *format, ...)
     vsnprintf(run->finding, sizeof run->finding, format, arguments);
     va_end(arguments);
     _exit(0);
-}
-
-static bool is_listed(const char *kind)
-{
-    char section[FINDING_KIND_BYTES + 4];
-    size_t length;
-    char *list = file_get(KNOWN_LIST, &length);
-    bool is_found;
-
-    snprintf(section, sizeof section, "\n[%s]", kind);
-    is_found = strstr(list, section) != NULL;
-    free(list);
-    return is_found;
-}
-
-void known_finding(const char *kind)
-{
-    trace("known finding: %s", kind);
-    run->known_count++;
-    if (run->reports_known || !is_listed(kind))
-        finding(kind, "this fault is or was listed in " KNOWN_LIST);
 }

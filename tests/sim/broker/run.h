@@ -32,7 +32,7 @@ enum ending { ENDING_STOP, ENDING_KILL, ENDING_POWER_CUT };
     X(records_read) X(reads_during_sync) X(batches_repeated) X(aborted_hidden) X(committed_read) \
     X(expired) X(over_size) X(deleted) X(compacted) X(tombstones_removed) X(lost_in_power_cut) \
     X(losses_reported) X(commits_read) X(jobs_accepted) X(jobs_delayed) X(jobs_retried) X(dead_letters) \
-    X(purges) X(reminders_moved) X(cuts_after_copy) X(cuts_after_move) \
+    X(jobs_taken) X(purges) X(reminders_moved) X(cuts_after_copy) X(cuts_after_move) \
     X(writes_without_space) X(stops) X(kills) X(power_cuts)
 /* clang-format on */
 #define EVENT_ID(name) EVENT_##name,
@@ -53,7 +53,7 @@ extern struct run {
     int64_t unsynced_since_us; /* the last power cut or clean stop; all earlier writes are on the disk */
     uint64_t digest;           /* of the trace and of every switch between threads */
     unsigned events[EVENT_COUNT];
-    unsigned known_count;
+    uint32_t known_met;                    /* one bit for each entry of known.h */
     char finding_kind[FINDING_KIND_BYTES]; /* empty without a finding */
     char finding[1024];
 } * run;
@@ -71,8 +71,5 @@ void run_digest(uint64_t value);
 void trace(const char *format, ...) PRINTF_LIKE(1, 2);
 /* Ends the life and the history. Shrinking keeps the kind. */
 _Noreturn void finding(const char *kind, const char *format, ...) PRINTF_LIKE(2, 3);
-/* The caller has recognized a fault of the broker. It is a finding unless tests/histories/known.ini has a
- * section of this name. */
-void known_finding(const char *kind);
 
 #endif

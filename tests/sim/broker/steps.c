@@ -1,5 +1,6 @@
 #include "tests/sim/broker/steps.h"
 
+#include "common/minmax.h"
 #include "tests/sim/broker/admin.h"
 #include "tests/sim/broker/commits.h"
 #include "tests/sim/broker/disk.h"
@@ -10,6 +11,8 @@
 #include "tests/sim/broker/reminders.h"
 #include "tests/sim/broker/scheduler.h"
 #include "tests/sim/broker/transactions.h"
+
+#include <err.h>
 
 static bool pass_time(struct client *client)
 {
@@ -58,6 +61,9 @@ static const struct step_kind kinds[] = {
     {"restart", life_stop, ACTOR_MACHINE, 1, 1},
     {"kill soon", life_plan_kill, ACTOR_MACHINE, 1, 1},
     {"cut the power soon", life_plan_power_cut, ACTOR_MACHINE, 1, 2},
+    /* A kind without a weight is drawn only by its name. */
+    {"transact across a power cut", transact_across_power_cut, ACTOR_APPLICATION, 1, 0},
+    {"cut the power during a creation", cut_power_during_creation, ACTOR_MACHINE, 1, 0},
 };
 
 static const struct step_kind *draw_kind(const unsigned *weights, unsigned total, struct dice *dice)
@@ -69,9 +75,21 @@ static const struct step_kind *draw_kind(const unsigned *weights, unsigned total
     return &kinds[index];
 }
 
+static bool is_named(const struct step_kind *kind, const char *names)
+{
+    while (*names != '\0') {
+        size_t length = strcspn(names, ",");
+
+        if (str_equal_text(str_of_bytes(names, length), kind->name))
+            return true;
+        names += length + strspn(names + length, ", ");
+    }
+    return false;
+}
+
 /* Each history leaves out some kinds of steps and favors others, which reaches states that an even mix would
  * not. Neighboring steps tend to have the same topic, so that they race. */
-void history_draw(uint64_t seed, struct history *ret)
+void history_draw(uint64_t seed, const char *names, struct history *ret)
 {
     static const unsigned factors[] = {0, 1, 1, 1, 3};
     static const int64_t pauses_us[] = {0, 0, 200, 2 * MS, 100 * MS, 100 * MS};
@@ -79,9 +97,13 @@ void history_draw(uint64_t seed, struct history *ret)
     unsigned weights[COUNT_OF(kinds)], total = 0, topic = 0;
 
     for (unsigned i = 0; i < COUNT_OF(kinds); i++) {
-        weights[i] = kinds[i].weight * (i == 0 ? 1 : PICK(&dice, factors));
+        weights[i] = kinds[i].weight * (i == 0 || kinds[i].weight == 0 ? 1 : PICK(&dice, factors));
+        if (names != NULL)
+            weights[i] = is_named(&kinds[i], names) ? (unsigned)max_i64(kinds[i].weight, 1) : 0;
         total += weights[i];
     }
+    if (total == 0)
+        errx(2, "\"%s\" names no kind of step", names);
     *ret = (struct history){.seed = seed, .count = HISTORY_STEPS};
     for (unsigned i = 0; i < HISTORY_STEPS; i++) {
         struct step *step = &ret->steps[i];

@@ -42,6 +42,7 @@ struct history {
     struct step steps[HISTORY_STEPS];
 };
 
-void history_draw(uint64_t seed, struct history *ret);
+/* `names` lists the only kinds of steps to draw, with commas between them. NULL stands for all kinds. */
+void history_draw(uint64_t seed, const char *names, struct history *ret);
 
 #endif

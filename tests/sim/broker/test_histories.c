@@ -1,5 +1,6 @@
 /* Runs random histories of a whole broker against a model. tests/sim/README.md explains them. */
 #include "tests/harness/c/temp_dir.h"
+#include "tests/sim/broker/known.h"
 #include "tests/sim/broker/life.h"
 #include "tests/sim/broker/shrink.h"
 #include "tests/sim/crash_disk.h"
@@ -14,17 +15,18 @@
 #include <time.h>
 #include <unistd.h>
 
-#define FIXED_SEEDS  60
+#define FIXED_SEEDS  60 /* unless $PENSTOCK_HISTORIES has another number */
+#define KNOWN_SEEDS  20 /* the most that may be needed to meet a known finding */
 #define REPEAT_EVERY 10 /* of the fixed seeds; a search repeats a tenth as many */
 #define USAGE                                                                                                \
     "usage: test_histories [--seed N] [--count N | --search SECONDS] [--steps N,N,...] [--trace] [--known] " \
-    "[--keep-going]"
+    "[--keep-going] [--kinds NAME,NAME,...]"
 
 static struct {
     const char *program;
     uint64_t seed, count;
     int64_t seconds;
-    const char *steps;
+    const char *steps, *kinds;
     bool keeps_going; /* and does not shrink */
     bool is_fixed;
     struct run_options run;
@@ -48,16 +50,17 @@ static uint64_t number_of(const char *text)
 
 static void read_command(int argc, char **argv)
 {
-    static const struct option flags[] = {{"seed", 1, NULL, 's'},       {"count", 1, NULL, 'c'},
-                                          {"search", 1, NULL, 'S'},     {"steps", 1, NULL, 'p'},
-                                          {"trace", 0, NULL, 't'},      {"known", 0, NULL, 'k'},
-                                          {"keep-going", 0, NULL, 'g'}, {0}};
+    static const struct option flags[] = {
+        {"seed", 1, NULL, 's'},       {"count", 1, NULL, 'c'}, {"search", 1, NULL, 'S'},
+        {"steps", 1, NULL, 'p'},      {"trace", 0, NULL, 't'}, {"known", 0, NULL, 'k'},
+        {"keep-going", 0, NULL, 'g'}, {"kinds", 1, NULL, 'K'}, {0}};
+    const char *fixed_count = getenv("PENSTOCK_HISTORIES");
 
     command.program = argv[0];
     command.is_fixed = argc == 1;
     command.seed =
         command.is_fixed ? 1 : dice_of((uint64_t)time(NULL) << 22 | (uint64_t)getpid()).state >> 20;
-    command.count = command.is_fixed ? FIXED_SEEDS : 1;
+    command.count = !command.is_fixed ? 1 : fixed_count != NULL ? number_of(fixed_count) : FIXED_SEEDS;
     command.seconds = INT32_MAX;
     for (int flag; (flag = getopt_long(argc, argv, "", flags, NULL)) != -1;) {
         switch (flag) {
@@ -73,6 +76,9 @@ static void read_command(int argc, char **argv)
             break;
         case 'p':
             command.steps = optarg;
+            break;
+        case 'K':
+            command.kinds = optarg;
             break;
         case 't':
             command.run.is_verbose = true;
@@ -125,6 +131,8 @@ static void shrink_and_print(struct history *history)
            command.run.reports_known ? " --known" : "", history->seed);
     for (unsigned i = 0; i < history->count; i++)
         printf("%s%u", i > 0 ? "," : "", history->steps[i].number);
+    if (command.kinds != NULL)
+        printf(" --kinds='%s'", command.kinds);
     putchar('\n');
 }
 
@@ -143,12 +151,12 @@ static bool run_seed(uint64_t seed)
     struct history history;
     bool has_passed;
 
-    history_draw(seed, &history);
+    history_draw(seed, command.kinds, &history);
     if (command.steps != NULL)
         keep_listed_steps(&history);
     has_passed = history_run(&history, &command.run);
     totals.histories++;
-    totals.with_known += run->known_count > 0;
+    totals.with_known += run->known_met != 0;
     for (unsigned i = 0; i < EVENT_COUNT; i++)
         totals.events[i] += run->events[i];
     if (has_passed)
@@ -192,6 +200,25 @@ static bool has_reached_everything(void)
     return true;
 }
 
+/* Any change of the broker changes what a seed does, and few ordinary histories meet a known finding. So its
+ * entry names the kinds of steps that lead to it, and this draws histories from those. */
+static bool meets_known_finding(unsigned index)
+{
+    command.kinds = known_at(index)->met_by;
+    for (uint64_t seed = 1; seed <= KNOWN_SEEDS; seed++) {
+        if (!run_seed(seed))
+            return false;
+        if ((run->known_met >> index & 1) != 0) {
+            printf("--seed %" PRIu64 " --kinds='%s' meets [%s]\n", seed, command.kinds,
+                   known_at(index)->name);
+            return true;
+        }
+    }
+    printf("its met_by no longer finds [%s]; if that fault is fixed, delete it from " KNOWN_LIST "\n",
+           known_at(index)->name);
+    return false;
+}
+
 static bool has_two_certain_steps(const struct history *history)
 {
     unsigned count = 0;
@@ -205,7 +232,7 @@ static void check_shrinking(void)
 {
     struct history history;
 
-    history_draw(1, &history);
+    history_draw(1, NULL, &history);
     history_shrink(&history, has_two_certain_steps);
     if (history.count != 2 || !has_two_certain_steps(&history))
         errx(1, "shrinking has not left exactly the two steps that matter");
@@ -216,9 +243,11 @@ int main(int argc, char **argv)
     static char *scratch;
     char root[PATH_MAX];
     time_t began = time(NULL);
+    bool has_passed;
 
     setlinebuf(stdout);
     read_command(argc, argv);
+    known_load();
     check_shrinking();
     scratch = crash_disk_in_memory();
     snprintf(root, sizeof root, "%s/data", scratch);
@@ -228,7 +257,10 @@ int main(int argc, char **argv)
         if (totals.failures > 0 && !command.keeps_going)
             break;
     }
-    temp_dir_remove(scratch);
     print_totals();
-    return totals.failures > 0 || (command.is_fixed && !has_reached_everything());
+    has_passed = totals.failures == 0 && (!command.is_fixed || has_reached_everything());
+    for (unsigned i = 0; has_passed && command.is_fixed && known_at(i) != NULL; i++)
+        has_passed = meets_known_finding(i);
+    temp_dir_remove(scratch);
+    return !has_passed;
 }

@@ -2,6 +2,7 @@
 
 #include "tests/sim/broker/admin.h"
 #include "tests/sim/broker/commits.h"
+#include "tests/sim/broker/life.h"
 #include "tests/sim/broker/producers.h"
 
 #include "msg/add_offsets_to_txn.h"
@@ -31,7 +32,7 @@ static bool begin_txn(struct client *client, struct application *own)
             return false;
     }
     if (own->txn == NULL)
-        own->txn = ledger_add_txn();
+        own->txn = ledger_add_txn(own->session.transactional_id);
     trace("%s is in transaction %td", own->session.transactional_id, own->txn - ledger->txns);
     return true;
 }
@@ -148,4 +149,19 @@ bool transact_and_commit(struct client *client)
 
     own->is_healthy = begin_txn(client, own) && add_records(client, own) && end_txn(client, own, true);
     return own->is_healthy;
+}
+
+/* The first commit syncs the producer's session, so that the cut takes only the next transaction's start. */
+bool transact_across_power_cut(struct client *client)
+{
+    struct application *own = &applications->at[client->index];
+
+    client->topic = TOPIC_SYNCED;
+    if (!transact_and_commit(client))
+        return false;
+    client->topic = TOPIC_PLAIN;
+    own->is_healthy = begin_txn(client, own) && add_records(client, own);
+    if (own->is_healthy)
+        life_cut_power_before(0, &client->dice);
+    return false;
 }

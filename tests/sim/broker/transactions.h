@@ -9,5 +9,8 @@
 bool transact(struct client *client);
 /* Adds records, and returns whether it could commit them. */
 bool transact_and_commit(struct client *client);
+/* Commits with records of the synced topic. Then it begins a transaction in an unsynced one, and cuts the
+ * power. */
+bool transact_across_power_cut(struct client *client);
 
 #endif
