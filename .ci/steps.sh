@@ -21,14 +21,14 @@ only_print_commands() {
 
 # Most tests run on build/assertions. With PGO=yes, those of build/release run the daemon that the packages contain.
 asserting=ASSERTIONS=yes
-# A sanitizer's report needs only line numbers, and mold links the test programs in less than half of ld's time.
-sanitizing=(CFLAGS=-g1 LDFLAGS=-fuse-ld=mold)
+# mold links the test programs in less than half of ld's time.
+mold=LDFLAGS=-fuse-ld=mold
 # The scripts wait for about half of their time.
 jobs=$((2 * $(nproc)))
 
 before_commit() {
-    lint_style && make -j"$(nproc)" CC=gcc WERROR=1 CONFIG=asan "${sanitizing[@]}" SINCE="$1" test &&
-        make --silent -j"$(nproc)" CC=gcc WERROR=1 CONFIG=asan "${sanitizing[@]}" conf/penstock.properties.check
+    lint_style && make -j"$(nproc)" CC=gcc WERROR=1 CONFIG=asan $mold SINCE="$1" test &&
+        make --silent -j"$(nproc)" CC=gcc WERROR=1 CONFIG=asan $mold conf/penstock.properties.check
 }
 
 # ---- CI ----
@@ -45,7 +45,7 @@ lint_code() { packages develop && compile $asserting lint-code site; }
 readme_commands() { packages develop && packages '' && check $asserting demo && packages '' && check $asserting -k check; }
 
 slow_tests() {
-    packages develop && check $asserting check-slow SPEED=ci JOBS=$jobs &&
+    packages develop && PENSTOCK_HISTORIES=300 check $asserting check-slow SPEED=ci JOBS=$jobs &&
         run tests/run --build build/assertions --command "tests/histories/operations/run --ci --jobs $jobs"
 }
 
@@ -59,7 +59,7 @@ units_under_asan() {
     local build=build/asan-unoptimized tests programs
     mapfile -t tests < <(tests/run --build $build --list | grep -E '^tests/(unit|fuzz|sim/node)/')
     programs=("${tests[@]/#/$build/}")
-    packages develop && compile CONFIG=asan BUILD=$build CFLAGS="-O0 -g1" LDFLAGS=-fuse-ld=mold "${programs[@]%.c}" &&
+    packages develop && compile CONFIG=asan BUILD=$build CFLAGS=-O0 $mold "${programs[@]%.c}" &&
         run tests/run --build $build --jobs $(($(nproc) + 1)) --exact "${tests[@]}"
 }
 
@@ -84,13 +84,13 @@ for name in oldest musl newest; do part "toolchains-$name" platform toolchain $n
 shards arm64 4 emulated
 
 # Unlike gcc's warnings, clang's do not depend on optimization.
-with_clang() { packages develop && compile CC=clang CONFIG=debug BUILD=build/clang CFLAGS="-O0 -g0" LDFLAGS=-fuse-ld=mold unit-bins; }
+with_clang() { packages develop && compile CC=clang CONFIG=debug BUILD=build/clang CFLAGS="-O0 -g0" $mold unit-bins; }
 
 with_packaged_daemon() { packages develop && compile PGO=yes unit-bins package-programs && "$@" --build build/release --jobs $jobs; }
 
 # 1,024 open files is the limit of a login shell.
 under_asan() {
-    packages develop && compile CONFIG=asan "${sanitizing[@]}" unit-bins && ulimit -n 1024 && "$@" --build build/asan --jobs $(($(nproc) + 1))
+    packages develop && compile CONFIG=asan $mold unit-bins && ulimit -n 1024 && "$@" --build build/asan --jobs $(($(nproc) + 1))
 }
 
 share_of_tests() { PENSTOCK_EARLIER_RELEASES=no run tests/run --shard "$@"; }
@@ -101,7 +101,7 @@ beside_earlier_releases() {
     compile earlier-releases && run tests/run "$@" --exact "${tests[@]}"
 }
 
-under_tsan() { packages develop && compile CONFIG=tsan "${sanitizing[@]}" build/tsan/penstock{,d} && check "${sanitizing[@]}" check-threads; }
+under_tsan() { packages develop && compile CONFIG=tsan $mold build/tsan/penstock{,d} && check $mold check-threads; }
 without_services() { packages develop && check $asserting check-core; }
 platform() { packages develop && run "tests/platforms/$1" "${@:2}"; }
 emulated() { packages release && platform arm64 --shard "$1"; }

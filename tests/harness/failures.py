@@ -21,10 +21,12 @@ FINDING_OF_HISTORIES = re.compile(r"^VIOLATION: .*|^    after \S+: (?!stuck: ).*
 
 
 def report_crashes():
-    """Makes this process print a line for each child that has crashed. A test would otherwise show only a closed connection."""
+    """Makes this process print a line for each child that has crashed. A test would otherwise show only a closed connection.
+
+    A test that makes a child crash on purpose sets `may_crash` on its Popen object."""
     class ExitStatus:
         def __set__(self, process, status):
-            if status and -status in CRASH_SIGNALS and status != vars(process).get("returncode"):
+            if status and -status in CRASH_SIGNALS and not getattr(process, "may_crash", False):
                 print("\ncrash: %s ended with %s" % (process.args, signal.Signals(-status).name), file=sys.stderr, flush=True)
             vars(process)["returncode"] = status
 

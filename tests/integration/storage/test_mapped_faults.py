@@ -174,6 +174,7 @@ def any_other_bus_error_still_ends_the_daemon():
         return
     scene = Scene("signal")
     resource.prlimit(scene.broker.process.pid, resource.RLIMIT_CORE, (0, 0))
+    scene.broker.process.may_crash = True
     scene.broker.process.send_signal(signal.SIGBUS)
     assert scene.broker.process.wait(60) == -signal.SIGBUS
     scene.expect_after_restart(scene.sent)
