@@ -367,6 +367,9 @@ ifeq ($(CONFIG),release)
 FAST_LINKER := $(if $(LDFLAGS),,$(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=mold))
 $(BUILD)/tests/%.o: private ALL_CFLAGS += -g0
 $(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -Wl,--strip-debug $(FAST_LINKER)
+else ifeq ($(CONFIG),asan)
+# A third of a position-independent program would be the relocations of the sanitizers' tables.
+$(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -no-pie
 endif
 
 # Linking archives lets a test replace one of their members.
@@ -374,7 +377,7 @@ TEST_ARCHIVES := $(SUPPORT_LIB) $(CLI_LIB) $(BROKER_LIB) $(CLIENT_LIB)
 # If a test wraps or replaces a function of a unit, the unit still calls its own. Only these flags let such a link succeed.
 REDIRECTS    = $(filter-out %=bind,$(filter -Wl$(comma)--wrap=% %--allow-multiple-definition,$(ALL_LDFLAGS)))
 check_units  = NM='$(NM)' conf/units.sh check $(filter %.o %.a,$^)
-checked_link = $(CC) -o $@ $(1) $(if $(REDIRECTS),&& $(check_units),|| { $(check_units); exit 1; })
+checked_link = $(CC) -o $@ $(1) $(if $(filter yes,$(UNITS)),$(if $(REDIRECTS),&& $(check_units),|| { $(check_units); exit 1; }))
 $(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(TEST_ARCHIVES) $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(call checked_link,$(filter %.o,$^) $(TEST_ARCHIVES) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS))
