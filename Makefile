@@ -200,14 +200,6 @@ $(BUILD)/units/%.o: conf/units.sh $(BUILD)/flags | $(GEN_HEADERS)
 	$(call say,CC)
 	$(Q)conf/units.sh write $(UNIT_FILES) >$(@:.o=.c) && $(CCACHE) $(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $(@:.o=.c) || { echo '$(UNIT_HINT)' >&2; exit 1; }
 
-# These folders handle no records: they read settings, or ask a broker and print its answer. gcc compiles them 40 % faster with -O1.
-COLD_FOLDERS := $(addprefix broker/,core/api/admin core/options core/reconfig services/apply services/controller tools/cluster tools/users) \
-                $(addprefix client/,admin cli/access cli/cluster cli/schemas) protocol/ops/apply
-COLD_SRC     := $(wildcard $(COLD_FOLDERS:=/*.c))
-ifeq ($(CONFIG)$(filter -O%,$(CFLAGS)),release)
-$(call product_objects,$(COLD_SRC)): private ALL_CFLAGS += -O1
-endif
-
 $(BASE_LIB): $(BASE_OBJ)
 $(CLIENT_BASE_LIB): $(CLIENT_BASE_OBJ)
 $(BASE_LIB) $(CLIENT_BASE_LIB):
