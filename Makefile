@@ -200,6 +200,9 @@ $(BUILD)/units/%.o: conf/units.sh $(BUILD)/flags | $(GEN_HEADERS)
 	$(call say,CC)
 	$(Q)conf/units.sh write $(UNIT_FILES) >$(@:.o=.c) && $(CCACHE) $(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $(@:.o=.c) || { echo '$(UNIT_HINT)' >&2; exit 1; }
 
+# The comparison of the library's ABI with that of the first release reads the types in its debug information.
+$(CLIENT_OBJ): private ALL_CFLAGS += $(if $(filter -g%,$(CFLAGS) $(MODE:-g1=)),,-g)
+
 $(BASE_LIB): $(BASE_OBJ)
 $(CLIENT_BASE_LIB): $(CLIENT_BASE_OBJ)
 $(BASE_LIB) $(CLIENT_BASE_LIB):
