@@ -3,7 +3,7 @@
 
 RESULTS=.ci/release-check.txt
 PART_SECONDS=1200
-ROW='%-22s %-7s %7s  %-10s  %-9s  %s\n'
+ROW='%-26s %-7s %7s  %-10s  %-9s  %s\n'
 
 is_part() { [[ " ${parts[*]} " = *" $1 "* ]]; }
 reads_manual() { [[ " ${without_manual[*]} " != *" ${1%%-*} "* ]]; }
@@ -16,8 +16,12 @@ hash_files() {
 
 source_of() { if reads_manual "$1"; then hash_files; else hash_files ':!*.md'; fi; }
 
-# Prints the part's result, seconds, date, commit and source.
-result_of() { awk -v name="$1" '{ sub(/\r$/, "") } $1 == name { row = $2 " " $3 " " $4 " " $5 " " $6 } END { print row ? row : "- - - - -" }' "$RESULTS"; }
+# Prints the part's result, seconds, date, commit and source. A line that is absent or malformed counts as no result.
+result_of() {
+    tr -d '\r' 2>/dev/null <"$RESULTS" | awk -v name="$1" '
+        $1 == name && NF == 6 && $3 ~ /^(0|[1-9][0-9]*)$/ { row = $2 " " $3 " " $4 " " $5 " " $6 }
+        END { print row ? row : "- - - - -" }'
+}
 
 # save_result PART RESULT SECONDS SOURCE
 # shellcheck disable=SC2046,SC2059 # a result has five columns
@@ -75,9 +79,9 @@ print_progress() {
 print_status() {
     local rank name state status=0
     while read -r rank _ name state; do
-        is_part "$name" || continue
+        is_part "$name" || refuse "$name is a stage of CI, and only the parts of the release check have a status."
         (($(expected_seconds "$name") <= PART_SECONDS)) || state+="; it took over $((PART_SECONDS / 60)) minutes, so split it in .ci/steps.sh"
-        printf '%-22s %s\n' "$name" "$state"
+        printf '%-26s %s\n' "$name" "$state"
         [ "$rank" = 4 ] || status=1
     done < <(states_of "$@")
     print_progress

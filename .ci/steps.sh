@@ -66,7 +66,7 @@ units_under_asan() {
 # ---- the release check: linters, compilers and sanitizers ----
 
 # A change of a Markdown file does not make these steps run again.
-without_manual=(clang tsan core debian13 oldest musl combined accidents life operations chaos matrix streams librdkafka histories search)
+without_manual=(clang tsan debian13 oldest musl combined accidents life operations chaos matrix streams librdkafka histories search)
 
 part style lint_style
 part lint lint_code

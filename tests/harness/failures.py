@@ -9,14 +9,18 @@ from pathlib import Path
 CRASH_SIGNALS = {signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGFPE, signal.SIGTRAP, signal.SIGSYS}
 # The first two are the lines of report_crashes() and of bug_stop().
 CRASH = re.compile(r"^crash: .*|^penstock bug: .*|.*(ERROR|WARNING|SUMMARY): \w+Sanitizer.*|^\S+: runtime error: .*", re.M)
-CAUGHT_BY_CMOCKA = "Test failed with exception: "
+# cmocka and the shells report a crash in these words. They are also ordinary text, so they count only after a failure.
+CRASH_IN_WORDS = re.compile(r"Test failed with exception: |Segmentation fault|Bus error|Illegal instruction|Floating point exception|\bAborted\b")
 # These tests exist to find lost records or open access, so any failure of theirs is such a finding.
-RECORD_TESTS = """*/log/* */partition/* *kill* *crash* *power_loss *_disk *_disks */test_reserve *damage *losses *lost_* */test_changed_bits *io_errors
-    *syncs *synced* *moved_records */test_recover */test_short_logs *restore* *undelete* */test_deleted_topics *_faults */test_old_* *format_*
-    *kafka_data *model *histories *exactly_once *transactions *switch*""".split()
-ACCESS_TESTS = "security/* */acl/* */sasl/* */auth/* */security/* *access *permissions *_auth *security *ownership *logins */test_open_listeners".split()
+RECORD_TESTS = """*/log/* */partition/* *kill* *crash* *power_loss *_stop *_stops *_restarts *_disk *_disks */test_reserve *damage *losses *lost_*
+    */test_changed_bits *io_errors *syncs *synced* *moved_records */test_recover */test_set_aside *_repairs */test_short_logs */test_backup *restore*
+    *undelete* */test_deleted_topics *_faults */test_old_* *format_* *kafka_data *model *histories *exactly_once *transactions *switch* *compaction
+    */test_share_state */test_offsets *dead_letters */test_real_source *_storage""".split()
+ACCESS_TESTS = """security/* */acl/* */sasl/* */auth/* */security/* *access *permissions *_auth *security *ownership *logins *_sessions
+    */test_open_listeners""".split()
 # In any other test, the failed check decides. These words appear where a test reads records, or expects a refusal.
-FINDING = re.compile(r"read_all|read_committed|records|values|consume|batches|assert_exact|AUTHORIZ|AUTHENTIC|DENIED|\b40[13]\b")
+FINDING = re.compile(r"read_all|read_committed|records|values|consume|batches|assert_exact|\blost|missing|acknowledged|violation|"
+                     r"AUTHORIZ|AUTHENTIC|DENIED|\b40[13]\b")
 FINDING_OF_HISTORIES = re.compile(r"^VIOLATION: .*|^    after \S+: (?!stuck: ).*", re.M)
 
 
@@ -26,8 +30,9 @@ def report_crashes():
     A test that makes a child crash on purpose sets `may_crash` on its Popen object."""
     class ExitStatus:
         def __set__(self, process, status):
-            if status and -status in CRASH_SIGNALS and not getattr(process, "may_crash", False):
-                print("\ncrash: %s ended with %s" % (process.args, signal.Signals(-status).name), file=sys.stderr, flush=True)
+            number = status and (-status if status < 0 else status - 128)  # a shell adds 128 to the signal of its command
+            if number in CRASH_SIGNALS and not getattr(process, "may_crash", False):
+                print("\ncrash: %s ended with %s" % (process.args, signal.Signals(number).name), file=sys.stderr, flush=True)
             vars(process)["returncode"] = status
 
     subprocess.Popen.returncode = ExitStatus()
@@ -50,14 +55,16 @@ def failed_checks(output):
 
 
 def reason_against_retry(name, status, output):
-    """Returns why this failure always counts, or None. `status` is the exit status, or a text for a failure that the runner has found."""
-    if isinstance(status, str) and not status.startswith("still running"):
+    """Returns why this failure always counts, or None.
+
+    `status` is the exit status, or a text for a failure that the runner has found. A test that it had to kill could not report a crash."""
+    if isinstance(status, str):
         return status
-    if isinstance(status, int) and status < 0 or CAUGHT_BY_CMOCKA in output:
-        return "the test has crashed"
+    if status < 0 or CRASH_IN_WORDS.search(output):
+        return "a program has crashed"
     if name.startswith(("sim/", "fuzz_")):
         return "its input is the same each time"
-    if any(fnmatch(name, pattern) for pattern in RECORD_TESTS + ACCESS_TESTS):
+    if any(fnmatch(name.split()[0], pattern) for pattern in RECORD_TESTS + ACCESS_TESTS):
         return "the test guards records or access"
     if FINDING_OF_HISTORIES.search(output) or FINDING.search(failed_checks(output)):
         return "the failed check is about records or access"

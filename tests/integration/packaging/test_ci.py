@@ -77,8 +77,19 @@ def a_run_begins_only_the_parts_that_fit_into_its_time():
     toy.results.write_text("short passed 1300 2026-01-01 abc old\r\nlong-1 passed 30 2026-01-01 abc old\r\n")
     assert toy.ci("--release", "--minutes", "10") == (0, ["1/2"])
     assert toy.ci("--release", "--minutes", "10") == (0, []) and "No part fits" in toy.output
-    assert toy.ci("--release", "--minutes", "21") == (0, ["2/2"])
+    assert toy.ci("--release", "--minutes", "20") == (0, ["2/2"])
     assert toy.ci("--release", "--status") == (1, []) and "so split it" in toy.output
+
+
+def a_missing_or_malformed_result_is_no_pass():
+    toy = ToyProject("malformed")
+    toy.results.unlink()
+    assert toy.ci("--release", "--status") == (1, []) and toy.output.count("has never run") == 3
+    assert toy.ci("--release") == (0, ["short", "1/2", "2/2"])
+    toy.results.write_text(toy.results.read_text().replace("short ", "short FAILED\n# ").replace("long-1", "long-1 passed 5m a b c\n#"))
+    assert toy.ci("--release", "--status") == (1, []) and toy.output.count("has never run") == 2
+    shutil.rmtree(toy.root / ".git")
+    assert toy.ci("short") == (2, [])
 
 
 def wrong_arguments_run_nothing():
@@ -97,7 +108,8 @@ def each_step_has_parts_and_each_part_has_a_line():
 
 if shutil.which("git"):
     run(only_the_stages_of_ci_get_a_second_try, a_part_runs_again_when_its_source_has_changed,
-        a_failed_part_stays_unfinished_and_does_not_hold_up_the_others, a_run_begins_only_the_parts_that_fit_into_its_time, wrong_arguments_run_nothing)
+        a_failed_part_stays_unfinished_and_does_not_hold_up_the_others, a_run_begins_only_the_parts_that_fit_into_its_time,
+        a_missing_or_malformed_result_is_no_pass, wrong_arguments_run_nothing)
 else:
     left_out("the release check needs git")
 run(each_step_has_parts_and_each_part_has_a_line)

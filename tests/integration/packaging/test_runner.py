@@ -76,6 +76,9 @@ def python_script(code):
 def some_failures_get_no_second_try():
     cases = [("unit/test_toy", "kill -SEGV $$"),
              ("unit/test_toy", python_script('subprocess.run(["sh", "-c", "kill -SEGV $$"]); raise ConnectionResetError')),
+             ("unit/test_toy", python_script('subprocess.run(["sh", "-c", "exit 139"]); raise ConnectionResetError')),
+             ("unit/test_toy", "bash -c 'sh -c \"kill -SEGV \\$\\$\"; false'"),
+             ("unit/test_toy", python_script('assert False, "3 were lost"')),
              ("unit/test_toy", "echo 'penstock bug: log.c:1: expected more' >$PENSTOCK_TMP/data.log; false"),
              ("unit/test_toy", "echo '==1==ERROR: LeakSanitizer: detected memory leaks'; false"),
              ("unit/test_toy", "echo 'log.c:1:2: runtime error: signed integer overflow'; false"),
@@ -87,6 +90,7 @@ def some_failures_get_no_second_try():
     for name, script in cases:
         done = ToyProject(FAIL_ONCE + script, [name]).run_tests(PENSTOCK_RETRY="1")
         assert done.returncode == 1 and "gets no second try" in done.stdout, script
+    assert "gets no second try: still running" in ToyProject("exec tail -f /dev/null").run_tests("--timeout", "1", PENSTOCK_RETRY="1").stdout
 
 
 def a_crash_fails_a_test_that_has_not_noticed_it():
