@@ -49,8 +49,9 @@ slow_tests() {
         run tests/run --build build/assertions --command "tests/histories/operations/run --ci --jobs $jobs"
 }
 
+# The test has no network, so Java's clients and the controller's jars are downloaded first.
 three_nodes() {
-    packages cluster && compile $asserting controller test-programs &&
+    packages cluster && run python3 -m tests.clients.install java && compile $asserting controller test-programs &&
         run tests/run --build build/assertions --command "tests/cluster/run --ci --combined --faults kill,kill_controller,empty_node"
 }
 
