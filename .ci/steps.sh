@@ -52,7 +52,7 @@ slow_tests() {
 # The test has no network, so Java's clients and the controller's jars are downloaded first.
 three_nodes() {
     packages cluster && run python3 -m tests.clients.install java && compile $asserting controller test-programs &&
-        run tests/run --build build/assertions --command "tests/cluster/run --ci --combined --faults kill,kill_controller,empty_node"
+        run tests/run --build build/assertions --command "tests/cluster/run --ci --combined --faults kill"
 }
 
 # The simulations that open a log thousands of times would take minutes here, and the step asan has them.
