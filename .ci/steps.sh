@@ -23,8 +23,8 @@ only_print_commands() {
 asserting=ASSERTIONS=yes
 # mold links the test programs in less than half of ld's time.
 mold=LDFLAGS=-fuse-ld=mold
-# The scripts wait for about half of their time.
-jobs=$((2 * $(nproc)))
+# The slow scripts wait for most of their time.
+jobs=$((3 * $(nproc)))
 
 before_commit() {
     lint_style && make -j"$(nproc)" CC=gcc WERROR=1 CONFIG=asan $mold SINCE="$1" test &&
@@ -131,7 +131,7 @@ part tiered-faults tiered_faults
 part tiered-model model --tiered --seed 1 --histories 30
 part tiered-chaos cluster_run --ci --tiered
 part matrix-java operations --java --jobs 1
-shards matrix 8 operations --singles --pairs --jobs $jobs --shard
+shards matrix 8 operations --singles --pairs --jobs 4 --shard
 part histories-model model --seed 1 --histories 100
 part histories-kafka kafka_histories --histories 200 --shrink 1
 part histories-streams kafka_histories --streams --histories 150
