@@ -237,18 +237,6 @@ static const char *certificate_advice(const char *reason)
     return "";
 }
 
-/* The user may be here because kcat fails with the same settings. A hint is not a step, so JSON omits it. */
-static void print_scram_hint(const struct doctor *doctor)
-{
-    if (doctor->cli.quiet || doctor->cli.json ||
-        !text_starts_with(setting(doctor, "sasl.mechanism"), "SCRAM-"))
-        return;
-    cli_printf(
-        stdout, "%-7s%-12s %s\n", "hint", "login",
-        "librdkafka 2.0.2 (Debian 12's kcat) cannot log in with SCRAM: upgrade it, or use a certificate or "
-        "PLAIN over TLS");
-}
-
 /* One request checks the certificate, authentication and API versions. */
 static bool greet(struct doctor *doctor)
 {
@@ -271,10 +259,8 @@ static bool greet(struct doctor *doctor)
         report_step(doctor, false, "versions", "%s", error.text);
         return false;
     }
-    if (client_uses_sasl(doctor)) {
+    if (client_uses_sasl(doctor))
         report_step(doctor, true, "login", "authenticated as %s", user[0] != '\0' ? user : "this user");
-        print_scram_hint(doctor);
-    }
     report_step(doctor, true, "versions", "%zu APIs, round trip %.1f ms", versions->count,
                 (double)versions->round_trip_us / 1000);
     pst_result_free(versions);

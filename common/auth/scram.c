@@ -240,7 +240,7 @@ static bool read_client_first(struct scram_server *server, struct str left)
     if (!next_attribute(&left, 'n', 1, 0x7f, &name) || !next_attribute(&left, 'r', 0x21, 0x7e, &nonce))
         return false;
     server->nonce_at = (size_t)(nonce.at - start);
-    server->nonce_length = nonce.length;
+    server->client_nonce_length = nonce.length;
     while (next_scram_item(&left, &item)) {
         if (!is_extension(item))
             return false;
@@ -275,7 +275,7 @@ enum pst_status scram_server_challenge(struct scram_server *server, const struct
 
     server->keys = *keys;
     buf_append_text(response, "r=");
-    buf_append(response, server->transcript.at + server->nonce_at, server->nonce_length);
+    buf_append(response, server->transcript.at + server->nonce_at, server->client_nonce_length);
     append_nonce(response, nonce);
     server->nonce_at = before + sizeof ",r=" - 1;
     server->nonce_length = response->length - start - (sizeof "r=" - 1);
@@ -305,12 +305,23 @@ static enum pst_status check_proof(const struct scram_server *server, uint8_t pr
     return CRYPTO_memcmp(hash, server->keys.stored, key_bytes) == 0 ? PST_OK : PST_DENIED;
 }
 
+/* librdkafka before 2.6.1 sends its own nonce once more, before the whole one. The proof still covers the
+ * server's part, so this form allows no replay. */
+static bool is_nonce_of_exchange(const struct scram_server *server, struct str nonce)
+{
+    struct str whole = str_of_bytes(server->transcript.at + server->nonce_at, server->nonce_length);
+    size_t repeated = server->client_nonce_length;
+
+    if (nonce.length == repeated + whole.length && memcmp(nonce.at, whole.at, repeated) == 0)
+        nonce = str_of_bytes(nonce.at + repeated, whole.length);
+    return str_equal(nonce, whole);
+}
+
 /* Parses "c=BASE64,r=NONCE", optional extensions, and "p=PROOF". */
 static enum pst_status read_client_final(struct scram_server *server, struct str left,
                                          struct str *ret_without_proof, struct str *ret_proof)
 {
     const char *start = left.at;
-    struct str expected = str_of_bytes(server->transcript.at + server->nonce_at, server->nonce_length);
     struct str channel, nonce, item;
     enum pst_status status;
     struct buf bytes;
@@ -318,12 +329,8 @@ static enum pst_status read_client_final(struct scram_server *server, struct str
     if (left.length > SCRAM_MESSAGE_BYTES_MAX || !next_attribute(&left, 'c', 1, 0x7f, &channel) ||
         !next_attribute(&left, 'r', 0x21, 0x7e, &nonce))
         return PST_INVALID;
-    if (!str_equal(nonce, expected)) {
-        server->repeated_nonce =
-            nonce.length > expected.length &&
-            memcmp(nonce.at + nonce.length - expected.length, expected.at, expected.length) == 0;
+    if (!is_nonce_of_exchange(server, nonce))
         return PST_INVALID;
-    }
     *ret_without_proof = str_of_bytes(start, (size_t)(nonce.at + nonce.length - start));
     do {
         if (!next_scram_item(&left, &item) || !is_extension(item))

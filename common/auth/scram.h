@@ -56,15 +56,15 @@ MUST_CHECK bool scram_make_keys(enum scram_mechanism mechanism, const uint8_t sa
 
 struct scram_server {
     enum scram_mechanism mechanism;
-    struct str user;     /* decoded; lives as long as the exchange */
-    bool as_other_user;  /* the authorization id differs from `user` */
-    bool with_token;     /* `user` is the id of a delegation token */
-    bool repeated_nonce; /* scram_server_verify refused a nonce that only ends with the correct one */
+    struct str user;    /* decoded; lives as long as the exchange */
+    bool as_other_user; /* the authorization id differs from `user` */
+    bool with_token;    /* `user` is the id of a delegation token */
     /* private */
     struct buf name;
     struct buf transcript; /* the first message of each side, as both sign them */
     size_t nonce_at;       /* in the transcript */
     size_t nonce_length;
+    size_t client_nonce_length; /* the client's part comes first */
     struct scram_keys keys;
 };
 

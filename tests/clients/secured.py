@@ -177,7 +177,7 @@ def run_client(suite, certificates, broker, name):
 
 
 def run_kcat(suite, broker):
-    """Tests the SASL_PLAINTEXT listener. Uses PLAIN, because Debian's librdkafka 2.0.2 repeats its SCRAM nonce (see README.md)."""
+    """Tests the SASL_PLAINTEXT listener with PLAIN."""
     need("kcat")
     kcat = lambda password, *arguments: [
         "kcat", "-b", "127.0.0.1:%d" % broker.port_of("SASL_PLAINTEXT"), "-t", "secured", "-X", "security.protocol=SASL_PLAINTEXT",

@@ -62,10 +62,7 @@ static enum sasl_outcome scram_step(struct sasl_exchange *base, struct str token
         return challenge(exchange, token, step);
     step->user = exchange->server.user;
     status = scram_server_verify(&exchange->server, token, step->response);
-    if (exchange->server.repeated_nonce)
-        step->reason = "the client repeats its nonce, as librdkafka 2.0.2 and its kcat do: upgrade "
-                       "librdkafka, or use PLAIN over TLS";
-    else if (status != PST_OK)
+    if (status != PST_OK)
         step->reason = status == PST_DENIED ? "wrong password" : "the client's last message is malformed";
     return outcome_of(status, SASL_DONE);
 }

@@ -60,18 +60,6 @@ def a_working_client_passes_every_step():
     expect(failure("BOTH", *secured, words=["missing"]), "permission", "missing")
 
 
-def a_scram_login_gets_a_hint_about_old_librdkafka():
-    def hints(listener, protocol, password, *words):
-        settings = [word for pair in ("security.protocol=" + protocol, *login("root", password)) for word in ("-X", pair)]
-        result = subprocess.run([PROGRAM, "doctor", "-b", "127.0.0.1:%d" % broker.port_of(listener), *settings, *words],
-                                capture_output=True, text=True, timeout=SECONDS)
-        return result.returncode, [line.split()[0] for line in result.stdout.splitlines() if "librdkafka" in line]
-    assert hints("LOGIN", "SASL_PLAINTEXT", "secret") == (0, ["hint"])
-    assert hints("LOGIN", "SASL_PLAINTEXT", "secret", "-q") == hints("LOGIN", "SASL_PLAINTEXT", "secret", "-J") == (0, [])
-    assert hints("LOGIN", "SASL_PLAINTEXT", "wr0ng") == (1, [])
-    assert hints("OPEN", "PLAINTEXT", "secret")[1] == []
-
-
 def a_protocol_mismatch_is_reported():
     expect(failure("TLS"), "protocol", "security.protocol=SSL, not PLAINTEXT")
     expect(failure("OPEN", "security.protocol=SSL"), "protocol", "not encrypted", "security.protocol=PLAINTEXT, not SSL")
@@ -179,6 +167,6 @@ def three_commands_secure_a_broker():
 try:
     run(a_working_client_passes_every_step, a_protocol_mismatch_is_reported, certificate_errors_are_distinguished,
         a_wrong_password_is_reported_but_not_shown, a_user_without_acls_gets_advice, a_port_without_a_broker_is_reported,
-        a_scram_login_gets_a_hint_about_old_librdkafka, the_first_user_is_made_once, three_commands_secure_a_broker)
+        the_first_user_is_made_once, three_commands_secure_a_broker)
 finally:
     broker.kill()

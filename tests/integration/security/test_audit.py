@@ -114,7 +114,7 @@ def password_changes_and_failed_authentications_are_logged():
     expect_refusal(ESCAPED, "Invalid username", "PLAIN", b"\0%s\0guess" % HOSTILE.encode())
     expect_refusal("nobody", "has no password", "SCRAM-SHA-256", b"n,,n=nobody,r=abc")
     expect_refusal("bob", "wrong password", "SCRAM-SHA-256", b"n,,n=bob,r=abc", lambda nonce: b"c=biws,r=" + nonce + proof)
-    expect_refusal("bob", "upgrade librdkafka", "SCRAM-SHA-256", b"n,,n=bob,r=abc", lambda nonce: b"c=biws,r=abc" + nonce + proof)
+    expect_refusal("bob", "malformed", "SCRAM-SHA-256", b"n,,n=bob,r=abc", lambda nonce: b"c=biws,r=abd" + nonce + proof)
     assert "invalid credentials" in connect_as("SCRAM-SHA-256", b"n,,n=nobody,r=abc"), "the client must not learn the reason"
     assert "guess" not in broker.text() and "pepper" not in broker.text()
     expect_change("user.password.deleted", 'user="bob" mechanism=SCRAM-SHA-256', "AlterUserScramCredentials", 0,

@@ -108,6 +108,30 @@ def guesses_on_both_ports_share_one_rate():
     broker.stop()
 
 
+def only_the_repeated_nonce_of_old_librdkafka_is_accepted():
+    broker = start("nonces", 400)
+    tokens = []
+
+    def connect():
+        client = Client(broker.port_of("USERS"))
+        ask(client, "SaslHandshake", 1, {"mechanism": SCRAM})
+        return lambda token: tokens.append(token) or ask(client, "SaslAuthenticate", 1, {"authBytes": token})
+
+    def logs_in(change_nonce, password="right"):
+        send = connect()
+        return scram_client.scram(lambda token: send(token)["authBytes"], SCRAM, "app", password, change_nonce)
+
+    assert logs_in(lambda nonce: b"nonce" + nonce)
+    replay = connect()
+    assert [replay(token)["errorCode"] for token in tokens[:2]] == [0, AUTHENTICATION_FAILED]
+    assert not logs_in(lambda nonce: b"nonce" + nonce, "wrong")
+    for form in (b"other%s", b"nonc%s", b"noncenonce%s", b"%snonce"):
+        assert not logs_in(form.__mod__), form
+    assert not logs_in(lambda nonce: b"nonce" + nonce[:-1])
+    assert not logs_in(lambda nonce: b"nonce" + nonce[:-1] + b"!")
+    broker.stop()
+
+
 async def connect_beside(port, wrong_user):
     async def keep_failing():
         while wrong_user:
@@ -137,4 +161,4 @@ def many_clients_of_one_address_log_in_at_once_after_a_start():
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 with mock.patch.object(scram_client, "salted", functools.cache(scram_client.salted)):
     run(silent_connections_make_room_only_on_a_listener_with_logins, unfinished_requests_share_16_mib, guesses_on_both_ports_share_one_rate,
-        many_clients_of_one_address_log_in_at_once_after_a_start)
+        only_the_repeated_nonce_of_old_librdkafka_is_accepted, many_clients_of_one_address_log_in_at_once_after_a_start)
