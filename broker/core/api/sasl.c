@@ -19,7 +19,6 @@
 #define NAME_BYTES_MAX     (64u << 10)
 #define REAUTH_INTERVAL_US 1000000 /* a client may re-authenticate once a second */
 #define STEP_TIMEOUT_MS    10000   /* for a step on a worker */
-#define HOLD_MS            250     /* a held answer is tried again after one to two times this */
 
 enum sasl_session_state {
     AUTH_AT_START,     /* expects ApiVersions or SaslHandshake */
@@ -408,34 +407,20 @@ static void step_on_worker(struct token_origin origin, struct str token)
 
 /* ---- passwords ---- */
 
-/* Returns false if the answer has to wait. The waits vary, so that no client always gets its address's turn.
- */
-static bool answer_password_step(struct password_step *held)
+static void answer_password_step(struct password_step *held)
 {
-    struct session *session = held->origin.session;
-    bool is_result =
-        held->step.user.length > 0 && (held->outcome == SASL_DONE || held->outcome == SASL_REFUSED);
-
-    if (is_result && !logins_may_answer(session->env->logins, str_of(conn_host(session->conn)),
-                                        held->step.user, held->outcome == SASL_DONE)) {
-        session->auth->held = held;
-        conn_hold_login(session->conn);
-        loop_timer_start(held->loop, &held->timer, HOLD_MS + now_us(session) % HOLD_MS);
-        return false;
-    }
-    session->auth->held = NULL;
+    held->origin.session->auth->held = NULL;
     respond_to_token(held->origin, &held->step, held->outcome);
     free_password_step(held);
-    return true;
 }
 
-static void retry_held_answer(struct loop_timer *timer)
+static void give_held_answer(struct loop_timer *timer)
 {
     struct password_step *held = CONTAINER_OF(timer, struct password_step, timer);
     struct conn *conn = held->origin.session->conn;
 
-    if (answer_password_step(held))
-        conn_resume(conn);
+    answer_password_step(held);
+    conn_resume(conn);
 }
 
 static void step_with_password(struct token_origin origin, struct str token)
@@ -443,6 +428,7 @@ static void step_with_password(struct token_origin origin, struct str token)
     struct session *session = origin.session;
     struct sasl_exchange *exchange = session->auth->exchange;
     struct password_step *held = calloc(1, sizeof *held + token.length);
+    int64_t wait_ms = 0;
 
     if (held == NULL) {
         make_client_retry(origin, "out of memory");
@@ -453,11 +439,20 @@ static void step_with_password(struct token_origin origin, struct str token)
     held->token_length = token.length;
     held->origin = origin;
     held->loop = conn_loop(session->conn);
-    loop_timer_init(&held->timer, retry_held_answer);
+    loop_timer_init(&held->timer, give_held_answer);
     buf_init(&held->reply, REPLY_BYTES_MAX);
     held->step = (struct sasl_step){.response = &held->reply, .now_ms = clock_wall_ms(session->env->clock)};
     held->outcome = exchange->step(exchange, str_of_bytes(held->token, token.length), &held->step);
-    if (!answer_password_step(held) && origin.call != NULL)
+    if (held->step.user.length > 0 && (held->outcome == SASL_DONE || held->outcome == SASL_REFUSED))
+        wait_ms = logins_note_password(session->env->logins, str_of(conn_host(session->conn)),
+                                       held->step.user, held->outcome == SASL_DONE);
+    if (wait_ms == 0) {
+        answer_password_step(held);
+        return;
+    }
+    session->auth->held = held;
+    loop_timer_start(held->loop, &held->timer, wait_ms);
+    if (origin.call != NULL)
         call_set_cancel(origin.call, call_discard);
 }
 

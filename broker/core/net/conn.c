@@ -175,12 +175,6 @@ void conn_check_login(struct conn *conn, int64_t now_us)
         close_for(conn, CONN_CAUSE_SLOW, "the client takes too long to log in");
 }
 
-void conn_hold_login(struct conn *conn)
-{
-    if (conn->login != NULL)
-        pending_login_hold(conn->login, clock_monotonic_us(conn->loop->clock));
-}
-
 void conn_set_logged_in(struct conn *conn)
 {
     conn->frame_bytes_max = conn->context->limits.frame_bytes_max;

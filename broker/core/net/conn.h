@@ -141,8 +141,6 @@ void conn_resume(struct conn *conn);
 /* Throttles the client: for this long, nothing is read and no buffered frame is offered. Responses are
  * still sent at once. After several calls, the latest end applies. */
 void conn_mute(struct conn *conn, int64_t mute_ms);
-/* Notes that the answer to a password waits for its turn. A full listener may then close the connection. */
-void conn_hold_login(struct conn *conn);
 /* Ends the limits that apply before a login. */
 void conn_set_logged_in(struct conn *conn);
 /* After delay_ms, sends the responses that are ready and closes the connection. Input is ignored

@@ -31,7 +31,6 @@ struct pending_login {
     struct login_address *_Atomic address; /* NULL once evicted */
     int fd;
     bool is_open; /* past any TLS handshake, which has limits of its own */
-    bool is_held;
     int64_t begun_us;
     int64_t input_us;
     uint64_t bytes;
@@ -45,8 +44,6 @@ struct pending_logins {
     unsigned count;
     unsigned live_count; /* without the evicted ones, like `bytes` */
     uint64_t bytes;
-    unsigned held_count;
-    int64_t held_since_us; /* since when held_count has been above 0 */
     struct list addresses; /* oldest first */
     struct hashmap *by_host;
 };
@@ -116,8 +113,6 @@ static void leave_login_address(struct pending_login *login)
     if (address == NULL)
         return;
     all->live_count--;
-    all->held_count -= login->is_held;
-    login->is_held = false;
     all->bytes -= login->bytes;
     login->bytes = 0;
     login->address = NULL;
@@ -183,21 +178,6 @@ static bool evict_from_busiest_address(struct pending_logins *all, int64_t now_u
     return chosen != NULL;
 }
 
-/* Many clients with an outdated password get one answer a second, and would fill the listener meanwhile. So
- * after a while they keep only half of it. */
-static bool evict_newest_held_login(struct pending_logins *all, int64_t now_us)
-{
-    struct list *link = all->by_age.previous;
-
-    if (all->held_count <= all->count_max / 2 ||
-        now_us - all->held_since_us < LOGIN_STALL_SECONDS * SECOND_US)
-        return false;
-    while (!CONTAINER_OF(link, struct pending_login, age_link)->is_held)
-        link = link->previous;
-    evict_login(CONTAINER_OF(link, struct pending_login, age_link));
-    return true;
-}
-
 static void evict_largest_login(struct pending_logins *all)
 {
     struct pending_login *largest = CONTAINER_OF(all->by_age.next, struct pending_login, age_link);
@@ -220,7 +200,7 @@ bool pending_logins_make_room(struct pending_logins *all, int64_t now_us)
     pthread_mutex_lock(&all->lock);
     has_room = all->count < all->count_max;
     while (!has_room && all->live_count >= all->count_max - all->count_max / EVICTED_ONE_IN) {
-        if (!evict_newest_held_login(all, now_us) && !evict_from_busiest_address(all, now_us))
+        if (!evict_from_busiest_address(all, now_us))
             break;
     }
     pthread_mutex_unlock(&all->lock);
@@ -297,19 +277,6 @@ void pending_login_note_input(struct pending_login *login, int64_t now_us)
     pthread_mutex_lock(&login->all->lock);
     login->input_us = now_us;
     pthread_mutex_unlock(&login->all->lock);
-}
-
-void pending_login_hold(struct pending_login *login, int64_t now_us)
-{
-    struct pending_logins *all = login->all;
-
-    pthread_mutex_lock(&all->lock);
-    if (!pending_login_is_evicted(login) && !login->is_held) {
-        login->is_held = true;
-        if (all->held_count++ == 0)
-            all->held_since_us = now_us;
-    }
-    pthread_mutex_unlock(&all->lock);
 }
 
 bool pending_login_is_evicted(const struct pending_login *login)

@@ -39,8 +39,6 @@ void pending_login_abandon(struct pending_login *login); /* accepts NULL */
 void pending_login_set_bytes(struct pending_login *login, uint64_t bytes, int64_t now_us);
 /* Notes that the TLS handshake has read from the client, whose silence then counts from now. */
 void pending_login_note_input(struct pending_login *login, int64_t now_us);
-/* Notes that the broker holds back its answer to the password, whether that is right or wrong. */
-void pending_login_hold(struct pending_login *login, int64_t now_us);
 bool pending_login_is_evicted(const struct pending_login *login); /* false for NULL */
 bool pending_login_is_overdue(const struct pending_login *login, int64_t now_us);
 

@@ -136,22 +136,14 @@ const struct login_mechanism *logins_find(const struct listener_logins *logins, 
     return NULL;
 }
 
-bool logins_may_answer(struct logins *logins, struct str host, struct str user, bool is_right)
+int64_t logins_note_password(struct logins *logins, struct str host, struct str user, bool is_right)
 {
-    struct login_key key = login_key_of(host, user);
     int64_t now_us = clock_monotonic_us(&real_clock);
 
-    if (login_throttle_knows(logins->throttle, key))
-        return true;
-    if (login_throttle_ask(logins->throttle, key, 0, now_us) == LOGIN_WAIT)
-        return false;
-    login_throttle_note(logins->throttle, key, 0, is_right, now_us);
-    return true;
+    return login_throttle_note(logins->throttle, host, user, is_right, now_us) ? LOGIN_WAIT_MS : 0;
 }
 
 /* ---- HTTP, which has no SASL exchange ---- */
-
-const char logins_throttled[] = "too many logins from this address have failed";
 
 static struct principal *principal_of(struct str user, struct str host, const char **ret_refusal)
 {
@@ -234,32 +226,23 @@ bool logins_must_hash(struct logins *logins, unsigned listener, struct str user,
 }
 
 struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
-                                        struct str password, struct str host, const char **ret_refusal)
+                                        struct str password, struct str host, const char **ret_refusal,
+                                        int64_t *ret_wait_ms)
 {
     const struct listener_logins *rules = logins_of_listener(logins, listener);
     const struct login_mechanism *plain = logins_find(rules, STR_LITERAL("PLAIN"));
     unsigned scram = scram_mechanisms_of(rules);
-    struct login_key key = login_key_of(host, user);
-    enum login_turn turn;
-    uint64_t hash;
     bool is_right;
 
+    *ret_wait_ms = 0;
     *ret_refusal = plain == NULL && scram == 0 ? "the listener has neither PLAIN nor SCRAM"
                                                : "wrong user name or password";
     if (user.length == 0 || password.length == 0 || (plain == NULL && scram == 0))
         return NULL;
     is_right = (plain != NULL && sasl_plain_check(plain->sasl, user, password)) ||
-               scram_accounts_is_cached(logins->scram, scram, user, password);
-    if (is_right && login_throttle_knows(logins->throttle, key))
-        return principal_of(user, host, ret_refusal);
-    hash = str_hash(password) ^ logins_password_stamp(logins, user);
-    turn = login_throttle_ask(logins->throttle, key, hash, clock_monotonic_us(&real_clock));
-    if (turn == LOGIN_WAIT)
-        *ret_refusal = logins_throttled;
-    if (turn != LOGIN_CHECK)
-        return NULL;
-    is_right = is_right || (scram != 0 && scram_accounts_check(logins->scram, scram, user, password));
-    login_throttle_note(logins->throttle, key, hash, is_right, clock_monotonic_us(&real_clock));
+               scram_accounts_is_cached(logins->scram, scram, user, password) ||
+               (scram != 0 && scram_accounts_check(logins->scram, scram, user, password));
+    *ret_wait_ms = logins_note_password(logins, host, user, is_right);
     return is_right ? principal_of(user, host, ret_refusal) : NULL;
 }
 

@@ -56,14 +56,11 @@ static inline bool is_valid_user_name(struct str user)
     return !str_equal_text(user, "*");
 }
 
-/* For a password that a mechanism has checked. Returns false if the client must not learn the result yet,
- * because its address has failed too often; ask again later. Otherwise records the result. */
-bool logins_may_answer(struct logins *logins, struct str host, struct str user, bool is_right);
+/* Records the result for a password that a mechanism has checked. Returns the milliseconds for which the
+ * answer must wait, which are 0 unless the address has failed too often. */
+int64_t logins_note_password(struct logins *logins, struct str host, struct str user, bool is_right);
 
 /* ---- for HTTP, which has no SASL exchange ---- */
-
-/* The refusal of a password that was not checked. Compare the pointer. */
-extern const char logins_throttled[];
 
 /* Finds the index of the listener whose authentication HTTP uses. Returns PST_INVALID, with a `reason`, if
  * penstock.http.auth.listener names no listener. */
@@ -74,9 +71,10 @@ MUST_CHECK enum pst_status logins_http_listener(const struct broker_options *opt
 bool logins_only_kerberos(const struct broker_options *options, const struct listener_address *listener);
 /* Checks a password with the listener's PLAIN and SCRAM mechanisms. Hashing takes milliseconds unless the
  * password is cached, so never call it on an event loop. Returns NULL on failure, and sets *ret_refusal to
- * the reason for the log, or to NULL if out of memory. */
+ * the reason for the log, or to NULL if out of memory. Either answer must wait for *ret_wait_ms. */
 struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
-                                        struct str password, struct str host, const char **ret_refusal);
+                                        struct str password, struct str host, const char **ret_refusal,
+                                        int64_t *ret_wait_ms);
 /* Whether logins_check_password would have to hash this password now. Takes microseconds. */
 bool logins_must_hash(struct logins *logins, unsigned listener, struct str user, struct str password);
 /* Whether the listener has a mechanism that logins_check_password can use. */

@@ -20,15 +20,19 @@
 #include <time.h>
 #include <zlib.h>
 
-#define GZIP_FROM_BYTES   1024u
-#define UNSENT_BYTES_MAX  (256u << 10) /* a stream's handler blocks above this */
-#define RESPONSE_DELAY_US 250000
-#define DETAIL_BYTES_MAX  4096u
-#define SMALL_BYTES       (64u << 10) /* a larger response needs a slot */
+#define GZIP_FROM_BYTES  1024u
+#define UNSENT_BYTES_MAX (256u << 10) /* a stream's handler blocks above this */
+#define DETAIL_BYTES_MAX 4096u
+#define SMALL_BYTES      (64u << 10) /* a larger response needs a slot */
 
 static struct http_exchange *exchange_of(struct http_call *call)
 {
     return CONTAINER_OF(call, struct http_exchange, call);
+}
+
+static int64_t response_delay_left_us(const struct http_exchange *exchange)
+{
+    return exchange->respond_us == 0 ? 0 : exchange->respond_us - clock_monotonic_us(&real_clock);
 }
 
 /* ---- on the server's thread ---- */
@@ -223,11 +227,12 @@ static void on_response_delay(evutil_socket_t fd, short what, void *arg)
 
 static void respond_now(struct mail *mail)
 {
-    const struct timeval delay = {.tv_usec = RESPONSE_DELAY_US};
     struct http_exchange *exchange = CONTAINER_OF(mail, struct http_exchange, end_mail);
+    int64_t left_us = response_delay_left_us(exchange);
+    const struct timeval delay = {.tv_sec = left_us / 1000000, .tv_usec = left_us % 1000000};
 
     http_exchange_handled(exchange);
-    if (exchange->delayed)
+    if (left_us > 0)
         exchange->delay_event = evtimer_new(exchange->server->base, on_response_delay, exchange);
     if (exchange->delay_event == NULL || evtimer_add(exchange->delay_event, &delay) != 0) {
         respond(exchange);
@@ -462,15 +467,16 @@ void http_problem(struct http_call *call, int status, const char *code, const ch
     end_call(exchange_of(call));
 }
 
-void http_delay_response(struct http_call *call)
+void http_delay_response(struct http_call *call, int64_t delay_ms)
 {
-    exchange_of(call)->delayed = true;
+    exchange_of(call)->respond_us = clock_monotonic_us(&real_clock) + delay_ms * 1000;
 }
 
 void http_stream_begin(struct http_call *call, const char *content_type)
 {
     struct http_exchange *exchange = exchange_of(call);
 
+    (void)http_stream_wait(call, response_delay_left_us(exchange));
     exchange->status = 200;
     exchange->streaming = true;
     http_header(call, "Content-Type", content_type);

@@ -126,8 +126,9 @@ void http_write_metrics(struct http_call *call);
 
 /* Adds a response header. Copies both strings. */
 void http_header(struct http_call *call, const char *name, const char *value);
-/* Delays the response without blocking a thread, which slows down password guessing. */
-void http_delay_response(struct http_call *call);
+/* Sends no response within `delay_ms` from now, which slows down password guessing. Only a stream blocks its
+ * thread meanwhile. */
+void http_delay_response(struct http_call *call, int64_t delay_ms);
 /* Starts a streamed response. */
 void http_stream_begin(struct http_call *call, const char *content_type);
 /* Sends the buffered part of the body and empties the buffer. Blocks while the client is slow. Returns

@@ -57,7 +57,7 @@ struct http_exchange {
     int64_t charged_cpu_us;          /* the handler thread's CPU time at the last charge, or -1 */
     size_t body_bytes;               /* size of the response before compression */
     struct http_slot *response_slot; /* counts a large response until libevent takes it; may be NULL */
-    bool delayed;
+    int64_t respond_us;              /* monotonic; the earliest time for the response, or 0 */
     struct event *delay_event;
     struct list delayed_link; /* in the server's list of delayed responses */
     bool takes_gzip;

@@ -23,6 +23,7 @@
 
 #define NAME_BYTES_MAX    (64u << 10)
 #define COOKIE_NAME_BYTES 48u
+#define REFUSAL_DELAY_MS  250
 #define NO_KERBEROS                                                                                          \
     "HTTP has no Kerberos: add SCRAM, PLAIN or OAUTHBEARER to the listener, or name another one in "         \
     "penstock.http.auth.listener"
@@ -113,6 +114,7 @@ struct attempt {
     bool checked_login;  /* any certificate was accepted, and a password or token was checked */
     bool in_session;     /* `principal` comes from a session cookie */
     bool lacks_memory;   /* the refusal says nothing about the credentials */
+    int64_t wait_ms;     /* before the client may learn whether its password is right */
     struct str user;     /* the claimed name; null if unknown */
     const char *refusal; /* the reason, for the log */
     const char *advice;  /* the message for the client, which must not learn more */
@@ -224,8 +226,9 @@ static void check_basic(struct attempt *attempt, struct str encoded)
     attempt->mechanism = "HTTP-Basic";
     if (status == PST_OK) {
         attempt->user = form.user;
-        attempt->principal = logins_check_password(call->admin->api->logins, attempt->rules->listener,
-                                                   form.user, form.password, call->principal->host, &refusal);
+        attempt->principal =
+            logins_check_password(call->admin->api->logins, attempt->rules->listener, form.user,
+                                  form.password, call->principal->host, &refusal, &attempt->wait_ms);
     }
     if (attempt->principal == NULL)
         refuse_attempt(attempt, refusal, "wrong user name or password");
@@ -316,8 +319,9 @@ static void check_login_form(struct attempt *attempt, const struct login_form *f
     attempt->checked_login = true;
     attempt->mechanism = "HTTP-Session";
     attempt->user = form->user;
-    attempt->principal = logins_check_password(call->admin->api->logins, attempt->rules->listener, form->user,
-                                               form->password, call->principal->host, &refusal);
+    attempt->principal =
+        logins_check_password(call->admin->api->logins, attempt->rules->listener, form->user, form->password,
+                              call->principal->host, &refusal, &attempt->wait_ms);
     if (attempt->principal == NULL)
         refuse_attempt(attempt, refusal, "wrong user name or password");
 }
@@ -482,26 +486,18 @@ static bool fail_login_for_memory(struct http_call *call)
     return false;
 }
 
-static void respond_throttled(struct http_call *call)
-{
-    http_header(call, "Retry-After", "1");
-    http_problem(call, 429, NULL, NULL, "%s; try again in a second", logins_throttled);
-}
-
 static bool admit_request(struct http_exchange *exchange, const struct login_form *form)
 {
     struct http_call *call = &exchange->call;
     struct attempt attempt = authenticate(exchange, form, call->arena);
 
+    if (attempt.wait_ms > 0 || attempt.refusal != NULL)
+        http_delay_response(call, attempt.wait_ms > 0 ? attempt.wait_ms : REFUSAL_DELAY_MS);
     if (attempt.lacks_memory)
         return fail_login_for_memory(call);
     if (attempt.refusal != NULL) {
         log_attempt(&attempt);
-        http_delay_response(call);
-        if (attempt.refusal == logins_throttled)
-            respond_throttled(call);
-        else
-            respond_refused(exchange, attempt.checked_login, attempt.advice);
+        respond_refused(exchange, attempt.checked_login, attempt.advice);
         return false;
     }
     if (attempt.principal == NULL)
@@ -547,7 +543,7 @@ static bool repeat_login(struct http_call *call, struct attempt *ret)
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
     struct attempt attempt = authenticate(exchange, NULL, call->arena);
 
-    *ret = (struct attempt){.lacks_memory = attempt.lacks_memory, .refusal = attempt.refusal};
+    *ret = (struct attempt){.lacks_memory = attempt.lacks_memory};
     if (attempt.lacks_memory)
         return false;
     if (attempt.refusal != NULL) {
@@ -576,10 +572,7 @@ bool http_login_again(struct http_call *call)
         return true;
     if (attempt.lacks_memory)
         return fail_login_for_memory(call);
-    if (attempt.refusal == logins_throttled)
-        respond_throttled(call);
-    else
-        respond_refused(exchange, uses_sasl(exchange), "the credentials are no longer valid");
+    respond_refused(exchange, uses_sasl(exchange), "the credentials are no longer valid");
     return false;
 }
 

@@ -3,6 +3,7 @@ import asyncio, functools, itertools, os, re, resource, select, struct, time
 from unittest import mock
 
 from tests.harness import scram_client
+from tests.harness.admin import create
 from tests.harness.client import Client
 from tests.harness.messages import ask, decode_response, encode, encode_request
 from tests.harness.penstock import Broker, run, wait_for
@@ -95,17 +96,23 @@ def unfinished_requests_share_16_mib():
     broker.stop()
 
 
-def guesses_on_both_ports_share_one_rate():
-    broker = start("guesses", 400)
-    began = time.monotonic()
-    assert [broker.send("/metrics", login="app:%d" % i).status for i in range(3)] == [401] * 3
-    assert errors_of_logins(broker, 10, "app", "wrong") == {AUTHENTICATION_FAILED}
-    assert time.monotonic() - began >= 3
-    assert metric(broker, "failed_logins_total") == 13
-    guesses = itertools.count(3)
-    wait_for(lambda: broker.send("/metrics", login="app:%d" % next(guesses)).status == 429, "a refusal without a check", 60)
-    wait_for(lambda: broker.send("/metrics", login="app:right").status == 200, "the login of an account that is never locked")
-    broker.stop()
+def after_failures_each_answer_waits_and_is_then_given():
+    def over_http(path):
+        return lambda broker, password: {200: True, 401: False}[broker.send(path, login="app:" + password).status]
+
+    def over_sasl(broker, password):
+        return {0: True, AUTHENTICATION_FAILED: False}[errors_of_logins(broker, 1, "app", password).pop()]
+
+    for index, logs_in in enumerate((over_sasl, over_http("/metrics"), over_http("/api/v1/topics/orders/records"))):
+        broker = start("guesses-%d" % index, 400)
+        create(Client(broker.port_of("OPEN")), "orders")
+        assert errors_of_logins(broker, 60, "app", "wrong") == {AUTHENTICATION_FAILED}
+        for password in ("wrong", "right"):
+            began = time.monotonic()
+            assert logs_in(broker, password) == (password == "right")
+            assert time.monotonic() - began >= 0.9, (index, password)
+        assert metric(broker, "failed_logins_total") == 61
+        broker.stop()
 
 
 def only_the_repeated_nonce_of_old_librdkafka_is_accepted():
@@ -160,5 +167,5 @@ def many_clients_of_one_address_log_in_at_once_after_a_start():
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 with mock.patch.object(scram_client, "salted", functools.cache(scram_client.salted)):
-    run(silent_connections_make_room_only_on_a_listener_with_logins, unfinished_requests_share_16_mib, guesses_on_both_ports_share_one_rate,
+    run(silent_connections_make_room_only_on_a_listener_with_logins, unfinished_requests_share_16_mib, after_failures_each_answer_waits_and_is_then_given,
         only_the_repeated_nonce_of_old_librdkafka_is_accepted, many_clients_of_one_address_log_in_at_once_after_a_start)

@@ -53,23 +53,6 @@ static void an_address_whose_logins_succeed_loses_only_silent_connections(void *
     assert_int_equal(evicted_bits(), 0x38);
 }
 
-static void held_logins_keep_only_half_of_the_room(void **state)
-{
-    int64_t now_us = LOGIN_STALL_SECONDS * SECOND_US;
-
-    pending_login_succeed(logins[COUNT - 1], 0);
-    logins[COUNT - 1] = pending_login_begin(*state, -1, str_of("busy"), 0);
-    pending_login_hold(logins[0], 0);
-    for (unsigned i = 0; i < COUNT / 2 + 2; i++)
-        pending_login_hold(logins[i], now_us - 1);
-    assert_false(pending_logins_make_room(*state, now_us - 1));
-    assert_int_equal(evicted_bits(), 0);
-    pending_login_succeed(logins[0], 0); /* the quiet address would stall now */
-    logins[0] = pending_login_begin(*state, -1, str_of("busy"), 0);
-    assert_false(pending_logins_make_room(*state, now_us));
-    assert_int_equal(evicted_bits(), 0x20000);
-}
-
 static void a_begun_login_gets_more_time_while_few_are_pending(void **state)
 {
     int64_t now_us = LOGIN_SECONDS_MAX * SECOND_US + 1;
@@ -139,7 +122,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_begun_login_gets_more_time_while_few_are_pending, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(held_logins_keep_only_half_of_the_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_client_that_waits_for_the_broker_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_busiest_address_makes_room_once_it_has_stalled, set_up,
                                         tear_down),

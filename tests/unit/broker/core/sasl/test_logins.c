@@ -119,12 +119,12 @@ static void each_listener_has_its_mechanisms(void **state)
     assert_int_equal(logins_find(clients, STR_LITERAL("PLAIN"))->session_ms_max, 5000);
     assert_int_equal(logins_find(clients, STR_LITERAL("SCRAM-SHA-256"))->session_ms_max, 0);
     assert_null(logins_find(clients, STR_LITERAL("SCRAM-SHA-512")));
-    assert_null(
-        logins_check_password(logins, 1, STR_LITERAL("a"), STR_LITERAL("a"), STR_LITERAL("h"), &refusal));
-    assert_null(
-        logins_check_password(logins, 1, STR_LITERAL("*"), STR_LITERAL("c"), STR_LITERAL("h"), &refusal));
-    principal =
-        logins_check_password(logins, 1, STR_LITERAL("a"), STR_LITERAL("b"), STR_LITERAL("h"), &refusal);
+    assert_null(logins_check_password(logins, 1, STR_LITERAL("a"), STR_LITERAL("a"), STR_LITERAL("h"),
+                                      &refusal, &(int64_t){0}));
+    assert_null(logins_check_password(logins, 1, STR_LITERAL("*"), STR_LITERAL("c"), STR_LITERAL("h"),
+                                      &refusal, &(int64_t){0}));
+    principal = logins_check_password(logins, 1, STR_LITERAL("a"), STR_LITERAL("b"), STR_LITERAL("h"),
+                                      &refusal, &(int64_t){0});
     assert_true(str_equal_text(principal->name, "a") && str_equal_text(principal->host, "h"));
     principal_unref(principal);
     assert_null(logins_check_token(logins, 1, STR_LITERAL("a"), STR_LITERAL("h"), NULL, &refusal));
