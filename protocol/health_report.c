@@ -90,6 +90,9 @@ static const struct {
     [CHECK_MIRROR_WAITING] =
         {"mirror_waiting", HEALTH_LEVEL_DEGRADED, NULL, NULL,
          "the mirror cannot copy for now, so its copies fall behind: see `penstock mirror status`"},
+    [CHECK_PROGRESS_STOPPED] = {"progress_stopped", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
+                                "no free space at all, so commits, transactions and queues have stopped too: "
+                                "stop the program that fills the disk, and free space"},
     [CHECK_MIRROR_BEHIND] =
         {"mirror_behind", HEALTH_LEVEL_AT_RISK, NULL, NULL,
          "a compacted copy is so far behind that it will soon stop: raise delete.retention.ms at the source"},
@@ -142,6 +145,9 @@ static const struct {
     [CHECK_QUEUE_AT_LIMIT] = {"queue_at_limit", HEALTH_LEVEL_AT_RISK, NULL, NULL,
                               "a queue runs as many jobs as it may, so further workers get none: penstock "
                               "cluster status names the queue and the remedy"},
+    [CHECK_DELIVERY_BLOCKED] = {"delivery_blocked", HEALTH_LEVEL_AT_RISK, NULL, NULL,
+                                "the records of a filtered topic or a delay topic wait: penstock cluster "
+                                "status names the topic and the cause"},
     [CHECK_VOLUME_UNUSED] = {"volume_unused", HEALTH_LEVEL_AT_RISK, "broker does", "brokers do",
                              "not use a mounted volume, so the records may be lost with the container: "
                              "penstock cluster status names the volume"},
