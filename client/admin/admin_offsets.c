@@ -23,6 +23,7 @@ struct offsets_arg {
     struct pst_client *client;
     struct pst_offset_query *queries;
     struct offset_gaps *gaps; /* one for each query, or NULL */
+    bool ignores_isolation;
 };
 
 /* Clears the fields that the negotiated version lacks.  The version is unknown when the request is built. */
@@ -51,7 +52,8 @@ static void *build_offsets(struct arena *arena, const struct leader_item *items,
     message_init(&list_offsets_request_schema, request);
     request->replica_id = -1;
     request->wants_gaps = offsets->gaps != NULL;
-    request->isolation_level = (int8_t)client_option(offsets->client, OPTION_ISOLATION);
+    request->isolation_level =
+        (int8_t)(offsets->ignores_isolation ? 0 : client_option(offsets->client, OPTION_ISOLATION));
     request->timeout_ms = (int32_t)client_option(offsets->client, OPTION_REQUEST_TIMEOUT);
     request->topics = topics;
     request->topics_count = (int32_t)count;
@@ -93,11 +95,12 @@ static void take_listed_offsets(const void *message, int16_t version, struct lea
 }
 
 /* A round has at most one query per partition, because a response does not repeat the requested timestamp. */
-static pst_err_t list_round(struct pst_client *client, struct pst_offset_query *queries, size_t count,
-                            int64_t timeout_ms, struct offset_gaps *ret_gaps, struct pst_error *error)
+static pst_err_t list_round(struct pst_client *client, bool ignores_isolation,
+                            struct pst_offset_query *queries, size_t count, int64_t timeout_ms,
+                            struct offset_gaps *ret_gaps, struct pst_error *error)
 {
     struct leader_item *items = calloc(count + 1, sizeof *items);
-    struct offsets_arg arg = {client, queries, ret_gaps};
+    struct offsets_arg arg = {client, queries, ret_gaps, ignores_isolation};
     struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
                                         .version_min = 1,
                                         .version_max = 10,
@@ -140,8 +143,9 @@ pst_err_t pst_list_offsets(struct pst_client *client, struct pst_offset_query *q
     return admin_list_offsets(client, queries, count, timeout_ms, NULL, error);
 }
 
-pst_err_t admin_list_offsets(struct pst_client *client, struct pst_offset_query *queries, size_t count,
-                             int64_t timeout_ms, struct offset_gaps *ret_gaps, struct pst_error *error)
+static pst_err_t list_in_rounds(struct pst_client *client, bool ignores_isolation,
+                                struct pst_offset_query *queries, size_t count, int64_t timeout_ms,
+                                struct offset_gaps *ret_gaps, struct pst_error *error)
 {
     int64_t deadline_us;
     size_t from = 0;
@@ -161,13 +165,26 @@ pst_err_t admin_list_offsets(struct pst_client *client, struct pst_offset_query 
 
         while (to < count && !repeats(queries, from, to))
             to++;
-        code = list_round(client, queries + from, to - from, left_ms < 0 ? 0 : left_ms,
+        code = list_round(client, ignores_isolation, queries + from, to - from, left_ms < 0 ? 0 : left_ms,
                           ret_gaps == NULL ? NULL : ret_gaps + from, error);
         if (code != PST_ERR_NONE)
             return code;
         from = to;
     }
     return PST_ERR_NONE;
+}
+
+pst_err_t admin_list_offsets(struct pst_client *client, struct pst_offset_query *queries, size_t count,
+                             int64_t timeout_ms, struct offset_gaps *ret_gaps, struct pst_error *error)
+{
+    return list_in_rounds(client, false, queries, count, timeout_ms, ret_gaps, error);
+}
+
+pst_err_t admin_list_uncommitted_offsets(struct pst_client *client, struct pst_offset_query *queries,
+                                         size_t count, int64_t timeout_ms, struct offset_gaps *ret_gaps,
+                                         struct pst_error *error)
+{
+    return list_in_rounds(client, true, queries, count, timeout_ms, ret_gaps, error);
 }
 
 pst_err_t pst_watermarks(struct pst_client *client, const char *topic, int32_t partition, int64_t timeout_ms,

@@ -9,5 +9,9 @@
  * stores the gaps of its partition there. */
 pst_err_t admin_list_offsets(struct pst_client *client, struct pst_offset_query *queries, size_t count,
                              int64_t timeout_ms, struct offset_gaps *ret_gaps, struct pst_error *error);
+/* The same up to the high watermark, whatever the client's isolation.level is. */
+pst_err_t admin_list_uncommitted_offsets(struct pst_client *client, struct pst_offset_query *queries,
+                                         size_t count, int64_t timeout_ms, struct offset_gaps *ret_gaps,
+                                         struct pst_error *error);
 
 #endif

@@ -41,9 +41,8 @@ static pst_err_t sum_dead_letters(struct pst_client *client, const struct pst_to
         const struct pst_offset_query *start = &queries[i], *end = &queries[count + i];
 
         code = start->outcome.code != 0 ? start->outcome.code : end->outcome.code;
-        if (code == 0 && start->offset >= 0 && end->offset > start->offset)
-            sum += end->offset - start->offset -
-                   offset_gaps_within(&gaps[count + i], start->offset, end->offset);
+        if (code == 0 && start->offset >= 0)
+            sum += offset_gaps_count_records(&gaps[count + i], start->offset, end->offset);
     }
     free(gaps);
     free(queries);

@@ -1,13 +1,9 @@
-/* penstock offsets shows the start and end offsets of partitions, or finds offsets by time. penstock
- * records deletes the oldest records. */
+/* penstock offsets shows the start and end offsets of partitions, or finds offsets by time. */
 #include "client/admin/admin_offsets.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
-#include "client/cli/queue_warnings.h"
-#include "common/minmax.h"
-#include "protocol/error_codes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -20,18 +16,10 @@ static const char offsets_usage[] = "usage: penstock offsets TOPIC... [-p PARTIT
 static const char offsets_examples[] = "  penstock offsets orders\n"
                                        "  penstock offsets orders --time -1h\n";
 
-static const char records_usage[] = "usage: penstock records delete TOPIC -p PARTITION -o OFFSET\n"
-                                    "\n"
-                                    "Deletes the records below OFFSET.\n";
-
-static const char records_examples[] = "  penstock records delete orders -p 0 -o 1000\n"
-                                       "  penstock records delete orders -p 0 -o all\n";
-
 struct offsets {
     struct cli cli;
     int64_t partition; /* -1: all */
     const char *time;
-    const char *offset;
 };
 
 static const struct cli_flag offsets_flags[] = {
@@ -39,12 +27,6 @@ static const struct cli_flag offsets_flags[] = {
     {'T', "time", "WHEN", CLI_TEXT(struct offsets, time), NULL,
      "earliest, latest, max-timestamp, or the first record at or after a time: 2024-05-01T13:00 (UTC, or "
      "followed by +02:00), -1h for an hour ago, or milliseconds since 1970"},
-};
-
-static const struct cli_flag records_flags[] = {
-    {'p', "partition", "N", CLI_NUMBER(struct offsets, partition, 0, INT32_MAX), NULL, "the partition"},
-    {'o', "offset", "N", CLI_TEXT(struct offsets, offset), NULL,
-     "the first offset to keep; all deletes everything below the high watermark"},
 };
 
 static void print_bounds(const struct offsets *offsets, const struct pst_offset_query *low,
@@ -61,7 +43,7 @@ static void print_bounds(const struct offsets *offsets, const struct pst_offset_
     } else {
         cli_printf(stdout, "%s %d  start %" PRId64 "  end %" PRId64 "  records %" PRId64 "\n", low->topic,
                    low->partition, low->offset, high->offset,
-                   high->offset - low->offset - offset_gaps_within(gaps, low->offset, high->offset));
+                   offset_gaps_count_records(gaps, low->offset, high->offset));
     }
 }
 
@@ -179,67 +161,6 @@ static int show(struct offsets *offsets)
     return code;
 }
 
-static int preview_record_deletion(const struct cli *cli, const struct pst_record_deletion *deletion)
-{
-    struct pst_error error;
-    int64_t start, end;
-
-    if (pst_watermarks(cli->client, deletion->topic, deletion->partition, CLI_TIMEOUT_MS, &start, &end,
-                       &error) != 0) {
-        cli_report_error(cli, deletion->topic, &error);
-        return CLI_FAILED;
-    }
-    if (deletion->before_offset > end) {
-        cli_report_code(cli, KAFKA_OFFSET_OUT_OF_RANGE, NULL, "%s %d", deletion->topic, deletion->partition);
-        return CLI_FAILED;
-    }
-    warn_of_queue_record_deletion(cli, deletion->topic);
-    cli_print_preview(cli, "delete from", "topic", deletion->topic,
-                      max_i64((deletion->before_offset < 0 ? end : deletion->before_offset) - start, 0),
-                      "records");
-    return CLI_OK;
-}
-
-static int delete_records(void *arg)
-{
-    struct offsets *offsets = arg;
-    struct pst_record_deletion deletion = {.before_offset = -1};
-    struct pst_error error;
-
-    if (offsets->partition < 0 || offsets->offset == NULL)
-        return cli_usage(&offsets->cli, "delete needs -p PARTITION and -o OFFSET");
-    if (strcmp(offsets->offset, "all") != 0 &&
-        !cli_number(&offsets->cli, "--offset", offsets->offset, 0, INT64_MAX, &deletion.before_offset))
-        return CLI_USAGE;
-    deletion.topic = offsets->cli.argv[1];
-    deletion.partition = (int32_t)offsets->partition;
-    if (!cli_connect(&offsets->cli))
-        return CLI_FAILED;
-    if (offsets->cli.dry_run)
-        return preview_record_deletion(&offsets->cli, &deletion);
-    if (pst_delete_records(offsets->cli.client, &deletion, 1, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_report_error(&offsets->cli, "delete", &error);
-        return CLI_FAILED;
-    }
-    if (deletion.outcome.code != 0) {
-        cli_report_code(&offsets->cli, deletion.outcome.code, deletion.outcome.text, "%s %d", deletion.topic,
-                        deletion.partition);
-        return CLI_FAILED;
-    }
-    warn_of_queue_record_deletion(&offsets->cli, deletion.topic);
-    if (offsets->cli.json && !offsets->cli.quiet) {
-        struct buf *json = json_line_begin();
-
-        json_put_text(json, "topic", str_of(deletion.topic));
-        json_put_number(json, "partition", deletion.partition);
-        json_put_number(json, "start", deletion.low_watermark);
-        json_line_end(stdout);
-    } else if (!offsets->cli.quiet)
-        cli_printf(stdout, "%s %d now starts at %" PRId64 "\n", deletion.topic, deletion.partition,
-                   deletion.low_watermark);
-    return CLI_OK;
-}
-
 int cli_offsets(int argc, char **argv)
 {
     static const struct cli_syntax syntax = {
@@ -249,23 +170,6 @@ int cli_offsets(int argc, char **argv)
 
     if (code == CLI_OK)
         code = show(&offsets);
-    cli_end(&offsets.cli);
-    return code;
-}
-
-int cli_records(int argc, char **argv)
-{
-    static const struct cli_verb verbs[] = {{"delete", "TOPIC", delete_records}, {NULL, NULL, NULL}};
-    static const struct cli_syntax syntax = {.command = "records",
-                                             .usage = records_usage,
-                                             .examples = records_examples,
-                                             CLI_FLAGS(records_flags),
-                                             .verbs = verbs};
-    struct offsets offsets = {.partition = -1};
-    int code = cli_read(&offsets.cli, &syntax, argc, argv, &offsets);
-
-    if (code == CLI_OK)
-        code = cli_run_verb(&offsets.cli, &offsets);
     cli_end(&offsets.cli);
     return code;
 }

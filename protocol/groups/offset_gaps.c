@@ -33,6 +33,11 @@ int64_t offset_gaps_within(const struct offset_gaps *gaps, int64_t first, int64_
     return count;
 }
 
+int64_t offset_gaps_count_records(const struct offset_gaps *gaps, int64_t first, int64_t end)
+{
+    return first < end ? end - first - offset_gaps_within(gaps, first, end) : 0;
+}
+
 int64_t offset_gaps_step_back(const struct offset_gaps *gaps, int64_t end, int64_t count)
 {
     for (int32_t i = 0; i < gaps->count && count > 0 && end - count < gaps->at[i].end; i++) {

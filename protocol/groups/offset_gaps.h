@@ -26,6 +26,8 @@ void offset_gaps_add(struct offset_gaps *gaps, struct offset_gap gap);
 struct offset_gaps offset_gaps_listed(const struct list_offsets_response_partition_response *listed);
 /* Returns how many offsets of [first, end) lie in gaps. */
 int64_t offset_gaps_within(const struct offset_gaps *gaps, int64_t first, int64_t end);
+/* Returns how many offsets of [first, end) lie outside the gaps, and 0 if `end` is before `first`. */
+int64_t offset_gaps_count_records(const struct offset_gaps *gaps, int64_t first, int64_t end);
 /* Returns the offset that lies `count` offsets before `end`, without counting gaps. It may be negative. */
 int64_t offset_gaps_step_back(const struct offset_gaps *gaps, int64_t end, int64_t count);
 

@@ -4,6 +4,7 @@
 #include "client/cli/core/record_counts.h"
 #include "common/minmax.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static int64_t count_unfinished_records(const struct consume *consume, const struct pst_topic_info *topic)
@@ -28,20 +29,23 @@ static int64_t count_uncommitted_records(const struct cli *cli, const char *grou
                                          struct pst_partition_name name)
 {
     const char *reset = pst_config_get(cli->config, "auto.offset.reset");
-    const struct pst_group_offsets *found;
-    int64_t start, end, count;
+    const struct pst_group_offsets *found = NULL;
+    struct pst_error error;
+    struct record_range *range =
+        record_ranges_list(cli, name.topic, name.partition, 1, -1, CLI_TIMEOUT_MS, &error);
+    int64_t count;
 
-    if (pst_watermarks(cli->client, name.topic, name.partition, CLI_TIMEOUT_MS, &start, &end, NULL) != 0 ||
-        pst_group_offsets(cli->client, group, &name, 1, CLI_TIMEOUT_MS, &found, NULL) != 0)
-        return RECORDS_UNKNOWN;
-    if (found->count != 1 || found->offsets->code != 0)
+    if (range == NULL || range->code != 0 ||
+        pst_group_offsets(cli->client, group, &name, 1, CLI_TIMEOUT_MS, &found, NULL) != 0 ||
+        found->count != 1 || found->offsets->code != 0)
         count = RECORDS_UNKNOWN;
-    else if (found->offsets->offset >= start && found->offsets->offset <= end)
-        count = end - found->offsets->offset;
+    else if (found->offsets->offset >= range->start && found->offsets->offset <= range->end)
+        count = offset_gaps_count_records(&range->gaps, found->offsets->offset, range->end);
     else if (strcmp(reset, "earliest") == 0)
-        count = end - start;
+        count = offset_gaps_count_records(&range->gaps, range->start, range->end);
     else
         count = strcmp(reset, "latest") == 0 ? 0 : RECORDS_UNKNOWN;
+    free(range);
     pst_result_free(found);
     return count;
 }

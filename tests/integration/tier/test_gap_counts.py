@@ -6,6 +6,7 @@ from tests.harness.batches import batch
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import FREQUENT, BackedUpBroker
 from tests.harness.transactions import fetch
+from tests.integration.cli.actions import penstock
 
 WAITING_JOBS = 300  # more batches than the count of a backlog reads
 
@@ -52,6 +53,14 @@ def the_counts_of_a_topic_leave_them_out():
     assert broker.get("/topics/orders")["records_at_most"] == 8
 
 
+def previews_and_warnings_leave_them_out():
+    for line, count in (("topics delete orders", 8), ("records delete orders -p all -o all", 8), ("records delete orders -p 0 -o 2000001", 5),
+                        ("consume -G new orders -o beginning", 8), ("configs set -t orders retention.ms=1", 8),
+                        ("configs set -t orders retention.bytes=1", 8), ("configs set -t orders cleanup.policy=compact", 8)):
+        done = penstock(line + " --dry-run", broker.port)
+        assert " %d records" % count in done.stdout + done.stderr, line
+
+
 def consume_steps_back_over_them():
     for count in 1, 2, 3, 4, 5, 8, 9:
         assert broker.cli("consume", "orders", "-o", "-%d" % count, "-e", "-q").split() == list("01234567")[-count:]
@@ -89,5 +98,6 @@ def a_gap_is_found_after_compaction_has_removed_its_marker():
 broker = BackedUpBroker("gaps", [*FREQUENT, "log.cleaner.backoff.ms=100"], http=True).start()
 broker.keeps_gaps = True
 run(two_restores_leave_gaps, a_groups_lag_leaves_them_out, the_counts_of_a_topic_leave_them_out, consume_steps_back_over_them,
+    previews_and_warnings_leave_them_out,
     the_counts_of_a_queue_leave_them_out, a_deleted_gap_is_no_missed_record, a_gap_is_found_after_compaction_has_removed_its_marker)
 broker.stop()
