@@ -597,6 +597,7 @@ static bool copy_store_health(struct arena *arena, struct pst_broker_health *to,
     to->store_problem_count = (size_t)from->store_problems_count;
     to->has_backup = from->has_backup;
     to->backup_age_ms = from->backup_age_ms;
+    to->backup_time_ms = from->backup_round_ms;
     for (size_t i = 0; fits && i < to->store_problem_count; i++) {
         problems[i].check = arena_str_dup(arena, from->store_problems[i].check);
         problems[i].detail = arena_str_dup(arena, from->store_problems[i].detail);

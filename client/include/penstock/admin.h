@@ -431,6 +431,9 @@ struct pst_broker_health {
     int64_t backup_age_ms; /* of its oldest record that is not in the store; -1 if not known yet */
     const struct pst_store_problem *node_problems; /* of the node as a whole, in the same form */
     size_t node_problem_count;
+    /* The time of the newest backup, in milliseconds since 1970; 0 if none has finished since the broker's
+     * start. */
+    int64_t backup_time_ms;
 };
 
 /* Asks one broker for the state of its log directories and replicas. Needs DESCRIBE on the cluster. */
