@@ -67,8 +67,9 @@ struct run {
     int64_t highest_end; /* of all batches that were ever sent, and of the gaps */
     int64_t checkpointed_start;
     int64_t checkpointed_cleaned;
-    int64_t start; /* no recovered log start may exceed this */
-    int32_t epoch; /* one for each start */
+    int64_t start;         /* no recovered log start may exceed this */
+    int64_t deleted_below; /* by the last acknowledged deletion */
+    int32_t epoch;         /* one for each start */
     int32_t sequence;
     int32_t txn_sequence;
     struct txn txns[TXNS_MAX]; /* by their first offset */
@@ -293,6 +294,7 @@ static void settle_end(struct run *run, struct log *log)
         assert_true(log_offsets(log).end >= run->highest_end);
     }
     assert_true(log_offsets(log).end >= run->checkpointed_end);
+    assert_true(log_offsets(log).start >= run->deleted_below);
 }
 
 static void recover(struct run *run, enum crash_kind kind)
@@ -315,8 +317,10 @@ static void recover(struct run *run, enum crash_kind kind)
     assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &log, &text), PST_OK);
     assert_true(log_offsets(log).end >= promised);
     assert_false(log_has_damage(log) || log->end.found.lacks_last_segment);
-    assert_true(log_offsets(log).start <=
-                (run->fixture.log != NULL ? log_offsets(run->fixture.log).start : run->start));
+    /* A short log may end below its stored start. It is not served until it has that start again. */
+    assert_true(
+        log_offsets(log).start <=
+        (run->fixture.log != NULL && !run->is_recovering ? log_offsets(run->fixture.log).start : run->start));
     check_summaries(log);
     last = check_records(run, log);
     check_transactions(run, log);
@@ -541,6 +545,7 @@ static void raise_start(struct run *run)
 
     assert_int_equal(
         log_raise_start(run->fixture.log, offsets.start + (offsets.end - offsets.start) / 2, &start), PST_OK);
+    run->deleted_below = start;
 }
 
 /* Every key is unique, so compaction rewrites all segments with the same records. */

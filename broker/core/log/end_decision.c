@@ -9,7 +9,7 @@ static int64_t plausible_offset(int64_t offset)
 }
 
 /* A replica may lose records above its high watermark in a crash, because they were never committed. */
-static bool lacks_committed(const struct end_evidence *found)
+bool end_lacks_committed(const struct end_evidence *found)
 {
     return found->folder != LOG_FOLDER_FOUND || found->lacks_last_segment ||
            found->high_watermark > found->end_offset ||
@@ -17,25 +17,39 @@ static bool lacks_committed(const struct end_evidence *found)
             (found->truncated_bytes > 0 || found->recovery_point > found->end_offset));
 }
 
-struct end_verdict end_decide(const struct end_evidence *found, int64_t end_offset, int64_t read_offset)
+static enum end_action action_of_short_log(const struct end_evidence *found, struct end_progress now,
+                                           const struct end_verdict *verdict)
+{
+    bool lacks_offsets = verdict->reached_offset > now.end_offset;
+
+    if (now.gap_end > 0)
+        return now.end_offset < now.gap_end ? END_LEAVE_GAP : END_GO_ON;
+    if (found->planned_offset > 0 && !lacks_offsets)
+        return found->planned_offset == now.end_offset ? END_GO_ON : END_LEAVE_GAP;
+    if (!now.has_source && (lacks_offsets || (verdict->is_unknown && now.end_offset > 0)))
+        return END_LEAVE_GAP;
+    return found->folder == LOG_FOLDER_LOST && now.end_offset == 0 ? END_REPORT_FOLDER : END_GO_ON;
+}
+
+struct end_verdict end_decide(const struct end_evidence *found, struct end_progress now)
 {
     int64_t recorded =
         max_i64(plausible_offset(found->named_offset),
                 max_i64(plausible_offset(found->recovery_point), plausible_offset(found->high_watermark)));
     bool lacks_folder = found->folder != LOG_FOLDER_FOUND;
     bool lacks_synced = found->recovery_point > found->end_offset;
-    struct end_verdict verdict = {.action = END_WHOLE, .reached_offset = end_offset};
+    struct end_verdict verdict = {.action = END_WHOLE, .reached_offset = now.end_offset};
 
     if (found->supplier == SUPPLIER_LEADER) {
-        verdict.action = lacks_committed(found) ? END_COPY_AGAIN : END_WHOLE;
+        verdict.action = end_lacks_committed(found) ? END_COPY_AGAIN : END_WHOLE;
         return verdict;
     }
     verdict.has_lost_file = lacks_synced && (found->last_file_bytes == 0 ||
                                              (found->was_stopped_cleanly && found->lacks_last_segment));
-    if (max_i64(recorded, plausible_offset(read_offset)) <= found->end_offset && !lacks_folder &&
+    if (max_i64(recorded, plausible_offset(now.read_offset)) <= found->end_offset && !lacks_folder &&
         !found->is_marked_unknown)
         return verdict;
-    verdict.reached_offset = max_i64(end_offset, max_i64(recorded, plausible_offset(read_offset)));
+    verdict.reached_offset = max_i64(now.end_offset, max_i64(recorded, plausible_offset(now.read_offset)));
     verdict.may_lack_synced =
         lacks_synced || found->recovery_point < 0 || lacks_folder || found->lacks_last_segment;
 
@@ -46,11 +60,6 @@ struct end_verdict end_decide(const struct end_evidence *found, int64_t end_offs
         verdict.is_unknown = lacks_folder || (recorded > found->end_offset &&
                                               (verdict.has_lost_file || found->lacks_last_segment));
     verdict.is_unknown |= found->is_marked_unknown;
-
-    if (found->supplier == SUPPLIER_NONE &&
-        (verdict.reached_offset > end_offset || (verdict.is_unknown && end_offset > 0)))
-        verdict.action = END_LEAVE_GAP;
-    else
-        verdict.action = found->folder == LOG_FOLDER_LOST && end_offset == 0 ? END_REPORT_FOLDER : END_GO_ON;
+    verdict.action = action_of_short_log(found, now, &verdict);
     return verdict;
 }

@@ -16,7 +16,6 @@ enum log_folder {
 /* Who supplies the records that a log has lost. */
 enum end_supplier {
     SUPPLIER_NONE,
-    SUPPLIER_SOURCE, /* its writer copies them from another cluster, at the same offsets */
     SUPPLIER_LEADER, /* another replica, or the program that is restoring the log */
 };
 
@@ -26,6 +25,8 @@ struct end_evidence {
     int64_t named_offset; /* the highest that the log start or any file in the folder names */
     int64_t recovery_point;
     int64_t high_watermark;
+    int64_t
+        planned_offset; /* where UNKNOWN_END_FILE says that the log continues; 0: it names no valid offset */
     int64_t last_file_bytes;
     int64_t truncated_bytes;
     enum log_folder folder;
@@ -33,6 +34,14 @@ struct end_evidence {
     bool was_stopped_cleanly;
     bool lacks_last_segment; /* the manifest names a segment beyond the last file */
     bool is_marked_unknown;  /* the folder has UNKNOWN_END_FILE */
+};
+
+/* What can change between the opening and the action. */
+struct end_progress {
+    int64_t end_offset;  /* rises with the records from the bucket, and with a gap */
+    int64_t read_offset; /* the highest position that a group has on record */
+    int64_t gap_end;     /* of a gap that an earlier attempt has begun, or 0 */
+    bool has_source;     /* the log's writer supplies lost records again, at the same offsets */
 };
 
 /* From END_GO_ON on, the log is short until it has taken the action. */
@@ -52,8 +61,8 @@ struct end_verdict {
     bool has_lost_file; /* a last file with synced records is gone or empty, which no power cut explains */
 };
 
-/* Two offsets can rise after the opening: end_offset with the records from the bucket, and read_offset with
- * the position that a group has on record. The function reads nothing but its arguments. */
-struct end_verdict end_decide(const struct end_evidence *found, int64_t end_offset, int64_t read_offset);
+/* Both read nothing but their arguments. The second says whether a replica would have to copy again. */
+struct end_verdict end_decide(const struct end_evidence *found, struct end_progress now);
+bool end_lacks_committed(const struct end_evidence *found);
 
 #endif

@@ -8,7 +8,6 @@
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_manifest.h"
-#include "broker/core/log/remote_start.h"
 #include "broker/core/log/sizing/window_budget.h"
 #include "broker/core/log/summary.h"
 #include "common/array.h"
@@ -135,6 +134,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     log->dir = dir;
     log->config = *config;
     atomic_store(&log->is_closed, config->is_closed);
+    atomic_store(&log->is_being_filled, config->is_being_filled);
     atomic_store(&log->writer, (uint8_t)config->writer);
     atomic_init(&log->ttl_ms, config->ttl_ms);
     log->ordering_key = atomic_fetch_add(&ordering_keys, 1) + 1;
@@ -236,6 +236,7 @@ void log_set_config(struct log *log, const struct log_config *config)
     pthread_mutex_lock(&log->state_lock);
     log->config = *config;
     atomic_store(&log->is_closed, config->is_closed);
+    atomic_store(&log->is_being_filled, config->is_being_filled);
     atomic_store(&log->writer, (uint8_t)config->writer);
     pthread_mutex_unlock(&log->state_lock);
     if (atomic_exchange(&log->ttl_ms, config->ttl_ms) != config->ttl_ms)
@@ -671,68 +672,6 @@ enum pst_status log_producers(struct log *log, struct log_producer **ret, unsign
     status = producer_state_list(log->producers, ret, ret_count);
     pthread_mutex_unlock(&log->append_lock);
     return status;
-}
-
-/* ---- start offset ---- */
-
-enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start)
-{
-    struct log_offsets offsets = log_offsets(log);
-    enum pst_status status = PST_OK;
-    struct segment **below = NULL;
-    bool must_save = false;
-    unsigned count = 0;
-
-    if (offset == -1)
-        offset = offsets.high_watermark;
-    if (offset < 0 || offset > offsets.high_watermark)
-        return PST_OUT_OF_RANGE;
-    if (log_is_offline(log))
-        return PST_OFFLINE;
-    if (log_config_of(log).floor == LOG_FLOOR_MOVES) /* later records may be copies of those that go */
-        status = log_flush(log);
-    if (status != PST_OK)
-        return status;
-    pthread_mutex_lock(&log->files_lock);
-    pthread_mutex_lock(&log->append_lock);
-    if (offset > log_offsets(log).start && offset <= log->end_offset) {
-        log_advance_start(log, offset);
-        log->closed_end = -1;
-        /* As in Kafka, an emptied active segment stays until it rolls, unless the disk needs its room. */
-        if (offset == log->end_offset && log_may(log, LOG_REWRITE) && log_active(log)->size_bytes > 0 &&
-            log_dir_lacks_room(log->dir, log_active(log)->size_bytes) && log_roll_for_cleanup(log) == PST_IO)
-            status = PST_IO; /* after a lack of space, retention tries again */
-        /* A paused log keeps its files, and the move passes the new start on to the copy. */
-        while (log_may(log, LOG_REWRITE) && count + 1 < log->segment_count &&
-               log->segments[count + 1]->base_offset <= offset)
-            log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->segments[count++]->size_bytes);
-        below = log_take_front(log, count);
-        /* A follower's sync delays the other partitions of its fetcher, so most followers save later. */
-        must_save = below == NULL && (log->role != LOG_FOLLOWER || log->config.flush_messages != INT64_MAX ||
-                                      log->config.floor == LOG_FLOOR_MOVES || log->remote.start >= 0);
-    }
-    *ret_start = log_offsets(log).start;
-    pthread_mutex_unlock(&log->append_lock);
-    /* A new manifest keeps its room, so deletions that free no segment must leave the cleanup's share. */
-    reserve_enter(log_dir_reserve(log->dir), below != NULL ? RESERVE_FOR_CLEANUP : RESERVE_FOR_COORDINATORS);
-    log_discard_front(log, below, count);
-    if (must_save && status == PST_OK && log_may_finish(log, LOG_SAVE))
-        status = log_save_manifest(log); /* otherwise a crash could bring back the deleted records */
-    reserve_leave();
-    pthread_mutex_unlock(&log->files_lock);
-    return status;
-}
-
-enum pst_status log_save_start(struct log *log)
-{
-    bool is_saved;
-
-    pthread_mutex_lock(&log->files_lock);
-    reserve_enter(log_dir_reserve(log->dir), RESERVE_FOR_START); /* other deletions cannot use this up */
-    is_saved = log->manifest.exists || !log_may(log, LOG_SAVE) || log_try_save_manifest(log);
-    reserve_leave();
-    pthread_mutex_unlock(&log->files_lock);
-    return is_saved ? PST_OK : PST_NOSPACE;
 }
 
 /* ---- closing and deleting ---- */

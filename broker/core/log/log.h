@@ -104,7 +104,8 @@ struct log_config {
     /* Clients can neither read nor write, so that partition_install can fill the log. Markers still
      * arrive while it has an open transaction. */
     bool is_closed;
-    bool had_source; /* the log was a copy, so a loss of its end may bring back the source's producers */
+    bool is_being_filled; /* its writer sends lost records again, so a lost end leaves no gap */
+    bool had_source;      /* the log was a copy, so a loss of its end may bring back the source's producers */
     enum log_writer writer;
     enum log_floor floor;
     const char *refusal;       /* static; the text for APPEND_CLOSED and APPEND_READ_ONLY */
@@ -439,11 +440,12 @@ unsigned log_last_epochs(struct log *log, struct epoch_entry *ret, unsigned coun
 
 /* Raises the log start offset (DeleteRecords); -1 means the high watermark. Returns PST_OUT_OF_RANGE for
  * an offset above the high watermark. Segments entirely below the new start are unlinked in the
- * background. */
+ * background. Blocks.
+ *
+ * Success means that the start is durable, except on most followers. If it could not be stored, the result is
+ * PST_NOSPACE, PST_IO, or PST_OFFLINE, also for a paused log. The records may be gone all the same, and a
+ * repeated call tries again to store the start. */
 MUST_CHECK enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start);
-/* log_raise_start frees space, so it succeeds even if neither the disk nor its reserve has room for the new
- * start. This saves such a start, or returns PST_NOSPACE. It blocks. */
-MUST_CHECK enum pst_status log_save_start(struct log *log);
 /* With config.floor: lets retention delete the segments that end at or below this offset.
  * It is 0 when the log is opened, so a follower deletes only what its leader has deleted. Any thread. */
 void log_keep_from(struct log *log, int64_t offset);

@@ -58,12 +58,13 @@ struct manifest_state {
     bool exists;           /* files_lock */
     bool has_bad_summary;  /* the file of summaries has to be written anew; files_lock */
     uint32_t crc;          /* of the file; files_lock */
+    int64_t saved_start;   /* the log start in the file, or 0; files_lock */
     int64_t stopped_end;   /* the log end at the clean stop, by the active segment's summary; 0: unknown */
     int64_t checked_epochs_end; /* the summaries have confirmed the loaded epochs up to this offset */
     bool has_wrong_epochs;      /* the epochs that were loaded disagree with the summaries; constant */
 };
 
-/* The part of a log that is in the object store (remote_start.h, log_tier.h). */
+/* The part of a log that is in the object store (log_start.h, log_tier.h). */
 struct remote_part {
     _Atomic int64_t start; /* of the whole log; -1: it follows start_offset. Written under files_lock */
     _Atomic int64_t tiered_end;
@@ -80,7 +81,7 @@ struct end_state {
     struct end_evidence found;   /* constant */
     _Atomic int64_t read_offset; /* the highest that log_note_reached has got */
     int64_t first_lost_offset;   /* this and the next: of the gap that is being written, or 0 */
-    int64_t next_offset;
+    _Atomic int64_t next_offset;
     struct uuid topic_id;   /* as in struct log_opening */
     int64_t stored_start;   /* constant: the log start on the disk, which may be above the end */
     int64_t checked_offset; /* the end at the last log_replace_removed_active */
@@ -155,11 +156,12 @@ struct log {
     _Atomic unsigned states;            /* a bit for each enum log_state */
     /* the active segment's file may be closed; written under append_lock */
     _Atomic bool active_closed;
-    _Atomic bool mapped;        /* the last batch was copied into the window; written under append_lock */
-    _Atomic bool is_closed;     /* as in `config` */
-    _Atomic uint8_t writer;     /* likewise */
-    _Atomic bool holds_history; /* see log_hold_history */
-    _Atomic bool all_in_sync;   /* see log_set_all_in_sync */
+    _Atomic bool mapped;          /* the last batch was copied into the window; written under append_lock */
+    _Atomic bool is_closed;       /* as in `config` */
+    _Atomic uint8_t writer;       /* likewise */
+    _Atomic bool is_being_filled; /* likewise */
+    _Atomic bool holds_history;   /* see log_hold_history */
+    _Atomic bool all_in_sync;     /* see log_set_all_in_sync */
     _Atomic unsigned
         truncations;         /* counts truncations and repairs, so that a long reader notices stale data */
     _Atomic bool had_damage; /* some segment was marked as damaged since the log was opened */

@@ -8,7 +8,7 @@
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/text_line.h"
 #include "broker/core/log/log_internal.h"
-#include "broker/core/log/remote_start.h"
+#include "broker/core/log/log_start.h"
 #include "broker/core/log/summary.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -108,6 +108,7 @@ static enum pst_status write_manifest(struct log *log, struct manifest *manifest
     if (status == PST_OK) {
         log->manifest.exists = true;
         log->manifest.crc = manifest->crc;
+        log->manifest.saved_start = manifest->remote_start;
     }
     return status;
 }
@@ -146,6 +147,7 @@ enum pst_status log_remove_manifest(struct log *log)
 
     atomic_store(&log->manifest.is_stale, true);
     log->manifest.exists = false;
+    log->manifest.saved_start = 0;
     if (status == PST_OK)
         return PST_OK;
     log_fail(log, "removing the manifest", status);
@@ -559,8 +561,7 @@ static enum pst_status apply_loaded(struct log *log, const struct manifest *mani
     int64_t last_offset = manifest->entries[manifest->count - 1].base_offset;
     enum pst_status status = PST_OK;
 
-    if (manifest->has_remote_start && manifest->remote_start > log->remote.start)
-        atomic_store(&log->remote.start, manifest->remote_start);
+    log_load_manifest_start(log, manifest);
     bounds->start_offset = max_i64(bounds->start_offset, manifest->start_offset);
     if (log->segment_count == 0 || log_active(log)->base_offset < last_offset) {
         bounds->lost_offset = last_offset;

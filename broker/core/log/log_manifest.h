@@ -3,7 +3,7 @@
  * The manifest may list less than the directory has, but never more. So it is saved before a segment is
  * deleted, shortened or replaced, and after a segment is sealed. On a full disk it is overwritten in place.
  * If that fails too, it is removed, and log_refresh_manifest writes it later. Each save includes the
- * remote checkpoint (remote_start.h) and the new summaries (summary.h).
+ * remote checkpoint (log_start.h) and the new summaries (summary.h).
  *
  * Threads: all functions block. Saving returns PST_OK, or PST_OFFLINE after it has taken the log offline. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_LOG_MANIFEST_H

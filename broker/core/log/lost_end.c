@@ -5,8 +5,8 @@
 #include "broker/core/log/files/producer_reset.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_start.h"
 #include "broker/core/log/log_tier.h"
-#include "broker/core/log/remote_start.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -29,20 +29,24 @@ const struct end_evidence *log_end_evidence(const struct log *log)
     return &log->end.found;
 }
 
+static struct end_verdict verdict_with_reader(const struct log *log, int64_t read_offset)
+{
+    return end_decide(
+        &log->end.found,
+        (struct end_progress){.end_offset = log->end_offset,
+                              .read_offset = read_offset,
+                              .gap_end = log->end.next_offset,
+                              .has_source = log_writer(log) == LOG_WRITER_SOURCE || log->is_being_filled});
+}
+
 struct end_verdict log_end_verdict(const struct log *log)
 {
-    struct end_evidence found = log->end.found;
-
-    if (found.supplier == SUPPLIER_NONE &&
-        log_writer(log) == LOG_WRITER_SOURCE) /* a setting, which may change */
-        found.supplier = SUPPLIER_SOURCE;
-    return end_decide(&found, log->end_offset, log->end.read_offset);
+    return verdict_with_reader(log, log->end.read_offset);
 }
 
 void log_note_reached(struct log *log, int64_t offset)
 {
-    if (offset <= log_reached_offset(log) ||
-        end_decide(&log->end.found, log->end_offset, offset).reached_offset < offset)
+    if (offset <= log_reached_offset(log) || verdict_with_reader(log, offset).reached_offset < offset)
         return;
     atomic_store(&log->end.read_offset, offset);
     log_enter(log, LOG_SHORT);
@@ -58,8 +62,7 @@ enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *p
     return text_file_save(files, path, UNKNOWN_END_FILE, &text);
 }
 
-/* Returns -1 unless the loss was reported, and 0 for a file without a valid offset, as 0.6.0 wrote it. */
-static int64_t read_planned_offset(const struct log *log)
+int64_t log_read_planned_offset(const struct log *log)
 {
     int64_t offset;
     size_t length;
@@ -255,9 +258,10 @@ static bool list_lost_end(struct log *log, int64_t lost_end_offset)
                              log->end_offset, lost_end_offset, clock_wall_ms(log->env.clock)) != PST_OFFLINE;
 }
 
-static enum pst_status leave_gap(struct log *log, const struct end_verdict *verdict, int64_t planned)
+static enum pst_status leave_gap(struct log *log, const struct end_verdict *verdict)
 {
     struct end_state *end = &log->end;
+    int64_t planned = end->found.planned_offset;
     int64_t lost_end_offset = verdict->reached_offset > log->end_offset ? verdict->reached_offset : -1;
     bool is_announced = lost_end_offset < 0 && planned >= 0; /* by a restore or an interrupted start */
     /* A log that has left its source has synced a reset of the producers. It may have lost that record too.
@@ -297,38 +301,18 @@ void log_repeat_gap(struct log *log, int64_t next_offset)
     log_note_reached(log, next_offset);
 }
 
-/* The backup may have supplied records that were deleted before the loss. */
-static void restore_stored_start(struct log *log)
-{
-    int64_t start;
-
-    pthread_mutex_lock(&log->files_lock);
-    pthread_mutex_lock(&log->append_lock);
-    start = min_i64(log->end.stored_start, log->end_offset);
-    if (start > log_offsets(log).start)
-        log_advance_start(log, start);
-    pthread_mutex_unlock(&log->append_lock);
-    pthread_mutex_unlock(&log->files_lock);
-}
-
 enum pst_status log_settle_end(struct log *log)
 {
-    struct end_verdict verdict = log_end_verdict(log);
+    const struct end_verdict verdict = log_end_verdict(log);
     enum pst_status status = PST_OK;
-    int64_t planned;
 
     if (!log_is_short(log))
         return PST_OK;
-    if (log_awaits_backup(log))
-        restore_stored_start(log);
-    planned = read_planned_offset(log);
-    if (planned > 0 && verdict.reached_offset == log->end_offset)
-        verdict.action = planned == log->end_offset ? END_GO_ON : END_LEAVE_GAP;
-    /* An earlier attempt may have moved the log's end, so a gap that it has begun is finished as planned. */
-    if (log->end.next_offset > 0 ? log->end_offset < log->end.next_offset : verdict.action == END_LEAVE_GAP)
-        status = leave_gap(log, &verdict, planned);
+    if (verdict.action == END_LEAVE_GAP)
+        status = leave_gap(log, &verdict);
     else if (verdict.action == END_REPORT_FOLDER)
         list_lost_end(log, -1);
+    log_regain_start(log);
     if (status == PST_OK)
         status = log_flush(log);
     if (status == PST_OK && verdict.is_unknown)

@@ -15,6 +15,9 @@ struct record_batch_info;
 
 #define LOG_GAP_MIN_OFFSETS INT64_C(1000000)
 
+/* Returns the offset in UNKNOWN_END_FILE: -1 unless the loss was reported, and 0 for a file without a valid
+ * offset, as 0.6.0 wrote it. Blocks. */
+int64_t log_read_planned_offset(const struct log *log);
 /* Recovery calls this once the log has its end. Blocks. */
 void log_check_end(struct log *log, const struct end_evidence *found);
 /* Notes that a reader has had the records below `offset`. Call it before the first append. Never blocks. */

@@ -9,9 +9,9 @@
 #include "broker/core/log/files/segment_gap.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/log_start.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/producer_history.h"
-#include "broker/core/log/remote_start.h"
 #include "broker/core/log/summary.h"
 #include "broker/core/log/swap.h"
 #include "broker/core/log/truncation_save.h"
@@ -814,12 +814,9 @@ static enum pst_status adopt_scanned_end(struct scan *scan)
 {
     struct log *log = scan->log;
     int64_t end = max_i64(scan->next_offset, log_active(log)->base_offset);
-    int64_t start = clamp_i64(scan->bounds.start_offset, log->segments[0]->base_offset, end);
+    int64_t start = log_open_start(log, scan->bounds.start_offset, end);
     enum pst_status status;
 
-    log->end.stored_start = log->remote.start >= 0 ? log->remote.start : scan->bounds.start_offset;
-    atomic_store(&log->remote.start, min_i64(log->remote.start, start));
-    atomic_store(&log->start_offset, start);
     atomic_store(&log->end_offset, end);
     atomic_store(&log->recent_from, end);
     if (log->cleaned_offset > end) /* otherwise new records would count as compacted */
@@ -871,6 +868,7 @@ static struct end_evidence gather_evidence(const struct scan *scan)
         .named_offset = scan->named_offset,
         .recovery_point = opening->recovery_point < 0 ? -1 : scan->bounds.recovery_point,
         .high_watermark = opening->high_watermark_checkpoint,
+        .planned_offset = scan->listing.has_unknown_end ? log_read_planned_offset(scan->log) : -1,
         .last_file_bytes = log_active(scan->log)->size_bytes,
         .truncated_bytes = scan->truncated_bytes,
         .folder = opening->folder,

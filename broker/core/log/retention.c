@@ -4,9 +4,9 @@
 #include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/log_start.h"
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/lost_end.h"
-#include "broker/core/log/remote_start.h"
 #include "broker/core/log/summary.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -402,10 +402,7 @@ static unsigned delete_uploaded_segments(struct log *log, int64_t end)
     pthread_mutex_lock(&log->append_lock);
     end = min_i64(end, min_i64(log->remote.deletable_end, log_offsets(log).recovery_point));
     count = log->config.is_tiered ? log_segment_index(log, end) : 0;
-    if (log->segments[count]->base_offset > log->start_offset) {
-        atomic_store(&log->start_offset, log->segments[count]->base_offset);
-        log_mark_busy(log); /* for the checkpoint */
-    }
+    log_advance_local_start(log, log->segments[count]->base_offset);
     taken = log_take_front(log, count);
     pthread_mutex_unlock(&log->append_lock);
     log_discard_front(log, taken, count);

@@ -8,7 +8,7 @@
 #include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
-#include "broker/core/log/remote_start.h"
+#include "broker/core/log/log_start.h"
 #include "broker/core/log/truncation_plan.h"
 #include "broker/core/log/truncation_save.h"
 #include "common/minmax.h"
@@ -81,8 +81,7 @@ static void settle_offsets(struct log *log, const struct truncation_plan *plan, 
     lower_to(&log->high_watermark, end);
     lower_to(&log->recovery_point, end);
     lower_to(&log->cleaned_offset, plan->kept->base_offset);
-    lower_to(&log->start_offset, end);
-    lower_to(&log->remote.start, end);
+    log_lower_start(log, end);
     if (restart || log->remote.tiered_end > end)
         atomic_store(&log->remote.tiered_end, -1);
     if (restart || log->remote.deletable_end > end)
@@ -91,9 +90,7 @@ static void settle_offsets(struct log *log, const struct truncation_plan *plan, 
         log->consumed = end;
     if (!restart)
         return;
-    if (log->remote.start >= 0 && plan->prefix == NULL)
-        atomic_store(&log->remote.start, end);
-    atomic_store(&log->start_offset, end);
+    log_reset_start(log, end, plan->prefix != NULL);
     atomic_store(&log->recovery_point, end);
     atomic_store(&log->cleaned_offset, -1);
     if (log->high_watermark >= 0)
@@ -313,9 +310,7 @@ static enum pst_status plan_prefix(struct truncation_plan *plan, struct log_pref
         return removal == PST_OK ? status : removal;
     }
     plan->prefix = prefix;
-    log->remote.has_file = true;
-    log->remote.file_crc = 0;
-    atomic_store(&log->remote.start, prefix->start_offset);
+    log_adopt_remote_start(log, prefix->start_offset);
     return PST_OK;
 }
 

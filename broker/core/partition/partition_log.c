@@ -318,19 +318,6 @@ enum pst_status partition_flush(struct partition *partition)
     return status;
 }
 
-enum pst_status partition_save_start(struct partition *partition)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-    enum pst_status status;
-
-    if (log == NULL)
-        return PST_OFFLINE;
-    status = log_save_start(log);
-    partition_unpin_log(partition, pin);
-    return status;
-}
-
 enum pst_status partition_raise_start(struct partition *partition, int64_t offset, int64_t *ret_start)
 {
     unsigned pin;
@@ -343,8 +330,7 @@ enum pst_status partition_raise_start(struct partition *partition, int64_t offse
     if (status == PST_OK)
         status = log_raise_start(log, offset, ret_start);
     partition_unpin_log(partition, pin);
-    if (status == PST_OK)
-        partition_notify(partition);
+    partition_notify(partition); /* a start that could not be stored has risen too */
     return status;
 }
 

@@ -434,7 +434,7 @@ static bool has_unknown_end(const struct partition_check *check)
         .is_marked_unknown =
             text_file_find(tree_path(check->dir->path, check->name, path), UNKNOWN_END_FILE) == PST_OK};
 
-    return end_decide(&found, 0, 0).is_unknown;
+    return end_decide(&found, (struct end_progress){0}).is_unknown;
 }
 
 /* gap_end is as end_of_bare_gap returns it. Returns whether the folder is there now. */

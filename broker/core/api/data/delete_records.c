@@ -67,9 +67,7 @@ static enum pst_status purge_delayed_jobs(struct partition *partition, int64_t *
 {
     enum pst_status status = partition_raise_start(partition, -1, ret_start);
 
-    if (status == PST_OK)
-        status = partition_raise_start(partition, -1, ret_start);
-    return status == PST_OK ? partition_save_start(partition) : status;
+    return status == PST_OK ? partition_raise_start(partition, -1, ret_start) : status;
 }
 
 static enum kafka_error delete_from(struct call *call, struct str topic,

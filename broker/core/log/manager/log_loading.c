@@ -96,8 +96,7 @@ static enum log_loss find_loss(const struct load_job *job)
     if (!job->had_folder) /* the disk may be an old copy, so a replica must not win an election over others */
         return found.folder == LOG_FOLDER_LOST || found.supplier == SUPPLIER_LEADER ? LOG_LOSS_FOLDER
                                                                                     : LOG_LOSS_NONE;
-    found.supplier = SUPPLIER_LEADER;
-    if (end_decide(&found, found.end_offset, 0).action == END_COPY_AGAIN)
+    if (end_lacks_committed(&found))
         return LOG_LOSS_TAIL;
     return found.was_stopped_cleanly && found.high_watermark < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
 }

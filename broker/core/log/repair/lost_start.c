@@ -44,7 +44,8 @@ bool log_skip_lost_start(struct log *log, int64_t limit)
         return false;
     log_dir_note_loss(log->dir, log->path, LOSS_START_MISSING, before.start, start,
                       clock_wall_ms(log->env.clock));
-    if (log_raise_start(log, start, &start) != PST_OK)
+    /* If a full disk cannot store the new start, a restart finds the same files missing. */
+    if (log_raise_start(log, start, &start) != PST_OK && log_offsets(log).start < start)
         return false;
     log_note_skipped_start(log, start);
     LOG_WARN("log.start.missing",

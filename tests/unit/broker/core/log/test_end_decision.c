@@ -15,17 +15,20 @@ struct inputs {
     struct end_evidence found;
     int64_t end_offset;
     int64_t read_offset;
+    bool has_source;
 };
+
+enum { NOBODY, SOURCE, LEADER };
 
 /* The first row that matches counts. */
 static const struct row {
     int supplier, is_doubted, lacks_offsets, is_unknown, is_empty, folder;
     enum end_action action;
 } rows[] = {
-    {SUPPLIER_LEADER, true, ANY, ANY, ANY, ANY, END_COPY_AGAIN},
+    {LEADER, true, ANY, ANY, ANY, ANY, END_COPY_AGAIN},
     {ANY, false, ANY, ANY, ANY, ANY, END_WHOLE},
-    {SUPPLIER_NONE, true, true, ANY, ANY, ANY, END_LEAVE_GAP},
-    {SUPPLIER_NONE, true, ANY, true, false, ANY, END_LEAVE_GAP},
+    {NOBODY, true, true, ANY, ANY, ANY, END_LEAVE_GAP},
+    {NOBODY, true, ANY, true, false, ANY, END_LEAVE_GAP},
     {ANY, true, ANY, ANY, true, LOG_FOLDER_LOST, END_REPORT_FOLDER},
     {ANY, true, ANY, ANY, ANY, ANY, END_GO_ON},
 };
@@ -53,7 +56,9 @@ static bool inputs_of(unsigned number, struct inputs *ret)
     found->last_file_bytes = next_digit(&number, 2);
     found->truncated_bytes = next_digit(&number, 2);
     found->folder = (enum log_folder)next_digit(&number, 3);
-    found->supplier = (enum end_supplier)next_digit(&number, 3);
+    found->supplier = (enum end_supplier)next_digit(&number, 2);
+    ret->has_source = next_digit(&number, 2);
+    found->planned_offset = -1;
     found->was_stopped_cleanly = next_digit(&number, 2);
     found->lacks_last_segment = next_digit(&number, 2);
     found->is_marked_unknown = next_digit(&number, 2);
@@ -104,8 +109,9 @@ static bool fits(int cell, int value)
 static const struct row *row_of(const struct inputs *in)
 {
     const struct row *row = rows;
+    int supplier = in->found.supplier == SUPPLIER_LEADER ? LEADER : in->has_source ? SOURCE : NOBODY;
 
-    while (!fits(row->supplier, (int)in->found.supplier) || !fits(row->is_doubted, is_doubted(in)) ||
+    while (!fits(row->supplier, supplier) || !fits(row->is_doubted, is_doubted(in)) ||
            !fits(row->lacks_offsets, has_record_above(&in->found, in->read_offset, in->end_offset)) ||
            !fits(row->is_unknown, is_end_unknown(&in->found)) || !fits(row->is_empty, in->end_offset == 0) ||
            !fits(row->folder, (int)in->found.folder))
@@ -133,7 +139,8 @@ static void every_input_gets_the_action_of_its_row(void **state)
 
     (void)state;
     for (unsigned number = 0; inputs_of(number, &in); number++) {
-        struct end_verdict verdict = end_decide(&in.found, in.end_offset, in.read_offset);
+        struct end_verdict verdict =
+            end_decide(&in.found, (struct end_progress){in.end_offset, in.read_offset, 0, in.has_source});
         const struct row *row = row_of(&in);
 
         if (verdict.action != row->action)
@@ -150,9 +157,36 @@ static void every_input_gets_the_action_of_its_row(void **state)
     assert_int_equal(used_rows, (1u << sizeof rows / sizeof *rows) - 1);
 }
 
+static void a_planned_or_begun_gap_is_left_once(void **state)
+{
+    static const struct {
+        int64_t planned_offset;
+        struct end_progress now;
+        enum end_action action;
+    } cases[] = {
+        {100, {.end_offset = 0}, END_LEAVE_GAP},
+        {100, {.end_offset = 10, .has_source = true}, END_LEAVE_GAP},
+        {100, {.end_offset = 100}, END_GO_ON},
+        {100, {.end_offset = 100, .read_offset = 101}, END_LEAVE_GAP},
+        {100, {.end_offset = 110}, END_LEAVE_GAP},
+        {0, {.end_offset = 0}, END_GO_ON},
+        {-1, {.end_offset = 99, .gap_end = 100, .has_source = true}, END_LEAVE_GAP},
+        {100, {.end_offset = 200, .gap_end = 200}, END_GO_ON},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct end_evidence found = {.planned_offset = cases[i].planned_offset,
+                                           .is_marked_unknown = true};
+
+        assert_int_equal(end_decide(&found, cases[i].now).action, cases[i].action);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_input_gets_the_action_of_its_row)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_input_gets_the_action_of_its_row),
+                                       cmocka_unit_test(a_planned_or_begun_gap_is_left_once)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
