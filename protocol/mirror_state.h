@@ -28,4 +28,9 @@ enum mirror_refusal {
     "broker %" PRId32 " has a replica, but runs Apache Kafka or a release without mirroring, so as the "     \
     "leader it lets clients write to the copy; upgrade that broker, or drain it"
 
+/* Likewise. It takes the topic's name, as STR_FORMAT gives it. */
+#define UNTIERED_COPY_FORMAT                                                                                 \
+    "the source is tiered, but the copy keeps all records on the disk; give this cluster a bucket, and run " \
+    "`penstock configs set -t %.*s remote.storage.enable=true local.retention.ms=1h`"
+
 #endif

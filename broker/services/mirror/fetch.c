@@ -196,7 +196,7 @@ static void build_mirror_list(struct mirror_fetcher *fetcher)
         message_init(&list_offsets_request_partition_schema, partition);
         partition->partition_index = task->index;
         partition->current_leader_epoch = task->source_epoch;
-        partition->timestamp = task->question == MIRROR_ASK_START ? TIME_EARLIEST : TIME_LATEST;
+        partition->timestamp = task->question == MIRROR_ASK_END ? TIME_LATEST : TIME_EARLIEST;
         list->topics[list->topics_count++] = (struct list_offsets_request_topic){
             .name = str_of(task->topic), .partitions = partition++, .partitions_count = 1};
     }

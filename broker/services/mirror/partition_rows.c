@@ -43,6 +43,7 @@ static bool fill_partition_row(struct arena *arena, const struct mirror_progress
         .problem = str_of(arena_str_dup(arena, str_of(progress->reason))),
         .stop_cause = str_of(mirror_stop_name(progress->stop)),
         .is_at_risk = progress->is_at_risk,
+        .lacks_tiering = progress->lacks_tiering,
         .source_partition_count = -1,
         .skipped_first_offset = progress->skipped_first_offset,
         .skipped_end_offset = progress->skipped_end_offset,

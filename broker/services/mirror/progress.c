@@ -2,6 +2,7 @@
 
 #include "broker/core/partition/partition_log.h"
 #include "broker/services/mirror/plan.h"
+#include "broker/services/mirror/settings.h"
 #include "broker/services/mirror/task.h"
 #include "common/minmax.h"
 
@@ -76,6 +77,8 @@ static void describe_task(struct mirror_task *task, struct mirror_progress *to)
         .state = MIRROR_TASK_STOPPED,
         .stop = task->stop,
         .is_unchecked = task->is_unchecked,
+        .lacks_tiering = task->mirror->image != NULL &&
+                         source_settings_lack_tiering(task->mirror->image, str_of(task->topic)),
         .start_offset = offsets.start,
         .end_offset = offsets.end,
         .high_watermark = offsets.high_watermark,

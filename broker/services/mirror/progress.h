@@ -24,8 +24,9 @@ struct mirror_progress {
     enum mirror_task_state state;
     enum mirror_stop stop;
     char reason[MIRROR_REASON_BYTES]; /* why the task waits or has stopped, or empty */
-    bool is_unchecked; /* the source no longer had the copy's last batch, so the two were not compared */
-    bool is_at_risk;   /* a compacted copy is behind by half of delete.retention.ms, or more */
+    bool is_unchecked;  /* the source no longer had the copy's last batch, so the two were not compared */
+    bool lacks_tiering; /* the source is tiered, and the copy is not */
+    bool is_at_risk;    /* a compacted copy is behind by half of delete.retention.ms, or more */
 
     int64_t start_offset; /* of the copy, like the next two */
     int64_t end_offset;

@@ -67,6 +67,9 @@ static void report_task_health(const struct mirror_progress *task, struct node_h
     else if (is_task_waiting(task))
         node_problem_add(health, CHECK_MIRROR_WAITING, "the copy %s-%" PRId32 ": %s", task->topic,
                          task->partition, task->reason[0] != '\0' ? task->reason : "its lag is not known");
+    if (task->lacks_tiering)
+        node_problem_add(health, CHECK_MIRROR_INCOMPLETE, "the copy %s: " UNTIERED_COPY_FORMAT, task->topic,
+                         STR_FORMAT(str_of(task->topic)));
     if (task->is_at_risk)
         node_problem_add(health, CHECK_MIRROR_BEHIND,
                          "the copy %s-%" PRId32 " is behind by half of delete.retention.ms", task->topic,

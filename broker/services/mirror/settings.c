@@ -93,6 +93,24 @@ static bool is_setting_true(struct str value)
     return value.length > 0 && config_parse_bool(value, &is_on) && is_on;
 }
 
+static bool is_tiered_here(const struct metadata_image *image, struct str topic)
+{
+    return is_setting_true(config_own_value(TOPIC_REMOTE_STORAGE_ENABLE,
+                                            metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic)));
+}
+
+bool source_settings_lack_tiering(const struct metadata_image *image, struct str topic)
+{
+    char key[EXTRA_KEY_BYTES_MAX];
+    struct str value;
+
+    snprintf(key, sizeof key, SETTINGS_PREFIX "%d/%.*s/%s", METADATA_RESOURCE_TOPIC, STR_FORMAT(topic),
+             config_rows[TOPIC_REMOTE_STORAGE_ENABLE].name);
+    value = metadata_config_get(all_setting_notes(image), str_of(key));
+    return value.length > 0 && str_take_prefix(&value, "=") && is_setting_true(value) &&
+           !is_tiered_here(image, topic);
+}
+
 /* Returns false if this cluster has the same value. */
 static bool compare_noted_setting(const struct metadata_image *image, setting_row *row)
 {
@@ -107,9 +125,7 @@ static bool compare_noted_setting(const struct metadata_image *image, setting_ro
     else if (known == &config_rows[TOPIC_MIN_INSYNC_REPLICAS] || known->type == CONFIG_REPLICA_LIST)
         row->problem = STR_LITERAL("it depends on the replicas, which each cluster chooses");
     else if (known == &config_rows[TOPIC_REMOTE_STORAGE_ENABLE] && !is_setting_true(row->value) &&
-             is_setting_true(
-                 config_own_value(TOPIC_REMOTE_STORAGE_ENABLE,
-                                  metadata_configs_find(image, METADATA_RESOURCE_TOPIC, row->resource_name))))
+             is_tiered_here(image, row->resource_name))
         row->problem = STR_LITERAL("it would delete the records that the copy has in its bucket");
     else if (known == &config_rows[TOPIC_COPY_OF] && row->value.length > 0 &&
              topic_mirror_setting(image, row->value).stage == MIRROR_STAGE_NONE)

@@ -22,6 +22,8 @@ bool source_setting_parse(struct str key, struct str value,
                           struct describe_log_dirs_response_mirror_setting *ret);
 /* Iterates, from *cursor = 0, over the keys that no promotion needs any more. Thread: any. */
 bool source_settings_next_stale(const struct metadata_image *image, unsigned *cursor, struct str *ret_key);
+/* Whether the source's topic is tiered, and its copy is not. Thread: any. */
+bool source_settings_lack_tiering(const struct metadata_image *image, struct str topic);
 /* Fills in MirrorSettings, whose strings point into the image. Returns false if the arena is full. Thread:
  * any. */
 MUST_CHECK bool source_settings_describe(const struct metadata_image *image, struct arena *arena,

@@ -18,6 +18,7 @@
 
 #define PAUSE_FIRST_US    20000
 #define PAUSE_MAX_US      2000000
+#define FULL_DISK_STEP_US 500000
 #define FAILURES_TO_LOG   8 /* about three seconds, so that an election is not logged */
 #define SETTINGS_VALID_US 10000000
 
@@ -110,6 +111,17 @@ static void wait_quietly(struct mirror_task *task, const char *reason)
         pause_task(task);
     else
         mirror_task_wait(task, "%s", reason);
+}
+
+/* On a full disk, the task asks only for the source's start, so that it does not fetch the same records again
+ * and again. Such tasks wake at the same moments, and share one request. */
+static void wait_for_room(struct mirror_task *task)
+{
+    mirror_task_wait(task, FULL_DISK_TEXT);
+    if (!log_dir_is_full(task->dir))
+        return;
+    task->question = MIRROR_ASK_DELETION;
+    task->retry_us += FULL_DISK_STEP_US - task->retry_us % FULL_DISK_STEP_US;
 }
 
 static void end_waiting(struct mirror_task *task)
@@ -214,8 +226,6 @@ bool mirror_task_is_ready(struct mirror_task *task, int64_t now_us)
         mirror_task_wait(task, OFFLINE_TEXT);
     } else if (partition_is_stalled(task->partition)) {
         mirror_task_wait(task, "the disk of the copy does not respond");
-    } else if (task->stage == MIRROR_STAGE_COPYING && !log_dir_has_room(log.dir, LOG_CLAIM_CLIENT)) {
-        mirror_task_wait(task, FULL_DISK_TEXT);
     } else if (task->stage == MIRROR_STAGE_COPYING && log.offsets.end == 0 && mirror_task_notes_time(task) &&
                task->note.complete_ms == 0) {
         await_first_note(task, now_us);
@@ -444,8 +454,12 @@ void mirror_task_take_listed(struct mirror_task *task, int16_t error, int64_t of
         take_source_error(task, error != KAFKA_NONE ? error : KAFKA_OFFSET_NOT_AVAILABLE);
     else if (task->question == MIRROR_ASK_START)
         take_source_start(task, offset);
-    else
+    else if (task->question != MIRROR_ASK_DELETION)
         take_source_end(task, offset);
+    else if (offset <= task->offsets.start && log_dir_is_full(task->dir))
+        wait_for_room(task);
+    else
+        task->question = MIRROR_ASK_RECORDS;
 }
 
 /* ---- the results of work ---- */
@@ -496,7 +510,7 @@ static void take_work_failure(struct mirror_task *task, enum append_outcome outc
         mirror_task_wait(task, "the source sends a damaged batch at offset %" PRId64, task->work.end_offset);
         break;
     case APPEND_NO_SPACE:
-        mirror_task_wait(task, FULL_DISK_TEXT);
+        wait_for_room(task);
         break;
     case APPEND_NOMEM:
         mirror_task_wait(task, "the broker is out of memory");
@@ -523,7 +537,7 @@ void mirror_task_end_work(struct mirror_task *task)
     task->copied_bytes += work->copied_bytes;
     task->newest_ms = work->newest_ms;
     task->aborted_count += (int32_t)work->promotion.aborted_count;
-    if (work->skipped.end_offset > 0 && !task->is_unused)
+    if (work->skipped.end_offset > task->skipped.end_offset && !task->is_unused)
         report_skipped(task, work->skipped);
     task->is_unused &= work->copied_bytes == 0;
     if (work->check != MIRROR_CHECK_UNDECIDED && !task->is_doubted_again) {

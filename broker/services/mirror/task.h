@@ -25,7 +25,12 @@ struct mirror_sample {
 };
 
 /* What the task needs next from the source. OFFSET_OUT_OF_RANGE does not tell on which side the offset is. */
-enum mirror_question { MIRROR_ASK_RECORDS, MIRROR_ASK_START, MIRROR_ASK_END };
+enum mirror_question {
+    MIRROR_ASK_RECORDS,
+    MIRROR_ASK_START,
+    MIRROR_ASK_END,
+    MIRROR_ASK_DELETION, /* the disk is full, so a fetch helps only if the source's start has risen */
+};
 
 /* See notes.h. */
 struct mirror_note {
@@ -135,7 +140,7 @@ void mirror_task_doubt(struct mirror_task *task);
 bool mirror_task_notes_time(const struct mirror_task *task);
 /* Sets `partition`, and returns false if the broker does not have it. */
 bool mirror_task_find_partition(struct mirror_task *task);
-/* Returns whether the task is free to act, and its log can be written. Updates `offsets` and `dir`. */
+/* Returns whether the task is free to act, and its log can be used. Updates `offsets` and `dir`. */
 bool mirror_task_is_ready(struct mirror_task *task, int64_t now_us);
 /* Returns the offset that a ready task wants to fetch. */
 int64_t mirror_task_fetch_offset(const struct mirror_task *task);

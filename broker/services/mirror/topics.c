@@ -2,6 +2,7 @@
  * pass only compares the two clusters, so any broker can continue after any failure. */
 #include "broker/services/mirror/topics.h"
 
+#include "broker/core/api/admin/config_entries.h"
 #include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/own_topics.h"
@@ -30,13 +31,14 @@
 #define GROUP_SETTINGS_US     30000000
 #define PASS_ARENA_BYTES      ((size_t)1 << 30)
 #define PROBLEM_BYTES         700
+#define SMALLEST_SEGMENT      STR_LITERAL("1048576") /* older releases of Kafka allow less */
 #define ATTACH_HINT           "to continue it from the source, run penstock mirror attach %.*s"
 #define HIDDEN_REASON                                                                                        \
     "the source's topic has got penstock.ttl.ms, which hides records from the mirror. Remove that setting "  \
     "and delete the topic here after saving the records that the source lacks, or promote it with --force"
 
-/* The source's values in effect replace the defaults of this cluster, which could delete records sooner, or
- * refuse what the source's producers send. The last four are only read. */
+/* The source's values in effect replace the defaults of this cluster, which could delete records sooner, free
+ * their space later, or refuse what the source's producers send. The last four are only read. */
 static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
                                            TOPIC_CLEANUP_POLICY,
                                            TOPIC_RETENTION_MS,
@@ -48,6 +50,8 @@ static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
                                            TOPIC_MESSAGE_TIMESTAMP_TYPE,
                                            TOPIC_MESSAGE_TIMESTAMP_BEFORE_MAX_MS,
                                            TOPIC_MESSAGE_TIMESTAMP_AFTER_MAX_MS,
+                                           TOPIC_SEGMENT_BYTES,
+                                           TOPIC_SEGMENT_MS,
                                            TOPIC_FLUSH_MESSAGES,
                                            TOPIC_QUEUE,
                                            TOPIC_DELIVER_TO,
@@ -121,6 +125,7 @@ struct topic_plan {
     struct topic_note *note;
     struct str name;
     struct str values[DESCRIBED_COUNT]; /* null if the source has no such setting */
+    bool is_inherited[DESCRIBED_COUNT]; /* the value is a default of the source's brokers */
     enum topic_step step;
     struct uuid local_id;
     bool is_new; /* it became a copy in this batch */
@@ -319,6 +324,19 @@ static bool is_taken_value(const struct topic_plan *plan, enum config_id which, 
            (str_equal_text(plan->name, SCHEMAS_TOPIC) && str_equal_text(value, "1"));
 }
 
+static bool is_lower_number(struct str value, struct str other)
+{
+    int64_t number, other_number;
+
+    return str_parse_i64(value, &number) && str_parse_i64(other, &other_number) && number < other_number;
+}
+
+static struct str nearest_valid_value(enum config_id which, struct str value)
+{
+    return which == TOPIC_SEGMENT_BYTES && is_lower_number(value, SMALLEST_SEGMENT) ? SMALLEST_SEGMENT
+                                                                                    : value;
+}
+
 static bool is_followed_setting(struct str name)
 {
     for (size_t i = 0; i < FOLLOWED_COUNT; i++) {
@@ -341,8 +359,10 @@ static void read_described_topic(struct topic_plan *plan,
     for (int32_t k = 0; k < result->configs_count; k++) {
         for (size_t i = 0; i < DESCRIBED_COUNT; i++) {
             if (str_equal_text(result->configs[k].name, config_rows[described[i]].name) &&
-                is_taken_value(plan, described[i], result->configs[k].value))
-                plan->values[i] = result->configs[k].value;
+                is_taken_value(plan, described[i], result->configs[k].value)) {
+                plan->values[i] = nearest_valid_value(described[i], result->configs[k].value);
+                plan->is_inherited[i] = result->configs[k].config_source != SOURCE_TOPIC;
+            }
         }
     }
     if (result->error_code == KAFKA_NONE && (str_is_null(described_value(plan, TOPIC_MAX_MESSAGE_BYTES)) ||
@@ -822,6 +842,15 @@ struct copy_changes {
     struct metadata_config_change settings[BATCH_TOPICS][FOLLOWED_COUNT];
 };
 
+/* An operator may give a copy smaller segments than the source's default, as for tiering or a small disk. */
+static bool keeps_own_value(const struct topic_plan *plan, size_t index, struct str own)
+{
+    bool is_of_segments = described[index] == TOPIC_SEGMENT_BYTES || described[index] == TOPIC_SEGMENT_MS;
+
+    return str_equal(own, plan->values[index]) ||
+           (is_of_segments && plan->is_inherited[index] && is_lower_number(own, plan->values[index]));
+}
+
 static void find_copy_changes(const struct metadata_image *image, struct topic_plan *plan,
                               struct copy_changes *changes)
 {
@@ -836,7 +865,7 @@ static void find_copy_changes(const struct metadata_image *image, struct topic_p
     for (size_t k = 0; k < FOLLOWED_COUNT; k++) {
         struct str name = str_of(config_rows[described[k]].name);
 
-        if (!str_is_null(plan->values[k]) && !str_equal(plan->values[k], metadata_config_get(own, name)))
+        if (!str_is_null(plan->values[k]) && !keeps_own_value(plan, k, metadata_config_get(own, name)))
             settings[count++] = (struct metadata_config_change){name, plan->values[k], METADATA_CONFIG_SET};
     }
     if (count > 0) {

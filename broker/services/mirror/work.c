@@ -237,9 +237,10 @@ static void begin_at_source_start(struct mirror_work *work, int64_t *end_offset)
         offset = min_i64(offset, first.base_offset);
     else if (offset != work->source_high_watermark)
         return;
-    if (offset <= *end_offset)
+    if (offset < *end_offset || work->source_start_offset <= *end_offset)
         return;
-    work->outcome = partition_begin_mirrored(work->partition, work->leader_epoch, offset);
+    if (offset > *end_offset)
+        work->outcome = partition_begin_mirrored(work->partition, work->leader_epoch, offset);
     if (work->outcome == APPEND_OK)
         work->skipped = (struct mirror_range){*end_offset, work->source_start_offset};
     *end_offset = offset;
@@ -295,7 +296,8 @@ static void copy_fetched(struct mirror_work *work, int64_t end_offset)
         stop_work(work, MIRROR_STOP_DIVERGED, first.base_offset);
     if (is_work_going_on(work) && work->records_bytes > 0)
         append_fetched(work, end_offset);
-    if (is_work_going_on(work) && (!work->begins_anew || work->copied_bytes > 0))
+    if (work->outcome == APPEND_NO_SPACE ||
+        (is_work_going_on(work) && (!work->begins_anew || work->copied_bytes > 0)))
         follow_source_start(work);
 }
 

@@ -252,6 +252,9 @@ static void print_copy_notes(const struct copy_status *copy)
                    "%.*s: the copy is behind by half of delete.retention.ms or more, and stops if it falls "
                    "behind by the whole time; raise the setting at the source\n",
                    STR_FORMAT(copy->topic));
+    if (copy->lacks_tiering)
+        cli_printf(stdout, "%.*s: " UNTIERED_COPY_FORMAT "\n", STR_FORMAT(copy->topic),
+                   STR_FORMAT(copy->topic));
     if (copy->skipped != NULL)
         cli_printf(stdout,
                    "%.*s-%" PRId32 ": the source deleted offsets %" PRId64 " to %" PRId64

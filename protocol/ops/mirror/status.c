@@ -164,6 +164,7 @@ static void add_partition_to_copy(struct copy_status *copy,
         copy->stop_cause = facts->stop_cause;
     if (copy->skipped == NULL && facts->skipped_end_offset > 0)
         copy->skipped = facts;
+    copy->lacks_tiering |= facts->lacks_tiering;
     copy->is_at_risk |= facts->is_at_risk;
     copy->unchecked_count += facts->is_unchecked;
     if (lag < 0 || copy->lag_records < 0 ||

@@ -35,6 +35,7 @@ struct copy_status {
     int32_t problem_partition;
     struct str stop_cause; /* a word for programs; null unless the copy has stopped */
     bool is_at_risk;       /* a compacted copy is behind by half of delete.retention.ms */
+    bool lacks_tiering;    /* the source is tiered, and the copy is not */
     /* The first partition in which the source has deleted records before they were copied, or NULL. */
     const struct describe_log_dirs_response_mirror_partition *skipped;
 };

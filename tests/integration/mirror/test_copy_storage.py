@@ -218,7 +218,7 @@ def a_setting_is_noted_after_a_failed_write():
     await_copy(source, target, "noted")
     for error, value in ("KILL", "3600000"), ("EIO", "7200000"):
         target.fail("pwritev", "__cluster_metadata-0/*.log", error)
-        assert alter(writer, TOPIC, "noted", {"segment.ms": value})[0] == 0
+        assert alter(writer, TOPIC, "noted", {"flush.ms": value})[0] == 0
         wait_for(lambda: target.process.poll() is not None or " metadata.offline " in target.text(), "the failure", 60)
         target.process.kill()
         target.process.wait()

@@ -8,7 +8,7 @@ from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW, groups_of, write
 from tests.harness.transactions import Producer
 
-LEDGER = {"flush.messages": "1", "segment.ms": "3600000", "penstock.index": "key"}
+LEDGER = {"flush.messages": "1", "flush.ms": "3600000", "penstock.index": "key"}
 FILTERED = {"penstock.copy.of": "orders", "penstock.copy.filter": "tag:urgent"}
 WORKERS = {"share.isolation.level": "read_committed", "errors.deadletterqueue.topic.name": "workers.dead"}
 mirror = Target.mirror
@@ -109,7 +109,7 @@ def the_active_side_cannot_be_attached():
 
 def a_forced_promotion_has_the_settings_and_needs_no_source():
     mirror(b, "attach", "--execute")
-    LEDGER["segment.ms"] = "7200000"
+    LEDGER["flush.ms"] = "7200000"
     assert alter(a.client(), TOPIC, "ledger", LEDGER)[0] == 0
     await_status(b, 0)
     b.kill()
