@@ -43,7 +43,6 @@ struct acquiring {
     int32_t header_count;
     int64_t hard_max;  /* records, even in the middle of a batch */
     bool is_isolating; /* the response has records that have failed often */
-    bool has_last_delivery;
     bool is_done;
     bool is_interrupted; /* by the end of the step, so the next turn continues */
     int32_t range_capacity;
@@ -84,8 +83,7 @@ static bool isolate_failing_records(struct acquiring *acquiring, const struct sp
     int32_t limit = acquiring->share->flight.rules->delivery_count_limit;
     int32_t failing_from = limit < 4 ? 2 : (limit + 1) / 2;
     int32_t deliveries = span == NULL ? 0 : span->delivery_count;
-    bool is_last_delivery =
-        (limit > 2 && deliveries >= limit - 1) || (span != NULL && span->cause == CAUSE_OF_REPEATED_SUSPECT);
+    bool is_last_delivery = limit > 2 && deliveries >= limit - 1;
     bool is_first_failing =
         deliveries >= failing_from && !acquiring->is_isolating && !acquiring->share->group->is_queue;
     int64_t together = 1;
@@ -145,8 +143,6 @@ static void acquire_range(struct acquiring *acquiring, int64_t first, int64_t la
                                       acquiring->now_ms);
 
     acquired->record_count += last - first + 1;
-    acquiring->has_last_delivery |=
-        count > 1 && count >= acquiring->share->flight.rules->delivery_count_limit;
     if (acquired->range_count > 0 && next[-1].last_offset + 1 == first && next[-1].delivery_count == count) {
         next[-1].last_offset = last;
         return;
@@ -704,12 +700,12 @@ enum kafka_error share_acquire(struct share_partition *share, const struct acqui
                                   .takes_records = limits->records_max > 0 && !share->group->is_paused,
                                   .now_ms = shares_time_ms(shares),
                                   .wall_ms = clock_wall_ms(shares->settings.clock)};
-    int64_t start = share->flight.start, running_suspects = share->flight.running_suspects;
+    int64_t start = share->flight.start;
     bool is_response_full;
     enum kafka_error error;
 
     if (acquiring.takes_records)
-        suspects_admit(share);
+        suspects_admit(share, acquiring.now_ms);
     acquiring.hard_max = count_acquirable(share, limits);
     acquiring.scan->is_warmed = share->is_warmed; /* so that it makes progress */
     share->may_have_records = share->is_warmed = false;
@@ -719,9 +715,6 @@ enum kafka_error share_acquire(struct share_partition *share, const struct acqui
     }
     error = error_of_acquisition(&acquiring, acquire_from_source(&acquiring));
     partition_unref(acquiring.source);
-    if (ret->record_count > 0)
-        suspects_note_acquisition(share->group, acquiring.has_last_delivery,
-                                  share->flight.running_suspects > running_suspects);
     in_flight_settle(&share->flight);
     share_partition_charge(share);
     if (in_flight_lacks_memory(&share->flight) && share->notes_retry_ms == 0)

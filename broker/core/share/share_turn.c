@@ -165,7 +165,7 @@ static void note_queue_trouble(struct share_partition *share, int64_t now_ms)
     } else if (share->group->is_queue && is_at_lock_limit(share)) {
         kind = TROUBLE_AT_LIMIT;
     } else if (share->group->is_queue &&
-               in_flight_next(&share->flight, share->flight.start, SPAN_REPEATED_SUSPECT) != NULL) {
+               in_flight_next(&share->flight, share->flight.start, SPAN_SUSPECT) != NULL) {
         kind = TROUBLE_SUSPECTS;
     }
     queue_trouble_set(troubles, &share->trouble, kind, advice, now_ms);
@@ -206,13 +206,13 @@ static void set_share_partition_timer(struct share_partition *share)
         share_partition_discard(share, KAFKA_COORDINATOR_NOT_AVAILABLE);
 }
 
-/* Not every coordinator stores a back-off, so it keeps the share partition in memory. So do repeated
- * suspects, for which the other partitions wait. */
+/* Not every coordinator stores a back-off, so it keeps the share partition in memory. So does an
+ * admitted suspect, which would otherwise wait for its turn again. */
 static bool is_share_partition_idle(struct share_partition *share)
 {
     return hashmap_count(share->group->sessions) == 0 && !share->is_writing &&
            share->flight.by_state[RECORD_ARCHIVING] == 0 && share->flight.next_due_ms == INT64_MAX &&
-           !losses_has_overdue(share) && share->flight.repeated_suspects == 0;
+           !losses_has_overdue(share) && share->flight.admitted == 0;
 }
 
 static void serve_share_partition(struct share_partition *share)

@@ -225,7 +225,7 @@ static int read_rule_flags(struct queues_command *command, struct queue_rules *r
     if (queue_rule_number(ret, QUEUE_MAX_ATTEMPTS) == 1)
         cli_error(&command->cli,
                   "warning: with one attempt, a worker that crashes makes dead letters of all the jobs that "
-                  "it holds; use --max-attempts 2, or let each worker hold one job at a time");
+                  "it holds; use --max-attempts 3, or let each worker hold one job at a time");
     return CLI_OK;
 }
 

@@ -230,51 +230,37 @@ def crash_with(worker: QueueClient, jobs: list[dict]) -> None:
     wait_for(lambda: broker.get("/queues/" + worker.group)["status"]["running"] == 0, "the end of the locks", 60)
 
 
-def take_all(worker: QueueClient) -> list[dict]:
-    jobs = wait_for(lambda: worker.receive(wait_ms=1000), "a job", 60)
-    while more := worker.receive():
-        jobs += more
-    return jobs
-
-
-def the_jobs_of_a_lost_worker_run_together_and_after_a_second_loss_in_growing_numbers() -> None:
+def the_jobs_of_a_lost_worker_take_their_last_attempts_in_turns() -> None:
     worker = create_queue(broker, "crash", max_attempts=3, backoff_ms=[0], lock_ms=7 * DAY, partitions=2)
-    worker.put(*({"body": str(i), "key": str(i)} for i in range(7)))
-    worker.settle("release", worker.take(7))
-    crash_with(worker, worker.take(7))
-    crash_with(worker, worker.take(7))  # all have their last attempt at once
-    for count in (1, 2, 4):
-        jobs = worker.take(count)
-        assert [job["attempt"] for job in jobs] == [3] * count, jobs
-        if count == 1:
+    worker.put(*({"body": str(i), "key": str(i)} for i in range(4)))
+    worker.settle("release", worker.take(4))
+    crash_with(worker, worker.take(4))
+    for turn in range(4):
+        jobs = worker.take(1)
+        assert [job["attempt"] for job in jobs] == [3], jobs
+        if turn == 0:
+            assert not worker.receive()
             wait_for(lambda: "queue" in str(broker.get("/overview")["health"]), "the problem", 60)
-            assert "the queue crash runs some jobs a few at a time" in status()
+            assert "the queue crash runs" in status()
             broker.kill()
             broker.start()
         worker.put({"body": "new"})
         assert worker.finish(1) == ["new"] and not worker.receive(), "only new jobs run beside the suspects"
-        worker.settle("accept", jobs)
-    await_counts(broker, "crash", [0, 0, 0, 0])
+        if turn == 1:
+            crash_with(worker, jobs)
+        else:
+            worker.settle("accept", jobs)
+    await_counts(broker, "crash", [0, 0, 0, 1])
     assert "queue crash" not in status()
 
 
-def only_the_crashing_job_of_a_busy_queue_dies_and_one_attempt_gets_a_warning() -> None:
+def every_lost_attempt_counts_and_one_attempt_gets_a_warning() -> None:
     worker = create_queue(broker, "twice", max_attempts=2, backoff_ms=[0], lock_ms=7 * DAY)
     worker.put({"body": "harmless"}, {"body": "crashes"}, {"body": "harmless"})
-    crashes = 0
-    while crashes < 4:  # twice beside all jobs, once beside another suspect, and once alone
-        worker.put({"body": "new"})
-        jobs = take_all(worker)
-        if any(job["body"] == "crashes" for job in jobs):
-            crash_with(worker, jobs)
-            crashes += 1
-        else:
-            worker.settle("accept", jobs)
-            assert not dead_bodies("twice")
-    wait_for(lambda: dead_bodies("twice") == ["crashes"], "the dead letter", 60)
-    worker.finish(broker.get("/queues/twice")["status"]["ready"])
-    await_counts(broker, "twice", [0, 0, 0, 1])
-    assert "--max-attempts 2" in command("queues set twice --max-attempts 1").stderr
+    for _ in range(2):
+        crash_with(worker, worker.take(3))
+    await_counts(broker, "twice", [0, 0, 0, 3])
+    assert "--max-attempts 3" in command("queues set twice --max-attempts 1").stderr
     assert command("queues set twice --max-attempts 2").stderr == ""
 
 
@@ -342,8 +328,8 @@ run(general_commands_name_the_command_to_use, a_reset_repeats_or_skips_jobs_with
     other_topics_and_groups_get_no_warning, deleting_its_topic_spares_the_delayed_jobs_and_the_dead_letters,
     a_new_queue_takes_no_setting_that_an_earlier_release_has_left, retention_passes_no_unfinished_job,
     a_size_limit_and_a_restart_delete_no_waiting_job, finished_jobs_go_sooner_unless_the_queue_is_older, the_status_names_a_queue_that_holds_up_jobs,
-    the_jobs_of_a_lost_worker_run_together_and_after_a_second_loss_in_growing_numbers,
-    only_the_crashing_job_of_a_busy_queue_dies_and_one_attempt_gets_a_warning, the_status_names_a_delayed_job_that_is_too_large,
+    the_jobs_of_a_lost_worker_take_their_last_attempts_in_turns,
+    every_lost_attempt_counts_and_one_attempt_gets_a_warning, the_status_names_a_delayed_job_that_is_too_large,
     a_long_lock_is_stored_before_its_job_leaves, attempts_reach_beyond_kafkas_limits,
     a_duration_without_a_unit_is_spelled_out, a_terminal_gets_no_escape_sequence_of_a_job, groups_that_have_lost_their_state_go_on_and_say_so)
 broker.stop()

@@ -1,6 +1,7 @@
 #include "broker/core/share/spans/in_flight.h"
 
 #include "common/minmax.h"
+#include "common/random.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -30,17 +31,13 @@ static bool is_span_skipped(const struct span *span)
 
 static bool is_span_due(const struct span *span)
 {
-    return span->state == RECORD_AVAILABLE && span->due_ms == 0 && !span->is_behind_key;
-}
-
-static bool is_cause_of_suspect(int cause)
-{
-    return cause == CAUSE_OF_SUSPECT || cause == CAUSE_OF_REPEATED_SUSPECT;
+    return span->state == RECORD_AVAILABLE && (span->due_ms == 0 || span->awaits_turn) &&
+           !span->is_behind_key;
 }
 
 static bool is_span_waiting_suspect(const struct span *span)
 {
-    return is_span_due(span) && is_cause_of_suspect(span->cause) && !span->is_admitted;
+    return is_span_due(span) && span->cause == CAUSE_OF_SUSPECT && !span->is_admitted;
 }
 
 static bool is_span_ready(const struct span *span)
@@ -52,8 +49,8 @@ static bool are_spans_alike(const struct span *a, const struct span *b)
 {
     return a->state == b->state && a->delivery_count == b->delivery_count && a->owner == b->owner &&
            a->due_ms == b->due_ms && a->cause == b->cause && a->is_dirty == b->is_dirty &&
-           a->is_behind_key == b->is_behind_key && a->is_admitted == b->is_admitted && a->reason == NULL &&
-           b->reason == NULL;
+           a->is_behind_key == b->is_behind_key && a->is_admitted == b->is_admitted &&
+           a->awaits_turn == b->awaits_turn && a->reason == NULL && b->reason == NULL;
 }
 
 static bool is_receipt_owner(uint64_t owner)
@@ -89,15 +86,11 @@ static void add_span_to_sums(struct in_flight *flight, const struct span *span, 
     flight->by_state[span->state] += size;
     flight->entries += is_span_finished(span) ? sign : size;
     flight->admitted += span->is_admitted ? size : 0;
-    if (span->is_admitted && span->state == RECORD_ACQUIRED)
-        flight->running_suspects += size;
-    if (span->cause == CAUSE_OF_REPEATED_SUSPECT && (span->is_admitted || is_span_due(span)))
-        flight->repeated_suspects += size;
     if (is_span_ready(span))
         flight->ready += size;
     else if (is_span_waiting_suspect(span))
         flight->suspects += size;
-    else if (span->state == RECORD_AVAILABLE && span->due_ms != 0)
+    else if (span->state == RECORD_AVAILABLE && span->due_ms != 0 && !span->awaits_turn)
         flight->delayed += size;
 }
 
@@ -118,7 +111,7 @@ static void end_span_change(struct in_flight *flight, struct span *span)
     if (is_span_ready(span))
         span->marks |= SPAN_READY;
     if (is_span_waiting_suspect(span))
-        span->marks |= span->cause == CAUSE_OF_SUSPECT ? SPAN_SUSPECT : SPAN_REPEATED_SUSPECT;
+        span->marks |= span->awaits_turn ? SPAN_SUSPECT : SPAN_NEW_SUSPECT;
     if (span->is_dirty)
         span->marks |= SPAN_DIRTY;
     span_tree_update(span);
@@ -284,8 +277,16 @@ int64_t in_flight_room_in_batch(const struct in_flight *flight)
                    count_free_entries(flight, STATE_ENTRIES_MAX, BATCH_ENTRIES_SPARE));
 }
 
+/* With two deliveries, one lost worker would make all its records run one at a time. */
+static bool makes_suspect(const struct delivery_rules *rules, int16_t lost_delivery)
+{
+    return rules->isolation != NULL && rules->delivery_count_limit > 2 &&
+           lost_delivery == rules->delivery_count_limit - 1;
+}
+
 /* The span borrows the reason. */
-static struct span span_of_stored(const struct state_batch *batch, int64_t limit)
+static struct span span_of_stored(const struct delivery_rules *rules, const struct state_batch *batch,
+                                  int64_t limit)
 {
     struct span span = {.last = min_i64(batch->last_offset, limit - 1),
                         .origin_size =
@@ -301,14 +302,17 @@ static struct span span_of_stored(const struct state_batch *batch, int64_t limit
     }
     if (span.state == RECORD_AVAILABLE) {
         span.due_ms = batch->due_ms;
-        span.cause = is_cause_of_suspect(batch->cause) ? (uint8_t)batch->cause : CAUSE_UNKNOWN;
+        /* Release 0.7.0 has stored some suspects with CAUSE_EXHAUSTED. */
+        if ((batch->cause == CAUSE_OF_SUSPECT || batch->cause == CAUSE_EXHAUSTED) &&
+            makes_suspect(rules, span.delivery_count))
+            span.cause = CAUSE_OF_SUSPECT;
     }
     if (span.due_ms != 0 && is_receipt_owner((uint64_t)batch->lock_owner) &&
         span.delivery_count < INT16_MAX) {
         span.state = RECORD_ACQUIRED;
         span.owner = (uint64_t)batch->lock_owner;
         span.delivery_count++;
-        span.is_admitted = is_cause_of_suspect(span.cause);
+        span.is_admitted = span.cause == CAUSE_OF_SUSPECT;
     }
     return span;
 }
@@ -319,7 +323,7 @@ void in_flight_load(struct in_flight *flight, int64_t start, const struct state_
     flight->start = flight->end = min_i64(start, limit);
     for (uint32_t i = 0; i < count && batches[i].first_offset < limit; i++) {
         in_flight_extend(flight, batches[i].first_offset - 1);
-        append_span(flight, span_of_stored(&batches[i], limit));
+        append_span(flight, span_of_stored(flight->rules, &batches[i], limit));
     }
     in_flight_settle(flight);
 }
@@ -336,17 +340,14 @@ static void move_span(struct in_flight *flight, struct span *span, enum record_s
 {
     struct crash_isolation *isolation = flight->rules->isolation;
 
-    if (span->is_admitted && isolation != NULL) {
+    if (span->is_admitted && isolation != NULL)
         isolation->must_wake_others = true;
-        if (span->cause == CAUSE_OF_REPEATED_SUSPECT && state != RECORD_AVAILABLE)
-            isolation->cleared += span_size(span);
-    }
     begin_span_change(flight, span);
     span->state = (uint8_t)state;
     span->cause = CAUSE_UNKNOWN;
     clear_span_reason(flight, span);
     span->owner = 0;
-    span->is_admitted = false;
+    span->is_admitted = span->awaits_turn = false;
     span->due_ms = 0;
     span->is_dirty = flight->is_dirty = true;
     if (state != RECORD_AVAILABLE)
@@ -393,46 +394,68 @@ static void set_span_cause(struct in_flight *flight, struct span *span, enum arc
     end_span_change(flight, span);
 }
 
-static void undo_span_delivery(struct in_flight *flight, struct span *span, enum archive_cause cause)
+static void undo_span_delivery(struct in_flight *flight, struct span *span)
 {
+    enum archive_cause cause = (enum archive_cause)span->cause;
+
     move_span(flight, span, RECORD_AVAILABLE);
     span->delivery_count--;
     set_span_cause(flight, span, cause);
 }
 
-/* New records never wait for a suspect. If they counted for a repeated one, a busy queue would never give it
- * up. */
-static bool has_run_alone(const struct crash_isolation *isolation, const struct span *span)
-{
-    return span->cause == CAUSE_OF_REPEATED_SUSPECT ? isolation->is_only_suspect : isolation->runs_alone;
-}
-
-/* Releases a span whose worker has gone silent. A queue with one delivery repeats nothing. */
+/* Releases a span whose worker has gone silent. */
 static void release_lost_span(struct in_flight *flight, struct span *span, int64_t due_ms)
 {
-    int32_t limit = flight->rules->delivery_count_limit, left = limit - span->delivery_count;
-    struct crash_isolation *isolation = limit > 1 ? flight->rules->isolation : NULL;
-
-    if (isolation != NULL && left <= 0 && !has_run_alone(isolation, span))
-        undo_span_delivery(flight, span, CAUSE_OF_REPEATED_SUSPECT);
-    else
-        release_span(flight, span, due_ms);
-    if (isolation != NULL && left == 1)
+    release_span(flight, span, due_ms);
+    if (makes_suspect(flight->rules, span->delivery_count))
         set_span_cause(flight, span, CAUSE_OF_SUSPECT);
-    if (isolation != NULL && left <= 0)
-        isolation->cleared = 0;
 }
 
-void in_flight_admit_suspects(struct in_flight *flight, enum span_mark mark, int64_t count)
+/* Records that return together would be lost together again. So in a queue, this ends only the lock of the
+ * span's first record, and makes its back-off a random 0 to 50 % longer. */
+static void end_span_lock(struct in_flight *flight, struct span *span, int64_t now_ms)
+{
+    struct crash_isolation *isolation = flight->rules->isolation;
+    int64_t due_ms = backoff_end_ms(flight->rules, span, now_ms);
+
+    if (isolation != NULL && due_ms != 0 && span->delivery_count < flight->rules->delivery_count_limit) {
+        if (isolation->random == 0)
+            isolation->random = (uint64_t)now_ms | 1;
+        due_ms += (int64_t)(random_next(&isolation->random) % (uint64_t)((due_ms - now_ms + 1) / 2));
+        span = cut_span(flight, span->first, span->first);
+    }
+    flight->counts->timed_out += (uint64_t)span_size(span);
+    release_lost_span(flight, span, due_ms);
+    if (span->state == RECORD_ARCHIVING)
+        span->cause = CAUSE_TIMED_OUT;
+}
+
+static void admit_span(struct in_flight *flight, struct span *span)
+{
+    begin_span_change(flight, span);
+    span->is_admitted = true;
+    span->awaits_turn = false;
+    span->due_ms = 0;
+    end_span_change(flight, span);
+}
+
+void in_flight_admit_suspect(struct in_flight *flight)
+{
+    const struct span *span = in_flight_next(flight, flight->start, SPAN_SUSPECT | SPAN_NEW_SUSPECT);
+
+    if (span != NULL)
+        admit_span(flight, cut_span(flight, span->first, span->first));
+}
+
+void in_flight_defer_suspects(struct in_flight *flight, int64_t now_ms)
 {
     struct span *span;
 
-    while (count > 0 && (span = in_flight_next(flight, flight->start, mark)) != NULL) {
-        span = cut_span(flight, span->first, span->first + min_i64(count, span_size(span)) - 1);
+    while ((span = in_flight_next(flight, flight->start, SPAN_NEW_SUSPECT)) != NULL) {
         begin_span_change(flight, span);
-        span->is_admitted = true;
+        span->awaits_turn = true;
+        span->due_ms = now_ms + (int64_t)flight->rules->lock_duration_ms * SUSPECT_WAIT_LOCKS;
         end_span_change(flight, span);
-        count -= span_size(span);
     }
 }
 
@@ -553,13 +576,12 @@ void in_flight_tick(struct in_flight *flight, int64_t now_ms)
     struct span *span;
 
     while ((span = span_tree_first_due(&flight->spans)) != NULL && span->due_ms <= now_ms) {
-        set_span_due(flight, span, 0);
-        if (span->state != RECORD_ACQUIRED)
-            continue;
-        flight->counts->timed_out += (uint64_t)span_size(span);
-        release_lost_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
-        if (span->state == RECORD_ARCHIVING)
-            span->cause = CAUSE_TIMED_OUT;
+        if (span->state == RECORD_ACQUIRED)
+            end_span_lock(flight, span, now_ms);
+        else if (span->awaits_turn)
+            admit_span(flight, span);
+        else
+            set_span_due(flight, span, 0);
     }
 }
 
@@ -685,7 +707,7 @@ static void acknowledge_held_span(struct in_flight *flight, struct span *span, i
     int64_t retry_ms = options->delay_ms > 0 ? now_ms + options->delay_ms + 1 : 0;
 
     if (type == ACK_UNDO) {
-        undo_span_delivery(flight, span, (enum archive_cause)span->cause);
+        undo_span_delivery(flight, span);
         set_span_due(flight, span, retry_ms);
     } else if (type == ACK_RENEW) {
         span->is_dirty = flight->is_dirty = true;
@@ -724,7 +746,7 @@ static struct state_batch stored_form_of(const struct span *span)
                                 .delivery_state = (int8_t)span->state,
                                 .delivery_count = span->delivery_count,
                                 .cause = (int8_t)span->cause,
-                                .due_ms = span->due_ms,
+                                .due_ms = span->awaits_turn ? 0 : span->due_ms,
                                 .reason = span_reason(span)};
 
     if (span->state != RECORD_ACQUIRED)

@@ -12,35 +12,32 @@
 #include "broker/core/share/spans/state_batch.h"
 #include "protocol/error_codes.h"
 
-#define BACKOFF_STEPS_MAX         32
-#define LOCK_MS_MIN               1000
-#define DUE_MS_MAX                604800000 /* the longest lock or back-off: seven days */
-#define REASON_BYTES_MAX          1000
+#define BACKOFF_STEPS_MAX   32
+#define LOCK_MS_MIN         1000
+#define DUE_MS_MAX          604800000 /* the longest lock or back-off: seven days */
+#define REASON_BYTES_MAX    1000
 /* The owner of a session never has this bit. Only locks with it are stored, because a session does not
  * outlast its leader. */
-#define RECEIPT_OWNER_BIT         (UINT64_C(1) << 63)
+#define RECEIPT_OWNER_BIT   (UINT64_C(1) << 63)
 
 /* The bounds of the state, in entries. Each unfinished record is an entry, and so is each finished span. No
  * acknowledgement raises their number. A stored range takes 20 bytes, so a snapshot with the longest group id
  * fits into the 1 MiB that Kafka's share coordinator writes at most. That coordinator drops our tagged
  * fields. */
-#define STATE_ENTRIES_FULL        45000 /* no new batch enters */
-#define STATE_ENTRIES_MAX         50000 /* not even the rest of a batch */
+#define STATE_ENTRIES_FULL  45000 /* no new batch enters */
+#define STATE_ENTRIES_MAX   50000 /* not even the rest of a batch */
 /* The rest of a batch takes the locks at most this far beyond max_record_locks. */
-#define BATCH_OVERSHOOT_MAX       20000
+#define BATCH_OVERSHOOT_MAX 20000
 
-/* If a worker goes silent, any record that it held may have crashed it. In a queue, such a record becomes a
- * suspect if only its last delivery is left. If that was its last delivery and it did not run alone, it gets
- * the delivery back, and becomes a repeated suspect. Neither kind is ready until it is admitted
- * (../suspects.h). An unfinished span's cause says which kind it is. */
-#define CAUSE_OF_SUSPECT          CAUSE_TIMED_OUT
-#define CAUSE_OF_REPEATED_SUSPECT CAUSE_EXHAUSTED
+/* If a worker goes silent, any record that it held may have crashed it. In a queue with three or more
+ * deliveries, such a record becomes a suspect if only its last delivery is left. A suspect is not ready until
+ * it is admitted (../suspects.h). The cause of an unfinished span marks it as a suspect. */
+#define CAUSE_OF_SUSPECT    CAUSE_TIMED_OUT
+#define SUSPECT_WAIT_LOCKS  10 /* after so many lock periods, a suspect is admitted out of turn */
 
 /* What the partitions of a queue on one broker share. It starts zeroed. */
 struct crash_isolation {
-    int64_t cleared; /* repeated suspects that have ended since a last delivery was lost */
-    bool runs_alone; /* no other record has been acquired at the same time as the running last delivery */
-    bool is_only_suspect;  /* no other suspect has been acquired at the same time as the running one */
+    uint64_t random;       /* lengthens the back-offs after lost deliveries */
     bool must_wake_others; /* partitions may be able to admit suspects that have had to wait */
 };
 
@@ -73,8 +70,6 @@ struct in_flight {
     int64_t delayed;                       /* available offsets in their back-off */
     int64_t suspects;                      /* available offsets that wait only to be admitted */
     int64_t admitted;                      /* available or acquired offsets */
-    int64_t running_suspects;              /* acquired offsets */
-    int64_t repeated_suspects;             /* offsets that wait only to be admitted, or are admitted */
     int64_t entries;
     int64_t entries_max;             /* how many the memory allows; 0: any number */
     int64_t reason_bytes;            /* of all spans */
@@ -129,8 +124,10 @@ void in_flight_set_behind_key(struct in_flight *flight, int64_t first, int64_t l
  * delivery count. */
 int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last, uint64_t owner,
                           int64_t now_ms);
-/* Admits the first `count` waiting offsets with the mark SPAN_SUSPECT or SPAN_REPEATED_SUSPECT. */
-void in_flight_admit_suspects(struct in_flight *flight, enum span_mark mark, int64_t count);
+/* Admits the first suspect that waits, if there is one. */
+void in_flight_admit_suspect(struct in_flight *flight);
+/* Starts the SUSPECT_WAIT_LOCKS of the waiting suspects for which they have not started yet. */
+void in_flight_defer_suspects(struct in_flight *flight, int64_t now_ms);
 /* Archives the offsets of the range that are available or new, and returns their number. `first` must not be
  * above the end offset. An empty range does nothing. */
 int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last);
@@ -175,7 +172,7 @@ MUST_CHECK bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t ow
 bool in_flight_has_session_locks(struct in_flight *flight);
 /* Releases all records of a session that has ended, without a back-off. */
 void in_flight_release_all(struct in_flight *flight, uint64_t owner);
-/* Ends the locks and the back-offs that are due. */
+/* Ends the locks, the back-offs and the waits of suspects that are due. */
 void in_flight_tick(struct in_flight *flight, int64_t now_ms);
 /* Archives the records of the range that were waiting for their dead letter, and returns their number. */
 int64_t in_flight_archive(struct in_flight *flight, int64_t first, int64_t last);

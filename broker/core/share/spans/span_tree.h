@@ -14,9 +14,9 @@ enum span_mark {
     SPAN_ACQUIRED = 4,
     SPAN_ARCHIVING = 8,
     SPAN_DIRTY = 16,
-    SPAN_UNSETTLED = 32,         /* it may equal a neighbour */
-    SPAN_SUSPECT = 64,           /* it would be ready, but waits to be admitted (in_flight.h) */
-    SPAN_REPEATED_SUSPECT = 128, /* the same, after a lost last delivery */
+    SPAN_UNSETTLED = 32,    /* it may equal a neighbour */
+    SPAN_SUSPECT = 64,      /* it would be ready, but waits to be admitted (in_flight.h) */
+    SPAN_NEW_SUSPECT = 128, /* the same, and no worker has asked for it yet */
 };
 
 /* Consecutive offsets in the same state. */
@@ -34,6 +34,7 @@ struct span {
     bool is_dirty;      /* changed since in_flight_take_changes */
     bool is_behind_key; /* an earlier record with the same key is unfinished */
     bool is_admitted;   /* a suspect that may be acquired, or is */
+    bool awaits_turn;   /* a suspect whose due_ms ends its wait to be admitted, and is not stored */
     uint8_t marks;      /* enum span_mark */
 
     /* set by the tree */

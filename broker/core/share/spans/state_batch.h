@@ -22,7 +22,7 @@ enum record_state {
     RECORD_ARCHIVED = 4,
 };
 
-/* Why a record is given up. The values are stored. Two of them also mark suspects (in_flight.h). */
+/* Why a record is given up. The values are stored. One of them also marks suspects (in_flight.h). */
 enum archive_cause {
     CAUSE_UNKNOWN,
     CAUSE_REJECTED,

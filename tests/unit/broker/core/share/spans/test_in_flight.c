@@ -416,10 +416,68 @@ static void a_long_list_is_changed_in_place_with_the_same_result(void **state)
     free(copied.at);
 }
 
+/* Takes all ready records, and lets their locks end. Returns their number. */
+static int64_t lose_ready_records(struct world *world)
+{
+    int64_t count = world->flight.ready;
+    const struct span *span;
+
+    while ((span = in_flight_next(&world->flight, world->flight.start, SPAN_READY)) != NULL)
+        in_flight_acquire(&world->flight, span->first, span->last, 1, world->now_ms);
+    in_flight_tick(&world->flight, world->now_ms += world->rules.lock_duration_ms);
+    in_flight_settle(&world->flight);
+    return count;
+}
+
+static void a_queue_spreads_lost_records_and_limits_their_wait_for_the_last_delivery(void **state)
+{
+    struct crash_isolation isolation = {0};
+    struct world world = {.now_ms = 1,
+                          .rules = {.lock_duration_ms = 200,
+                                    .delivery_count_limit = 3,
+                                    .isolation = &isolation,
+                                    .backoff_count = 1,
+                                    .backoff_ms = {1000}}};
+    struct in_flight *flight = &world.flight;
+    int64_t deadline_ms;
+
+    (void)state;
+    restart(&world);
+    in_flight_extend(flight, OFFSETS - 1);
+    for (int delivery = 1; delivery <= 2; delivery++) {
+        assert_int_equal(lose_ready_records(&world), OFFSETS);
+        in_flight_tick(flight, world.now_ms += 1000);
+        assert_int_equal(flight->delayed, OFFSETS);
+        in_flight_tick(flight, world.now_ms += 250);
+        assert_in_range(flight->delayed, OFFSETS / 3, 2 * OFFSETS / 3);
+        in_flight_tick(flight, world.now_ms += 251);
+        assert_int_equal(flight->delayed, 0);
+    }
+    in_flight_defer_suspects(flight, world.now_ms);
+    in_flight_settle(flight);
+    store(&world);
+    restart(&world);
+    assert_int_equal(flight->suspects, OFFSETS); /* the wait has not become a back-off */
+
+    deadline_ms = world.now_ms + 10 * 200;
+    while (world.now_ms < deadline_ms) {
+        in_flight_admit_suspect(flight);
+        in_flight_defer_suspects(flight, world.now_ms);
+        assert_int_equal(flight->delayed, 0);
+        assert_int_equal(lose_ready_records(&world), 1);
+    }
+    assert_int_equal(lose_ready_records(&world), OFFSETS - 10);
+    assert_int_equal(flight->start, OFFSETS);
+    assert_int_equal(world.counts.delivered, 3 * OFFSETS);
+    in_flight_free(flight);
+    free(world.stored.at);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_spans_agree_with_an_array),
+        cmocka_unit_test(a_queue_spreads_lost_records_and_limits_their_wait_for_the_last_delivery),
         cmocka_unit_test(batches_in_any_order_merge_by_kafkas_rule),
         cmocka_unit_test(a_long_list_is_changed_in_place_with_the_same_result),
     };
