@@ -20,7 +20,8 @@ static const struct {
         {"dir_stalled", HEALTH_LEVEL_BAD, "log directory is", "log directories are",
          "stalled, so nothing can be written there: check the disk, or thaw its file system"},
     [CHECK_DISK_FULL] = {"disk_full", HEALTH_LEVEL_BAD, "log directory is", "log directories are",
-                         "full, so producers are refused: shorten retention or delete topics"},
+                         "full, so producers are refused: add space, shorten retention or delete topics; "
+                         "penstock cluster status names the command for the largest topic"},
     [CHECK_NO_INODES] = {"no_inodes", HEALTH_LEVEL_BAD, "broker has", "brokers have",
                          "no free inodes, so producers are refused at the next segment: shorten retention, "
                          "delete topics, or remove other programs' files"},

@@ -283,15 +283,16 @@ static void try_advertised(struct doctor *doctor, const struct pst_broker_info *
                     broker->port);
 }
 
-static void report_disk_step(void *doctor, int32_t broker, const struct pst_dir_health *dir,
-                             enum health_check check)
+static void report_disk_step(void *doctor, const struct broker_answer *answer,
+                             const struct pst_dir_health *dir, enum health_check check)
 {
     char text[HEALTH_TEXT_BYTES];
 
     if (health_check_level(check) != HEALTH_LEVEL_BAD && check != CHECK_SET_ASIDE)
         return;
     health_check_describe(check, 1, text);
-    report_step(doctor, check == CHECK_SET_ASIDE, "disk", "broker %d, %s: %s", broker, dir->path, text);
+    report_step(doctor, check == CHECK_SET_ASIDE, "disk", "broker %d, %s: %s", answer->broker, dir->path,
+                text);
 }
 
 static void report_detail_step(struct doctor *doctor, const char *step, int32_t broker,

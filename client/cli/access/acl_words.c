@@ -212,26 +212,6 @@ bool acls_report_flaw(const struct acls *acls, const char *verdict, const struct
 
 /* ---- printing ---- */
 
-/* Prints the argument quoted for a shell. */
-static void print_word(const char *word, FILE *out)
-{
-    if (word[0] != '\0' && word[strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-                                             "._-:=,/@+%")] == '\0') {
-        fputs(word, out);
-        return;
-    }
-    if (!cli_is_printable(str_of(word))) {
-        fputs("$'", out);
-        cli_print_escaped(out, str_of(word), "\\'");
-        fputc('\'', out);
-        return;
-    }
-    fputc('\'', out);
-    for (; *word != '\0'; word++)
-        fputs(*word == '\'' ? "'\\''" : (char[]){*word, '\0'}, out);
-    fputc('\'', out);
-}
-
 void acl_args_print(const struct pst_acl *acl, FILE *out)
 {
     static name_fn *const name_fns[] = {pst_acl_permission_name, pst_acl_operation_name,
@@ -248,11 +228,12 @@ void acl_args_print(const struct pst_acl *acl, FILE *out)
         if (i > 0)
             continue;
         fputc(' ', out);
-        print_word(acl->principal + (is_user && strchr(acl->principal + 5, ':') == NULL ? 5 : 0), out);
+        cli_print_shell_word(acl->principal + (is_user && strchr(acl->principal + 5, ':') == NULL ? 5 : 0),
+                             out);
     }
     if (acl->resource != PST_ACL_CLUSTER) {
         fputc(' ', out);
-        print_word(acl->name, out);
+        cli_print_shell_word(acl->name, out);
     }
     if (acl->pattern == PST_ACL_PREFIXED)
         fputs(" --prefix", out);

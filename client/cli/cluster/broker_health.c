@@ -91,9 +91,9 @@ void brokers_health_each_disk(const struct brokers_health *brokers, disk_problem
             struct disk_facts disk = facts_of_dir(answer->health, dir);
 
             if (health_of_disk(&disk) != CHECK_PASSED)
-                fn(arg, answer->broker, dir, health_of_disk(&disk));
+                fn(arg, answer, dir, health_of_disk(&disk));
             if (disk.set_aside_bytes > 0)
-                fn(arg, answer->broker, dir, CHECK_SET_ASIDE);
+                fn(arg, answer, dir, CHECK_SET_ASIDE);
         }
     }
 }

@@ -25,8 +25,8 @@ bool brokers_health_read(struct cli *cli, const struct pst_cluster *cluster, str
                          struct brokers_health *ret);
 void brokers_health_free(struct brokers_health *brokers);
 
-typedef void (*disk_problem_fn)(void *arg, int32_t broker, const struct pst_dir_health *dir,
-                                enum health_check check);
+typedef void (*disk_problem_fn)(void *arg, const struct broker_answer *answer,
+                                const struct pst_dir_health *dir, enum health_check check);
 
 /* Calls fn for each problem of each log directory. */
 void brokers_health_each_disk(const struct brokers_health *brokers, disk_problem_fn fn, void *arg);

@@ -7,6 +7,7 @@
 #include "client/cli/cluster/single_replicas.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/when.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
@@ -455,10 +456,11 @@ static void print_controllers(struct cluster_state *status)
     }
 }
 
-static void print_disk_problem(void *arg, int32_t broker, const struct pst_dir_health *dir,
-                               enum health_check check)
+static void print_disk_problem(void *arg, const struct broker_answer *answer,
+                               const struct pst_dir_health *dir, enum health_check check)
 {
     const struct cli *cli = arg;
+    int32_t broker = answer->broker;
 
     if (cli->json) {
         struct buf *json = json_line_begin();
@@ -481,7 +483,7 @@ static void print_disk_problem(void *arg, int32_t broker, const struct pst_dir_h
         printf("%s  %" PRId64 " of %" PRId64 " MB free\n", check == CHECK_DISK_FULL ? "FULL" : "NEARLY FULL",
                dir->usable_bytes / 1000000, dir->total_bytes / 1000000);
     if (check == CHECK_DISK_FULL)
-        print_largest_topics(cli, broker, dir->path);
+        print_largest_topics(cli, answer, dir->path);
 }
 
 static void print_node_problem(const struct cli *cli, int32_t node, enum health_check check, const char *text)
@@ -508,13 +510,17 @@ static void print_problem_detail(const struct cli *cli, int32_t node, const char
     json_line_end(stdout);
 }
 
-static void print_backup_age(const struct cli *cli, int32_t node, int64_t age_ms)
+static void print_backup_state(const struct cli *cli, int32_t node, const struct pst_broker_health *health)
 {
+    int64_t age_ms = health->backup_age_ms, time_ms = health->backup_time_ms;
+    char when[WHEN_TEXT_BYTES];
+
     if (cli->json) {
         struct buf *json = json_line_begin();
 
         json_put_number(json, "node", node);
         json_put_known(json, "backup_age_ms", age_ms);
+        json_put_known(json, "backup_time_ms", time_ms > 0 ? time_ms : -1);
         json_line_end(stdout);
         return;
     }
@@ -523,6 +529,8 @@ static void print_backup_age(const struct cli *cli, int32_t node, int64_t age_ms
         printf("the oldest record that is not in the bucket is %" PRId64 " s old\n", age_ms / 1000);
     else
         puts(age_ms == 0 ? "complete" : "not checked yet");
+    if (time_ms > 0)
+        printf("last backup of broker %" PRId32 "  %s\n", node, when_format(time_ms, "-", when));
 }
 
 static void print_node_problems(const struct cluster_state *status)
@@ -542,7 +550,7 @@ static void print_node_problems(const struct cluster_state *status)
         for (size_t k = 0; answer->health != NULL && k < answer->health->node_problem_count; k++)
             print_problem_detail(status->cli, answer->broker, "ATTENTION", &answer->health->node_problems[k]);
         if (answer->health != NULL && answer->health->has_backup)
-            print_backup_age(status->cli, answer->broker, answer->health->backup_age_ms);
+            print_backup_state(status->cli, answer->broker, answer->health);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "client/cli/cluster/largest_topics.h"
 
+#include "client/cli/cluster/space_advice.h"
 #include "client/cli/core/print.h"
 
 #include <stdlib.h>
@@ -38,9 +39,11 @@ static size_t sum_sizes_by_topic(struct pst_replica_size *sizes, size_t count)
     return topics;
 }
 
-static void print_largest_in_dir(const struct pst_log_dir *dir)
+static void print_largest_in_dir(const struct cli *cli, const struct pst_broker_health *health,
+                                 const struct pst_log_dir *dir)
 {
     struct pst_replica_size *sizes = malloc(dir->replica_count * sizeof *sizes);
+    int64_t topic_bytes = 0, used_bytes = dir->total_bytes - dir->usable_bytes;
     size_t count;
 
     if (sizes == NULL)
@@ -51,19 +54,26 @@ static void print_largest_in_dir(const struct pst_log_dir *dir)
         cli_printf(stdout, "%s %s (%.1f MB)", i == 0 ? "  largest topics:" : ",", sizes[i].topic,
                    (double)sizes[i].size_bytes / 1e6);
     if (count > 0)
-        puts("\n  to give up records, run `penstock configs set -t TOPIC retention.ms=AGE` or `penstock "
-             "topics delete TOPIC`");
+        putchar('\n');
+    for (size_t i = 0; i < count; i++)
+        topic_bytes += sizes[i].size_bytes;
+    if (topic_bytes < used_bytes / 2)
+        printf("  the topics here have only %.1f of the %.1f MB in use, so look for other files first\n",
+               (double)topic_bytes / 1e6, (double)used_bytes / 1e6);
+    for (size_t i = 0; i < count; i++)
+        if (print_space_advice(cli, health, sizes[i].topic))
+            break;
     free(sizes);
 }
 
-void print_largest_topics(const struct cli *cli, int32_t broker, const char *path)
+void print_largest_topics(const struct cli *cli, const struct broker_answer *broker, const char *path)
 {
     const struct pst_log_dirs *found;
 
-    if (pst_describe_log_dirs(cli->client, broker, LARGEST_TOPICS_MS, &found, NULL) != 0)
+    if (pst_describe_log_dirs(cli->client, broker->broker, LARGEST_TOPICS_MS, &found, NULL) != 0)
         return;
     for (size_t i = 0; i < found->count; i++)
         if (found->dirs[i].replica_count > 0 && strcmp(found->dirs[i].path, path) == 0)
-            print_largest_in_dir(&found->dirs[i]);
+            print_largest_in_dir(cli, broker->health, &found->dirs[i]);
     pst_result_free(found);
 }

@@ -2,10 +2,10 @@
 #ifndef PENSTOCK_CLIENT_CLI_CLUSTER_LARGEST_TOPICS_H
 #define PENSTOCK_CLIENT_CLI_CLUSTER_LARGEST_TOPICS_H
 
-#include "client/cli/core/cli.h"
+#include "client/cli/cluster/broker_health.h"
 
-/* Asks the broker for the directory's largest topics, and prints them with the commands that free space.
+/* Asks the broker for the directory's largest topics, and prints them with the command that frees space.
  * Prints nothing if the broker does not tell. Blocks. */
-void print_largest_topics(const struct cli *cli, int32_t broker, const char *path);
+void print_largest_topics(const struct cli *cli, const struct broker_answer *broker, const char *path);
 
 #endif

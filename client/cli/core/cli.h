@@ -72,6 +72,9 @@ struct cli {
         bool is_flag; /* it came from -X */
     } * keys;         /* the client settings that -X and -F set */
     int key_count;
+    /* the flags that chose the cluster, each followed by its value; the strings are borrowed */
+    const char **cluster_words;
+    size_t cluster_word_count;
     int argc; /* the arguments that are not flags */
     char **argv;
 };
@@ -97,6 +100,9 @@ int cli_run_verb(struct cli *cli, void *arg);
 const char *cli_guess(const char *word, const char *const *names, size_t count);
 /* Prints the help for the flags that all commands share. */
 void cli_print_common_flags(FILE *out);
+/* Prints the flags with which the user chose the cluster, each after a space, so that a suggested command
+ * reaches the same one. Other uses of -X are left out, because they may hold a password. */
+void cli_print_cluster_flags(const struct cli *cli, FILE *out);
 
 /* Sets a client setting. Returns false after printing an error. */
 bool cli_set(const struct cli *cli, const char *key, const char *value);

@@ -4,6 +4,7 @@
 #include "client/cli/core/actions.h"
 #include "client/cli/core/help.h"
 #include "client/cli/core/kafka_advice.h"
+#include "client/cli/core/print.h"
 #include "client/cli/core/profile.h"
 #include "client/core/config.h"
 #include "common/str.h"
@@ -231,6 +232,50 @@ static bool sets_bootstrap_servers(const char *pair)
     return str_equal_text(STR_LITERAL("bootstrap.servers"), config_canonical_key(key));
 }
 
+/* Returns the flag's usual spelling if it chooses the cluster, and otherwise NULL. */
+static const char *cluster_flag_name(const struct cli_flag *flag, const char *value)
+{
+    switch (letter_of(flag)) {
+    case 'b':
+        return "-b";
+    case 'F':
+        return "-F";
+    case 'P':
+        return "--profile";
+    case 'X':
+        return sets_bootstrap_servers(value) ? "-X" : NULL;
+    default:
+        return NULL;
+    }
+}
+
+/* Returns false after printing an error. */
+static bool note_cluster_flag(struct cli *cli, const struct cli_flag *flag, const char *value)
+{
+    const char *name = cluster_flag_name(flag, value);
+    const char **words;
+
+    if (name == NULL)
+        return true;
+    words = realloc(cli->cluster_words, (cli->cluster_word_count + 2) * sizeof *words);
+    if (words == NULL) {
+        cli_error(cli, "out of memory");
+        return false;
+    }
+    cli->cluster_words = words;
+    words[cli->cluster_word_count++] = name;
+    words[cli->cluster_word_count++] = value;
+    return true;
+}
+
+void cli_print_cluster_flags(const struct cli *cli, FILE *out)
+{
+    for (size_t i = 0; i < cli->cluster_word_count; i++) {
+        fputc(' ', out);
+        cli_print_shell_word(cli->cluster_words[i], out);
+    }
+}
+
 static void note_given_flag(struct cli *cli, const struct cli_flag *flag)
 {
     uint64_t bit = UINT64_C(1) << (flag - cli->syntax->flags);
@@ -302,13 +347,13 @@ static int read_option(struct flag_parser *parser, char letter, struct str name,
             return cli_usage(parser->cli, "option '%s' needs a value", parser->argv[parser->at]);
         value = parser->argv[++parser->at];
     }
-    if (is_common && (strchr("bFPh", letter_of(option)) != NULL ||
-                      (option->letter == 'X' && sets_bootstrap_servers(value))))
+    if (is_common && (option->letter == 'h' || cluster_flag_name(option, value) != NULL))
         parser->skips_profile = true;
     if (is_common ? strchr(parser->round, letter_of(option)) == NULL : parser->round != LAST_ROUND)
         return CLI_OK;
     if (is_common)
-        return take_common(parser->cli, option, value);
+        return note_cluster_flag(parser->cli, option, value) ? take_common(parser->cli, option, value)
+                                                             : CLI_USAGE;
     note_given_flag(parser->cli, option);
     return cli_flag_apply(parser->cli, option, *ret_used ? value : NULL, parser->arg) ? CLI_OK : CLI_USAGE;
 }

@@ -115,6 +115,9 @@ void cli_forget_settings(struct cli *cli)
     free(cli->keys);
     cli->keys = NULL;
     cli->key_count = 0;
+    free(cli->cluster_words);
+    cli->cluster_words = NULL;
+    cli->cluster_word_count = 0;
 }
 
 bool cli_set(const struct cli *cli, const char *key, const char *value)

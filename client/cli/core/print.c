@@ -69,3 +69,22 @@ void cli_printf(FILE *out, const char *format, ...)
     cli_vprintf(out, format, arguments);
     va_end(arguments);
 }
+
+void cli_print_shell_word(const char *word, FILE *out)
+{
+    if (word[0] != '\0' && word[strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+                                             "._-:=,/@+%")] == '\0') {
+        fputs(word, out);
+        return;
+    }
+    if (!cli_is_printable(str_of(word))) {
+        fputs("$'", out);
+        cli_print_escaped(out, str_of(word), "\\'");
+        fputc('\'', out);
+        return;
+    }
+    fputc('\'', out);
+    for (; *word != '\0'; word++)
+        fputs(*word == '\'' ? "'\\''" : (char[]){*word, '\0'}, out);
+    fputc('\'', out);
+}

@@ -18,5 +18,7 @@ void cli_vprintf(FILE *out, const char *format, va_list arguments) __attribute__
 void cli_print_escaped(FILE *out, struct str text, const char *special);
 /* Returns whether the string prints without \xNN. */
 bool cli_is_printable(struct str text);
+/* Prints the word so that a shell reads it as one argument. */
+void cli_print_shell_word(const char *word, FILE *out);
 
 #endif

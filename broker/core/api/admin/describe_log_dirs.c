@@ -1,6 +1,7 @@
 /* DescribeLogDirs: the replicas in each log directory, its free space, and the broker's health.
  * Thread: a worker. */
 #include "broker/core/api/admin/node_health.h"
+#include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/quorum_state.h"
@@ -17,14 +18,17 @@
 
 #include "msg/describe_log_dirs.h"
 
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct listed_replica {
     struct str topic; /* in the arena */
     int32_t partition;
     int64_t size_bytes;
-    const struct log_dir *dir;
-    bool is_copy; /* a future replica, being copied to this directory */
+    const struct log_dir *dir; /* NULL if the log is not open, and its folder has not been found */
+    bool is_copy;              /* a future replica, being copied to this directory */
     bool is_mapped;
     int64_t end_offset;
     struct bucket_sizes bucket;
@@ -76,14 +80,28 @@ static void list_partition(struct partition *partition, void *arg)
     struct listed_replica replica = {.topic = partition_topic(partition), .partition = partition->index};
     struct log_summary log;
 
-    if (!partition_summarize_log(partition, &log))
+    if (!partition_summarize_log(partition, &log)) {
+        add_listed_replica(list, &replica);
         return;
+    }
     replica.size_bytes = log.size_bytes;
     replica.end_offset = log.offsets.end;
     replica.dir = log.dir;
     replica.is_mapped = log.is_mapped;
     replica.bucket = bucket_sizes_of(list->call->env, partition);
     add_listed_replica(list, &replica);
+}
+
+/* While a move switches directories, the log is closed, and the move says where the replica is. */
+static void drop_unopened_replica(struct replica_list *list, const struct dir_move_state *move)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        struct listed_replica *replica = &list->replica[i];
+
+        if (replica->dir == NULL && replica->partition == move->partition &&
+            str_equal(replica->topic, move->topic))
+            *replica = list->replica[--list->count];
+    }
 }
 
 /* Lists the future replica of a moving partition. Its lag is computed later, once both replicas are
@@ -100,9 +118,28 @@ static void list_move(const struct dir_move_state *state, void *arg)
     add_listed_replica(arg, &replica);
     if (!state->switching)
         return;
+    drop_unopened_replica(arg, state);
     replica.dir = state->from;
     replica.is_copy = false;
     add_listed_replica(arg, &replica);
+}
+
+/* A log that could not be opened still takes space, and may be what fills the disk. */
+static void measure_unopened_log(const struct log_manager *logs, struct listed_replica *replica)
+{
+    for (unsigned i = 0; i < log_manager_dir_count(logs) && replica->dir == NULL; i++) {
+        const struct log_dir *dir = log_manager_dir(logs, i);
+        struct segment_listing listing;
+        char path[PATH_MAX];
+
+        snprintf(path, sizeof path, "%s/%.*s-%" PRId32, log_dir_path(dir), STR_FORMAT(replica->topic),
+                 replica->partition);
+        if (log_dir_is_offline(dir) || log_dir_is_stalled(dir) || listing_read(path, &listing) != PST_OK)
+            continue;
+        replica->dir = dir;
+        replica->size_bytes = listing_bytes_from(&listing, INT64_MIN);
+        free(listing.segments);
+    }
 }
 
 static int compare_listed_replicas(const void *a, const void *b)
@@ -226,6 +263,7 @@ static bool fill_store_health(const struct call *call, struct describe_log_dirs_
     store_health_read(call->env, &store);
     response->has_backup = store.has_backup;
     response->backup_age_ms = store.backup_age_ms;
+    response->backup_round_ms = store.backup_round_ms;
     response->store_problems = arena_array(call->arena, STORE_CHECK_COUNT, sizeof *response->store_problems);
     if (response->store_problems == NULL)
         return false;
@@ -306,6 +344,8 @@ void api_handle_describe_log_dirs(struct call *call)
         dir_moves_list(call->env->moves, list_partition, list_move, &list);
     if (response.results == NULL || list.failed || !fill_broker_health(call, &response))
         goto fail;
+    for (size_t i = 0; i < list.count; i++)
+        measure_unopened_log(logs, &list.replica[i]);
     if (list.count > 0)
         qsort(list.replica, list.count, sizeof *list.replica, compare_listed_replicas);
     response.results_count = (int32_t)count;

@@ -215,10 +215,11 @@ static void find_troubled_queues(struct shares *shares, struct node_health *heal
                          "%s --max-running N`",
                          found.queue, found.queue);
     if (queue_trouble_find(&shares->troubles, TROUBLE_SUSPECTS, now_ms, &found))
-        node_problem_add(health, CHECK_QUEUE_AT_LIMIT,
-                         "the queue %s runs some jobs a few at a time, because their last locks were lost: "
-                         "check whether its workers crash, or need a longer --lock",
-                         found.queue);
+        node_problem_add(
+            health, CHECK_QUEUE_AT_LIMIT,
+            "the queue %s runs the last attempts of some jobs one at a time, because their locks were lost: "
+            "check whether its workers crash, or need a longer --lock",
+            found.queue);
 }
 
 void node_health_read(const struct api_env *api, struct node_health *health)

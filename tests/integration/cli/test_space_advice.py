@@ -1,0 +1,127 @@
+"""On a full disk, penstock cluster status prints a command that fits the largest topic, and that command frees its space. Needs root."""
+import contextlib
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from tests.harness.admin import create
+from tests.harness.batches import batch
+from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
+from tests.harness.mirroring import Target, await_copy
+from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
+from tests.harness.tiering import TieredBroker
+
+try:
+    enter_mount_namespace()
+except Unavailable as why:
+    print(why)
+    sys.exit(77)
+
+
+def shell(line):
+    return subprocess.run(line, shell=True, env={**os.environ, "PATH": os.path.abspath(BUILD)}, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
+
+
+@contextlib.contextmanager
+def on_small_disk(broker):
+    broker.disk = Disk(os.path.basename(broker.dir) + "-disk", 64)
+    broker.dir = broker.disk.path + "/data"
+    broker.settings += ["penstock.log.append.mode=write", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]
+    yield broker.start()
+    broker.kill()
+    broker.disk.unmount()
+
+
+def write(broker, topic, partition=0, count=20):
+    client = broker.client()
+    assert all(client.produce(topic, batch([b"x" * 100000], keys=[b"%d" % key]), partition)[0] == 0 for key in range(count))
+
+
+def follow_advice(broker, flags=None, source=None):
+    """Fills the disk up to the margin, runs the advised command, and returns it without the flags."""
+    flags = flags or "-b 127.0.0.1:%d" % broker.port
+    space = os.statvfs(broker.dir)
+    with open(broker.disk.path + "/other", "wb") as other:
+        os.posix_fallocate(other.fileno(), 0, space.f_bavail * space.f_frsize - 400000)
+    wait_for(lambda: "  FULL  " in shell("penstock cluster status " + flags).stdout, "a full disk")
+    text = shell("penstock cluster status " + flags).stdout
+    (command, where), = re.findall(r"(?m)^  to .*, run `(.*)`( at the source)?$", text)
+    assert "look for other files first" in text and bool(where) == bool(source) == (flags not in command)
+    done = shell(command + (" -b 127.0.0.1:%d" % source.port if source else ""))
+    assert done.returncode == 0, done
+    wait_for(lambda: "  FULL  " not in shell("penstock cluster status " + flags).stdout, "space after " + command)
+    os.remove(other.name)
+    return command.replace(" " + flags, "")
+
+
+def a_plain_topic_gives_up_its_records_and_the_schemas_stay():
+    with on_small_disk(Broker("plain")) as broker:
+        create(broker.client(), "_schemas", {"cleanup.policy": "compact"})
+        create(broker.client(), "-events", partitions=2)
+        write(broker, "_schemas", count=30)
+        write(broker, "-events", 1)
+        Path(TMP, "my settings").write_text("bootstrap.servers=127.0.0.1:%d\n" % broker.port)
+        assert follow_advice(broker, "-F '%s/my settings'" % TMP) == "penstock records delete -p all -o all -- -events"
+
+
+def a_compacted_topic_is_deleted():
+    with on_small_disk(Broker("compacted")) as broker:
+        create(broker.client(), "table", {"cleanup.policy": "compact"})
+        write(broker, "table")
+        assert follow_advice(broker) == "penstock topics delete table"
+
+
+def a_tiered_topic_loses_nothing():
+    with on_small_disk(TieredBroker("tiered")) as broker:
+        create(broker.client(), "history", {"remote.storage.enable": "true"})
+        write(broker, "history")
+        assert follow_advice(broker) == "penstock configs set -t history local.retention.ms=1000"
+        assert len(broker.values("history")) == 20
+
+
+def a_queue_is_purged_only_for_a_backlog():
+    with on_small_disk(Broker("queues")) as broker:
+        for queue in "done", "backlog":
+            broker.cli("queues", "create", queue)
+        write(broker, "done")
+        broker.cli("queues", "receive", "done", "-c", "20")
+        assert follow_advice(broker) == "penstock queues set done --finished-retention 0"
+        write(broker, "backlog")
+        assert follow_advice(broker) == "penstock queues set backlog --finished-retention 0 && penstock queues purge backlog"
+
+
+def delayed_jobs_and_dead_letters_go_without_the_other_jobs():
+    with on_small_disk(Broker("parts")) as broker:
+        broker.cli("queues", "create", "mail")
+        broker.cli("queues", "send", "mail", "kept")
+        broker.cli("queues", "send", "mail", "--delay", "1d", stdin=("x" * 100000 + "\n") * 20)
+        assert follow_advice(broker) == "penstock records delete mail.later -p all -o all"
+        write(broker, "mail.dead")
+        assert follow_advice(broker) == "penstock records delete mail.dead -p all -o all"
+        assert broker.cli("queues", "receive", "mail", "-c", "1") == "kept\n"
+
+
+def a_copy_follows_a_deletion_at_its_source():
+    source = Broker("source").start()
+    create(source.client(), "orders")
+    write(source, "orders")
+    with on_small_disk(Target(source)) as broker:
+        await_copy(source, broker, "orders")
+        assert follow_advice(broker, source=source) == "penstock records delete orders -p all -o all"
+    source.kill()
+
+
+def a_log_that_cannot_be_opened_counts():
+    with on_small_disk(Broker("offline")) as broker:
+        for topic, count in ("broken", 20), ("small", 1):
+            create(broker.client(), topic)
+            write(broker, topic, count=count)
+        broker.stop()
+        Path(broker.dir, "broken-0/partition.metadata").write_text("garbage")
+        assert follow_advice(broker.start()) == "penstock topics delete broken"
+
+
+run(a_compacted_topic_is_deleted, a_tiered_topic_loses_nothing, a_queue_is_purged_only_for_a_backlog, a_plain_topic_gives_up_its_records_and_the_schemas_stay,
+    delayed_jobs_and_dead_letters_go_without_the_other_jobs, a_copy_follows_a_deletion_at_its_source, a_log_that_cannot_be_opened_counts)
