@@ -268,3 +268,27 @@ enum pst_status config_providers_resolve(const struct config_providers *provider
     }
     return status == PST_OK ? out->status : status;
 }
+
+bool config_providers_next_file(const struct config_providers *providers, struct str *text,
+                                char ret_path[PATH_MAX])
+{
+    struct buf reason;
+    bool found = false;
+
+    buf_init(&reason, KEY_BYTES_MAX);
+    for (; text->length > 0 && !found; *text = str_of_bytes(text->at + 1, text->length - 1)) {
+        struct provider_reference reference;
+        provider_fn get;
+
+        if (!read_reference(*text, &reference) ||
+            find_provider(providers, &reference, &get, &reason) != PST_OK)
+            continue;
+        if (get == get_from_file)
+            found = snprintf(ret_path, PATH_MAX, "%.*s", STR_FORMAT(reference.path)) < PATH_MAX;
+        else if (get == get_from_dir)
+            found = snprintf(ret_path, PATH_MAX, "%.*s/%.*s", STR_FORMAT(reference.path),
+                             STR_FORMAT(reference.key)) < PATH_MAX;
+    }
+    buf_free(&reason);
+    return found;
+}

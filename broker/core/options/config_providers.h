@@ -14,6 +14,7 @@
 #include "common/status.h"
 #include "common/str.h"
 
+#include <limits.h>
 #include <stdbool.h>
 
 #define CONFIG_PROVIDERS_KEY "config.providers"
@@ -29,5 +30,8 @@ struct config_providers {
  * resolved, and never contains a value. */
 MUST_CHECK enum pst_status config_providers_resolve(const struct config_providers *providers, struct str text,
                                                     struct buf *out, bool *ret_found, struct buf *reason);
+/* Finds the next reference to a file, and advances *text.  Returns false if there is none. */
+bool config_providers_next_file(const struct config_providers *providers, struct str *text,
+                                char ret_path[PATH_MAX]);
 
 #endif

@@ -4,6 +4,7 @@
 #include "broker/core/options/config_providers.h"
 #include "broker/core/options/kafka_keys.h"
 #include "broker/core/options/options_internal.h"
+#include "broker/core/options/secret_files.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
 #include "common/text/setting_mistakes.h"
@@ -413,6 +414,9 @@ enum pst_status options_set_written(struct broker_options *options, const char *
         messages->length = start;
         buf_printf(messages, "error: %s: %s=%s: %s\n", where, key, value, setting_unit_mistake(key, value));
     }
+    if (status == PST_OK && row != NULL)
+        secret_files_check_named(&(struct config_providers){get_provider_setting, options}, key, value,
+                                 messages);
     return status;
 }
 
@@ -457,6 +461,8 @@ static enum pst_status load_entry(void *arg, const char *key, const char *value,
         loading->failed = true;
         return PST_OK; /* report the other mistakes too */
     }
+    if (options_written(loading->options, key) == NULL)
+        secret_files_check_literal(loading->path, key, value, loading->messages);
     return status;
 }
 

@@ -1,5 +1,6 @@
 """Passwords in the options never appear in responses, the log or error messages."""
-import os, signal, subprocess
+import os, signal, subprocess, tempfile
+from pathlib import Path
 
 from tests.harness.client import Client
 from tests.harness.messages import ask
@@ -107,5 +108,37 @@ def a_secret_on_the_command_line_is_warned_of():
         assert checked("--set", setting).stderr == "", setting
 
 
+def a_secret_that_every_user_can_read_is_warned_of():
+    with tempfile.TemporaryDirectory(dir="/tmp") as top:  # other users cannot enter TMP
+        folder = Path(top, "etc").resolve()
+        folder.mkdir()
+        settings, other = folder / "settings", folder / "other"
+
+        def named(line, content="", mode=0o644, top_mode=0o711):
+            settings.write_text(line + "\n")
+            other.write_text(content)
+            for path, bits in (settings, mode), (other, mode), (folder, 0o755), (top, top_mode):
+                os.chmod(path, bits)
+            printed = checked("-c", str(settings)).stderr
+            assert "hush" not in printed, printed
+            return [Path(text.split(": ")[1]) for text in printed.splitlines() if text.startswith("warning: ") and "every user" in text]
+
+        jaas = "listener.name.plaintext.plain.sasl.jaas.config="
+        for line, content, exposed in (
+                ("penstock.tier.secret.access.key=hush\nssl.key.password=hush", "", settings),
+                (jaas + 'PlainLoginModule required user_a="hush";', "", settings),
+                (jaas + "${dir:%s:other}" % folder, 'PlainLoginModule required user_a="hush";', other),
+                ("ssl.key.password=${file:%s:key}" % other, "key=hush", other),
+                ("listener.name.plaintext.ssl.keystore.location=%s" % other, "hush", other),
+                ("penstock.jaas.file=%s" % other, 'KafkaServer { PlainLoginModule required user_a="hush"; };', other),
+                ("penstock.mirror.source=%s" % other, "sasl.password=hush", other)):
+            assert named(line, content) == [exposed], line
+            assert named(line, content, mode=0o640) == named(line, content, top_mode=0o750) == [], line
+        for line in ("ssl.key.password=", "ssl.key.password=${env:PATH}", jaas + "ScramLoginModule required;", "penstock.mirror.source=%s" % other,
+                     "ssl.truststore.location=%s" % other, "ssl.truststore.certificates=${dir:%s:other}" % folder):
+            assert named(line, "client.id=mirror") == [], line
+        assert named("ssl.key.password=hush") and checked("-c", str(settings)).returncode == 0
+
+
 run(neither_clients_nor_the_log_see_secrets, a_refused_setting_does_not_quote_what_a_provider_resolved,
-    an_unresolved_reference_prevents_startup, a_secret_on_the_command_line_is_warned_of)
+    an_unresolved_reference_prevents_startup, a_secret_on_the_command_line_is_warned_of, a_secret_that_every_user_can_read_is_warned_of)
