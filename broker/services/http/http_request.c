@@ -540,7 +540,6 @@ static bool copy_body(struct http_exchange *exchange)
     return true;
 }
 
-/* Applies the guards, finds the route and runs its handler. */
 static void note_registry_client(struct http_exchange *exchange, struct evkeyvalq *headers)
 {
     bool asks = has_header(headers, "Confluent-Accept-Unknown-Properties", "true");
@@ -551,6 +550,23 @@ static void note_registry_client(struct http_exchange *exchange, struct evkeyval
         !asks && str_starts_with(str_of(find_header(headers, "User-Agent")), "Java/");
 }
 
+/* A registry's client whose URL lacks the root shows an error only if that has the registry's form. */
+static bool refuse_missing_registry_root(struct http_exchange *exchange, struct str path)
+{
+    struct str first;
+
+    if (exchange->is_for_registry || exchange->server->settings.registry_route_count == 0 ||
+        !str_take_prefix(&path, "/") || !str_next_part(&path, '/', &first) ||
+        !str_list_has(STR_LITERAL("subjects,schemas,compatibility,config,mode,contexts"), first))
+        return false;
+    exchange->is_for_registry = true;
+    http_problem(&exchange->call, 404, NULL, NULL,
+                 "the schema registry's URL ends with " HTTP_REGISTRY_PATH
+                 "; add that path after the port in your client's URL");
+    return true;
+}
+
+/* Applies the guards, finds the route and runs its handler. */
 static void serve(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;
@@ -581,6 +597,8 @@ static void serve(struct http_exchange *exchange)
     exchange->from_script = find_header(headers, "X-Requested-With") != NULL;
     exchange->head_only = evhttp_request_get_command(request) == EVHTTP_REQ_HEAD;
     call->if_none_match = str_of(arena_str_dup(call->arena, str_of(find_header(headers, "If-None-Match"))));
+    if (refuse_missing_registry_root(exchange, path))
+        return;
     buf_init(&detail, REASON_BYTES_MAX);
     refused = http_guard(&head, exchange->server->settings.options->http_hosts, &detail);
     if (refused != 0) {

@@ -1,5 +1,6 @@
 """The schema registry's REST API on one broker."""
 import json
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -15,6 +16,16 @@ def an_unused_registry_has_no_thread_and_no_topic():
     assert api.get("/config") == {"compatibilityLevel": "BACKWARD"} and api.get("/mode") == {"mode": "READWRITE"}
     assert api.request("GET", "/associations/resources/-/t?resourceType=topic") == (404, "HTTP 404 Not Found")
     assert api.offer("s", "{")[0] == 42201 and not Path(broker.dir, "_schemas-0").exists()
+
+
+def a_url_without_the_root_is_explained():
+    for path, body in ("/subjects", None), ("/schemas/ids/1", None), ("/subjects/s/versions?normalize=false", b"{}"):
+        request = urllib.request.Request("http://127.0.0.1:%d%s" % (broker.http_port, path), body, {"Content-Type": "application/vnd.schemaregistry.v1+json"})
+        try:
+            answer = json.load(urllib.request.urlopen(request))
+        except urllib.error.HTTPError as error:
+            answer = json.load(error)
+        assert answer["error_code"] == 404 and "URL ends with /registry" in answer["message"], answer
 
 
 def equal_schemas_share_an_id():
@@ -167,7 +178,7 @@ def the_registry_has_three_addresses():
 
 broker = Broker(http=True).start()
 api = Schemas(broker)
-run(an_unused_registry_has_no_thread_and_no_topic, equal_schemas_share_an_id, errors_have_confluents_codes,
+run(an_unused_registry_has_no_thread_and_no_topic, a_url_without_the_root_is_explained, equal_schemas_share_an_id, errors_have_confluents_codes,
     each_level_checks_its_directions_and_versions, deletion_is_soft_first, a_reference_keeps_its_target,
     avro_defaults_are_checked_only_with_normalization,
     protobuf_is_the_same_as_text_and_as_a_descriptor, normalize_changes_the_stored_text, a_version_inherits_metadata_and_rules,
