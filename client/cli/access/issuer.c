@@ -102,17 +102,27 @@ static bool set_serial(X509 *certificate)
     return set;
 }
 
+static bool set_common_name(X509 *certificate, const char *text)
+{
+    X509_NAME *name = X509_NAME_new();
+    bool set = name != NULL &&
+               X509_NAME_add_entry_by_NID(name, NID_commonName, MBSTRING_UTF8, (const unsigned char *)text,
+                                          -1, -1, 0) == 1 &&
+               X509_set_subject_name(certificate, name) == 1;
+
+    X509_NAME_free(name);
+    return set;
+}
+
 static bool fill(const struct identity_spec *spec, const struct identity *signer, const struct identity *made)
 {
     X509 *certificate = made->certificate;
-    X509_NAME *name = X509_get_subject_name(certificate);
 
     return made->key != NULL && certificate != NULL && X509_set_version(certificate, X509_VERSION_3) == 1 &&
            set_serial(certificate) &&
            X509_gmtime_adj(X509_getm_notBefore(certificate), -EARLIER_SECONDS) != NULL &&
            X509_time_adj_ex(X509_getm_notAfter(certificate), spec->days, 0, NULL) != NULL &&
-           X509_NAME_add_entry_by_NID(name, NID_commonName, MBSTRING_UTF8, (const unsigned char *)spec->name,
-                                      -1, -1, 0) == 1 &&
+           set_common_name(certificate, spec->name) &&
            X509_set_issuer_name(certificate, X509_get_subject_name(signer->certificate)) == 1 &&
            X509_set_pubkey(certificate, made->key) == 1 &&
            add_extensions(certificate, signer->certificate, spec) &&

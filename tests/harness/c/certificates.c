@@ -23,9 +23,9 @@ struct made_certificate make_certificate(const struct certificate_spec *spec)
     static long serial = 1;
     struct made_certificate made = {.key = EVP_EC_gen("P-256"), .certificate = X509_new()};
     const struct made_certificate *signer = spec->signer == NULL ? &made : spec->signer;
-    X509_NAME *name = X509_get_subject_name(made.certificate);
+    X509_NAME *name = X509_NAME_new();
 
-    BUG_ON(made.key == NULL || made.certificate == NULL);
+    BUG_ON(made.key == NULL || made.certificate == NULL || name == NULL);
     X509_set_version(made.certificate, X509_VERSION_3);
     ASN1_INTEGER_set(X509_get_serialNumber(made.certificate), serial++);
     X509_time_adj_ex(X509_getm_notBefore(made.certificate), spec->from_days, -60, NULL);
@@ -33,6 +33,8 @@ struct made_certificate make_certificate(const struct certificate_spec *spec)
                      NULL);
     X509_NAME_add_entry_by_txt(name, "O", MBSTRING_UTF8, (const unsigned char *)"Example", -1, -1, 0);
     X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8, (const unsigned char *)spec->name, -1, -1, 0);
+    X509_set_subject_name(made.certificate, name);
+    X509_NAME_free(name);
     X509_set_issuer_name(made.certificate, X509_get_subject_name(signer->certificate));
     X509_set_pubkey(made.certificate, made.key);
     if (spec->signer == NULL)
