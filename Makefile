@@ -669,7 +669,7 @@ endif
 install: all ## install below $(DESTDIR)$(PREFIX): programs, library, manuals, completion, unit file
 	@find $(BUILD) -user root -exec chown -h --reference=Makefile {} + 2>/dev/null || true
 	$(Q)$(MAKE) --no-print-directory install-files install-controller
-	$(if $(DESTDIR),,$(Q)conf/installed.sh $(LIBDIR)/libpenstock.so.$(SOVERSION) $(PREFIX)/lib/sysusers.d/penstock.conf)
+	$(if $(DESTDIR),,$(Q)conf/installed.sh $(LIBDIR)/libpenstock.so.$(SOVERSION) $(PREFIX)/lib/sysusers.d/penstock.conf $(SYSCONFDIR)/penstock)
 
 .PHONY: library install-library install-library-files
 library: ## build only libpenstock, on all CPUs; conf/deps.sh --library installs the packages for it
@@ -706,10 +706,12 @@ install-library-files:
 install-files: install-library-files
 	install -d $(BIN) $(SBIN) $(UNIT) $(SYSUSERS) \
 	    $(addprefix $(DATA)/man/,man1 man3 man8) $(DATA)/bash-completion/completions $(DATA)/zsh/site-functions \
-	    $(DATA)/doc/penstock $(addprefix $(DATA)/penstock/,prometheus grafana) $(DESTDIR)$(SYSCONFDIR)/penstock
-	install -m 755 $(BUILD)/penstockd $(SBIN)/
-	ln -sf ../sbin/penstockd $(BIN)/penstockd # sbin is not in every user's PATH
-	install -m 755 $(BUILD)/penstock $(BIN)/
+	    $(DATA)/doc/penstock $(addprefix $(DATA)/penstock/,prometheus grafana)
+	test -d $(DESTDIR)$(SYSCONFDIR)/penstock || install -d $(DESTDIR)$(SYSCONFDIR)/penstock
+	rm -f $(BIN)/penstockd # up to 0.7.0 it was a link
+	install -m 755 $(BUILD)/penstockd $(BUILD)/penstock $(BIN)/
+	test $(SBIN) -ef $(BIN) || ln -sf ../bin/penstockd $(SBIN)/penstockd # on Fedora and Arch, sbin is a link to bin
+	install -m 644 conf/protect-settings.sh $(DATA)/penstock/
 	for page in $(MANUALS); do install -m 644 $$page $(DATA)/man/man$${page##*.}/ || exit 1; done
 	install -m 644 conf/completion/penstock.bash $(DATA)/bash-completion/completions/penstock
 	ln -sf penstock $(DATA)/bash-completion/completions/penstockd

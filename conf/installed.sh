@@ -1,15 +1,20 @@
 #!/bin/sh
-# Updates the linker cache, the users and systemd after `make install`: installed.sh LIBRARY [SYSUSERS]
+# Updates the linker cache, the users, the settings' owner and systemd after `make install`: installed.sh LIBRARY [SYSUSERS SETTINGS]
 #
 # LIBRARY is the full path of the shared library, and SYSUSERS that of the file that defines the daemon's user.
-# `make install-library` passes no SYSUSERS.
+# SETTINGS is the folder of the settings file. `make install-library` passes only LIBRARY.
 library=$1
 sysusers=${2-}
+settings=${3-}
 PATH=$PATH:/sbin:/usr/sbin
 [ "$(id -u)" != 0 ] || ldconfig
 if [ "$(id -u)" = 0 ] && [ -n "$sysusers" ]; then
     if command -v systemd-sysusers >/dev/null; then systemd-sysusers "$sysusers"; fi
     if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+fi
+# An edited file keeps its owner and mode, because a broker may be reading it as another user.
+if [ -n "$sysusers" ] && [ "$(cat conf/installed.properties)" = "$(cat "$settings/penstock.properties")" ]; then
+    sh conf/protect-settings.sh "$settings" "$settings/penstock.properties" || exit
 fi
 if ! ldconfig -p 2>/dev/null | grep -qF "=> $library"; then
     directory=$(dirname "$library")

@@ -69,7 +69,7 @@ jobs:
       - if: matrix.steps
         run: sudo -u tester env PATH="$PATH" .ci/run ${{ matrix.steps }}
 
-  # The README's commands on the other supported distributions. Their images change without us, so only the nightly run has them.
+  # The README's commands and `make install` on the other distributions. Their images change without us, so only the nightly run has them.
   # In a called workflow, the event is the caller's. That of a release is a push, so a release does not wait for them.
   distribution:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -87,4 +87,7 @@ jobs:
             if command -v pacman; then pacman -Syu --noconfirm; fi
             conf/deps.sh
             make demo
-            make check'
+            make check
+            make install
+            /usr/local/bin/penstockd --version
+            /usr/local/sbin/penstockd -c /usr/local/etc/penstock/penstock.properties --check-config'

@@ -96,7 +96,7 @@ take penstock etc usr
 
 mkdir -p "$out"
 # The programs load libcurl and libgssapi at run time, so dpkg-shlibdeps does not see them.
-needed=$(libraries penstock/usr/sbin/penstockd penstock/usr/bin/penstock)
+needed=$(libraries penstock/usr/bin/penstockd penstock/usr/bin/penstock)
 finish penstock net "$needed, libcurl4t64 | libcurl4, libgssapi-krb5-2, ca-certificates, systemd | systemd-standalone-sysusers | systemd-sysusers" \
     "message log broker that speaks Apache Kafka's protocol" <<'END'
 Penstock keeps messages in logs on disk and serves them to Kafka's clients

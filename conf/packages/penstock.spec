@@ -58,14 +58,14 @@ find %{buildroot}/usr/share/man -type f -exec gzip -9n {} +
 # As usual on RPM systems, the service is not enabled automatically.
 %post
 systemd-sysusers penstock.conf
-# New files inherit the group, so the daemon can read its certificates and other users cannot.
 # At each upgrade, rpm resets the folder, and the settings file unless the administrator has edited it.
-chown root:penstock /etc/penstock
-chmod 2750 /etc/penstock
 if [ "$1" = 1 ] || [ "$(stat -c %%a:%%u:%%g /etc/penstock/penstock.properties)" = 644:0:0 ]; then
-    chown root:penstock /etc/penstock/penstock.properties
-    chmod 640 /etc/penstock/penstock.properties
+    sh /usr/share/penstock/protect-settings.sh /etc/penstock /etc/penstock/penstock.properties
+else
+    sh /usr/share/penstock/protect-settings.sh /etc/penstock
 fi
+# On Fedora, sbin is a link to bin, so a packaged link would conflict with the daemon itself.
+[ /usr/sbin -ef /usr/bin ] || ln -sf ../bin/penstockd /usr/sbin/penstockd
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 
 %preun
@@ -93,12 +93,13 @@ fi
 %config(noreplace) /etc/penstock/penstock.properties
 /usr/bin/penstock
 /usr/bin/penstockd
-/usr/sbin/penstockd
+%ghost /usr/sbin/penstockd
 /usr/lib/systemd/system/penstock.service
 /usr/lib/sysusers.d/penstock.conf
 %dir /usr/share/penstock
 /usr/share/penstock/grafana
 /usr/share/penstock/prometheus
+/usr/share/penstock/protect-settings.sh
 /usr/share/bash-completion/completions/penstock*
 /usr/share/zsh/site-functions/_penstock
 /usr/share/man/man1/penstock.1*

@@ -43,6 +43,7 @@ usr/share/penstock/prometheus/README.md
 usr/share/penstock/prometheus/alerts.yml
 usr/share/penstock/prometheus/prometheus.yml
 usr/share/penstock/prometheus/rules.yml
+usr/share/penstock/protect-settings.sh
 usr/share/zsh/site-functions/_penstock
 """.split() + ["usr/share/doc/penstock/" + guide for guide in glob.glob("*/docs/**/*.*", root_dir=ROOT, recursive=True)]
 
@@ -100,8 +101,9 @@ def a_second_installation_keeps_the_configuration():
     path = os.path.join(TREE, "etc/penstock/penstock.properties")
     with open(path, "w") as f:
         f.write("num.partitions=7\n")
+    os.chmod(os.path.dirname(path), 0o750)
     install()
-    assert read(path) == "num.partitions=7\n"
+    assert read(path) == "num.partitions=7\n" and os.stat(os.path.dirname(path)).st_mode & 0o777 == 0o750
 
 
 def uninstalling_leaves_the_configuration_alone():
@@ -116,11 +118,24 @@ def uninstalling_leaves_the_configuration_alone():
     assert files(tree) == ["etc/penstock/penstock.properties", "usr/lib/here/libother.so"], files(tree)
 
 
+def both_paths_of_the_daemon_work_in_each_layout():
+    """Each tree begins as 0.7.0 has left it, with a link in bin. On Fedora and Arch, sbin is a link to bin."""
+    for layout, command in ("separate", "mkdir sbin; touch sbin/penstockd"), ("merged", "ln -s bin sbin"):
+        tree = os.path.join(TMP, layout)
+        os.makedirs(tree + "/usr/bin")
+        output("sh", "-ec", command + "; ln -s ../sbin/penstockd bin", cwd=tree + "/usr")
+        make("install-files", tree)
+        for folder in "bin", "sbin":
+            assert output("%s/usr/%s/penstockd" % (tree, folder), "--version").startswith("penstockd "), (layout, folder)
+        make("uninstall", tree)
+        assert files(tree) == ["etc/penstock/penstock.properties"], files(tree)
+
+
 def the_unit_starts_what_was_installed():
     unit = read(TREE, "usr/lib/systemd/system/penstock.service")
     assert not re.search("@[A-Z]+@", unit) and "Type=notify\n" in unit, unit
     command = re.search(r"^ExecStart=(.*)$", unit, re.M).group(1).split()
-    assert command[0] == "/usr/sbin/penstockd" and "/etc/penstock/penstock.properties" in command, command
+    assert command[0] == "/usr/bin/penstockd" and "/etc/penstock/penstock.properties" in command, command
     command = [TREE + word if word.startswith("/usr") or word.startswith("/etc") else word for word in command]
     assert output(*command, "--check-config") == "the options are valid\n"
     user = re.search(r"^User=(.*)$", unit, re.M).group(1)
@@ -226,7 +241,7 @@ def the_c_example_works(source, port):
 
 
 run(the_tree_has_every_file_and_no_other, the_library_installs_alone, the_library_builds_without_the_packages_of_the_broker,
-    a_second_installation_keeps_the_configuration,
+    a_second_installation_keeps_the_configuration, both_paths_of_the_daemon_work_in_each_layout,
     uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
     manuals_list_every_option_and_command, bash_completes_commands_options_and_topics,
     the_installed_library_works)

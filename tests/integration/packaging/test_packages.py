@@ -139,8 +139,8 @@ test ! -e $ROOT$FILE
 
 
 def one_page_takes_a_node_to_production():
-    if subprocess.run(["chroot", SYSTEM, "/usr/bin/python3", "-c", "import kafka"], capture_output=True).returncode != 0:
-        left_out("no python3-kafka: production.md is not followed")
+    if subprocess.run(["chroot", SYSTEM, "/usr/bin/python3", "-c", "import confluent_kafka"], capture_output=True).returncode != 0:
+        left_out("no python3-confluent-kafka: production.md is not followed")
         return
     copy_of_the_system("production").run("""
 mount --bind /dev $ROOT/dev
@@ -148,6 +148,36 @@ mkdir -p $ROOT/var/lib/penstock
 mount -t tmpfs -o size=1t tmpfs $ROOT/var/lib/penstock # the alert must not depend on this machine's free space
 $PYTHON -m tests.harness.production_guide $ROOT $PACKAGE
 """, PYTHON=sys.executable, PACKAGE=make(VERSION)[-1])
+
+
+def make_install_closes_the_settings():
+    out = copy_of_the_system("source").run("""
+mount --bind /dev $ROOT/dev
+mkdir $ROOT/tmp/source $ROOT/tmp/built
+mount --bind -o ro . $ROOT/tmp/source
+mount --bind -o ro $BUILT $ROOT/tmp/built
+make_install() {
+    prefix=$1
+    shift
+    inside "$@" env -u MAKEFLAGS make -s -C /tmp/source -o all install BUILD=/tmp/built CONTROLLER=/tmp PREFIX=$prefix >&2
+    inside stat -c '%a %U:%G' $prefix/etc/penstock $prefix/etc/penstock/penstock.properties
+}
+make_install /usr/local
+chroot --userspec=penstock:penstock $ROOT /usr/local/sbin/penstockd -c /usr/local$FILE --check-config
+echo num.partitions=7 >$ROOT/usr/local$FILE
+inside chgrp daemon /usr/local$FILE
+make_install /usr/local
+make_install /tmp/own setpriv --reuid daemon --regid daemon --clear-groups
+""", BUILT=BUILD, FILE=CONFIGURATION)
+    assert out.splitlines() == ["2750 root:penstock", "640 root:penstock", "the options are valid", "2750 root:penstock", "640 root:daemon",
+                                "700 daemon:daemon", "600 daemon:daemon"], out
+
+
+def rpm_installs_where_sbin_is_a_link():
+    """Fedora has had this layout since its release 42."""
+    sandbox = copy_of_the_system("merged")
+    sandbox.run("cp -a $ROOT/usr/sbin/ldconfig $ROOT/usr/bin; rm -r $ROOT/usr/sbin; ln -s bin $ROOT/usr/sbin")
+    rpm_installs_the_same(sandbox)
 
 
 def rpm_installs_the_same(sandbox):
@@ -165,10 +195,11 @@ inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
 inside sh -c 'rpm --upgrade --replacepkgs --nodeps /tmp/penstock-[0-9]*.rpm'
 inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
 inside penstock --version
-inside penstockd -c /etc/penstock/penstock.properties --check-config
+inside /usr/bin/penstockd --version >&2
+inside /usr/sbin/penstockd -c /etc/penstock/penstock.properties --check-config
 test -e $ROOT/usr/lib64/libpenstock.so.0
 inside rpm --erase penstock
-! inside which penstockd penstock
+find $ROOT/usr/bin $ROOT/usr/sbin -name 'penstock*'
 """, PACKAGES=" ".join(make(VERSION, "rpm-files")))
     assert out.splitlines() == ["2750 root:penstock", "640 root:penstock"] * 2 + ["penstock " + VERSION, "the options are valid"], out
 
@@ -192,5 +223,5 @@ else:
         step = lambda test=test: test(sandbox)
         step.__name__ = test.__name__
         tests.append(step)
-    tests.append(one_page_takes_a_node_to_production)
+    tests += [rpm_installs_where_sbin_is_a_link, make_install_closes_the_settings, one_page_takes_a_node_to_production]
 run(*tests)

@@ -123,9 +123,8 @@ def the_installed_service_holds_a_record():
         os.chmod(path, 0o755)
     os.chown(DATA, *SERVICE)
     os.chown(HOME, *OPERATOR)
-    permissions = re.findall(r"^ *(ch(?:own|mod) .*)", read("conf/packages/debian/penstock.postinst"), re.M)
-    assert len(permissions) == 3, permissions
-    subprocess.run(["sh", "-ec", local("\n".join(permissions)).replace("root:penstock", "%d:%d" % (os.geteuid(), SERVICE[1]))], check=True)
+    script = read("conf/protect-settings.sh").replace("root:penstock", "%d:%d" % (os.geteuid(), SERVICE[1]))
+    subprocess.run(["sh", "-c", "id() { echo 0; }; getent() { :; }\n" + script, "-", ETC, CONFIG], check=True)
     write(CONFIG, "listeners=PLAINTEXT://127.0.0.1:0\npenstock.http.listener=127.0.0.1:0", "a")  # and no final newline
     service.start()
     shell("echo kept | penstock produce -t old -b 127.0.0.1:%d" % service.port)
