@@ -220,6 +220,9 @@ static const char *loss_cause_text(enum loss_cause cause)
     case LOSS_SHARE_STATE:
         return "a queue or a share group had lost its progress and began again, so it may repeat finished "
                "records";
+    case LOSS_NOT_COPIED:
+        return "this filtered topic may lack records of its source; the log event relay.lost has their "
+               "offsets and the reason";
     case LOSS_TRUNCATED:
         return "the replica gave up committed records that its leader lacks";
     case LOSS_UNLISTED:

@@ -36,13 +36,10 @@ struct loss_list {
 };
 
 static const char *const loss_cause_names[LOSS_CAUSE_COUNT] = {
-    [LOSS_END_MISSING] = "end_missing",
-    [LOSS_FOLDER_MISSING] = "folder_missing",
-    [LOSS_START_MISSING] = "start_missing",
-    [LOSS_SHARE_STATE] = "share_state_missing",
-    [LOSS_OTHER] = "other",
-    [LOSS_TRUNCATED] = "truncated",
-    [LOSS_UNLISTED] = "unlisted",
+    [LOSS_END_MISSING] = "end_missing",     [LOSS_FOLDER_MISSING] = "folder_missing",
+    [LOSS_START_MISSING] = "start_missing", [LOSS_SHARE_STATE] = "share_state_missing",
+    [LOSS_NOT_COPIED] = "not_copied",       [LOSS_OTHER] = "other",
+    [LOSS_TRUNCATED] = "truncated",         [LOSS_UNLISTED] = "unlisted",
     [LOSS_LIST_DAMAGED] = "list_damaged",
 };
 

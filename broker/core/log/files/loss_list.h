@@ -33,6 +33,7 @@ enum loss_cause {
     LOSS_START_MISSING,  /* another program removed the oldest segments */
     LOSS_TRUNCATED,      /* a replica gave up committed records that its leader lacks */
     LOSS_SHARE_STATE,    /* a share group's progress in the partition was missing; it has no offsets */
+    LOSS_NOT_COPIED,     /* a filtered partition lacks records of its source; it has no offsets */
     LOSS_OTHER,          /* a cause that only a later release knows */
     /* The list adds the following by itself. They have no partition and no offsets. */
     LOSS_UNLISTED,     /* there were more losses than the list holds */
