@@ -106,8 +106,10 @@ static enum pst_status read_settings_text(const struct tls_store *store, const s
 
     buf_printf(reason, "%s: the value ", kind->text);
     status = tls_pem_read(str_of(or_empty(store->key)), or_empty(store->key_password), ret, reason);
+    /* Both settings may have the text of one combined file. */
     if (status == PST_OK)
-        status = tls_pem_read(str_of(or_empty(store->certificates)), "", ret, reason);
+        status =
+            tls_pem_read(str_of(or_empty(store->certificates)), ret->key != NULL ? NULL : "", ret, reason);
     return status;
 }
 

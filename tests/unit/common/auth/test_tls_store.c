@@ -178,7 +178,8 @@ static void keys_are_read_in_every_form_that_openssl_writes(void **state)
     char *ec_chain = vector("ec-key.pem"), *rsa_chain = vector("rsa-ca.pem");
 
     (void)state;
-    memset(strstr(ec_chain, "PRIVATE KEY"), 'x', 7); /* leaves the certificates */
+    expect_keys_text(ec_chain, ec_chain, "", "CN=EC broker,O=Example"); /* one file for both settings */
+    memset(strstr(ec_chain, "PRIVATE KEY"), 'x', 7);                    /* leaves the certificates */
     memset(strstr(ec_chain, "END PRIVATE KEY") + 4, 'x', 7);
     for (size_t i = 0; i < sizeof ec / sizeof *ec; i++) {
         char *key = vector(ec[i][0]);
@@ -218,10 +219,12 @@ static void an_encrypted_key_needs_its_password(void **state)
 static void two_keys_in_one_text_are_refused(void **state)
 {
     char *key = vector("ec-sec1.pem"), *certificate = vector("ec-key.pem");
-    const struct reading reading = {.store = {"PEM", .key = key, .certificates = certificate},
+    char both[8192];
+    const struct reading reading = {.store = {"PEM", .key = both, .certificates = certificate},
                                     .complaint = "holds more than one private key"};
 
     (void)state;
+    snprintf(both, sizeof both, "%s%s", key, certificate);
     expect_reading(&reading, tls_keys_read);
     free(key);
     free(certificate);
