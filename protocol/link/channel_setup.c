@@ -15,9 +15,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define NEGOTIATION_ARENA   (256u * 1024u)
-#define API_VERSIONS_NEWEST 4
-#define NEXT_ADDRESS_US     1500000 /* allows for one lost SYN; each failed attempt doubles it */
+#define NEGOTIATION_ARENA    (256u * 1024u)
+#define API_VERSIONS_NEWEST  4
+#define NEXT_ADDRESS_US      1500000 /* allows for one lost SYN; each failed attempt doubles it */
+/* A request such as JoinGroup may wait for days, so only TCP can notice that the peer has died meanwhile. */
+#define KEEPALIVE_IDLE_S     60
+#define KEEPALIVE_INTERVAL_S 15
+#define DEAD_PEER_MS         180000 /* without an acknowledgement of a probe or of data */
 
 void channel_drop_addresses(struct channel *channel)
 {
@@ -263,6 +267,9 @@ static void set_socket_options(const struct channel *channel, int fd)
 
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){KEEPALIVE_IDLE_S}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){KEEPALIVE_INTERVAL_S}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(int){DEAD_PEER_MS}, sizeof(int));
     if (send_bytes > 0)
         setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &send_bytes, sizeof send_bytes);
     if (receive_bytes > 0)
