@@ -3,6 +3,7 @@
 #include "client/producer/producer.h"
 
 #include "client/core/call.h"
+#include "common/always_inline.h"
 #include "common/minmax.h"
 #include "common/os/monotonic_cond.h"
 
@@ -180,12 +181,12 @@ static pst_err_t await_acceptance(struct pst_producer *producer, struct producer
 
 /* ---- accepting a record ---- */
 
-static pst_err_t check_record(const struct pst_producer *producer, const struct pst_record *record,
-                              size_t *ret_bytes, struct pst_error *error)
+static ALWAYS_INLINE pst_err_t check_record(struct pst_client *client, const struct pst_record *record,
+                                            size_t *ret_bytes, struct pst_error *error)
 {
     bool is_huge = record->key_bytes > INT32_MAX || record->value_bytes > INT32_MAX;
     size_t bytes;
-    size_t largest = (size_t)client_option(producer->client, OPTION_MAX_REQUEST);
+    size_t largest = (size_t)client_option(client, OPTION_MAX_REQUEST);
 
     if (record->topic == NULL || record->topic[0] == '\0')
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "the record has no topic");
@@ -205,12 +206,20 @@ static pst_err_t check_record(const struct pst_producer *producer, const struct 
             error, PST_ERR_MESSAGE_TOO_LARGE,
             "the record needs up to %zu bytes with its batch overhead, but max.request.size is %zu",
             bytes + RECORD_BATCH_HEADER_BYTES, largest);
-    if (bytes > (size_t)client_option(producer->client, OPTION_BUFFER_MEMORY))
+    if (bytes > (size_t)client_option(client, OPTION_BUFFER_MEMORY))
         return error_set(error, PST_ERR_MESSAGE_TOO_LARGE,
                          "a record of %zu bytes exceeds buffer.memory (%lld)", bytes,
-                         (long long)client_option(producer->client, OPTION_BUFFER_MEMORY));
+                         (long long)client_option(client, OPTION_BUFFER_MEMORY));
     *ret_bytes = bytes;
     return PST_ERR_NONE;
+}
+
+pst_err_t producer_check_record(struct pst_client *client, const struct pst_record *record,
+                                struct pst_error *error)
+{
+    size_t bytes;
+
+    return check_record(client, record, &bytes, error);
 }
 
 /* The caller holds the lock. */
@@ -260,7 +269,7 @@ static pst_err_t take_record(struct pst_producer *producer, const struct pst_rec
     pst_err_t code = client_check(producer->client, error);
 
     if (code == PST_ERR_NONE)
-        code = check_record(producer, &record, &bytes, error);
+        code = check_record(producer->client, &record, &bytes, error);
     if (code != PST_ERR_NONE)
         return code;
     /* A zero-initialised record must not be dated 1970: retention would delete it at once. */

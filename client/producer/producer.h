@@ -154,6 +154,12 @@ static inline pst_err_t producer_fatal_error(const struct pst_producer *producer
  * time, and stays above the bytes in flight, so an outage or a distant cluster still gets the whole buffer.
  */
 void producer_enable_pacing(struct pst_producer *producer);
+/* Checks the fields and the size of a record as pst_produce does.  Any thread. */
+pst_err_t producer_check_record(struct pst_client *client, const struct pst_record *record,
+                                struct pst_error *error);
+/* Sets and returns the error for a partition that is not among the topic's `count`.  Any thread. */
+pst_err_t producer_refuse_partition(const char *topic, int32_t count, int32_t partition,
+                                    struct pst_error *error);
 /* Every public function that waits calls this first. */
 pst_err_t producer_check_blocking_call(const struct pst_producer *producer, struct pst_error *error);
 /* Reactor's thread.  Sends ready batches, fails expired ones, and schedules the next run. */

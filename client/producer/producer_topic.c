@@ -158,6 +158,13 @@ static int32_t choose_partition(struct pst_producer *producer, struct producer_t
     return topic_state->sticky;
 }
 
+pst_err_t producer_refuse_partition(const char *topic, int32_t count, int32_t partition,
+                                    struct pst_error *error)
+{
+    return error_set(error, PST_ERR_UNKNOWN_PARTITION, "topic %.100s has %d partition%s, not partition %d",
+                     topic, count, count == 1 ? "" : "s", partition);
+}
+
 pst_err_t producer_topic_choose(struct pst_producer *producer, struct producer_topic *topic_state,
                                 const struct pst_record *record, struct partition_queue **ret,
                                 struct pst_error *error)
@@ -173,9 +180,7 @@ pst_err_t producer_topic_choose(struct pst_producer *producer, struct producer_t
     if (partition == PST_PARTITION_ANY)
         partition = count == 1 ? 0 : choose_partition(producer, topic_state, record);
     if (partition < 0 || partition >= count)
-        return error_set(error, PST_ERR_UNKNOWN_PARTITION,
-                         "topic %.100s has %d partition%s, not partition %d", topic_state->name, count,
-                         count == 1 ? "" : "s", partition);
+        return producer_refuse_partition(topic_state->name, count, partition, error);
     *ret = find_partition_queue(producer, topic_state, partition);
     return *ret == NULL ? error_set_code(error, PST_ERR_NO_MEMORY) : PST_ERR_NONE;
 }

@@ -4,6 +4,7 @@
 #include "client/cli/core/lines.h"
 #include "client/cli/ops/keyed_sender.h"
 #include "client/cli/ops/queues.h"
+#include "client/producer/producer.h"
 #include "protocol/ops/redrive/redrive.h"
 #include "protocol/ops/scheduled/headers.h"
 
@@ -114,6 +115,20 @@ static bool replace_delayed_job(struct job_sender *sender, struct pst_record rec
     return false;
 }
 
+static bool preview_one_job(struct job_sender *sender, struct pst_record record)
+{
+    const struct cli *cli = &sender->command->cli;
+    struct pst_error error;
+
+    record.topic = cli->argv[1];
+    if (producer_check_record(cli->client, &record, &error) != 0) {
+        cli_report_error(cli, "job refused", &error);
+        return false;
+    }
+    sender->stored++;
+    return true;
+}
+
 static bool send_one_job(struct job_sender *sender, struct str body)
 {
     const struct queues_command *command = sender->command;
@@ -123,10 +138,6 @@ static bool send_one_job(struct job_sender *sender, struct str body)
     struct pst_header headers[2];
     char delay[24];
 
-    if (command->cli.dry_run) {
-        sender->stored++;
-        return true;
-    }
     if (!find_key_identity(sender, sender->stored, &identity)) /* those jobs are sent one by one */
         return false;
     route =
@@ -143,6 +154,8 @@ static bool send_one_job(struct job_sender *sender, struct str body)
     record.key_bytes = str_of(command->key).length;
     record.value = body.at;
     record.value_bytes = body.length;
+    if (command->cli.dry_run)
+        return preview_one_job(sender, record);
     if (route.cancels_id)
         return replace_delayed_job(sender, record, identity);
     return produce_to_queue(sender, route.topic, record, identity);
@@ -179,8 +192,10 @@ static int preview_sent_jobs(struct job_sender *sender)
 
     if (cli->argc == 2 && !send_input_jobs(sender))
         return CLI_FAILED;
-    cli_print_preview(cli, "send to", "queue", cli->argv[1],
-                      cli->argc == 2 ? (int64_t)sender->stored : cli->argc - 2, "jobs");
+    for (int i = 2; i < cli->argc; i++)
+        if (!send_one_job(sender, str_of(cli->argv[i])))
+            return CLI_FAILED;
+    cli_print_preview(cli, "send to", "queue", cli->argv[1], (int64_t)sender->stored, "jobs");
     return CLI_OK;
 }
 

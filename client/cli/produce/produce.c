@@ -8,6 +8,7 @@
 #include "client/cli/core/when.h"
 #include "client/cli/produce/produce_ids.h"
 #include "client/cli/produce/produce_offsets.h"
+#include "client/cli/produce/produce_preview.h"
 #include "client/cli/records/json_record.h"
 #include "client/cli/records/scanner.h"
 #include "client/cli/records/serializers.h"
@@ -78,6 +79,7 @@ struct produce {
     bool prints_offsets;
     struct produce_offsets offsets;
     struct produce_ids ids;
+    struct produce_preview preview;
     struct json_record json;
     struct serializers serializers;
     struct line_format *format; /* NULL: the flags give the format */
@@ -268,9 +270,12 @@ static void produce_delivered(const struct pst_delivery *delivery, void *arg)
 static bool send_placed_record(struct produce *produce, const struct pst_record *record)
 {
     struct pst_error error;
+    pst_err_t code =
+        produce->cli.dry_run
+            ? produce_preview_check(&produce->preview, &produce->cli, record, &error)
+            : pst_produce(produce->producer, record, (void *)(uintptr_t)produce->input_count, &error);
 
-    if (!produce->cli.dry_run &&
-        pst_produce(produce->producer, record, (void *)(uintptr_t)produce->input_count, &error) != 0) {
+    if (code != 0) {
         cli_report_error(&produce->cli, "record refused", &error);
         advise_on_permission(error.code, record->topic);
         if (error.code == PST_ERR_UNKNOWN_PARTITION && !produce->partition_chosen)
@@ -815,7 +820,10 @@ static bool send_all_input(struct produce *produce)
 /* A dry run has no producer, because a transactional one would fence the application with the same id. */
 static int preview_produce(struct produce *produce)
 {
-    if (!send_all_input(produce))
+    bool is_valid = send_all_input(produce);
+
+    pst_result_free(produce->preview.topics);
+    if (!is_valid)
         return CLI_FAILED;
     cli_print_preview(&produce->cli, "send to", "topic",
                       produce->topic != NULL ? produce->topic : "the input's topics", (int64_t)produce->sent,

@@ -147,6 +147,8 @@ def a_running_broker_stays_the_same() -> None:
 def a_dry_run_fails_like_the_real_one() -> None:
     for line in ("topics delete nothing", "records delete orders -p 0 -o 31", "groups delete nobody", "queues purge nothing",
                  "queues delete nothing", "queues cancel mail nothing", "users delete nobody", "acls delete nobody", "schemas delete nothing",
+                 "produce orders -p 2 three.txt", "produce orders thirty.txt -X max.request.size=100",
+                 "queues send mail -X max.request.size=100 " + "x" * 100,
                  "schemas compatibility --set SOME", "topics create orders", "users delete alice --data /var/lib/penstock"):
         command(line + " --dry-run", status=1)
         command(line, status=1)

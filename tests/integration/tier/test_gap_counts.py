@@ -1,5 +1,6 @@
 """Counts, lag and `consume -o -N` leave out the gaps that two restores have left."""
 import json
+import shutil
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
@@ -59,6 +60,11 @@ def previews_and_warnings_leave_them_out():
                         ("configs set -t orders retention.bytes=1", 8), ("configs set -t orders cleanup.policy=compact", 8)):
         done = penstock(line + " --dry-run", broker.port)
         assert " %d records" % count in done.stdout + done.stderr, line
+    broker.stop()
+    stray = shutil.copytree(broker.dir + "/orders-0", broker.dir + "/orders-0.%s-stray" % ("0" * 32))
+    assert ": 4 records" in penstock("recover --dry-run --discard " + stray, broker.port).stdout  # the others are only in the bucket
+    shutil.rmtree(stray)
+    broker.start()
 
 
 def consume_steps_back_over_them():
