@@ -501,11 +501,11 @@ pst_err_t share_worker_release(struct pst_share_consumer *consumer, const struct
                                 timeout_ms, error);
 }
 
-void share_worker_undo(struct pst_share_consumer *consumer, const struct pst_share_message *message,
-                       int64_t timeout_ms)
+pst_err_t share_worker_undo(struct pst_share_consumer *consumer, const struct pst_share_message *message,
+                            int64_t timeout_ms)
 {
-    release_share_record((struct share_visit){consumer, VISIT_COMMIT, .undoes_delivery = true}, message,
-                         timeout_ms, NULL);
+    return release_share_record((struct share_visit){consumer, VISIT_COMMIT, .undoes_delivery = true},
+                                message, timeout_ms, NULL);
 }
 
 bool share_worker_holds(struct pst_share_consumer *consumer, const struct pst_share_message *message)

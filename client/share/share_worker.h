@@ -8,8 +8,8 @@
 
 /* Like pst_share_poll, but the records of earlier polls stay locked, and can be acknowledged, until they have
  * a final acknowledgement or their session ends.  It asks each broker for `wanted` records, so it may return
- * more than that.  With 0, it returns only records that have been acquired already.  Do not mix it with
- * pst_share_poll. */
+ * more than that.  With 0, it returns only records that have been acquired already.  Do not call
+ * pst_share_poll after it. */
 pst_err_t share_worker_poll(struct pst_share_consumer *consumer, int64_t timeout_ms, size_t wanted,
                             struct pst_share_message *messages, size_t room, size_t *ret_count,
                             struct pst_error *error);
@@ -19,8 +19,8 @@ pst_err_t share_worker_release(struct pst_share_consumer *consumer, const struct
                                struct str reason, int64_t timeout_ms, struct pst_error *error);
 /* Releases a record that the application has not begun, and commits.  Penstock does not count that delivery,
  * but Apache Kafka does. */
-void share_worker_undo(struct pst_share_consumer *consumer, const struct pst_share_message *message,
-                       int64_t timeout_ms);
+pst_err_t share_worker_undo(struct pst_share_consumer *consumer, const struct pst_share_message *message,
+                            int64_t timeout_ms);
 /* Returns false if the record has a final acknowledgement, or a poll has found that its session is lost. */
 bool share_worker_holds(struct pst_share_consumer *consumer, const struct pst_share_message *message);
 /* Returns whether any fetch has succeeded. */

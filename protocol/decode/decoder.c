@@ -225,7 +225,8 @@ static bool has_schema_at_hand(struct decoder *decoder, enum record_part part, c
     schema = schema_cache_find(decoder->cache, &lookup->query);
     if (schema != NULL)
         fill_decoder_slot(decoder, part, schema);
-    return schema != NULL || (lookup->misses >= DECODER_MISSES_MAX && now_us < lookup->misses_until_us);
+    return schema != NULL || (!decoder->has_no_miss_limit && lookup->misses >= DECODER_MISSES_MAX &&
+                              now_us < lookup->misses_until_us);
 }
 
 bool decoder_is_ready(struct decoder *decoder, const struct record *record)
@@ -431,6 +432,10 @@ static bool decode_with_schema(const struct decoding *it, const struct schema_fr
     if (wanted == DECODE_JSON || (wanted == DECODE_AUTO && schema != NULL && schema->kind == SCHEMA_JSON)) {
         decode_json(it, frame->payload);
     } else if (schema == NULL || !schema_is_usable(schema)) {
+        /* Older registries have no path for GUIDs, and any data that begins with a 1 looks like a GUID. */
+        bool blames_url =
+            schema != NULL && schema->is_url_wrong && (frame->id[0] == 0 || frame->is_in_header);
+
         if (wanted != DECODE_AUTO || !take_as_json(it, frame->payload, true))
             end_decoding(it, DECODE_AUTO,
                          schema != NULL ? schema->problem
@@ -438,7 +443,8 @@ static bool decode_with_schema(const struct decoding *it, const struct schema_fr
                              ? it->decoder->no_registry
                              : "it was not looked up, because too many others were not found");
         it->result->is_registry_problem = it->result->problem != NULL && schema != NULL &&
-                                          schema->kind != SCHEMA_UNKNOWN && !schema->is_unsupported;
+                                          (schema->kind != SCHEMA_UNKNOWN || blames_url) &&
+                                          !schema->is_unsupported;
         return schema == NULL || schema->kind == SCHEMA_UNKNOWN;
     } else if (schema->kind == SCHEMA_AVRO && wanted != DECODE_PROTOBUF) {
         decode_avro(it, slot, frame->payload);

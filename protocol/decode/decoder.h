@@ -84,6 +84,7 @@ struct decoder {
     enum decode_format formats[2]; /* by enum record_part */
     enum internal_topic topic;
     struct schema_cache *cache;              /* borrowed; NULL without a registry */
+    bool has_no_miss_limit;                  /* DECODER_MISSES_MAX does not apply */
     const char *no_registry;                 /* the problem of a record that needs one: says how to set it */
     const struct proto_topics *proto_topics; /* borrowed; may be NULL; set it before the topic */
 

@@ -40,7 +40,8 @@ static enum pst_status explain_unfit_schema(const struct schema *schema, const s
     else
         buf_append_text(reason, schema->problem);
     if (schema->kind == SCHEMA_UNKNOWN) {
-        buf_append_text(reason, "; register the schema first, or choose another");
+        if (!schema->is_url_wrong)
+            buf_append_text(reason, "; register the schema first, or choose another");
         return PST_NOT_FOUND;
     }
     return schema->kind == SCHEMA_UNREACHABLE ? PST_IO : PST_INVALID;

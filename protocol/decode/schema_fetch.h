@@ -51,6 +51,7 @@ struct schema {
     const struct json_schema *json;
     struct arena *arena;                /* holds them; may be NULL */
     char problem[SCHEMA_PROBLEM_BYTES]; /* names no URL and no login */
+    bool is_url_wrong;   /* it is SCHEMA_UNKNOWN, but the status 404 had no error code of a registry */
     bool is_unsupported; /* the registry has sent it, but it is too large or cannot be parsed */
 
     /* the cache's */

@@ -53,6 +53,21 @@ static bool refuse_loaded_schema(struct schema_loader *loader, const char *probl
     return give_up_loading(loader, SCHEMA_UNUSABLE, problem);
 }
 
+/* A registry says what it lacks with a code such as 40403.  An unknown path gets a plain 404. Returns false.
+ */
+static bool explain_missing_schema(struct schema_loader *loader)
+{
+    struct str code;
+
+    json_find_members(json_checked(buf_view(&loader->body)), (const char *const[]){"error_code"}, 1, &code);
+    loader->schema->is_url_wrong = code.length != 5 || !str_starts_with(code, "404");
+    return give_up_loading(
+        loader, SCHEMA_UNKNOWN,
+        loader->schema->is_url_wrong
+            ? "the server does not know the path (HTTP status 404); check the registry's URL"
+            : "the registry does not have it");
+}
+
 static bool explain_registry_status(struct schema_loader *loader, int status)
 {
     char proxy_note[SCHEMA_PROBLEM_BYTES];
@@ -62,7 +77,7 @@ static bool explain_registry_status(struct schema_loader *loader, int status)
     if (status == SCHEMA_RESPONSE_TOO_LONG)
         return refuse_loaded_schema(loader, "it is larger than 1 MB");
     if (status == 404 && loader->path_count == 0)
-        return give_up_loading(loader, SCHEMA_UNKNOWN, "the registry does not have it");
+        return explain_missing_schema(loader);
     if (status == 404)
         return give_up_loading(loader, SCHEMA_UNUSABLE, "the registry lacks a schema that it refers to");
     snprintf(proxy_note, sizeof proxy_note, "%.*s", STR_FORMAT(buf_view(&loader->reason)));

@@ -35,7 +35,8 @@ static const char examples[] =
     "  penstock consume orders -s value=avro               # with the broker's schema registry\n"
     "  penstock consume orders --proto shop.proto --message Order\n"
     "  penstock consume --share workers orders             # a queue: each record goes to one member\n"
-    "  penstock consume -G archive -o beginning orders -e --exec 'cat > order-$PENSTOCK_RECORD_OFFSET'\n"
+    "  penstock consume -G archive -o beginning orders -e -D '' --exec 'cat > "
+    "order-$PENSTOCK_RECORD_OFFSET'\n"
     "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";
 
 bool consume_add_name(struct consume *consume, const char *text)
@@ -151,11 +152,10 @@ static const struct cli_flag flags[] = {
     {0, "ack", "HOW", CLI_TEXT(struct consume, ack), NULL,
      "with --share: accept (default), release or reject each record once the reader has taken it"},
     {0, "exec", "COMMAND", CLI_CALL(take_exec_command), NULL,
-     "with -G or --share: run this shell command for each record, with the value on its standard input and "
-     "the rest in "
-     "$PENSTOCK_RECORD_KEY, _OFFSET, _HEADER_NAME and so on. Only exit status 0 finishes a record. After a "
-     "failure, -G "
-     "stops at the record, and --share retries it"},
+     "Experimental. With -G or --share: run this shell command for each record. Its standard input has the "
+     "value, as a line with -D '\\n' or as the exact bytes with -D ''. The rest is in $PENSTOCK_RECORD_KEY, "
+     "_OFFSET, _HEADER_NAME and so on. Only exit status 0 finishes a record. After a failure, -G stops at "
+     "the record, and --share retries it"},
     {'j', "jobs", "N", CLI_NUMBER(struct consume, jobs, 1, EXEC_JOBS_MAX), NULL,
      "with --exec: run up to N commands at a time, which may end in any order (default: 1)"},
     {'p', "partition", "LIST", CLI_CALL(take_consumed_partitions), NULL,
@@ -182,7 +182,7 @@ static const struct cli_flag flags[] = {
     {'K', "key-delimiter", "S", CLI_TEXT(struct consume, printer.key_delimiter), NULL,
      "print the key and S before the value"},
     {'D', "delimiter", "S", CLI_TEXT(struct consume, printer.delimiter), NULL,
-     "print S after each record (default: newline; \\0 for NUL)"},
+     "print S after each record (default: newline, except with --exec; \\0 for NUL)"},
     {'Z', "null", NULL, CLI_SWITCH(struct consume, printer.show_null), NULL,
      "print NULL for a null key or value"},
     {'s', "decode", "FORMAT", CLI_CALL(take_deserializer), NULL,

@@ -4,25 +4,23 @@
 #include "client/cli/consume/shell_reads.h"
 #include "common/minmax.h"
 
-#include <sys/stat.h>
-
 /* A rebalance waits this long for a running command: a week.  The session of a dead member still expires. */
 #define EXEC_POLL_INTERVAL_MS "604800000"
 
+/* Scripts that were written for 0.7.0 give no -D, and rely on the search for `while read`. */
 static void choose_input_ending(struct consume *consume)
 {
     struct printer *printer = &consume->printer;
-    enum shell_reads reads;
 
     if (printer->delimiter != NULL || printer->json)
         return;
     printer->after_value.length = 0;
-    reads = shell_find_reads(consume->exec, true);
-    consume->pool->ends_lines = reads == SHELL_READS_INPUT_LINES;
-    if (reads == SHELL_READS_SOME_LINES && printer->format == NULL)
+    consume->pool->ends_lines = shell_reads_lines(consume->exec, true);
+    if (printer->format == NULL)
         cli_error(&consume->cli,
-                  "warning: a record has no newline at its end, so `while read` would skip it. If the "
-                  "command reads the record that way, add -D '\\n'; otherwise -D '' hides this warning");
+                  "the command gets %s; choose with -D '\\n' for a line, or -D '' for the exact bytes",
+                  consume->pool->ends_lines ? "each text value as a line, because it seems to use `read`"
+                                            : "each value without a newline, which `while read` would skip");
 }
 
 /* The name may have a directory and a version, as /usr/bin/python3.12 does. */
@@ -40,20 +38,16 @@ static bool is_bare_interpreter(const char *command)
     return false;
 }
 
-/* In `--exec bash handler.sh` the script would count as a topic, and bash would run the records as code.  Any
- * other word after the command may be a topic, also one that does not exist yet. */
+/* In `--exec bash handler.sh` the script would count as a topic, and bash would run the records as code. */
 static int check_exec_quotes(const struct consume *consume)
 {
     const struct cli *cli = &consume->cli;
     const char *word;
-    struct stat info;
 
     if (consume->name_count < 2 || consume->words_before_exec >= cli->argc ||
         !is_bare_interpreter(consume->exec))
         return CLI_OK;
     word = cli->argv[consume->words_before_exec];
-    if (!text_ends_with(word, ".sh") && (stat(word, &info) != 0 || !S_ISREG(info.st_mode)))
-        return CLI_OK;
     return cli_usage(
         cli, "put the whole command in quotes, as in --exec '%s %s'; if %s is a topic, name it before --exec",
         consume->exec, word, word);
@@ -76,7 +70,8 @@ int consume_exec_open(struct consume *consume)
     if (check_exec_quotes(consume) != CLI_OK)
         return CLI_USAGE;
     consume->jobs = max_i64(consume->jobs, 1);
-    consume->deserializers.refuses = REFUSES_ALL_PROBLEMS;
+    deserializers_require(&consume->deserializers, printer_decodes(&consume->printer, 'k'),
+                          printer_decodes(&consume->printer, 's'));
     if (!cli_has_setting(cli, "max.poll.interval.ms") &&
         !cli_set(cli, "max.poll.interval.ms", EXEC_POLL_INTERVAL_MS))
         return CLI_FAILED;

@@ -2,6 +2,7 @@
  * output has taken it. */
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
+#include "client/cli/core/topic_settings.h"
 #include "client/share/share_worker.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
@@ -10,7 +11,7 @@
 #include <string.h>
 
 #define SHARE_RECORDS_MAX 512
-#define UNKNOWN_LAG_US    2000000 /* a new group gets this time to take its position in an empty partition */
+#define UNKNOWN_LAG_US    2000000 /* a new group gets this time to take its position in each partition */
 #define STOP_CHECK_MS     1000
 #define SLOW_READER_US    5000000 /* then a command with an end says that it waits for its reader */
 /* It takes more records at a time while the reader needs less than this for them, and otherwise fewer. So a
@@ -26,6 +27,7 @@ struct share_reader {
     struct pst_share_message messages[SHARE_RECORDS_MAX];
     size_t count;
     size_t acknowledged;
+    int64_t acknowledged_bytes; /* of all output */
 };
 
 static int configure_share_reader(struct share_reader *reader)
@@ -65,17 +67,36 @@ static int configure_share_reader(struct share_reader *reader)
                : CLI_USAGE;
 }
 
-/* Apache Kafka knows no lag in a partition from which the group has never had a record. */
+static bool starts_at_earliest(const struct consume *consume)
+{
+    const struct pst_resource group = {PST_RESOURCE_GROUP, consume->share};
+    const struct pst_config_value *reset;
+    const struct pst_configs *configs;
+    bool is_earliest;
+
+    if (pst_describe_configs(consume->cli.client, &group, 1, false, false, CLI_CONNECT_MS, &configs, NULL) !=
+        0)
+        return false;
+    reset = topic_settings_find(configs->resources, "share.auto.offset.reset");
+    is_earliest = reset != NULL && str_equal_text(str_of(reset->value), "earliest");
+    pst_result_free(configs);
+    return is_earliest;
+}
+
+/* Apache Kafka knows neither a start nor a lag in a partition from which the group has never had a record.
+ * Empty fetches then mean that the group is done, unless it is known to start before the partition's end. */
 static bool is_share_partition_done(const struct consume *consume, const struct pst_share_offset *found)
 {
     int64_t low, high;
 
     if (found->lag >= 0)
         return found->lag == 0;
-    return consume->fetching_since_us != 0 && cli_now_us() - consume->fetching_since_us >= UNKNOWN_LAG_US &&
-           pst_watermarks(consume->cli.client, found->topic, found->partition, CLI_CONNECT_MS, &low, &high,
-                          NULL) == 0 &&
-           max_i64(low, found->start_offset) >= high;
+    if (consume->fetching_since_us == 0 || cli_now_us() - consume->fetching_since_us < UNKNOWN_LAG_US ||
+        pst_watermarks(consume->cli.client, found->topic, found->partition, CLI_CONNECT_MS, &low, &high,
+                       NULL) != 0)
+        return false;
+    return max_i64(low, found->start_offset) >= high ||
+           (found->code == 0 && found->start_offset < 0 && !starts_at_earliest(consume));
 }
 
 bool consume_is_share_group_done(struct consume *consume, const struct pst_share_consumer *consumer)
@@ -113,21 +134,24 @@ bool consume_outlasts_share_error(const struct consume *consume, const struct ps
 static size_t acknowledge_taken_records(struct share_reader *reader)
 {
     size_t taken;
+    const struct output_tracker_record *records = output_tracker_taken(&reader->consume->tracker, &taken);
 
-    output_tracker_taken(&reader->consume->tracker, &taken);
+    if (taken > 0)
+        reader->acknowledged_bytes = records[taken - 1].end;
     while (taken-- > 0)
         pst_share_acknowledge(reader->consumer, &reader->messages[reader->acknowledged++], reader->ack, NULL);
     return reader->count - reader->acknowledged;
 }
 
-static void commit_share_records(struct share_reader *reader)
+static pst_err_t commit_share_records(struct share_reader *reader)
 {
     struct pst_error error;
 
     if (pst_share_commit(reader->consumer, CLI_TIMEOUT_MS, &error) == 0)
-        return;
+        return 0;
     cli_report_error(&reader->consume->cli, "acknowledge", &error);
     reader->has_failed = true;
+    return error.code;
 }
 
 /* A group may forbid renewals. Then they fail, and so would all acknowledgements that are sent with them. */
@@ -137,6 +161,32 @@ static void renew_share_records(struct share_reader *reader)
     for (size_t i = reader->acknowledged; i < reader->count && reader->may_renew; i++)
         pst_share_acknowledge(reader->consumer, &reader->messages[i], PST_ACK_RENEW, NULL);
     reader->may_renew = pst_share_commit(reader->consumer, CLI_TIMEOUT_MS, NULL) == 0 && reader->may_renew;
+}
+
+/* Gives back the records from `first` on, without using up their attempts.  Each takes a request, so the
+ * function gives up and returns false when the broker does not respond. */
+static bool undo_share_records(struct share_reader *reader, size_t first)
+{
+    size_t end = reader->count;
+    pst_err_t code = first < end ? commit_share_records(reader) : 0;
+
+    for (size_t i = first; i < end && code != PST_ERR_TIMED_OUT; i++)
+        code = share_worker_undo(reader->consumer, &reader->messages[i], CLI_CONNECT_MS);
+    reader->count = min_size(first, end);
+    return code != PST_ERR_TIMED_OUT;
+}
+
+/* Closing would count the deliveries that the reader never saw, and those that no poll has returned.  If the
+ * reader has begun a record, that delivery does count, because the record may have crashed the reader. */
+static void undo_unread_records(struct share_reader *reader)
+{
+    size_t first = reader->acknowledged +
+                   output_tracker_has_read_past(&reader->consume->tracker, reader->acknowledged_bytes);
+
+    while (undo_share_records(reader, first) &&
+           share_worker_poll(reader->consumer, 0, 0, reader->messages, SHARE_RECORDS_MAX, &reader->count,
+                             NULL) == 0)
+        first = 0;
 }
 
 /* Prints the records and waits until the reader has taken them. Returns false if it never will. */
@@ -150,8 +200,7 @@ static bool pass_share_records(struct share_reader *reader)
     reader->may_renew = true;
     for (size_t i = 0; i < reader->count; i++) {
         if (!consume_print(consume, &reader->messages[i].record)) {
-            while (reader->count > i)
-                share_worker_undo(reader->consumer, &reader->messages[--reader->count], CLI_CONNECT_MS);
+            undo_share_records(reader, i);
             break;
         }
         output_tracker_note(tracker, (struct output_tracker_record){0});
@@ -236,6 +285,8 @@ int consume_share(struct consume *consume)
     interrupt_catch();
     signal(SIGPIPE, SIG_IGN); /* the member must leave its group even if the reader has exited */
     code = consume->pool != NULL ? consume_exec_share(consume, reader.consumer) : read_share_records(&reader);
+    if (consume->pool == NULL)
+        undo_unread_records(&reader);
     if (consume->printed > 0 && pst_share_consumer_close(reader.consumer, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&consume->cli, "acknowledge", &error);
         code = CLI_FAILED;

@@ -1,10 +1,11 @@
 #include "client/cli/consume/exec_pool.h"
 
+#include "client/cli/consume/exec_check.h"
 #include "client/cli/consume/exec_process.h"
 #include "client/cli/consume/exec_variables.h"
-#include "client/cli/consume/shell_reads.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/records/deserializers.h"
+#include "common/json/json_scan.h"
 #include "common/minmax.h"
 
 #include <ctype.h>
@@ -32,27 +33,6 @@ static void note_child_exit(int number)
     errno = saved;
 }
 
-/* A syntax error gives an ordinary exit status, so every record would fail. */
-static bool check_shell_command(const struct cli *cli, const char *command)
-{
-    int status;
-    pid_t pid;
-
-    if (access(EXEC_SHELL, X_OK) != 0) {
-        cli_error(cli, "--exec needs " EXEC_SHELL ": %s; in a container, use an image that has a shell",
-                  strerror(errno));
-        return false;
-    }
-    pid = exec_process_start("-nc", command, environ, (const int[]){-1, -1, -1});
-    if (pid < 0 || waitpid(pid, &status, 0) != pid) {
-        cli_error(cli, "the command cannot be started: %s", strerror(errno));
-        return false;
-    }
-    if (status != 0)
-        cli_error(cli, "--exec: " EXEC_SHELL " cannot parse the command; correct it, or run it with bash -c");
-    return status == 0;
-}
-
 struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool captures)
 {
     struct sigaction action = {.sa_handler = note_child_exit, .sa_flags = SA_RESTART | SA_NOCLDSTOP};
@@ -69,7 +49,7 @@ struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
     pthread_sigmask(SIG_UNBLOCK, &child, NULL);
-    if (!check_shell_command(cli, command)) {
+    if (!exec_check_command(cli, command)) {
         free(pool);
         return NULL;
     }
@@ -87,13 +67,6 @@ static void free_job_input(struct exec_job *job)
     buf_free(&job->variables);
 }
 
-static void close_job_input(struct exec_job *job)
-{
-    if (job->input_fd >= 0)
-        close(job->input_fd);
-    job->input_fd = -1;
-}
-
 void exec_pool_remove(struct exec_pool *pool, struct exec_job *job)
 {
     pool->count -= job->state != EXEC_FINISHED;
@@ -101,7 +74,6 @@ void exec_pool_remove(struct exec_pool *pool, struct exec_job *job)
     pool->finished_count -= job->state == EXEC_FINISHED;
     if (job->state == EXEC_WAITING)
         free_job_input(job);
-    close_job_input(job);
     list_remove(&job->link);
     free(job);
 }
@@ -112,7 +84,6 @@ void exec_pool_remember(struct exec_pool *pool, struct exec_job *job)
         return;
     if (pool->finished_count == FINISHED_JOBS_MAX)
         exec_pool_remove(pool, EXEC_JOB(pool->finished.next));
-    close_job_input(job);
     job->state = EXEC_FINISHED;
     pool->count--;
     pool->running--;
@@ -151,6 +122,20 @@ static struct exec_job *find_same_job(struct list *jobs, const struct exec_job *
     return NULL;
 }
 
+/* A binary value may have become text by decoding, and a text value may follow a binary key. */
+static void end_input_line(const struct exec_pool *pool, const struct pst_message *record, struct buf *input)
+{
+    if (str_ends_with(buf_view(input), "\n"))
+        return;
+    if (decode_is_text(buf_view(input)) || decode_is_text(str_of_bytes(record->value, record->value_bytes)))
+        buf_put_u8(input, '\n');
+    else
+        cli_error(pool->cli,
+                  "warning: %s %d offset %lld: the value is not text, so it gets no newline, and `while "
+                  "read` would skip it; choose -D '\\n' or -D ''",
+                  record->topic, record->partition, (long long)record->offset);
+}
+
 /* Returns false if memory runs out. */
 static bool write_job_input(const struct exec_pool *pool, struct exec_job *job, const struct printer *printer,
                             const struct pst_share_message *message)
@@ -161,13 +146,13 @@ static bool write_job_input(const struct exec_pool *pool, struct exec_job *job, 
     buf_init(&job->input, SIZE_MAX / 4);
     buf_init(&job->variables, SIZE_MAX / 4);
     printer_write(printer, record, &job->input);
-    if (pool->ends_lines && !str_ends_with(buf_view(&job->input), "\n"))
-        buf_put_u8(&job->input, '\n');
     if (decoding != NULL && decoding->problem != NULL) {
         job->is_undecoded = true;
         job->is_blameless = decoding->is_registry_problem;
         job->streams[1].tail_bytes = strnlen(decoding->problem, EXEC_TAIL_BYTES);
         memcpy(job->streams[1].tail, decoding->problem, job->streams[1].tail_bytes);
+    } else if (pool->ends_lines) {
+        end_input_line(pool, record, &job->input);
     }
     if (!exec_variables_write(message, &job->variables))
         cli_error(pool->cli,
@@ -190,7 +175,6 @@ struct exec_job *exec_pool_add(struct exec_pool *pool, const struct printer *pri
                     message->delivery_count},
         .key_hash = record->key == NULL ? 0 : str_hash(str_of_bytes(record->key, record->key_bytes)) | 1,
         .value_hash = record->value == NULL ? 0 : str_hash(str_of_bytes(record->value, record->value_bytes)),
-        .input_fd = -1,
         .streams = {{.fd = -1}, {.fd = -1}}};
     struct exec_job *job = find_same_job(&pool->jobs, &delivered);
 
@@ -266,10 +250,8 @@ static bool start_job(struct exec_pool *pool, struct exec_job *job)
 
     if (pid < 0)
         cli_error(pool->cli, "the command cannot be started: %s", strerror(errno));
-    else if (pool->captures)
-        job->input_fd = standard[0];
     for (int fd = 0; fd < 3; fd++)
-        if (standard[fd] >= 0 && standard[fd] != job->input_fd)
+        if (standard[fd] >= 0)
             close(standard[fd]);
     free(environment);
     if (pid < 0) {
@@ -411,24 +393,15 @@ static int describe_job_end(const struct exec_job *job, char room[EXEC_REASON_BY
                : snprintf(room, EXEC_REASON_BYTES, "exit status %d", WEXITSTATUS(job->status));
 }
 
-/* A record can cause status 126 or 127 too, for example if it is too long for an argument.  Unless its
- * attempt counts, it stops every new worker for ever. */
-static bool has_begun_record(const struct exec_pool *pool, const struct exec_job *job)
-{
-    return ((job->input_fd >= 0 && lseek(job->input_fd, 0, SEEK_CUR) > 0) ||
-            strstr(pool->command, "PENSTOCK_RECORD_") != NULL) &&
-           !shell_lacks_program(pool->command);
-}
-
-/* A misspelled command would otherwise turn a whole queue into dead letters. */
+/* Until a command has succeeded, status 126 or 127 stops the worker.  A worker that lacks a tool would
+ * otherwise turn a whole queue into dead letters. */
 static void report_failed_job(struct exec_pool *pool, struct exec_job *job)
 {
     int code = WIFEXITED(job->status) ? WEXITSTATUS(job->status) : 0;
-    bool is_missing = code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND;
+    bool is_missing = !pool->has_succeeded && (code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND);
     const struct pst_message *record = &job->message.record;
     char end[EXEC_REASON_BYTES];
 
-    job->is_blameless |= is_missing && !has_begun_record(pool, job);
     pool->is_broken |= is_missing || job->is_blameless;
     if (job->is_undecoded) {
         struct str reason = exec_job_reason(job, end);
@@ -454,7 +427,9 @@ struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms)
 
             if (!job->has_exited || job->streams[0].fd >= 0 || job->streams[1].fd >= 0)
                 continue;
-            if (!exec_job_has_succeeded(job))
+            if (exec_job_has_succeeded(job))
+                pool->has_succeeded = true;
+            else
                 report_failed_job(pool, job);
             return job;
         }

@@ -36,7 +36,6 @@ struct exec_job {
 
     /* private */
     pid_t pid;
-    int input_fd;      /* with `captures`, the command's standard input; otherwise -1 */
     uint64_t key_hash; /* 0: no key */
     uint64_t value_hash;
     struct buf input, variables;
@@ -49,21 +48,21 @@ struct exec_pool {
     struct list jobs; /* oldest first */
     size_t count, running;
     struct list finished; /* see exec_pool_remember; oldest first */
-    bool ends_lines;      /* an input without a final newline gets one */
+    bool ends_lines;      /* a text without a final newline gets one */
     bool is_broken;       /* further commands would fail too; an error was printed */
 
     /* private */
     size_t finished_count;
     const struct cli *cli;
     const char *command;
-    bool captures, has_warned_of_key;
+    bool captures, has_succeeded, has_warned_of_key;
     struct pollfd waited[2 * EXEC_JOBS_MAX + 4];
 };
 
 #define EXEC_JOB(at) CONTAINER_OF(at, struct exec_job, link)
 
 /* With `captures`, the commands' output passes through this process, so that exec_job_reason can quote it.
- * Returns NULL after printing an error, also if there is no shell or the command's syntax is wrong. */
+ * Returns NULL after printing an error, also if the command fails exec_check_command. */
 struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool captures);
 /* No command may be running.  Accepts NULL. */
 void exec_pool_free(struct exec_pool *pool);

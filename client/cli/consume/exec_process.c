@@ -4,6 +4,7 @@
 #include "client/cli/core/cli.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -129,19 +130,30 @@ static _Noreturn void exit_like_shell(int status)
     _exit(CLI_FAILED);
 }
 
+/* A program such as /bin/kill is usually gone when its signal is read, and its parent is then unknown.
+ * If it has signalled the worker too, the worker takes both signals for one request. */
+static bool may_be_from_command(const siginfo_t *info)
+{
+    if (info->si_code != SI_USER || info->si_pid == 0)
+        return false;
+    return is_descendant(info->si_pid, getpid()) || (kill(info->si_pid, 0) != 0 && errno == ESRCH);
+}
+
 static _Noreturn void supervise_shell(pid_t shell, pid_t worker, const sigset_t *signals)
 {
     prctl(PR_SET_NAME, "pst-job");
     close_descriptors_from(0); /* the worker's connections must end with the worker */
     while (getppid() == worker) {
+        bool is_from_shell;
         siginfo_t info;
         int status;
 
         if (sigwaitinfo(signals, &info) < 0)
             continue;
-        if (info.si_code == SI_USER && info.si_pid == shell) /* kill $PPID */
+        is_from_shell = info.si_code == SI_USER && info.si_pid == shell;
+        if (is_from_shell || may_be_from_command(&info)) /* kill $PPID */
             kill(worker, info.si_signo);
-        else if (info.si_signo == SIGINT) /* Ctrl-C has reached only this process group */
+        if (!is_from_shell && info.si_signo == SIGINT) /* Ctrl-C has reached only this process group */
             signal_descendants(SIGINT, getpgrp());
         for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;) {
             if (ended != shell)
@@ -155,7 +167,7 @@ static _Noreturn void supervise_shell(pid_t shell, pid_t worker, const sigset_t 
     _exit(CLI_FAILED);
 }
 
-static void prepare_shell(const int standard[3], pid_t supervisor, const sigset_t *mask)
+static bool prepare_shell(const int standard[3], pid_t supervisor, const sigset_t *mask)
 {
     signal(SIGPIPE, SIG_DFL);
     signal(SIGTERM, SIG_DFL);
@@ -163,29 +175,49 @@ static void prepare_shell(const int standard[3], pid_t supervisor, const sigset_
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     for (int fd = 0; fd < 3; fd++)
         if (standard[fd] >= 0 && dup2(standard[fd], fd) < 0)
-            _exit(SHELL_CANNOT_RUN);
-    if (getppid() != supervisor)
-        _exit(SHELL_CANNOT_RUN);
+            return false;
+    return getppid() == supervisor;
+}
+
+/* Both new processes close the pipe once the shell runs.  If it cannot, one of them writes its errno. */
+static pid_t await_shell_start(pid_t supervisor, const int failure[2])
+{
+    int number = supervisor < 0 ? errno : 0;
+
+    close(failure[1]);
+    while (read(failure[0], &number, sizeof number) < 0 && errno == EINTR)
+        continue;
+    close(failure[0]);
+    if (number == 0)
+        return supervisor;
+    if (supervisor > 0)
+        waitpid(supervisor, NULL, 0);
+    errno = number;
+    return -1;
 }
 
 pid_t exec_process_start(const char *options, const char *command, char **environment, const int standard[3])
 {
-    pid_t worker = getpid(), supervisor = fork(), shell;
+    pid_t worker = getpid(), supervisor, shell;
     sigset_t all, before;
+    int failure[2];
 
+    if (pipe2(failure, O_CLOEXEC) != 0)
+        return -1;
+    supervisor = fork();
     if (supervisor != 0)
-        return supervisor;
+        return await_shell_start(supervisor, failure);
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, &before);
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     prctl(PR_SET_PDEATHSIG, SIGCHLD);
     supervisor = getpid();
     shell = getppid() == worker ? fork() : -1;
-    if (shell > 0)
+    if (shell > 0) {
+        close(failure[1]);
         supervise_shell(shell, worker, &all);
-    if (shell == 0) {
-        prepare_shell(standard, supervisor, &before);
-        execle(EXEC_SHELL, "sh", options, command, (char *)NULL, environment);
     }
-    _exit(SHELL_CANNOT_RUN);
+    if (shell == 0 && prepare_shell(standard, supervisor, &before))
+        execle(EXEC_SHELL, "sh", options, command, (char *)NULL, environment);
+    _exit(write(failure[1], &errno, sizeof(int)) < 0 ? SHELL_CANNOT_RUN : CLI_FAILED);
 }

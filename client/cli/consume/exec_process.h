@@ -13,7 +13,7 @@
 #define SHELL_NOT_FOUND  127
 
 /* Runs `sh OPTIONS COMMAND` with these standard descriptors (-1: the caller's).  Returns the supervisor, a
- * child that ends with the shell's status, or -1 with errno.
+ * child that ends with the shell's status, or -1 with errno if the shell could not be started.
  *
  * If the shell fails or the caller dies, the command's remaining processes get SIGTERM, and five seconds
  * later SIGKILL.  The supervisor ends after them.  The processes that a successful command leaves behind go

@@ -7,14 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#define SHELL_OPERATORS ";&|()<>\n"
-#define SHELL_NAMES     "sh ash bash dash ksh zsh . source"
-#define SHELL_WRAPPERS  "env exec flock ionice nice nohup setsid stdbuf sudo time timeout"
-#define SHELL_BUILTINS                                                                                       \
-    ". : [ break case cd command continue done esac eval exec exit export fi for read set trap umask unset " \
-    "wait }"
+#define SHELL_OPERATORS  ";&|()<>\n"
+#define SHELL_NAMES      "sh ash bash dash ksh zsh . source"
+#define SHELL_WRAPPERS   "env exec flock ionice nice nohup setsid stdbuf sudo time timeout"
 #define SCRIPT_BYTES_MAX (64u << 10)
 #define SCRIPTS_MAX      32
 #define NESTING_MAX      3
@@ -25,7 +21,6 @@ struct shell_search {
     int scripts_left;
     uint64_t readers[READERS_MAX]; /* hashes of the names of functions that read their input's lines */
     size_t reader_count;
-    bool lacks_program;
 };
 
 struct shell_scan {
@@ -33,7 +28,7 @@ struct shell_scan {
     const char *at;
     int depth;
     struct str directory; /* of the script, or of its last cd; may be empty */
-    enum shell_reads found;
+    bool found;
     int blocks;          /* loops, conditionals and braces that are open */
     int piped_block;     /* the value of `blocks` in the outermost one that reads a pipe, or 0 */
     int function_block;  /* the value of `blocks` in the body of `function`, or 0 */
@@ -46,8 +41,7 @@ struct shell_scan {
     bool is_condition, runs_shell;
 };
 
-static enum shell_reads scan_shell_text(struct shell_search *search, const char *text, int depth,
-                                        struct str directory);
+static bool scan_shell_text(struct shell_search *search, const char *text, int depth, struct str directory);
 
 static bool is_shell_word(struct str word, const char *choices)
 {
@@ -111,19 +105,16 @@ static bool is_reading_function(const struct shell_search *search, struct str na
 }
 
 /* A function's input depends on its caller, so the search only remembers its name. */
-static void note_shell_reads(struct shell_scan *scan, enum shell_reads reads, bool has_input)
+static void note_shell_reads(struct shell_scan *scan, bool reads, bool has_input)
 {
     struct shell_search *search = scan->search;
 
-    if (reads == SHELL_READS_INPUT_LINES && (!has_input || scan->is_piped || scan->piped_block > 0))
-        reads = SHELL_READS_SOME_LINES;
-    if (reads == SHELL_READS_INPUT_LINES && scan->function_block > 0) {
-        if (search->reader_count < READERS_MAX && !is_reading_function(search, scan->function))
-            search->readers[search->reader_count++] = str_hash(scan->function);
-        reads = SHELL_READS_SOME_LINES;
-    }
-    if (reads > scan->found)
-        scan->found = reads;
+    if (!reads || !has_input || scan->is_piped || scan->piped_block > 0)
+        return;
+    if (scan->function_block == 0)
+        scan->found = true;
+    else if (search->reader_count < READERS_MAX && !is_reading_function(search, scan->function))
+        search->readers[search->reader_count++] = str_hash(scan->function);
 }
 
 /* Returns whether the rest of the command at `at` gives it another standard input. */
@@ -163,7 +154,7 @@ static void scan_read_command(struct shell_scan *scan)
         if (token.at[0] == '<' || (token.at[0] == '-' && strcspn(token.at, "dunN") < token.length))
             has_input = false; /* it reads another descriptor, or no lines */
     if (scan->is_condition || is_shell_word(token, "&& ||"))
-        note_shell_reads(scan, SHELL_READS_INPUT_LINES, has_input && !is_loop_redirected(at));
+        note_shell_reads(scan, true, has_input && !is_loop_redirected(at));
 }
 
 static bool is_file_in(struct str directory, const char *name, char path[PATH_MAX])
@@ -210,10 +201,10 @@ static bool find_shell_program(const struct shell_scan *scan, const char *name, 
     return false;
 }
 
-static enum shell_reads scan_script_file(struct shell_scan *scan, const char *path)
+static bool scan_script_file(struct shell_scan *scan, const char *path)
 {
     const char *slash = strrchr(path, '/');
-    enum shell_reads reads = SHELL_READS_NO_LINES;
+    bool reads = false;
     FILE *file = fopen(path, "re");
     char *text;
 
@@ -252,10 +243,6 @@ static void scan_shell_word(struct shell_scan *scan, struct str word)
     else if (bare.length < word.length && (scan->runs_shell || scan->depth == 0))
         note_shell_reads(scan, scan_shell_text(scan->search, text, scan->depth + 1, scan->directory),
                          scan->runs_shell);
-    /* A word before a parenthesis may be a pattern of `case`. */
-    if ((is_name || (is_run && slash != NULL)) && scan->depth == 0 && strchr(text, '$') == NULL &&
-        !is_shell_word(word, SHELL_BUILTINS) && !str_equal_text(peek_shell_token(scan->at), ")"))
-        scan->search->lacks_program |= !is_found || (!scan->runs_shell && access(path, X_OK) != 0);
     if (is_name || text[0] != '.')
         scan->runs_shell |= is_shell_word(str_of(slash != NULL ? slash + 1 : text), SHELL_NAMES);
     free(text);
@@ -327,7 +314,7 @@ static void scan_command_name(struct shell_scan *scan, struct str token)
     if (str_equal_text(token, "read"))
         scan_read_command(scan);
     else if (is_reading_function(scan->search, token))
-        note_shell_reads(scan, SHELL_READS_INPUT_LINES, !is_input_redirected(scan->at));
+        note_shell_reads(scan, true, !is_input_redirected(scan->at));
     else
         scan_shell_word(scan, token);
 }
@@ -352,8 +339,7 @@ static void scan_shell_token(struct shell_scan *scan, struct str token)
         scan_command_name(scan, token);
 }
 
-static enum shell_reads scan_shell_text(struct shell_search *search, const char *text, int depth,
-                                        struct str directory)
+static bool scan_shell_text(struct shell_search *search, const char *text, int depth, struct str directory)
 {
     struct shell_scan scan = {
         .search = search, .at = text, .depth = depth, .directory = directory, .name = str_of("")};
@@ -365,10 +351,10 @@ static enum shell_reads scan_shell_text(struct shell_search *search, const char 
 }
 
 /* A function may call one that is defined later, so the scan repeats while it finds new ones that read. */
-enum shell_reads shell_find_reads(const char *command, bool opens_scripts)
+bool shell_reads_lines(const char *command, bool opens_scripts)
 {
     struct shell_search search = {0};
-    enum shell_reads reads;
+    bool reads;
     size_t known;
 
     do {
@@ -377,12 +363,4 @@ enum shell_reads shell_find_reads(const char *command, bool opens_scripts)
         reads = scan_shell_text(&search, command, 0, str_of(""));
     } while (search.reader_count > known);
     return reads;
-}
-
-bool shell_lacks_program(const char *command)
-{
-    struct shell_search search = {.scripts_left = SCRIPTS_MAX};
-
-    scan_shell_text(&search, command, 0, str_of(""));
-    return search.lacks_program;
 }

@@ -76,4 +76,10 @@ static inline bool output_tracker_was_read(const struct output_tracker *tracker)
     return tracker->taken > 0;
 }
 
+/* Returns whether the output is a pipe, whose reader has taken more than `bytes`. */
+static inline bool output_tracker_has_read_past(const struct output_tracker *tracker, int64_t bytes)
+{
+    return tracker->pipe_bytes > 0 && tracker->taken > bytes;
+}
+
 #endif

@@ -126,6 +126,18 @@ int deserializers_open(struct deserializers *it, const struct cli *cli)
     return code == CLI_OK && it->proto != NULL ? open_proto_files(it) : code;
 }
 
+void deserializers_require(struct deserializers *it, bool needs_key, bool needs_value)
+{
+    it->refuses = REFUSES_ALL_PROBLEMS;
+    it->decoder.has_no_miss_limit = true; /* or bad records would make a good one fail */
+    for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
+        if (!(part == RECORD_KEY ? needs_key : needs_value)) {
+            it->decoder.formats[part] = DECODE_RAW;
+            it->packs[part] = NULL;
+        }
+    }
+}
+
 void deserializers_close(struct deserializers *it)
 {
     if (it->cli == NULL)
@@ -239,7 +251,10 @@ void deserializers_run(struct deserializers *it, const struct pst_message *messa
             continue;
         if (it->refuses == REFUSES_ALL_PROBLEMS ||
             (it->refuses == REFUSES_REGISTRY_PROBLEMS && ret[part].decoded.is_registry_problem)) {
-            it->problem = ret[part].decoded.problem;
+            if (!it->is_registry_problem)
+                snprintf(it->problem_text, sizeof it->problem_text, "its %s: %s",
+                         part == RECORD_KEY ? "key" : "value", ret[part].decoded.problem);
+            it->problem = it->problem_text;
             it->is_registry_problem |= ret[part].decoded.is_registry_problem;
         } else if (++it->failures <= FAILURES_SHOWN) {
             cli_error(it->cli, "%s %d offset %lld: the %s is printed as it is: %s", message->topic,

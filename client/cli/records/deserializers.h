@@ -20,6 +20,7 @@ struct deserializers {
     bool is_registry_problem;
 
     /* private */
+    char problem_text[SCHEMA_PROBLEM_BYTES + 128];
     const char *packs[2];
     bool has_reported_guess[2];
     struct proto_topics *proto_topics;
@@ -43,6 +44,8 @@ int cli_open_schema_cache(const struct cli *cli, const char *url, bool has_defau
 bool deserializers_choose(struct deserializers *it, const struct cli *cli, const char *flag);
 /* Call once the command line is read. Returns CLI_OK, or CLI_USAGE or CLI_FAILED after printing an error. */
 int deserializers_open(struct deserializers *it, const struct cli *cli);
+/* From now on decodes only these parts, and refuses all their problems.  Call it after deserializers_open. */
+void deserializers_require(struct deserializers *it, bool needs_key, bool needs_value);
 /* Reports how many failures there were, and frees everything. */
 void deserializers_close(struct deserializers *it);
 

@@ -42,6 +42,16 @@ void printer_close(struct printer *printer)
     free((char *)(uintptr_t)printer->after_value.at);
 }
 
+bool printer_decodes(const struct printer *printer, char code)
+{
+    if (printer->json || printer->format == NULL)
+        return printer->json || code == 's' || printer->key_delimiter != NULL;
+    for (size_t i = 0; i < printer->parsed.count; i++)
+        if (printer->parsed.pieces[i].code == code && printer->parsed.pieces[i].style == FORMAT_PLAIN)
+            return true;
+    return false;
+}
+
 /* buf_append without its calls, which cost more than the copy of a small record. */
 static inline void print_bytes(struct buf *out, struct str bytes)
 {

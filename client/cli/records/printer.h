@@ -30,6 +30,8 @@ struct printer {
 bool printer_open(struct printer *printer, const struct cli *cli);
 /* Also accepts a printer that was not opened. */
 void printer_close(struct printer *printer);
+/* Returns whether the output has the decoded key (`code` is 'k') or the decoded value ('s'). */
+bool printer_decodes(const struct printer *printer, char code);
 /* Appends the record to `out`, whose status reports a lack of memory. */
 void printer_write(const struct printer *printer, const struct pst_message *message, struct buf *out);
 

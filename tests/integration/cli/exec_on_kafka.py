@@ -22,8 +22,13 @@ def an_empty_partition_is_done():
     fill("half", 0, 2)
     penstock("configs set -G half share.auto.offset.reset=earliest")
     penstock("produce half -p 0", numbers(4))
-    penstock("consume --share half half --exec ./missing", status=1, says="stopping")
+    penstock("consume --share half half --exec 'exit 127'", status=1, says="stopping")
     assert sorted(penstock("consume --share half half -e").split()) == numbers(4).split()
+
+
+def a_group_that_starts_at_the_end_is_done():
+    fill("older", 4, 2)
+    assert penstock("consume --share late older -e") == b""
 
 
 def histories_hold():
@@ -34,6 +39,6 @@ def histories_hold():
 
 try:
     kafka.start()
-    run(an_empty_partition_is_done, histories_hold)
+    run(an_empty_partition_is_done, a_group_that_starts_at_the_end_is_done, histories_hold)
 finally:
     kafka.stop()

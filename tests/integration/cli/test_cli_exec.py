@@ -13,8 +13,8 @@ broker = Broker("exec", QUICK_BROKER).start(holder.getsockname()[1])
 os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
 
 
-def executing(script):
-    return " --exec " + shlex.quote(script)
+def executing(script, form="-D ''"):
+    return " %s --exec %s" % (form, shlex.quote(script))
 
 
 @contextlib.contextmanager
@@ -98,7 +98,7 @@ def the_record_is_on_standard_input_and_in_the_environment():
         common = {"TOPIC", "PARTITION", "OFFSET", "TIMESTAMP", *more}
         assert set(observe("1")) - common == {"KEY_BASE64", "TOMBSTONE"} and observe("1")["KEY_BASE64"] == encode(b"a\0b")
         assert set(observe("2")) - common == {"HEADER_SMALL", "INCOMPLETE"}
-    assert penstock("consume -G odd-format odd -o beginning -c 2 -f '%o:%S '" + executing("cat")) == b"0:768000 1:-1 "
+    assert penstock("consume -G odd-format odd -o beginning -c 2 -f '%o:%S '" + executing("cat", "")) == b"0:768000 1:-1 "
 
 
 def a_command_need_not_read_its_input():
@@ -234,23 +234,67 @@ def a_process_that_a_command_leaves_behind_holds_up_nothing():
 
 def a_worker_that_cannot_work_stops():
     queue("unworkable", 3, "--max-attempts 2 --backoff 1ms")
-    for flags in "", " -j 2", " -j 8", " -j 8":
-        penstock("queues receive unworkable" + flags + executing("./missing"), status=1, says="stopping")
+    pathlib.Path(TMP, "plain").touch()
+    for script in "./missing", './missing "$(cat)"', "./plain", "/", " A=1 no-such-program|cat", "PATH=/nowhere cat":
+        penstock("queues receive unworkable" + executing(script), status=1, says="is missing or not executable")
     penstock("queues receive unworkable -e" + executing("if true"), status=1, says="cannot parse")
     penstock("queues receive unworkable > /dev/full" + executing(PRINT), status=1, says="No space left")
     attempts = penstock("queues receive unworkable -e" + executing('echo "$(cat):$PENSTOCK_RECORD_ATTEMPT"'))
     assert sorted(attempts.split()) == [b"0:1", b"1:1", b"2:1"]
 
 
+def the_check_accepts_what_the_shell_can_run():
+    write_executable(os.path.join(TMP, "tool-0"), "#!/bin/sh\necho ran\n")
+    scripts = ("./tool-$PENSTOCK_RECORD_PARTITION", "PATH=. tool-0", "HOME=.\n~/tool-0", "f () { ./tool-0; }; f", "2>&1 ./tool-0", "cd .&& ./tool-0",
+               "if true; then ./tool-0; fi", "A='b c' ./tool-0", "A=b; ./tool-0", "# note\n./tool-0", "./tool-?")
+    queue("checked", len(scripts), "-p 1")
+    for script in scripts:
+        assert penstock("queues receive checked -c 1" + executing(script)) == b"ran\n", script
+
+
 def a_record_that_stops_its_worker_does_not_block_the_queue():
     broker.cli("queues", "create", "stopper", "-p", "1", "--max-attempts", "1")
-    penstock("queues send stopper 0 1")
-    line = "queues receive stopper -e"
-    for script in './missing "$(cat)"', "cat | no-such-program", 'timeout 1m ./missing "$(cat)"':
-        penstock(line + executing(script), status=1, says="stopping")
-    script = 'n=$(cat); test $n != 0 || ./missing-$n && echo $n'
-    penstock(line + executing(script), status=1, says="offset 0")
-    assert penstock(line + executing(script)) == b"1\n" and list(dead_letters("stopper", 1)) == ["0"]
+    penstock("queues send stopper 0 1 2 3")
+    write_executable(os.path.join(TMP, "choose"), "#!/bin/sh\ncase $PENSTOCK_RECORD_OFFSET in 0|2) ./missing;; *) cat;; esac\n")
+    line = "queues receive stopper -e" + executing("./choose")
+    assert penstock(line, status=1, says="stopping") == b""
+    assert penstock(line, status=1, says="offset 2") == b"13" and sorted(dead_letters("stopper", 2)) == ["0", "2"]
+
+
+def a_job_that_was_not_handed_over_keeps_its_attempts():
+    def attempts():
+        return sorted(penstock("queues receive unseen -e" + executing('echo "$(head -c 1):$PENSTOCK_RECORD_ATTEMPT"')).split())
+
+    queue("unseen", 6, "-p 1 --backoff 1ms")
+    penstock("queues receive unseen > /dev/full", status=1, says="No space left")
+    for reader in "true", "{ read a; read b; read c; read d; }":
+        subprocess.run(command("queues receive unseen | " + reader), timeout=SECONDS, check=True)
+    assert attempts() == [b"4:1", b"5:1"]
+    penstock("queues send unseen begun")
+    subprocess.run(command("queues receive unseen | dd bs=1 count=1"), timeout=SECONDS, check=True, capture_output=True)
+    assert attempts() == [b"b:2"]
+    penstock("queues send unseen keyed -k " + "k" * 17000)  # with this key, the environment exceeds a quarter of the stack
+    done = subprocess.run(["prlimit", "--stack=524288", *command("queues receive unseen" + executing("cat"))], timeout=SECONDS,
+                          env={**os.environ, "FILLER": "x" * 100000}, capture_output=True)
+    assert b"cannot be started" in done.stderr and attempts() == [b"k:1"]
+
+
+def any_process_of_a_command_can_stop_the_worker():
+    scripts = 'sh -c "kill $PPID"', "true | kill $PPID", "(kill $PPID; cat > /dev/null)"
+    for number, script in enumerate(scripts):
+        queue("stopped-%d" % number, 1)
+        assert penstock("queues receive stopped-%d" % number + executing(script + "; echo done")) == b"done\n"
+
+
+def an_idle_connection_is_probed_within_a_minute():
+    def seconds_until_probes():
+        """In /proc/net/tcp, timer 2 is that of keepalive."""
+        rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
+        return [int(row[5][3:], 16) / os.sysconf("SC_CLK_TCK") for row in rows if row[2].endswith(":%04X" % broker.port) and row[5][:3] == "02:"]
+
+    fill("idle")
+    with running("consume idle"):
+        assert max(wait_for(seconds_until_probes, "a connection", SECONDS)) <= 60
 
 
 def is_locked(name):
@@ -282,17 +326,28 @@ def a_whole_process_tree_ends():
 def a_read_loop_gets_a_whole_line():
     loop = 'while read -r job; do echo "$job"; done'
     for line in workers("looped", 2):
-        assert penstock(line + " -e" + executing(loop)) == numbers(2)
+        assert penstock(line + " -e" + executing(loop, ""), says="as a line") == numbers(2)
     write_executable(os.path.join(TMP, "loop.sh"), "#!/bin/sh\n# It's a handler.\nset -e\n%s\n" % loop)
     queue("habits", 7)
     line = "queues receive habits -c 1"
     for number, script in enumerate(("./loop.sh", "timeout 10m bash loop.sh")):
-        assert penstock(line + executing(script)) == b"%d\n" % number
-    assert penstock(line + executing("wc -c | " + loop), says="-D") == b"1\n"
-    assert penstock(line + " -D ''" + executing("wc -c | " + loop)) == b"1\n"
-    assert penstock(line + " -K = -D ." + executing("cat")) == b"=4."
-    assert penstock(line + " -f '%o:%s'" + executing(loop)) == b"5:5\n"
+        assert penstock(line + executing(script, ""), says="as a line") == b"%d\n" % number
+    assert penstock(line + executing("wc -c | " + loop, ""), says="without a newline") == b"1\n"
+    assert penstock(line + executing("wc -c | " + loop)) == b"1\n"
+    assert penstock(line + executing("cat", "-K = -D .")) == b"=4."
+    assert penstock(line + executing(loop, "-f '%o:%s'")) == b"5:5\n"
     assert penstock(line + " -s value=B") == b"54\n"
+
+
+def only_the_user_adds_a_newline_to_a_binary_value():
+    script, value = "cat; while read -r line; do :; done", b"\1\2\0\xff"
+    queue("binary", 0, "-p 1")
+    assert broker.client().produce("binary", batch([value] * 4))[0] == 0
+    line = "queues receive binary -c 1"
+    assert penstock(line + executing(script, ""), says="offset 0: the value is not text") == value
+    assert penstock(line + executing("cat", ""), says=r"-D '\n' for a line, or -D '' for the exact bytes") == value
+    assert penstock(line + executing(script)) == value
+    assert penstock(line + executing(script, r"-D '\n'")) == value + b"\n"
 
 
 def a_read_loop_is_found_through_other_scripts():
@@ -304,8 +359,8 @@ def a_read_loop_is_found_through_other_scripts():
     scripts = "inner", "timeout 10m outer", '"$HANDLERS/inner"', "cd handlers && ./inner", ". handlers/inner"
     queue("nested", len(scripts) + 1)
     for number, script in enumerate(scripts):
-        assert penstock("queues receive nested -c 1" + executing(script)) == b"%d\n" % number, script
-    assert penstock("queues receive nested -c 1" + executing("inner < /dev/null; wc -c"), says="-D") == b"1\n"
+        assert penstock("queues receive nested -c 1" + executing(script, ""), says="as a line") == b"%d\n" % number, script
+    assert penstock("queues receive nested -c 1" + executing("inner < /dev/null; wc -c", ""), says="-D") == b"1\n"
 
 
 def a_command_without_quotes_is_refused():
@@ -316,9 +371,9 @@ def a_command_without_quotes_is_refused():
     fill("handler.sh")
     pathlib.Path(TMP, "handler.sh").touch()
     penstock("consume -G unquoted unquoted -e --exec bash handler.sh", status=2, says="quotes")
-    pathlib.Path(TMP, "handler.py").touch()
+    penstock("consume -G unquoted unquoted -e --exec node worker", status=2, says="quotes")
     penstock("consume -G unquoted -e --exec /usr/bin/python3 handler.py unquoted", status=2, says="quotes")
-    assert penstock("consume -G unquoted -o beginning -e --exec cat unquoted second") == b"0"
+    assert penstock("consume -G unquoted -o beginning -e -D '' --exec cat unquoted second") == b"0"
     assert penstock("consume -G future -o beginning -c 1 --exec cat unquoted future", says="does not exist") == b"0"
 
 
@@ -332,7 +387,7 @@ def topics_may_follow_the_command():
         assert penstock("consume -G following-%d -o beginning -c 1 %s 2> following.log" % (number, words)) == b"0"
     fill("scripts")
     penstock("produce -t scripts", b"echo ran\n")
-    assert penstock("consume -G scripts -o beginning -c 1 --exec sh more-scripts scripts 2> following.log") == b"ran\n"
+    assert penstock("consume -G scripts -o beginning -c 1 more-scripts scripts --exec sh 2> following.log") == b"ran\n"
 
 
 def an_undecoded_record_is_not_finished():
@@ -344,9 +399,25 @@ def an_undecoded_record_is_not_finished():
     for line, handled in ("consume -G decoding coded -o beginning", 1), ("queues receive coded", 2):
         line += " -e -s value=avro -X %s --registry " % PATIENT
         for reader in (executing(PRINT), "") * 2:
+            assert penstock(line + registry.url + "/wrong" + reader, status=1, says="check the registry's URL") == b""
             assert penstock(line + away.url + reader, status=1, says="cannot be reached") == b""
-        assert penstock(line + registry.url + executing(PRINT), status=1, says="offset 1: the record cannot be decoded") == b'"good"\n' * handled
+        assert penstock(line + registry.url + executing(PRINT), status=1, says="1: the record cannot be decoded: its value") == b'"good"\n' * handled
     assert committed("decoding") == [1] and "does not match" in dead_letters("coded", 1).popitem()[1]
+    registry.stop()
+
+
+def only_the_parts_of_the_input_are_decoded():
+    registry = MockRegistry()
+    good = framed(registry.add('"string"')["id"], avro_text("good"))
+    broker.cli("queues", "create", "parts", "-p", "1", "--max-attempts", "1")
+    unknown = [framed(number, avro_text("bad")) for number in range(100, 140)]  # more than a search looks up in a minute
+    assert broker.client().produce("parts", batch([good] * 5 + unknown + [good]))[0] == 0
+    line = "queues receive parts -s avro -X %s --registry %s" % (PATIENT, registry.url)
+    assert penstock(line + " -c 1" + executing("cat")) == b'"good"'
+    assert penstock(line + " -c 1" + executing("cat", "-f '%k{hex}%s'")) == b'6b"good"'
+    for form in "-K :", "-f %k", "-J":
+        assert penstock(line + " -c 1" + executing("cat", form), status=1, says="cannot be decoded: its key") == b""
+    assert penstock(line + " -e" + executing("cat"), status=1, says="does not have it") == b'"good"'
     registry.stop()
 
 
@@ -447,7 +518,9 @@ def mistakes_are_explained():
 
 
 try:
-    run(each_record_runs_once, the_file_of_an_application_does_not_prevent_commits,
+    run(the_check_accepts_what_the_shell_can_run, a_job_that_was_not_handed_over_keeps_its_attempts, any_process_of_a_command_can_stop_the_worker,
+        an_idle_connection_is_probed_within_a_minute, only_the_user_adds_a_newline_to_a_binary_value, only_the_parts_of_the_input_are_decoded,
+        each_record_runs_once, the_file_of_an_application_does_not_prevent_commits,
         a_failure_stops_a_group_at_its_record, the_record_is_on_standard_input_and_in_the_environment,
         a_command_need_not_read_its_input, a_slow_command_holds_up_no_other, a_signal_lets_the_running_commands_finish,
         a_killed_worker_ends_its_command_and_loses_nothing, a_rebalance_waits_for_the_running_commands, a_long_command_keeps_its_partition,

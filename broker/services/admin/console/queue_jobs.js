@@ -14,7 +14,7 @@ const JOBS_MAX = 10;
 export function NoWorker({ name, running }) {
   const { data } = usePolled(groupPath(name));
   return running === 0 && data?.members?.length === 0 && html`<p class="note"><span>This queue has no worker. Start one, for example with${' '}
-    <code>penstock queues receive ${shellWord(name)} --exec ./job.sh</code></span></p>`;
+    <code>penstock queues receive ${shellWord(name)} -D '\\n' --exec ./job.sh</code></span></p>`;
 }
 
 /** Reads the jobs that wait for a retry or for their key, and then those that no worker has seen.

@@ -41,6 +41,8 @@ static int respond(void *arg, const char *path, struct buf *body, struct buf *re
     manual_clock_advance_ms(&it.clock, it.takes_ms);
     if (it.status == 200)
         buf_append_text(body, it.responses[turn]);
+    else if (it.status == 404)
+        buf_append_text(body, "{\"error_code\":40403}");
     else if (it.status == 0)
         buf_append_text(reason, "down");
     return it.status;

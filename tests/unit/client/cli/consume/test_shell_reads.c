@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-static void expect_reads(enum shell_reads wanted, const char *const *commands)
+static void expect_reads(bool wanted, const char *const *commands)
 {
     for (; *commands != NULL; commands++)
-        if (shell_find_reads(*commands, false) != wanted)
+        if (shell_reads_lines(*commands, false) != wanted)
             fail_msg("%s", *commands);
 }
 
@@ -36,7 +36,7 @@ static void loops_over_the_input_are_found(void **state)
         NULL};
 
     (void)state;
-    expect_reads(SHELL_READS_INPUT_LINES, commands);
+    expect_reads(true, commands);
 }
 
 static void other_loops_are_told_apart(void **state)
@@ -51,7 +51,7 @@ static void other_loops_are_told_apart(void **state)
                                            NULL};
 
     (void)state;
-    expect_reads(SHELL_READS_SOME_LINES, commands);
+    expect_reads(false, commands);
 }
 
 static void other_commands_read_no_lines(void **state)
@@ -68,7 +68,7 @@ static void other_commands_read_no_lines(void **state)
                                            NULL};
 
     (void)state;
-    expect_reads(SHELL_READS_NO_LINES, commands);
+    expect_reads(false, commands);
 }
 
 int main(void)
