@@ -50,9 +50,10 @@ enum pst_status reserve_measure(const struct reserve *reserve, struct reserve_sp
     return PST_OK;
 }
 
-int64_t reserve_usable_bytes(const struct reserve_space *space, enum reserve_use use)
+/* Returns how many of the reserve's bytes or inodes this use must leave. */
+static int64_t withheld_from(enum reserve_use use, int64_t whole)
 {
-    return max_i64(space->held_bytes - space->wanted_bytes / 4 * (int64_t)use, 0);
+    return use == RESERVE_FOR_CLEANUP ? 0 : whole / 2;
 }
 
 /* ---- bytes ---- */
@@ -83,7 +84,7 @@ static int64_t release_reserved_bytes(const struct reserve *reserve, enum reserv
 
     if (fd < 0)
         return 0;
-    bytes = min_i64(reserve_usable_bytes(&space, use), space.step_bytes);
+    bytes = clamp_i64(space.held_bytes - withheld_from(use, space.wanted_bytes), 0, space.step_bytes);
     if (bytes > 0 && (reserve->files->ftruncate(fd, space.held_bytes - bytes) != 0 ||
                       (syncs && reserve->files->fsync(fd) != 0)))
         bytes = 0;
@@ -121,7 +122,7 @@ static bool release_reserved_inode(const struct reserve *reserve, enum reserve_u
 {
     char path[PATH_MAX];
 
-    for (int number = reserve->inodes; number > reserve->inodes / 4 * (int)use; number--)
+    for (int number = reserve->inodes; number > withheld_from(use, reserve->inodes); number--)
         if (reserve->files->unlink(reserve_path(reserve, number, path)) == 0)
             return true;
     return false;
@@ -149,31 +150,16 @@ static void hold_more_inodes(const struct reserve *reserve, int64_t count)
 
 bool reserve_release(const struct reserve *reserve)
 {
-    return release_reserved_bytes(reserve, RESERVE_FOR_METADATA, true) > 0;
+    return release_reserved_bytes(reserve, RESERVE_FOR_CLEANUP, true) > 0;
 }
 
-void reserve_release_for_start(const struct reserve *reserve)
+void reserve_refill(const struct reserve *reserve, int64_t spared_bytes)
 {
     struct reserve_space space;
 
     if (reserve_measure(reserve, &space) != PST_OK)
         return;
-    while (space.free_inodes < RESERVE_STEP_INODES && release_reserved_inode(reserve, RESERVE_FOR_START))
-        space.free_inodes++;
-    /* XFS creates no file with only one step free. */
-    while (space.free_bytes < 2 * space.step_bytes &&
-           release_reserved_bytes(reserve, RESERVE_FOR_START, true) > 0)
-        space.free_bytes += space.step_bytes;
-}
-
-void reserve_refill(const struct reserve *reserve)
-{
-    struct reserve_space space;
-
-    if (reserve_measure(reserve, &space) != PST_OK)
-        return;
-    hold_more_bytes(reserve,
-                    min_i64(space.wanted_bytes - space.held_bytes, space.free_bytes - space.wanted_bytes));
+    hold_more_bytes(reserve, min_i64(space.wanted_bytes - space.held_bytes, space.free_bytes - spared_bytes));
     hold_more_inodes(reserve, space.free_inodes - RESERVE_STEP_INODES);
 }
 

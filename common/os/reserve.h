@@ -30,9 +30,12 @@ struct reserve {
 /* The last three fields for a broker's data directory, whose logs and metadata share one reserve. */
 #define DATA_DIR_RESERVE ".reserve", INT64_C(2) << 20, 16
 
-/* The value is the number of quarters of the reserve that the work must leave. Every remedy for a full disk
- * begins with a change of the metadata, so only the metadata gets the last quarter. */
-enum reserve_use { RESERVE_FOR_METADATA, RESERVE_FOR_CLEANUP, RESERVE_FOR_START, RESERVE_FOR_COORDINATORS };
+enum reserve_use {
+    RESERVE_FOR_CLEANUP, /* work that frees space, or that an operator needs for it, may take everything */
+    /* Clients can repeat some writes without limit that free space only later, such as the states of a
+     * queue's jobs. Those writes leave half of the reserve. */
+    RESERVE_FOR_PREPARATION,
+};
 
 struct reserve_space {
     int64_t total_bytes; /* this and the next two: of the file system */
@@ -44,14 +47,10 @@ struct reserve_space {
 };
 
 MUST_CHECK enum pst_status reserve_measure(const struct reserve *reserve, struct reserve_space *ret);
-/* Returns how many of the held bytes this use can still get. */
-int64_t reserve_usable_bytes(const struct reserve_space *space, enum reserve_use use);
 /* Releases one step of the bytes for another process. Returns false if nothing was released. */
 bool reserve_release(const struct reserve *reserve);
-/* A start writes small files on several threads. This releases room for them if the disk has none. */
-void reserve_release_for_start(const struct reserve *reserve);
-/* Leaves as many bytes free as the whole reserve has, and one step of inodes. */
-void reserve_refill(const struct reserve *reserve);
+/* Takes what the reserve lacks, but leaves spared_bytes and one step of inodes free. */
+void reserve_refill(const struct reserve *reserve, int64_t spared_bytes);
 
 /* Between these two calls, a call of posix_files on this thread that finds the disk full releases a part of
  * the reserve and tries again. reserve_leave takes back what is still free of that part, before other writers

@@ -1,11 +1,11 @@
 /* Writes to a slot's partition, and waits until the writes are committed. */
 #include "broker/core/coordinator/coordinator_internal.h"
 #include "broker/core/coordinator/marker.h"
-#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "common/os/logger.h"
+#include "common/os/reserve.h"
 #include "protocol/error_codes.h"
 
 #define REPLICATION_TIMEOUT_US                                                                               \
@@ -40,21 +40,6 @@ static void note_write(struct slot *slot, int64_t begun_us)
     durations_note(&slot->thread->writes, clock_monotonic_us(slot->coordinator->settings.clock) - begun_us);
 }
 
-/* Repeats an append that a full disk has refused. A cluster cannot do that, because its followers would
- * refuse the batch. */
-static void append_from_reserve(struct partition *partition, struct log_append *append)
-{
-    struct log_hold log;
-
-    if (!partition_hold_log(partition, &log))
-        return;
-    reserve_enter(log_dir_reserve(log.dir), RESERVE_FOR_COORDINATORS);
-    partition_release_log(partition, &log);
-    append->uses_reserve = true;
-    partition_append_across_move(partition, append);
-    reserve_leave();
-}
-
 /* Appends a batch in the leader epoch in which the shard was loaded. */
 static enum kafka_error append_to_slot(struct slot *slot, struct shard *shard, struct log_append *append)
 {
@@ -70,8 +55,11 @@ static enum kafka_error append_to_slot(struct slot *slot, struct shard *shard, s
     append->origin = APPEND_FROM_COORDINATOR;
     append->leader_epoch = shard->leader_epoch;
     partition_append_across_move(partition, append);
-    if (append->outcome == APPEND_NO_SPACE && shard->frees_space && !coordinator->settings.is_clustered)
-        append_from_reserve(partition, append);
+    if (append->outcome == APPEND_NO_SPACE && shard->frees_space) {
+        partition_enter_reserve(partition);
+        partition_append_across_move(partition, append);
+        reserve_leave();
+    }
     error = error_of_write(append->outcome);
     ack = pending_ack_of(append);
     if (error == KAFKA_NONE)

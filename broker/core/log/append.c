@@ -14,8 +14,7 @@
 
 #include <stdlib.h>
 
-#define TOGETHER_MAX     WRITE_PARTS_MAX /* the most batches in one write */
-#define DISK_BLOCK_BYTES 4096
+#define TOGETHER_MAX WRITE_PARTS_MAX /* the most batches in one write */
 
 /* Whether the transaction that the batch would open has ended since it was verified with the coordinator.
  * No marker would ever end it again. */
@@ -140,10 +139,17 @@ enum append_outcome append_fail(struct log *log, enum pst_status status, const c
     return APPEND_OFFLINE;
 }
 
+static bool append_is_progress(const struct log_append *append)
+{
+    return append->origin != APPEND_FROM_CLIENT || append->is_progress;
+}
+
 static void fail_write(struct log *log, struct log_append *append, enum pst_status status)
 {
     enum append_outcome outcome = append_fail(log, status, &append->text);
 
+    if (outcome == APPEND_NO_SPACE && append_is_progress(append))
+        log_dir_note_stopped_progress(log->dir);
     append_refuse(append, outcome, append->text);
 }
 
@@ -319,14 +325,14 @@ enum pst_status append_make_room(struct log *log, const struct record_batch_info
     return status;
 }
 
-/* A batch that fits into the segment's last block takes no free space. A follower would still refuse it. */
-static bool may_fill_last_block(struct log *log, const struct append_batch *batch, int64_t base_offset)
+static bool has_room_for_append(const struct log *log, const struct log_append *append)
 {
-    int64_t position = log_active(log)->size_bytes;
-
-    return batch->append->origin == APPEND_FROM_COORDINATOR && log->role == LOG_STANDALONE &&
-           batch->info.size_bytes <= (-position & (DISK_BLOCK_BYTES - 1)) &&
-           !append_roll_is_due(log, &batch->info, position, base_offset, 0);
+    if (!append_is_progress(append))
+        return log_dir_has_room(log->dir, LOG_CLAIM_CLIENT);
+    if (log->role == LOG_STANDALONE || log_dir_has_room(log->dir, LOG_CLAIM_CLUSTER_PROGRESS))
+        return true;
+    log_dir_note_stopped_progress(log->dir);
+    return false;
 }
 
 /* Prepares the active segment for this batch. Returns false if the batch is refused because the disk is
@@ -336,9 +342,7 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
     struct log_append *append = batch->append;
     enum pst_status status;
 
-    if (!log_dir_has_room(log->dir,
-                          append->origin == APPEND_FROM_CLIENT ? LOG_CLAIM_CLIENT : LOG_CLAIM_INTERNAL) &&
-        !append->uses_reserve && !may_fill_last_block(log, batch, base_offset)) {
+    if (!has_room_for_append(log, append)) {
         append_refuse(append, APPEND_NO_SPACE, LOG_DIR_FULL_TEXT);
         return false;
     }
@@ -416,7 +420,7 @@ static unsigned join_batches(const struct log *log, struct append_batch *batches
 
         position += last->info.size_bytes;
         if (last->append->origin != APPEND_FROM_CLIENT || next->append->origin != APPEND_FROM_CLIENT ||
-            next->append->leader_epoch != last->append->leader_epoch ||
+            last->append->is_progress || next->append->leader_epoch != last->append->leader_epoch ||
             !batch_follows(&last->info, &next->info) ||
             append_roll_is_due(log, &next->info, position, last->info.last_offset + 1, joined))
             break;

@@ -237,7 +237,7 @@ static void spare_reserve(struct log *log, struct log_replicated *append, struct
         return;
     while (!is_from_client && next_received(&refused, &info) &&
            (append->is_internal || (info.attributes & RECORD_BATCH_CONTROL) != 0)) {
-        if (!log_dir_has_room(log->dir, LOG_CLAIM_INTERNAL) && !log_is_gap_marker(&info)) {
+        if (!log_dir_has_room(log->dir, LOG_CLAIM_CLUSTER_PROGRESS) && !log_is_gap_marker(&info)) {
             log_dir_note_no_space(log->dir);
             break;
         }

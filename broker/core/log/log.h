@@ -232,7 +232,7 @@ struct log_append {
     /* The coordinator has confirmed that the partition is part of the transaction. Without that, a
      * client's batch may not open a transaction, because no marker would ever end it. */
     bool txn_verified;
-    bool uses_reserve; /* the caller has entered the reserve, so only the disk itself refuses the batch */
+    bool is_progress; /* a dead letter: it may use the disk's margin, as a coordinator's batch may */
     /* The value of log_txn_guard before the verification request. If a marker has arrived since, the batch
      * is refused with APPEND_INVALID_TXN_STATE instead of opening a transaction. 0 skips this check. */
     uint32_t txn_guard;

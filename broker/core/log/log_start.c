@@ -117,7 +117,7 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
     *ret_start = log_offsets(log).start;
     pthread_mutex_unlock(&log->append_lock);
     /* A new manifest keeps its room, so deletions that free no segment must leave the cleanup's share. */
-    reserve_enter(log_dir_reserve(log->dir), below != NULL ? RESERVE_FOR_CLEANUP : RESERVE_FOR_START);
+    reserve_enter(log_dir_reserve(log->dir), below != NULL ? RESERVE_FOR_CLEANUP : RESERVE_FOR_PREPARATION);
     log_discard_front(log, below, count);
     if (must_store && status == PST_OK)
         status = store_start(log, min_i64(offset, *ret_start));

@@ -254,7 +254,7 @@ void log_roll_overdue(struct log *log)
         return;
     pthread_mutex_lock(&log->append_lock);
     if (is_overdue(log))
-        status = log_roll_for_cleanup(log);
+        status = log_roll(log);
     pthread_mutex_unlock(&log->append_lock);
     if (status == PST_IO)
         log_fail(log, "rolling a segment", status);

@@ -3,6 +3,7 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/epoch_cache.h"
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/lookup/lookup.h"
 #include "broker/core/log/lost_end.h"
@@ -111,6 +112,14 @@ bool partition_hold_log(struct partition *partition, struct log_hold *ret)
 void partition_release_log(struct partition *partition, const struct log_hold *hold)
 {
     partition_unpin_log(partition, hold->pin);
+}
+
+void partition_enter_reserve(struct partition *partition)
+{
+    struct log_summary log;
+
+    reserve_enter(partition_summarize_log(partition, &log) ? log_dir_reserve(log.dir) : NULL,
+                  RESERVE_FOR_PREPARATION);
 }
 
 /* ---- offsets and leader epochs ---- */

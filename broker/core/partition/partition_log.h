@@ -42,6 +42,9 @@ struct log_hold {
 /* Fails if the log is unusable. A move or a deletion cannot finish until the release. Neither call blocks. */
 MUST_CHECK bool partition_hold_log(struct partition *partition, struct log_hold *ret);
 void partition_release_log(struct partition *partition, const struct log_hold *hold);
+/* Calls reserve_enter for an append that a full disk has refused, and that lets the broker free space later.
+ * The caller repeats the append, and calls reserve_leave. Never blocks. */
+void partition_enter_reserve(struct partition *partition);
 
 /* ---- offsets and leader epochs; the first four never block ---- */
 

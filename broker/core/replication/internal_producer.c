@@ -2,8 +2,10 @@
 
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/append_error.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/in_cluster.h"
+#include "common/os/reserve.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
@@ -56,8 +58,17 @@ static void unpatch_batch(struct internal_produce *produce)
 
 static enum kafka_error append_internal_batch(struct local_produce *local, struct log_append *append)
 {
+    struct internal_produce *produce = CONTAINER_OF(local, struct internal_produce, local);
+
+    append->is_progress = produce->is_progress;
     partition_append_blocking(local->partition, append);
-    unpatch_batch(CONTAINER_OF(local, struct internal_produce, local));
+    unpatch_batch(produce);
+    if (append->outcome == APPEND_NO_SPACE && produce->is_progress) {
+        partition_enter_reserve(local->partition);
+        partition_append_blocking(local->partition, append);
+        reserve_leave();
+        unpatch_batch(produce);
+    }
     return error_of_append(append->outcome);
 }
 

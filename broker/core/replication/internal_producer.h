@@ -55,6 +55,7 @@ struct internal_produce {
     uint8_t
         *batch; /* one whole batch with base offset 0; its header may be patched, and it can be sent again */
     uint32_t batch_bytes;
+    bool is_progress; /* as in struct log_append */
     /* Called exactly once, on any thread, possibly before internal_produce returns. It must not block, and
      * may free the struct. `error` is KAFKA_NONE if the ISR has the batch, UNKNOWN_TOPIC_ID if the partition
      * does not exist, NETWORK_EXCEPTION if the leader did not respond, or an error of Produce.

@@ -413,7 +413,7 @@ bool log_ends_begin_start(const struct api_env *api, const struct file_ops *file
         return true;
     if (log_manager_was_closed(api->logs)) {
         buf_init(&text, 1);
-        (void)!text_file_save(files, dir, CLEAN_START_FILE, &text);
+        (void)!text_file_save_at_start(files, dir, CLEAN_START_FILE, &text);
     }
     return false;
 }

@@ -119,7 +119,7 @@ static enum pst_status note_txn_ends(struct power_loss *loss, const struct api_e
 /* Frees the text. */
 static bool save_boot_file(const struct file_ops *files, const char *dir, const char *name, struct buf *text)
 {
-    enum pst_status status = text_file_save(files, dir, name, text);
+    enum pst_status status = text_file_save_at_start(files, dir, name, text);
 
     if (status != PST_OK)
         LOG_WARN("boot.unsaved", "path=%s/%s reason=\"%s\"", dir, name, pst_status_text(status));

@@ -439,6 +439,7 @@ static enum kafka_error find_dead_letter_topic(struct share_partition *share, st
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     *ret = (struct internal_produce){.topic_id = target->id,
                                      .partition = share->key.index % target->partition_count,
+                                     .is_progress = true,
                                      .done = dead_letters_produced};
     if (share->account != NULL)
         ret->owner = peers_owner_of(work_account_name(share->account));

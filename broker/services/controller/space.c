@@ -90,7 +90,7 @@ void controller_space_maintain(const struct file_ops *files, const char *dir, co
     if (space.free_bytes < space.step_bytes / 2)
         (void)reserve_release(&reserve);
     else
-        reserve_refill(&reserve);
+        reserve_refill(&reserve, space.wanted_bytes);
     if (segment[0] != '\0' && space.free_bytes >= space.step_bytes) /* else it takes what an election needs */
         allocate_ahead_of_log(files, segment, space.step_bytes / 2);
 }

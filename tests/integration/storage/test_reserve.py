@@ -61,7 +61,12 @@ def free_space_in_every_way(kind):
         broker.kill()
         disk.fill()
         broker.start()
-    fill_until_freed(broker, disk, lambda client: alter(client, TOPIC, "compacted", {"cleanup.policy": "compact"}))
+
+    def compact_in_the_margin(client):
+        os.truncate(disk.path + "/ballast", os.path.getsize(disk.path + "/ballast") - (1 << 20))
+        alter(client, TOPIC, "compacted", {"cleanup.policy": "compact"})
+
+    fill_until_freed(broker, disk, compact_in_the_margin)
     fill_until_freed(broker, disk, lambda client: client.delete_records("emptied", -1))
     fill_until_freed(broker, disk, lambda client: client.delete_topic("deleted"))
     wait_for(lambda: Path(broker.dir, ".reserve").stat().st_size == 2 << 20, "the whole reserve", 60)
@@ -93,7 +98,7 @@ def a_log_that_has_lost_its_end_frees_space():
     broker.kill()
 
 
-def commits_leave_room_and_the_status_names_the_topics():
+def commits_use_all_free_space_and_the_status_names_the_topics():
     disk = Disk("commits", 32)
     broker = start_on(disk, "penstock.log.cleanup.paused=true", "penstock.log.append.mode=write")
     client = GroupClient(broker.port)
@@ -112,9 +117,9 @@ def commits_leave_room_and_the_status_names_the_topics():
         os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(disk.path).free - 300000)
     broker.wait_for_event(" log.dir.full ")
     assert commit() == 0 and any(commit() for _ in range(200))
-    assert shutil.disk_usage(disk.path).free > 30000
+    assert shutil.disk_usage(disk.path).free < 8192 and Path(broker.dir, ".reserve").stat().st_size > 600000
     status = subprocess.run([BUILD + "/penstock", "cluster", "status", "-b", "127.0.0.1:%d" % broker.port], capture_output=True, text=True, timeout=60)
-    assert "largest topics: orders (0.4 MB), __consumer_offsets (" in status.stdout and "retention.ms=AGE" in status.stdout, status
+    assert "largest topics: orders (0.4 MB), __consumer_offsets (" in status.stdout and "records delete orders" in status.stdout, status
     broker.kill()
 
 
@@ -173,25 +178,26 @@ def deleted_records_stay_deleted_after_a_kill():
     broker.kill()
 
 
-def deletions_that_free_nothing_leave_room_for_a_compaction():
-    disk, count = Disk("deletions", 32), 150  # their manifests are larger than the cleanup's share of the reserve
+def deletions_that_free_nothing_leave_room_for_those_that_do():
+    disk, count = Disk("deletions", 32), 200  # their manifests are larger than the reserve
     broker = start_on(disk, "penstock.log.append.mode=write")
     client = broker.client()
     create(client, "wide", partitions=count)
-    create(client, "compacted")
+    create(client, "large")
     assert all(client.produce("wide", batch([b"deleted", b"kept"]), index)[0] == 0 for index in range(count))
-    assert all(client.produce("compacted", DATA)[0] == 0 for _ in range(RECORDS))
+    assert all(client.produce("large", DATA)[0] == 0 for _ in range(RECORDS))
     client = broker.restart().client()
     disk.fill()
     broker.wait_for_event(" log.dir.full ")
     disk.fill()
     partitions = [{"partitionIndex": index, "offset": 1} for index in range(count)]
     ask(client, "DeleteRecords", 2, {"topics": [{"name": "wide", "partitions": partitions}], "timeoutMs": 30000})
-    assert alter(client, TOPIC, "compacted", {"cleanup.policy": "compact"})[0] == 0
-    wait_for(lambda: shutil.disk_usage(disk.path).free > 2 << 20, "the compaction", 60)
+    assert Path(broker.dir, ".reserve").stat().st_size > 300000
+    assert client.delete_records("large", -1) == (0, RECORDS)
+    wait_for(lambda: shutil.disk_usage(disk.path).free > 2 << 20, "room", 60)
     broker.kill()
 
 
-run(space_is_freed_on_ext4_and_xfs, commits_leave_room_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some,
+run(space_is_freed_on_ext4_and_xfs, commits_use_all_free_space_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some,
     a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log, deleted_records_stay_deleted_after_a_kill,
-    deletions_that_free_nothing_leave_room_for_a_compaction)
+    deletions_that_free_nothing_leave_room_for_those_that_do)

@@ -22,8 +22,10 @@
 #include <unistd.h>
 
 /* With more room than this, appends are not counted: they cannot fill it before the next check. */
-#define COUNTED_ROOM_BYTES (INT64_C(8) << 30)
-#define AMPLE_ROOM         INT64_MAX
+#define COUNTED_ROOM_BYTES    (INT64_C(8) << 30)
+#define AMPLE_ROOM            INT64_MAX
+/* A combined node's controller releases its reserve in steps, after which at most 3 MiB are free. */
+#define CONTROLLER_ROOM_BYTES (INT64_C(4) << 20)
 
 struct log_dir {
     const struct file_ops *files;
@@ -42,6 +44,8 @@ struct log_dir {
     _Atomic int64_t reserve_bytes;
     _Atomic int64_t room_bytes;  /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
     _Atomic int64_t free_inodes; /* at the last check */
+    _Atomic int64_t free_bytes;  /* likewise */
+    _Atomic bool stops_progress;
     _Atomic bool cordoned;
     _Atomic bool stalled;
     _Atomic bool caching;
@@ -351,13 +355,15 @@ const struct reserve *log_dir_reserve(const struct log_dir *dir)
     return dir == NULL || log_dir_is_offline(dir) ? NULL : &dir->reserve;
 }
 
-/* The bytes that the reserve's file has released are free, but no append may take them. */
+/* The bytes that the reserve's file has released are free, but count as used. */
 static int64_t set_room(struct log_dir *dir, const struct reserve_space *space)
 {
     int64_t room_bytes =
         space->free_bytes - dir->reserve_bytes - max_i64(space->wanted_bytes - space->held_bytes, 0);
 
     dir->free_inodes = space->free_inodes;
+    if (atomic_exchange(&dir->free_bytes, space->free_bytes) < space->free_bytes || room_bytes > 0)
+        dir->stops_progress = false;
     if (dir->reserve_bytes == 0 || room_bytes > COUNTED_ROOM_BYTES)
         room_bytes = AMPLE_ROOM;
     dir->room_bytes = room_bytes;
@@ -387,7 +393,6 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
 
 bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
 {
-    static const int64_t quarters[] = {[LOG_CLAIM_FOLLOWER] = 1, [LOG_CLAIM_INTERNAL] = 3};
     int64_t room_bytes;
 
     if (dir == NULL)
@@ -395,7 +400,9 @@ bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
     room_bytes = atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
     if (claim == LOG_CLAIM_CLIENT)
         return room_bytes >= 0 && !log_dir_is_full(dir);
-    return room_bytes >= 0 || -room_bytes < dir->reserve_bytes / 4 * quarters[claim];
+    if (claim == LOG_CLAIM_FOLLOWER)
+        return room_bytes >= -dir->reserve_bytes / 4;
+    return room_bytes >= min_i64(dir->reserve_bytes / 4, CONTROLLER_ROOM_BYTES) - dir->reserve_bytes;
 }
 
 bool log_dir_take_appends(struct log_dir *dir)
@@ -427,6 +434,17 @@ bool log_dir_take_no_space(struct log_dir *dir)
     return atomic_exchange(&dir->ran_out, false);
 }
 
+void log_dir_note_stopped_progress(struct log_dir *dir)
+{
+    if (dir != NULL)
+        dir->stops_progress = true;
+}
+
+bool log_dir_stops_progress(const struct log_dir *dir)
+{
+    return dir->stops_progress;
+}
+
 int64_t log_dir_room_bytes(const struct log_dir *dir)
 {
     return atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
@@ -439,7 +457,7 @@ int64_t log_dir_spare_bytes(const struct log_dir *dir)
     if (!measure_log_dir(dir, &space) || space.total_bytes == 0)
         return INT64_MAX;
     if (log_dir_is_full(dir))
-        return space.free_bytes / 10 * 9 + reserve_usable_bytes(&space, RESERVE_FOR_CLEANUP);
+        return space.free_bytes / 10 * 9;
     return max_i64((space.free_bytes - dir->reserve_bytes) / 10 * 9, 0);
 }
 

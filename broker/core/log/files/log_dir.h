@@ -60,10 +60,10 @@ const char *log_dir_reason(const struct log_dir *dir);
  * fail. Appends there never use a mapping. Decided by log_dir_open. */
 bool log_dir_can_map(const struct log_dir *dir);
 
-/* The reserve has a free part, and a part that files hold; ../LIMITS.md says which work may use which part.
- * Returns the held part, or NULL if `dir` is NULL or offline. */
+/* The reserve has a margin of free space, and a part that files hold; ../LIMITS.md says which work may use
+ * which. Returns the held part, or NULL if `dir` is NULL or offline. */
 const struct reserve *log_dir_reserve(const struct log_dir *dir);
-/* Checks the free part: reserve_bytes, but at most percent_max of the file system. Below that,
+/* Checks the margin: reserve_bytes, but at most percent_max of the file system. Below that,
  * client appends are refused (log_dir_is_full) until the reserve and another tenth of it are free. Each
  * change is logged. Runs on one worker at a time; blocks. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
@@ -75,18 +75,19 @@ bool log_dir_lacks_room(const struct log_dir *dir, int64_t size_bytes);
 /* Returns the free space beyond the reserve at the last check, which may be negative. Any thread. */
 int64_t log_dir_room_bytes(const struct log_dir *dir);
 
-/* Measures how many bytes a compaction may write now. It leaves producers the reserve and a tenth of the
- * space beyond. Once they are refused anyway, it may take most of the reserve, because its result frees
+/* Measures how many bytes a compaction may write now. It leaves producers the margin and a tenth of the
+ * space beyond. Once they are refused anyway, it may take most of the margin, because its result frees
  * space. Returns INT64_MAX if the space is unknown. Blocks. */
 int64_t log_dir_spare_bytes(const struct log_dir *dir);
 
 #define LOG_DIR_FULL_TEXT "the log directory is full: only its reserved space is left"
 
-/* How far an append may go into the reserve. */
+/* How far an append may go into the margin. Only the disk itself refuses a single node's progress: its
+ * commits, markers, job states and dead letters. */
 enum log_claim {
     LOG_CLAIM_CLIENT,   /* not at all */
     LOG_CLAIM_FOLLOWER, /* a quarter, so that replicas on equal disks can finish copying their leaders */
-    LOG_CLAIM_INTERNAL, /* offsets and markers: three quarters, which spares the cleanup */
+    LOG_CLAIM_CLUSTER_PROGRESS, /* all but the room of a controller, which exits if a write fails */
 };
 /* Returns whether there is room for such an append. Between two calls of log_dir_watch_space, the bytes of
  * log_dir_note_appended count as used. For both functions `dir` may be NULL. Any thread; neither blocks. */
@@ -97,6 +98,10 @@ bool log_dir_take_appends(struct log_dir *dir); /* whether there were any since 
  * are still free. `dir` may be NULL. Any thread. */
 void log_dir_note_no_space(struct log_dir *dir);
 bool log_dir_take_no_space(struct log_dir *dir); /* whether that happened since the last call */
+/* Progress has stopped from a refused commit, marker, job state or dead letter until a check finds more free
+ * space. `dir` may be NULL for the first function. Any thread; neither blocks. */
+void log_dir_note_stopped_progress(struct log_dir *dir);
+bool log_dir_stops_progress(const struct log_dir *dir);
 
 /* A cordoned directory (cordoned.log.dirs) should get no new partitions, but serves its existing ones. Any
  * thread. */

@@ -1,5 +1,6 @@
 #include "broker/core/log/files/text_file.h"
 #include "common/os/folder.h"
+#include "common/os/reserve.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -49,6 +50,18 @@ enum pst_status text_file_save(const struct file_ops *files, const char *dir_pat
     if (status == PST_OK)
         status = file_replace(files, path_join(path, dir_path, name), buf_view(text));
     text_file_free(text);
+    return status;
+}
+
+enum pst_status text_file_save_at_start(const struct file_ops *files, const char *data_dir, const char *name,
+                                        struct buf *text)
+{
+    const struct reserve reserve = {files, data_dir, "log.dir.reserve", DATA_DIR_RESERVE};
+    enum pst_status status;
+
+    reserve_enter(&reserve, RESERVE_FOR_CLEANUP);
+    status = text_file_save(files, data_dir, name, text);
+    reserve_leave();
     return status;
 }
 

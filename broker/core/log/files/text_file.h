@@ -18,8 +18,12 @@ MUST_CHECK enum pst_status text_file_load(const char *dir_path, const char *name
  * its status and writes nothing. Always frees `text`. */
 MUST_CHECK enum pst_status text_file_save(const struct file_ops *files, const char *dir_path,
                                           const char *name, struct buf *text);
+/* Like text_file_save, for a file that a start writes into a data directory. It may use that directory's
+ * reserve. */
+MUST_CHECK enum pst_status text_file_save_at_start(const struct file_ops *files, const char *data_dir,
+                                                   const char *name, struct buf *text);
 /* Like text_file_save, but reuses the old file's blocks on a full disk. A crash may then tear the text, so it
- * needs a CRC. */
+ * needs a CRC, or a reader that can do without it. */
 MUST_CHECK enum pst_status text_file_force(const struct file_ops *files, const char *dir_path,
                                            const char *name, struct str text);
 /* Removes the file durably. A missing file is not an error. */

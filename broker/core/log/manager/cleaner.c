@@ -126,7 +126,7 @@ static void forget_failed_rounds(struct manager_log *entry)
     entry->next_round_ms = 0;
 }
 
-/* Once the disk is full, a round may use the reserve, so it does not wait for its time. The caller holds the
+/* Once the disk is full, a round may use the margin, so it does not wait for its time. The caller holds the
  * manager's mutex. */
 static bool may_begin_round(const struct cleaner *cleaner, const struct manager_log *entry)
 {
@@ -350,11 +350,8 @@ static bool compact(struct cleaner *cleaner, struct manager_log *entry, const st
         .arg = &cleaning,
     };
     struct compaction_result result;
-    enum pst_status status;
+    enum pst_status status = log_compact(entry->log, range, &settings, &result);
 
-    reserve_enter(log_dir_reserve(log_dir_of(entry->log)), RESERVE_FOR_CLEANUP);
-    status = log_compact(entry->log, range, &settings, &result);
-    reserve_leave();
     switch (status) {
     case PST_OK:
         LOG_INFO("log.compacted",

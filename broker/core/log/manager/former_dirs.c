@@ -52,7 +52,8 @@ void former_dirs_save(const struct log_manager *manager)
         }
         if (text.length == old_length || log_dir_is_offline(dir))
             buf_free(&text);
-        else if (text_file_save(manager->env.files, log_dir_path(dir), FORMER_DIRS_FILE, &text) == PST_IO)
+        else if (text_file_save_at_start(manager->env.files, log_dir_path(dir), FORMER_DIRS_FILE, &text) ==
+                 PST_IO)
             log_dir_fail(dir, FORMER_DIRS_FILE " cannot be written");
     }
 }

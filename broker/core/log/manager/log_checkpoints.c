@@ -180,10 +180,14 @@ static enum pst_status write_dir_checkpoint(struct log_manager *manager, unsigne
     if (status == PST_OK && !log_dir_is_offline(home->dir)) {
         const char *path = log_dir_path(home->dir), *name = checkpoint_files[kind];
 
+        /* A start or a deletion waits for a write of all logs. */
+        reserve_enter(visits_all && !manager->stopping ? log_dir_reserve(home->dir) : NULL,
+                      RESERVE_FOR_CLEANUP);
         if (visits_all || !write.written->is_synced)
             status = offset_checkpoint_save(write.written->lines, manager->env.files, path, name);
         else
             status = offset_checkpoint_update(write.written->lines, manager->env.files, path, name);
+        reserve_leave();
         write.written->is_synced = status == PST_OK;
         if (status == PST_IO)
             log_dir_fail(home->dir, "writing a checkpoint failed");

@@ -166,7 +166,7 @@ void log_manager_hold_space(struct log_manager *manager)
         const struct reserve *reserve = log_dir_reserve(manager->dirs[i].dir);
 
         if (reserve != NULL && !manager_dir_hangs(&manager->dirs[i]))
-            reserve_refill(reserve);
+            reserve_refill(reserve, 0);
     }
 }
 
@@ -220,8 +220,9 @@ static enum pst_status prepare_dirs(struct log_manager *manager, char **ret_text
 
         if (log_dir_is_offline(dir))
             continue;
-        reserve_release_for_start(log_dir_reserve(dir));
+        reserve_enter(log_dir_reserve(dir), RESERVE_FOR_CLEANUP);
         status = prepare_dir(manager, &manager->dirs[i], ret_text);
+        reserve_leave();
         if (is_tolerable_dir_error(status) && manager->dir_count > 1) {
             log_dir_fail(dir, *ret_text != NULL ? *ret_text : pst_status_text(status));
             free(*ret_text);

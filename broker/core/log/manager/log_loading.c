@@ -498,6 +498,21 @@ static void keep_unopened_entries(struct log_manager *manager, unsigned dir,
     pthread_mutex_unlock(&manager->mutex);
 }
 
+/* A log does without some files on a full disk, and those files must not use up the reserve. So only a log
+ * that has failed gets the reserve, and one log at a time. */
+static void open_from_reserve(struct load *load)
+{
+    for (struct load_job *job = load->jobs; job != NULL; job = job->next) {
+        if (job->status != PST_NOSPACE)
+            continue;
+        free(job->text);
+        job->text = NULL;
+        reserve_enter(log_dir_reserve(load->manager->dirs[job->dir].dir), RESERVE_FOR_CLEANUP);
+        open_step(load, job);
+        reserve_leave();
+    }
+}
+
 enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver)
 {
     struct load load = {.manager = manager};
@@ -506,6 +521,7 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     if (!log_manager_was_closed(manager))
         run_all(&load, measure_step, LOADERS_MAX, NULL);
     run_all(&load, open_step, LOADERS_MAX, resolver);
+    open_from_reserve(&load);
     if (status == PST_OK)
         status = lower_checkpoints(&load);
     for (struct load_job *job; (job = load.jobs) != NULL; load_job_free(job)) {

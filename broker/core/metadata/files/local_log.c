@@ -4,6 +4,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/metadata/files/names.h"
 #include "broker/core/metadata/image/synced_end.h"
 #include "common/crc32c.h"
@@ -152,7 +153,7 @@ void local_log_keep_space(struct local_log *log)
 {
     allocate_ahead_of_appends(log, &log->segment);
     allocate_ahead_of_appends(log, &log->copy);
-    reserve_refill(&log->reserve);
+    reserve_refill(&log->reserve, 0);
 }
 
 /* ---- appending ---- */
@@ -177,7 +178,7 @@ static enum pst_status append_and_sync(const struct local_log *log, struct appen
 {
     enum pst_status status;
 
-    reserve_enter(&log->reserve, RESERVE_FOR_METADATA);
+    reserve_enter(&log->reserve, RESERVE_FOR_CLEANUP);
     status = file_write_all(log->files, file->fd, batches.at, batches.length, file->bytes);
     reserve_leave();
     /* remove the partial batch, which a restart would treat as a torn tail */
@@ -224,7 +225,7 @@ enum pst_status local_log_append(struct local_log *log, struct str batches, int6
 static enum pst_status save_quorum_state(const struct local_log *log, int32_t epoch)
 {
     int32_t node_id = log->settings.node_id;
-    char path[LOCAL_PATH_BYTES], text[512];
+    char text[512];
 
     if (log->settings.kraft_version == 0)
         snprintf(text, sizeof text,
@@ -236,8 +237,23 @@ static enum pst_status save_quorum_state(const struct local_log *log, int32_t ep
                  "{\"leaderId\":%d,\"leaderEpoch\":%d,\"votedId\":-1,"
                  "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}",
                  node_id, epoch);
-    snprintf(path, sizeof path, "%s/" QUORUM_STATE_FILE, log->folder);
-    return file_replace(log->files, path, str_of(text));
+    return text_file_force(log->files, log->folder, QUORUM_STATE_FILE, str_of(text));
+}
+
+/* On a full disk the files are overwritten in place, because another program could take what the reserve
+ * releases at each start. A torn file does no harm: the log has the epochs too, and the next start writes
+ * both files again. */
+static enum pst_status save_epoch_files(const struct local_log *log, int32_t epoch)
+{
+    enum pst_status status;
+    struct buf text;
+
+    epoch_cache_encode(log->epochs, &text);
+    status = text.status == PST_OK ? save_quorum_state(log, epoch) : text.status;
+    if (status == PST_OK)
+        status = text_file_force(log->files, log->folder, EPOCH_CACHE_FILE, buf_view(&text));
+    buf_free(&text);
+    return status;
 }
 
 enum pst_status local_log_begin_epoch(struct local_log *log, int32_t epoch)
@@ -247,11 +263,12 @@ enum pst_status local_log_begin_epoch(struct local_log *log, int32_t epoch)
 
     if (status != PST_OK)
         return status;
-    reserve_enter(&log->reserve, RESERVE_FOR_METADATA);
-    status = save_quorum_state(log, epoch);
-    if (status == PST_OK)
-        status = epoch_cache_save(log->epochs, log->files, log->folder);
-    reserve_leave();
+    status = save_epoch_files(log, epoch);
+    if (status == PST_NOSPACE) {
+        reserve_enter(&log->reserve, RESERVE_FOR_CLEANUP);
+        status = save_epoch_files(log, epoch);
+        reserve_leave();
+    }
     if (status == PST_OK)
         log->epoch = epoch;
     log->sealed_stamp = stamp_sealed_files(log);
@@ -340,7 +357,7 @@ enum pst_status local_log_put_snapshot(struct local_log *log, struct str content
 
     if (status != PST_OK)
         return status;
-    reserve_enter(is_repair ? &log->reserve : NULL, RESERVE_FOR_METADATA);
+    reserve_enter(is_repair ? &log->reserve : NULL, RESERVE_FOR_CLEANUP);
     status = write_snapshot_files(log, content, is_repair);
     reserve_leave();
     if (status != PST_OK)
@@ -484,7 +501,7 @@ enum pst_status local_log_open(const struct local_log_settings *settings, const 
     snprintf(log->folder, sizeof log->folder, "%s/" METADATA_DIR_NAME, settings->dir);
     snprintf(log->copy.path, sizeof log->copy.path, "%s/" METADATA_COPY_FILE, settings->dir);
     remove_former_reserve(log);
-    reserve_enter(&log->reserve, RESERVE_FOR_METADATA);
+    reserve_enter(&log->reserve, RESERVE_FOR_CLEANUP);
     status = log->epochs == NULL ? PST_NOMEM : make_metadata_folder(log);
     if (status == PST_OK && stat(settings->dir, &log->home) != 0)
         status = pst_status_of_errno(errno);

@@ -29,7 +29,7 @@ void settings_files_save(const char *dir, const struct buf *paths)
     if (paths->length > 0 && paths->status == PST_OK) {
         buf_init(&text, SETTINGS_FILES_BYTES_MAX);
         buf_append_str(&text, buf_view(paths));
-        if (text_file_save(&posix_files, dir, SETTINGS_FILES_NAME, &text) == PST_OK)
+        if (text_file_save_at_start(&posix_files, dir, SETTINGS_FILES_NAME, &text) == PST_OK)
             return;
     }
     (void)!text_file_remove(&posix_files, dir, SETTINGS_FILES_NAME);

@@ -516,8 +516,10 @@ static void a_follower_leaves_the_reserve_to_markers_and_coordinators(void **sta
     assert_int_equal(append.outcome, APPEND_OK);
     assert_true(log_offsets(fixture.log).end > 1);
 
+    log_dir_note_appended(dir, free_bytes / 4 * 3);
+    assert_true(log_dir_has_room(dir, LOG_CLAIM_CLUSTER_PROGRESS));
     log_dir_note_appended(dir, free_bytes);
-    assert_false(log_dir_has_room(dir, LOG_CLAIM_INTERNAL));
+    assert_false(log_dir_has_room(dir, LOG_CLAIM_CLUSTER_PROGRESS));
     free(marker);
     log_fixture_close(&fixture);
     log_dir_close(dir);
