@@ -137,7 +137,7 @@ def main() -> int:
     gc.disable()
     with Conditions(tune=not options.quick) as conditions, reserve_port() as holder:
         port = holder.getsockname()[1]
-        broker = Penstock("auto", os.path.join(os.path.abspath(options.build), "penstockd"), conditions,
+        broker = Penstock("Penstock", os.path.join(os.path.abspath(options.build), "penstockd"), conditions,
                           ["penstock.http.listener=http://127.0.0.1:%d" % port])
         try:
             broker.start()
@@ -145,9 +145,9 @@ def main() -> int:
             bench = Bench(broker, port)
             for _ in series.turns():
                 for count, batch_records in ((1, 100), (16, 100), (16, 5000)):
-                    series.measure("auto", "throughput", functools.partial(bench.throughput, count, batch_records, jobs))
+                    series.measure("Penstock", "throughput", functools.partial(bench.throughput, count, batch_records, jobs))
                 for count in (1, crowd):
-                    series.measure("auto", "latency", functools.partial(bench.latency, count, samples))
+                    series.measure("Penstock", "latency", functools.partial(bench.latency, count, samples))
         finally:
             broker.kill()
         text = report(series) + "\n\n" + series.describe(conditions)

@@ -158,8 +158,8 @@ class Series:
         return " + ".join(part for part in parts if part)
 
     def ratio(self, row, other, key):
-        """Returns the table cell for the ratio of auto to `other`."""
-        return spread(self.ratios(row, "auto", other, key), 2)
+        """Returns the table cell for the ratio of Penstock to `other`."""
+        return spread(self.ratios(row, "Penstock", other, key), 2)
 
     def describe(self, conditions, left_out=()):
         """`left_out` names the brokers that the table does not show."""

@@ -41,7 +41,7 @@ class QueueWorker(Worker):
 
 
 class QueueServer:
-    name = "auto"
+    name = "Penstock"
     QUEUE = "thumbnails"  # as in the manual
 
     def __init__(self, broker: Penstock, folder: str) -> None:
@@ -144,8 +144,8 @@ def measure(server: QueueServer | Redis, row: str, clients: int, list_jobs: int,
 
 def report(series: Series) -> str:
     return table([["durability, clients × list", "Penstock, µs per job", "BullMQ, µs per job", "ratio", "Penstock, jobs/s", "BullMQ, jobs/s"], *(
-        [row, series.cost(row, "auto"), series.cost(row, "bullmq"), series.ratio(row, "bullmq", "total"),
-         *(median(series.values(row, name, "rate")) for name in ("auto", "bullmq"))] for row, who in series.results if who == "auto")])
+        [row, series.cost(row, "Penstock"), series.cost(row, "bullmq"), series.ratio(row, "bullmq", "total"),
+         *(median(series.values(row, name, "rate")) for name in ("Penstock", "bullmq"))] for row, who in series.results if who == "Penstock")])
 
 
 def main() -> int:

@@ -107,8 +107,8 @@ def report_rules(series: Series) -> str:
 def report(series: Series) -> str:
     rows = [["group", "Penstock, µs", "Kafka, µs", "ratio", "Penstock, records/s", "Kafka, records/s", "ratio"]]
     for row in dict.fromkeys(row for row, who in series.results if who != "rules"):
-        rows.append([row, series.cost(row, "auto"), series.cost(row, "kafka"), series.ratio(row, "kafka", "total"),
-                     *(spread(series.values(row, who, "rate")) for who in ("auto", "kafka")), series.ratio(row, "kafka", "rate")])
+        rows.append([row, series.cost(row, "Penstock"), series.cost(row, "kafka"), series.ratio(row, "kafka", "total"),
+                     *(spread(series.values(row, who, "rate")) for who in ("Penstock", "kafka")), series.ratio(row, "kafka", "rate")])
     return table(rows)
 
 
@@ -124,7 +124,7 @@ def main() -> int:
             "-lpenstock", "-pthread"])
         if load is None:
             sys.exit("queues_load.c does not compile; it needs libpenstock.so in the build:\n" + errors)
-        brokers: list[Broker] = [Penstock("auto", os.path.join(programs, "penstockd"), conditions, SETTINGS)]
+        brokers: list[Broker] = [Penstock("Penstock", os.path.join(programs, "penstockd"), conditions, SETTINGS)]
         try:
             brokers += [] if options.no_kafka else [Kafka(conditions, SETTINGS)]
             conditions.on_client_cpu()

@@ -41,7 +41,7 @@ DEATHS = [(signal.SIGKILL, True), (signal.SIGKILL, False), (signal.SIGSTOP, Fals
 
 
 class Three:
-    """One of the clusters: auto or write (Penstock's append modes), or kafka."""
+    """One of the clusters: Penstock, write (Penstock with that append mode), or kafka."""
 
     def __init__(self, name: str, conditions: Conditions, tool: str) -> None:
         self.name, self.conditions, self.tool = name, conditions, tool
@@ -198,7 +198,7 @@ def failures_load(three: Three, rdkafka: str, count: int) -> dict:
 
 
 def cost_table(series: Series, names: list[str]) -> list:
-    rows = [["", *names, "auto / kafka", "auto / write"]]
+    rows = [["", *names, "Penstock / kafka", "Penstock / write"]]
     for row, unit in ((BULK, "CPU-s/GB"), (STEADY, "µs of CPU time a record")):
         rows.append(["%s, %s" % (row, unit), *(series.cost(row, name) for name in names), series.ratio(row, "kafka", "total"),
                      series.ratio(row, "write", "total")])
@@ -215,7 +215,7 @@ def failures_table(series: Series, names: list[str]) -> list:
 def measure(part: str, options: argparse.Namespace, conditions: Conditions, rdkafka: str, clusters: list[Three]) -> int:
     """Prints the part's table, and returns how many loads failed.  The caller stops the clusters."""
     series, count = Series(options.quick, options.passes, options.minutes), options.records
-    for name in ["auto", *(["write"] if part == "cost" else []), *([] if options.no_kafka else ["kafka"])]:
+    for name in ["Penstock", *(["write"] if part == "cost" else []), *([] if options.no_kafka else ["kafka"])]:
         clusters.append(Three(name, conditions, os.path.join(options.build, "penstock")))
         clusters[-1].start()
     loads = {BULK: lambda three: bulk_load(three, rdkafka, count), STEADY: lambda three: steady_load(three, count // 200)}

@@ -205,7 +205,7 @@ def delete_topics(brokers):
 
 
 def rows(series, names, measured):
-    yield ["workload", "unit", *names, "auto / kafka", "auto / " + BARE]
+    yield ["workload", "unit", *names, "Penstock / kafka", "Penstock / " + BARE]
     for name in measured:
         for row in ["%s, %s" % (kind, name) for kind in RECORDS] if name in TRANSFERS else []:
             yield [row, "CPU-s/GB", *(series.cost(row, who) for who in names), series.ratio(row, "kafka", "total"),
@@ -218,7 +218,7 @@ def measure(options, conditions, brokers):
     """Prints the table, and returns how many loads failed.  The caller stops the brokers."""
     series, certificates = Series(options.quick, options.passes, options.minutes), os.path.join(conditions.folder, "certificates")
     load = Load(conditions, os.path.join(options.build, "penstock"), certificates)
-    builds = {"auto": options.build} | ({"previous": build_commit(PREVIOUS_RELEASE, optimized=True)} if options.previous else {})
+    builds = {"Penstock": options.build} | ({"previous": build_commit(PREVIOUS_RELEASE, optimized=True)} if options.previous else {})
     brokers += [SecuredPenstock(name, os.path.join(folder, "penstockd"), conditions, certificates) for name, folder in builds.items()]
     if not options.no_kafka:
         brokers.append(SecuredKafka(conditions, certificates))

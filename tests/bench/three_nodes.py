@@ -47,7 +47,7 @@ DEATHS = {"%s of %s, s" % (name, "the active controller's node" if active else "
 
 
 class Ours:
-    name = "auto"
+    name = "Penstock"
 
     def __init__(self, folder: str, quick: bool, settings: tuple[str, ...] = ()) -> None:
         """A measured cluster begins without a class archive. A quick run takes that of the tests, if there is one."""
@@ -210,7 +210,7 @@ def measure_cost(clusters: list[Ours], series: Series, options: argparse.Namespa
         series.measure("bare", LARGE, functools.partial(bare_load, floor, conditions.folder, options.records))
     rows = [["", "Penstock", "Kafka", "ratio"]]
     for row in (FIRST_START, RESTART, IDLE, LOADED, SMALL, LARGE):
-        cells = [series.cost(row, name) if row in counts else spread(series.values(row, name, "total")) for name in ("auto", "kafka")]
+        cells = [series.cost(row, name) if row in counts else spread(series.values(row, name, "total")) for name in ("Penstock", "kafka")]
         rows.append([row, *cells, series.ratio(row, "kafka", "total")])
     rows.append(["the same with bare system calls", series.cost(LARGE, "bare"), "", spread(series.ratios(LARGE, "bare", "kafka", "total"), 2)])
     return "%s\n\n%s A pass has %s records in large batches, and a third of that in small ones. Each start was measured once." % (
@@ -255,7 +255,7 @@ def measure_failover(clusters: list[Ours], series: Series, options: argparse.Nam
                 series.measure(three.name, row, functools.partial(failover, three, row))
     rows = [["From the fault to the next acknowledgement", "Penstock", "Kafka"]]
     for row in DEATHS:
-        ours = series.values(row, "auto", "total")
+        ours = series.values(row, "Penstock", "total")
         rows.append([row, spread(ours, 2), spread(series.values(row, "kafka", "total"), 2)])
     return "%s\n\n%s" % (table(rows), series.describe(conditions))
 
