@@ -28,7 +28,7 @@ def a_killed_broker_comes_back_with_its_records():
 
 
 def the_manuals_docker_run_works():
-    host.run(manual_block("containers.md", "docker run"))
+    host.run(manual_block("containers.md", "docker run").replace("--name kafka", "--name penstock --read-only -v penstock:/var/lib/penstock"))
     poll(lambda: host.succeeds("curl -fs http://localhost:9644/api/v1/topics"), "the broker")
     assert request_published_ports(host) == [9092, 9644]
     assert host.run(ROUND_TRIP.format("")) == "hello\n"

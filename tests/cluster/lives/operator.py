@@ -207,12 +207,12 @@ class LifeOperator(Operator):
         self.follow("bucket-backup.md", "penstock bucket verify")
 
     def secure(self) -> None:
-        """Debian's librdkafka cannot log in with SCRAM, so this is the manual's variant with certificates. The clients need new settings."""
+        """This is the manual's variant with certificates. The clients need new settings."""
         site = self.site
         self.apps.stop(self.apps.all)
         site.stop(1)
-        self.follow("secure-a-broker.md", "penstock certs /etc", **{"--user admin": "--port %d" % self.daemon.port})
-        self.follow("secure-a-broker.md", "sh -c 'cat")
+        self.follow("production.md", "penstock certs /etc", **{"--user admin": "--port %d" % self.daemon.port})
+        self.must("sh -c " + shlex.quote(self.command_of("production.md", "cat /etc/penstock/tls")))
         site.is_secured = True
         self.apps.configure()
         self.start()

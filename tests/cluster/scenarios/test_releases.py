@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Brokers join a controller of each supported Kafka release, formatted as external-controllers.md says, and refuse unsupported ones at once.
+"""Brokers join a controller of each supported Kafka release, formatted as controller.md says, and refuse unsupported ones at once.
 
 Arguments choose among the cases, such as 4.4.0, 3.8.1 or jars."""
 import contextlib

@@ -4,6 +4,7 @@ As root, the broker runs as another user, as the service does.  An ordinary user
 The Java step runs where kafka-console-consumer.sh is on PATH, as it is in the suite secure-guide of tests/clients."""
 import base64, os, re, shlex, shutil, signal, ssl, stat, subprocess, tempfile, urllib.error, urllib.request
 
+from tests.harness.manual import blocks
 from tests.harness.penstock import BUILD, Broker, left_out, python_with, reserve_port, run, wait_for
 
 os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # a handshake's thread may still hold OpenSSL's memory at exit
@@ -45,6 +46,10 @@ def block(containing):
     return found
 
 
+def production_block(containing):
+    return next(local(found.text) for found in blocks("broker/docs/production.md") if containing in found.text)
+
+
 class Service(Broker):
     """Runs the broker as the installed unit file does."""
 
@@ -71,7 +76,7 @@ def execute(command, cwd=HOME, status=0):
 def shell(script, **options):
     """Runs the commands with a strict umask, which sudo keeps, and plays systemctl's part."""
     output = ""
-    for i, part in enumerate(re.split(r"^sudo systemctl (\w+) penstock\n", script, flags=re.M)):
+    for i, part in enumerate(re.split(r"^(?:sudo )?systemctl (\w+) penstock\n", script, flags=re.M)):
         if i % 2 == 0:
             output += execute(["bash", "-e", "-o", "pipefail", "-c", "umask 077\n" + part.replace("sudo ", "")], **options)
             continue
@@ -131,7 +136,7 @@ def the_installed_service_holds_a_record():
 
 
 def the_service_is_secured_and_keeps_its_data():
-    assert "FAILED" not in shell(block("--user admin"))
+    assert "FAILED" not in shell(production_block("--user admin") + "systemctl start penstock\n" + production_block("profiles save") + "penstock doctor")
     assert shell("penstock consume old -o beginning -e -F " + ADMIN) == "kept\n"
     assert "broker 1" in shell("sudo penstock cluster status")
     with service.suspended():
@@ -148,7 +153,8 @@ def a_user_connects_with_only_the_copied_directory():
     assert access(HOME + "/alice/alice.kcat")[0] == 0o600
     os.rename(ETC + "/tls", ETC + "/elsewhere")
     assert shell(block("from penstock")) == "from penstock\n"
-    python, java = block("import KafkaProducer"), block("kafka-console-consumer.sh")
+    python = 'import json, kafka; kafka.KafkaProducer(**json.load(open("alice.json"))).send("payouts", b"from kafka-python").get(30)'
+    java = block("kafka-console-consumer.sh")
     if has_program("kafka-console-consumer.sh", report=print):
         assert "for Java" in shell(java)
     else:  # the same group must find the record that the block produces
@@ -165,11 +171,12 @@ def an_old_librdkafka_connects_with_a_certificate():
     shell(block("--client bob"))
     assert ROOT not in read(HOME + "/bob/bob.kcat")
     assert shell("cd bob; penstock topics list -F bob.properties") == "payouts\n"
-    kcat, python = block("kcat -F bob.kcat"), block("confluent_kafka")
+    kcat = block("kcat -F bob.kcat")
+    python = re.search(r"(?s)from confluent_kafka.*(?=END)", production_block("import Producer"))[0].replace("shop", "bob").replace("sales", "payouts")
     if has_program("kcat"):
         assert "from penstock\n" in shell(kcat) and payouts()[-1] == "from kcat"
     if run_python("confluent_kafka", python, HOME + "/bob"):
-        assert payouts()[-1] == "from confluent-kafka"
+        assert payouts()[-1] == "the first sale"
 
 
 def prometheus_scrapes_with_its_own_user():
