@@ -10,7 +10,7 @@
  *   PST_FULL           the object does not fit into the caller's buffer
  *   PST_CORRUPT        the bytes of a put do not match its CRC, or its file is too short
  *   PST_DENIED         the credentials are missing or refused, or the store was opened only for reading
- *   PST_CLOSED         after store_cancel
+ *   PST_CLOSED         after store_cancel, or for a body that was withdrawn
  *   another status     such as PST_IO or PST_TIMEOUT, for all else. It says nothing about a log's disk. */
 #ifndef PENSTOCK_COMMON_STORE_STORE_H
 #define PENSTOCK_COMMON_STORE_STORE_H
@@ -76,7 +76,8 @@ struct store_body {
     int64_t file_bytes;
     struct str tail;
     bool has_crc;
-    uint32_t crc; /* CRC-32C of the whole content; it saves a pass over the file */
+    uint32_t crc;                     /* CRC-32C of the whole content; it saves a pass over the file */
+    const _Atomic bool *is_withdrawn; /* may be NULL; once it is true, no more bytes are sent */
 };
 
 /* Stores the whole object durably, and replaces one with the same key. After a failure the object may exist

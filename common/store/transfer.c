@@ -67,6 +67,8 @@ enum pst_status store_body_read(const struct store_body *body, int64_t position,
     size_t from_tail = length - (size_t)from_file;
     enum pst_status status = file_read_exactly(body->fd, to, (size_t)from_file, body->position + position);
 
+    if (body->is_withdrawn != NULL && *body->is_withdrawn)
+        return store_fail_with(error, PST_CLOSED);
     if (status != PST_OK)
         return store_fail(error, status, "check the local disk", "the local file %s",
                           status == PST_CORRUPT ? "is too short" : "cannot be read");

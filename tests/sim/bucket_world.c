@@ -86,6 +86,7 @@ void world_clone(const struct world_history *from, struct world_history *to)
 
     world_begin(to, from->node_count);
     to->host = from->host;
+    to->generation = from->generation;
     to->was_silent = from->was_silent;
     to->metadata_offset = from->metadata_offset + 1;
     for (unsigned i = 0; i < from->node_count; i++) {
@@ -100,6 +101,31 @@ void world_clone(const struct world_history *from, struct world_history *to)
         to->topics[i].uploaded = (struct manifest_log){0};
         add_objects(&to->topics[i].uploaded, &from->topics[i].uploaded, 0);
     }
+}
+
+void world_restore(struct world_history *history, const struct bucket_manifest *round, int32_t epoch)
+{
+    struct world_node *node = &history->nodes[0];
+    struct bucket_manifest restored = {0};
+
+    assert_true(run_ids_raise_all(&restored.header.ancestors, &node->publisher.last.header.ancestors) &&
+                run_ids_raise(&restored.header.ancestors, node->publisher.last.name.id));
+    for (unsigned i = 0; i < WORLD_TOPICS; i++) {
+        const struct manifest_log *log = &round->logs[i];
+        struct manifest_log *entry = bucket_manifest_add_log(&restored, &log->topic_id, 0);
+
+        manifest_log_free(&history->topics[i].uploaded);
+        history->topics[i] = (struct world_topic){log->topic_id, log->start_offset, log->end_offset, epoch};
+        add_objects(&history->topics[i].uploaded, log, 0);
+        entry->start_offset = entry->needed_from = log->start_offset;
+        entry->end_offset = log->end_offset;
+        add_objects(entry, log, 0);
+    }
+    history->generation = max_i64(history->generation, TIER_FIRST_GENERATION) + 1;
+    node->published_ms = round->name.time_ms;
+    world_replace_disk(node);
+    assert_int_equal(bucket_restored_save(&unsynced_files, node->dir, &restored), PST_OK);
+    bucket_manifest_free(&restored);
 }
 
 void world_end(struct world_history *history)
@@ -157,6 +183,7 @@ void world_upload(struct world_history *history, unsigned index)
     struct tier_object object = {.first_offset = active_base_of(topic),
                                  .next_offset = topic->end,
                                  .size_bytes = TAIL_BYTES,
+                                 .uploader_epoch = topic->epoch,
                                  .last_crc = dice_roll(&memory.dice, UINT32_MAX)};
 
     if (object.first_offset == topic->end || !leader->is_open ||
@@ -181,6 +208,7 @@ static struct bucket_manifest describe_node(const struct world_node *node)
                                        .header = {.node_id = (int32_t)id_of(node),
                                                   .is_standalone = history->node_count == 1,
                                                   .has_backup = true,
+                                                  .generation = history->generation,
                                                   .period_ms = history->period_ms,
                                                   .silence_ms = history->silence_ms}};
 

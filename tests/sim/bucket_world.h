@@ -42,6 +42,7 @@ struct world_history {
     const char *host; /* a clone begins with its original's */
     int64_t period_ms;
     int64_t silence_ms;
+    int64_t generation;
     int64_t metadata_offset;
     bool was_silent; /* for longer than its manifests last, so a clone may have let its segments go */
 };
@@ -49,6 +50,8 @@ struct world_history {
 void world_begin(struct world_history *history, unsigned node_count);
 /* Copies the disks block by block, even in the middle of a round. */
 void world_clone(const struct world_history *from, struct world_history *to);
+/* Puts a single node back to this round, in a later generation and with later epochs. */
+void world_restore(struct world_history *history, const struct bucket_manifest *round, int32_t epoch);
 void world_end(struct world_history *history);
 
 void world_recreate_topic(struct world_history *history, unsigned index);

@@ -1,6 +1,6 @@
-/* The rules of broker/services/backup/README.md, under crashes, clones, old copies, elections and a faulty
- * store. PENSTOCK_BUCKET_SEEDS sets the number of random histories, and PENSTOCK_ROUNDS_PER_DAY the pace of
- * the year. */
+/* The rules of broker/services/backup/README.md, under crashes, restores, clones, old copies, elections and a
+ * faulty store. PENSTOCK_BUCKET_SEEDS sets the number of random histories, and PENSTOCK_ROUNDS_PER_DAY the
+ * pace of the year. */
 #include "broker/services/backup/bucket_edits.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -258,6 +258,37 @@ static void interleave(const char *verb, const char *key)
     model.depth--;
 }
 
+/* The node first publishes, so that the restore replaces its only head. */
+static void restore_round(struct known_round round, int32_t epoch)
+{
+    struct bucket_manifest manifest;
+
+    memory.objects_max = 0;
+    memory_store_apply_late_puts();
+    for (int i = 0; i < 2; i++)
+        publish(original);
+    if (!round.has_segments || memory.now_ms - round.name.time_ms >= round.period_ms)
+        return;
+    assert_int_equal(
+        bucket_manifest_get(memory.store, WORLD_CLUSTER, &round.base, &round.name, &manifest, &model.error),
+        PST_OK);
+    world_restore(original, &manifest, epoch);
+    bucket_manifest_free(&manifest);
+}
+
+static void expect_only_named_segments(void)
+{
+    size_t named_count = 0;
+
+    for (int day = 0; day < 18; day++) {
+        run_for_days(original, 1);
+        check_rounds();
+    }
+    for (unsigned i = 0; i < WORLD_TOPICS; i++)
+        named_count += original->topics[i].uploaded.object_count;
+    assert_int_equal(memory_store_count("c/topics/*"), named_count);
+}
+
 static void expect_no_garbage(void)
 {
     forget_other_heads(original);
@@ -273,6 +304,7 @@ static void run_random_history(uint64_t seed)
 {
     open_model(seed, seed % 2 == 0 ? 1 : 3);
     model.has_clones = seed % 8 >= 2;
+    original->generation = TIER_FIRST_GENERATION + (seed % 3 != 0);
     for (unsigned i = 0; i < STEPS; i++) {
         memory.before = interleave;
         memory.fault_odds = 40;
@@ -282,6 +314,9 @@ static void run_random_history(uint64_t seed)
         take_step();
         memory.before = NULL;
         memory.fault_odds = 0;
+        if (original->generation > TIER_FIRST_GENERATION && original->node_count == 1 &&
+            model.round_count > 0 && roll(25) == 0)
+            restore_round(model.rounds[roll((unsigned)model.round_count)], 1000 * ((int32_t)i + 1));
         if (i % 10 == 0)
             check_rounds();
     }
@@ -293,6 +328,8 @@ static void run_random_history(uint64_t seed)
         if (model.histories[i].node_count > 0)
             expect_restore_of(&model.histories[i], model.has_clones);
     check_rounds();
+    if (!model.has_clones)
+        expect_only_named_segments();
     expect_no_garbage();
     close_model();
 }
@@ -873,7 +910,112 @@ static void a_new_container_or_pod_on_the_same_disk_is_no_clone(void **state)
     }
 }
 
+/* ---- restores ---- */
+
+static void abandoned_segments_stay_as_long_as_their_rounds(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    append(original);
+    world_upload(original, 0);
+    restore_round(model.rounds[1], 1);
+    run_for_days(original, 7);
+    assert_int_equal(memory_store_count("c/topics/*"), 2);
+    expect_only_named_segments();
+    close_model();
+}
+
+static void a_segment_stays_if_only_the_middle_of_a_series_names_it(void **state)
+{
+    struct world_topic *topic = &original->topics[1];
+
+    (void)state;
+    open_model(1, 1);
+    original->generation = TIER_FIRST_GENERATION + 1;
+    world_upload(original, 1);
+    topic->epoch++;
+    topic->uploaded.object_count = 0; /* the next leader learns of the segment much later */
+    for (int day = 0; day < 10; day++) {
+        memory.now_ms += WORLD_DAY_MS;
+        publish(original);
+    }
+    topic->uploaded.object_count = 1;
+    publish(original);
+    expire_all(original);
+    publish(original);
+    expect_only_named_segments();
+    close_model();
+}
+
+static void a_segment_stays_while_its_broker_may_still_need_it(void **state)
+{
+    enum { IS_UPLOADER, HAS_NO_ROUND, HAS_GAP, CASES };
+    struct world_topic *topic = &original->topics[1];
+
+    (void)state;
+    for (int i = 0; i < CASES; i++) {
+        open_model(1, 1);
+        original->generation = TIER_FIRST_GENERATION + 1;
+        topic->epoch = i != IS_UPLOADER;
+        if (i == HAS_GAP)
+            topic->uploaded.start_offset = topic->end;
+        run_for_days(original, 10);
+        memory_store_put(
+            world_object_key(&topic->id, &(struct tier_object){.next_offset = topic->end, .size_bytes = 40})
+                .text,
+            STR_LITERAL(""));
+        memory.objects_max = i == HAS_NO_ROUND;
+        run_for_days(original, 20);
+        assert_int_equal(memory_store_count("c/topics/*"), 2);
+        model.round_count = 0;
+        close_model();
+    }
+}
+
+static void the_state_of_a_deleted_topic_stays_as_long_as_its_rounds(void **state)
+{
+    (void)state;
+    open_model(1, 1);
+    for (int i = 0; i < 2; i++) { /* no round has the second topic */
+        struct tier_key prefix = tier_topic_prefix(WORLD_CLUSTER, STR_LITERAL("t"), &original->topics[1].id);
+
+        memory_store_put(tier_key_of("%sdeletion-0123456789abcdef", prefix.text).text, STR_LITERAL(""));
+        world_recreate_topic(original, 1);
+    }
+    assert_true(run_ids_add(&original->nodes[0].publisher.kept, original->nodes[0].publisher.last.name.id));
+    run_for_days(original, 6);
+    assert_int_equal(memory_store_count("*/deletion-*"), 2);
+    run_for_days(original, 6);
+    assert_int_equal(memory_store_count("*/deletion-*"), 1);
+    expect_no_garbage();
+    close_model();
+}
+
 /* ---- erasing ---- */
+
+static void a_segment_that_arrives_after_an_erasure_goes_unless_its_topic_is_back(void **state)
+{
+    (void)state;
+    for (int is_back = 0; is_back < 2; is_back++) {
+        const struct world_topic *topic = &copy->topics[0];
+
+        open_model(1, 1);
+        start_clone();
+        world_recreate_topic(original, 0);
+        publish(original);
+        assert_int_equal(manifest_index_read(&model.index, &model.error), PST_OK);
+        assert_int_equal(bucket_erase_topic(&model.index, STR_LITERAL("t"), &topic->id, NULL, &model.error),
+                         PST_OK);
+        memory_store_put(world_object_key(&topic->id, topic->uploaded.objects).text, STR_LITERAL(""));
+        if (is_back)
+            publish(copy);
+        for (int i = 0; i < 8; i++) /* unlike a real store, this one may list the segment before the flag */
+            assert_int_equal(world_sweep(&original->nodes[0]), PST_OK);
+        assert_int_equal(memory_store_count("c/topics/*"), is_back);
+        model.round_count = 0;
+        close_model();
+    }
+}
 
 static void stop_before_manifest(void)
 {
@@ -1046,6 +1188,11 @@ int main(void)
         cmocka_unit_test(a_clone_keeps_the_last_round_of_a_silent_original_until_it_is_forgotten),
         cmocka_unit_test(a_clone_that_stops_before_checking_its_first_manifest_still_keeps_the_original),
         cmocka_unit_test(a_new_container_or_pod_on_the_same_disk_is_no_clone),
+        cmocka_unit_test(abandoned_segments_stay_as_long_as_their_rounds),
+        cmocka_unit_test(a_segment_stays_if_only_the_middle_of_a_series_names_it),
+        cmocka_unit_test(a_segment_stays_while_its_broker_may_still_need_it),
+        cmocka_unit_test(the_state_of_a_deleted_topic_stays_as_long_as_its_rounds),
+        cmocka_unit_test(a_segment_that_arrives_after_an_erasure_goes_unless_its_topic_is_back),
         cmocka_unit_test(an_erasure_deletes_the_packs_of_a_killed_round),
         cmocka_unit_test(a_reading_in_many_attempts_finds_the_same_headers),
         cmocka_unit_test_teardown(every_round_of_a_random_history_can_be_restored, name_last_seed),

@@ -170,6 +170,8 @@ enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
     /* A topic may have been deleted just before the cut, or during it. */
     if (status == PST_OK && (deleted_topics_are_in_use(writer) || should_repeat_cut(&round)))
         status = PST_AGAIN;
+    if (status == PST_OK && tier_uploads_deleted_topic(tier))
+        status = PST_AGAIN;
     /* After the first manifest, a restart would no longer see that the data directory is an old copy. */
     if (status == PST_OK && tier_is_pause_pending(tier))
         status = PST_AGAIN;

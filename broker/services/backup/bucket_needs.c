@@ -18,6 +18,8 @@ struct needed_partition {
     int64_t highest_start;
     int64_t cleaned_offset; /* the highest of all copies */
     int64_t named_end;      /* the lowest manifest_log_named_end */
+    int64_t held_end;       /* the lowest held_end_of */
+    int64_t copy_epoch;     /* the lowest in which a copy was made */
     bool has_copy;
 };
 
@@ -58,11 +60,11 @@ enum pst_status bucket_flag_topic(const struct manifest_index *index, const char
 
 bool bucket_needs_init(struct bucket_needs *needs)
 {
-    *needs = (struct bucket_needs){hashmap_new(), hashmap_new(), hashmap_new(), false,
+    *needs = (struct bucket_needs){hashmap_new(), hashmap_new(), hashmap_new(), false,        hashmap_new(),
                                    hashmap_new(), hashmap_new(), hashmap_new(), hashmap_new()};
     return needs->partitions != NULL && needs->packs != NULL && needs->keys != NULL &&
            needs->topics != NULL && needs->dropped != NULL && needs->stored != NULL &&
-           needs->segments != NULL;
+           needs->segments != NULL && needs->complete != NULL;
 }
 
 void bucket_needs_free(struct bucket_needs *needs)
@@ -82,6 +84,7 @@ void bucket_needs_free(struct bucket_needs *needs)
     hashmap_free(needs->dropped);
     hashmap_free(needs->stored);
     hashmap_free(needs->segments);
+    hashmap_free(needs->complete);
 }
 
 static struct needed_partition *find_needed(const struct bucket_needs *needs, struct needed_key key)
@@ -118,7 +121,20 @@ static bool add_named_segments(struct bucket_needs *needs, const struct manifest
     return true;
 }
 
-static bool add_needed_log(struct bucket_needs *needs, const struct manifest_log *log, int64_t end)
+/* Returns the offset from which the entry may depend on segments that it does not name. In a cluster with a
+ * backup, only the leader has a copy, and its entry speaks for the followers. */
+static int64_t held_end_of(const struct manifest_header *header, const struct manifest_log *log)
+{
+    int64_t named_end = manifest_log_named_end(log);
+    bool is_held = log->has_copy ? named_end >= log->copy.local_start
+                                 : header->has_backup && !header->is_standalone &&
+                                       log->end_offset != MANIFEST_UNKNOWN_END;
+
+    return is_held ? INT64_MAX : named_end;
+}
+
+static bool add_needed_log(struct bucket_needs *needs, const struct manifest_header *header,
+                           const struct manifest_log *log, int64_t end)
 {
     struct needed_key key = {log->topic_id, log->partition};
     struct needed_partition *partition = find_needed(needs, key);
@@ -130,11 +146,14 @@ static bool add_needed_log(struct bucket_needs *needs, const struct manifest_log
             free(partition);
             return false;
         }
-        partition->named_end = INT64_MAX;
+        partition->named_end = partition->held_end = partition->copy_epoch = INT64_MAX;
     }
     partition->has_copy |= log->has_copy;
     partition->cleaned_offset = max_i64(partition->cleaned_offset, log->copy.cleaned_offset);
     partition->named_end = min_i64(partition->named_end, manifest_log_named_end(log));
+    partition->held_end = min_i64(partition->held_end, held_end_of(header, log));
+    if (log->has_copy)
+        partition->copy_epoch = min_i64(partition->copy_epoch, log->leader_epoch);
     for (size_t i = 0; i < manifest_log_part_count(log); i++)
         if (hashmap_put(needs->packs, str_of_bytes(&manifest_log_part(log, i)->pack, sizeof(struct run_id)),
                         needs) != PST_OK)
@@ -146,14 +165,15 @@ bool bucket_needs_add(struct bucket_needs *needs, const struct bucket_manifest *
                       const struct bucket_manifest *last)
 {
     for (size_t i = 0; i < first->topic_count; i++)
-        if (!topic_set_add(needs->topics, &first->topics[i]))
+        if (!topic_set_add(needs->topics, &first->topics[i]) ||
+            (first->is_one_moment && !topic_set_add(needs->complete, &first->topics[i])))
             return false;
     for (size_t i = 0; i < first->log_count; i++) {
         const struct manifest_log *log = &first->logs[i];
         const struct manifest_log *later =
             last == NULL ? NULL : bucket_manifest_find(last, &log->topic_id, log->partition);
 
-        if (!add_needed_log(needs, log, later == NULL ? INT64_MAX : later->end_offset))
+        if (!add_needed_log(needs, &first->header, log, later == NULL ? INT64_MAX : later->end_offset))
             return false;
         /* Earlier releases have replaced segments within a series. */
         if (later != NULL && !add_named_segments(needs, later))
@@ -198,6 +218,21 @@ bool bucket_needs_is_superseded(const struct bucket_needs *needs, const struct p
 
     return partition != NULL && object->first_offset < partition->cleaned_offset &&
            object->next_offset <= partition->named_end && hashmap_get(needs->segments, key->name) == NULL;
+}
+
+/* A copy covers the segments that its leader is uploading too, so it counts only against earlier leaders. */
+bool bucket_needs_is_abandoned(const struct bucket_needs *needs, const struct partition_key *key,
+                               const struct tier_object *object)
+{
+    const struct needed_partition *partition = find_needed(needs, (struct needed_key){key->id, key->index});
+
+    if (partition == NULL)
+        return topic_set_has(needs->complete, &key->id);
+    if (hashmap_get(needs->segments, key->name) != NULL)
+        return false;
+    return object->next_offset <= partition->named_end ||
+           (partition->has_copy && object->next_offset <= partition->held_end &&
+            object->uploader_epoch < partition->copy_epoch);
 }
 
 bool bucket_needs_has_copy(const struct bucket_needs *needs, const struct partition_key *key)

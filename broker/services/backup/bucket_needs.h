@@ -13,6 +13,7 @@ struct bucket_needs {
     struct hashmap *topics;   /* a manifest has them */
     struct hashmap *dropped;  /* they were deleted, and their period has passed */
     struct hashmap *stored;   /* they have objects */
+    struct hashmap *complete; /* one manifest has all their partitions */
     struct hashmap *segments; /* the names of those in the manifests, without their partitions */
 };
 
@@ -49,6 +50,10 @@ bool bucket_needs_object(const struct bucket_needs *needs, const struct partitio
  * the topic was tiered after the compaction. */
 bool bucket_needs_is_superseded(const struct bucket_needs *needs, const struct partition_key *key,
                                 const struct tier_object *object);
+/* Whether no log names the object, and each has its own records for those offsets, or the topic has no such
+ * partition. The answer covers only the manifests that were added as `first`. */
+bool bucket_needs_is_abandoned(const struct bucket_needs *needs, const struct partition_key *key,
+                               const struct tier_object *object);
 bool bucket_needs_has_copy(const struct bucket_needs *needs, const struct partition_key *key);
 
 #endif

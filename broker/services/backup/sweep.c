@@ -15,9 +15,14 @@
  *   a pack                                     no manifest names it, and no series precedes it        2, 7
  *   a segment, while an old layout lasts       never                                                  9
  *   a segment of a dropped topic               no manifest has the topic                              8
+ *   a segment of an erased topic               no broker that may be running has the topic            13
  *   a segment from before a compaction         it is older than the period, and every log names       8
  *                                              other segments for its offsets
+ *   a segment that a restore has abandoned     it is older than the period, no manifest names it,     12
+ *                                              and every log has its own records for its offsets
  *   another segment                            some log begins after it, and no log overlaps it       8
+ *   a deleted topic's recorded state           no manifest has the topic, and the topic is dropped    8
+ *                                              or the object is older than the period
  *   a flag in dropped/ or erased/              its topic has no manifest and no object                8
  *   anything else                              old_layout.c says so                                   9 */
 #include "broker/services/backup/sweep.h"
@@ -51,6 +56,11 @@ struct sweep {
     struct hashmap *counted;    /* the last manifests of the series that are in `needs` */
     struct hashmap *flagged;    /* the topics for which this sweep has written an object in dropped/ */
     struct key_list candidates; /* the objects that were unneeded when they were listed */
+    struct key_list abandoned;  /* the segments that may be abandoned, by the first manifest of each series */
+    int64_t abandoned_ms;       /* when the newest of those was stored */
+    int64_t settled_ms;         /* see find_settled_time */
+    struct hashmap *erased;     /* the topics with an object in erased/ */
+    struct hashmap *in_use;     /* the topics of the brokers that may be running */
     struct old_layout old_layout;
     bool has_read_again;
     struct store_error
@@ -211,6 +221,11 @@ static enum pst_status count_series(struct sweep *sweep, const struct manifest_s
         first.topic_count = 0;
     if (status == PST_OK && !bucket_needs_add(&sweep->needs, &first, end))
         status = manifests_lack_memory(sweep->error);
+    if (series->replaced_ms == MANIFEST_NOT_REPLACED || series->is_kept ||
+        is_successor_awaited(sweep, series))
+        for (size_t i = 0; i < first.topic_count && status == PST_OK; i++)
+            if (!topic_set_add(sweep->in_use, &first.topics[i]))
+                status = manifests_lack_memory(sweep->error);
     bucket_manifest_free(&first);
     bucket_manifest_free(&last);
     if (status == PST_NOT_FOUND)
@@ -323,12 +338,21 @@ static enum pst_status delete_expired_manifests(struct sweep *sweep)
 /* ---- the other objects ---- */
 
 struct swept_object {
-    enum { SWEPT_OTHER, SWEPT_PACK, SWEPT_SEGMENT, SWEPT_DROPPED, SWEPT_ERASED } kind;
+    enum { SWEPT_OTHER, SWEPT_PACK, SWEPT_SEGMENT, SWEPT_DELETION, SWEPT_DROPPED, SWEPT_ERASED } kind;
     struct str key;
     struct partition_key place; /* a topic's flag has only the id */
     struct run_id pack;
     struct tier_object segment;
 };
+
+/* Parses TOPIC/ID/deletion-RUN. */
+static bool parse_deletion_key(struct str key, struct partition_key *ret)
+{
+    struct str id;
+
+    return str_next_part(&key, '/', &ret->topic) && str_next_part(&key, '/', &id) &&
+           uuid_parse(id, &ret->id) && str_starts_with(key, "deletion-");
+}
 
 static struct swept_object swept_object_of(const struct sweep *sweep, struct str key)
 {
@@ -344,6 +368,8 @@ static struct swept_object swept_object_of(const struct sweep *sweep, struct str
             object.kind = SWEPT_DROPPED;
         else if (str_take_prefix(&key, "/" ERASED_FOLDER) && uuid_parse(key, &object.place.id))
             object.kind = SWEPT_ERASED;
+        else if (str_take_prefix(&key, "/topics/") && parse_deletion_key(key, &object.place))
+            object.kind = SWEPT_DELETION;
     }
     return object;
 }
@@ -360,6 +386,14 @@ static bool is_pack_needed(const struct sweep *sweep, struct run_id pack)
     return bucket_needs_pack(&sweep->needs, pack);
 }
 
+/* A store may complete an upload after its request has failed, and so after the topic's erasure. But a broker
+ * on an old copy of its disk may have brought the topic back. */
+static bool is_topic_erased(const struct sweep *sweep, const struct uuid *id)
+{
+    return sweep->sweeper->has_published && topic_set_has(sweep->erased, id) &&
+           !topic_set_has(sweep->in_use, id);
+}
+
 static bool is_object_garbage(const struct sweep *sweep, const struct swept_object *object)
 {
     const struct bucket_needs *needs = &sweep->needs;
@@ -368,10 +402,14 @@ static bool is_object_garbage(const struct sweep *sweep, const struct swept_obje
         return !is_pack_needed(sweep, object->pack);
     if (needs->has_every_segment)
         return false;
+    if (object->kind == SWEPT_DELETION)
+        return !topic_set_has(needs->topics, &object->place.id);
     if (object->kind != SWEPT_SEGMENT)
         return bucket_needs_no_trace_of(needs, &object->place.id);
     if (!topic_set_has(needs->topics, &object->place.id))
         return bucket_needs_is_dropped(needs, &object->place.id);
+    if (is_topic_erased(sweep, &object->place.id))
+        return true;
     return (!bucket_needs_object(needs, &object->place, &object->segment) ||
             bucket_needs_is_superseded(needs, &object->place, &object->segment)) &&
            hashmap_get(needs->keys, object->key) == NULL;
@@ -388,12 +426,33 @@ static bool is_spared_by_first_reading(const struct sweep *sweep, const struct s
     if (object->kind == SWEPT_PACK)
         return (stored_ms >= sweep->anchor_ms && stored_ms < sweep->now_ms + LATE_UPLOAD_MS) ||
                (series != NULL && !is_series_expired(sweep, series) && is_pack_needed(sweep, object->pack));
+    if (object->kind == SWEPT_DELETION)
+        return stored_ms >= min_i64(sweep->horizon_ms, sweep->anchor_ms) &&
+               !topic_set_has(sweep->needs.dropped, &object->place.id);
     if (object->kind == SWEPT_SEGMENT) /* a recent one may replace a lost one in the next manifest */
         return topic_set_has(sweep->needs.topics, &object->place.id) &&
+               !is_topic_erased(sweep, &object->place.id) &&
                (!is_object_garbage(sweep, object) ||
                 (stored_ms >= min_i64(sweep->horizon_ms, sweep->anchor_ms) &&
                  bucket_needs_object(&sweep->needs, &object->place, &object->segment)));
     return object->kind == SWEPT_DROPPED && llabs(sweep->now_ms - stored_ms) < LATE_UPLOAD_MS;
+}
+
+/* A broker names a segment only in the round after its upload. Returns a time after which the period has
+ * passed and every run has published for three intervals, or INT64_MIN if the bucket was never restored. */
+static int64_t find_settled_time(const struct sweep *sweep)
+{
+    int64_t settled_ms = sweep->horizon_ms;
+    bool was_restored = false;
+
+    for (size_t i = 0; i < sweep->index->series_count; i++) {
+        const struct manifest_series *series = &sweep->index->series[i];
+
+        was_restored |= series->header.generation > TIER_FIRST_GENERATION;
+        if (manifest_index_last_of_run(sweep->index, series->base.run) == series)
+            settled_ms = min_i64(settled_ms, series->last->stored_ms - series->header.silence_ms);
+    }
+    return was_restored && sweep->sweeper->has_published ? settled_ms : INT64_MIN;
 }
 
 static enum pst_status visit_swept_key(void *context, const struct store_entry *entry)
@@ -404,12 +463,16 @@ static enum pst_status visit_swept_key(void *context, const struct store_entry *
     if (object.kind == SWEPT_OTHER)
         return old_layout_note(&sweep->old_layout, entry) ? PST_OK : PST_NOMEM;
     if ((object.kind == SWEPT_DROPPED && !topic_set_add(sweep->needs.dropped, &object.place.id)) ||
+        (object.kind == SWEPT_ERASED && !topic_set_add(sweep->erased, &object.place.id)) ||
         (object.kind == SWEPT_SEGMENT && !topic_set_add(sweep->needs.stored, &object.place.id)))
         return PST_NOMEM;
-    return is_spared_by_first_reading(sweep, &object, entry->modified_ms) ||
-                   key_list_add(&sweep->candidates, entry->key)
-               ? PST_OK
-               : PST_NOMEM;
+    if (!is_spared_by_first_reading(sweep, &object, entry->modified_ms))
+        return key_list_add(&sweep->candidates, entry->key) ? PST_OK : PST_NOMEM;
+    if (object.kind != SWEPT_SEGMENT || entry->modified_ms >= sweep->settled_ms ||
+        !bucket_needs_is_abandoned(&sweep->needs, &object.place, &object.segment))
+        return PST_OK;
+    sweep->abandoned_ms = max_i64(sweep->abandoned_ms, entry->modified_ms);
+    return key_list_add(&sweep->abandoned, entry->key) ? PST_OK : PST_NOMEM;
 }
 
 static enum pst_status delete_candidate(struct sweep *sweep, size_t index)
@@ -430,7 +493,8 @@ static enum pst_status delete_candidate(struct sweep *sweep, size_t index)
     if (status != PST_OK || object.kind != SWEPT_SEGMENT || is_named)
         return status;
     prefix = tier_topic_prefix(sweep->index->cluster_id, object.place.topic, &object.place.id);
-    if (index + 1 == sweep->candidates.count || !text_starts_with(keys[index + 1], prefix.text))
+    if (index + 1 == sweep->candidates.count || !text_starts_with(keys[index + 1], prefix.text) ||
+        swept_object_of(sweep, str_of(keys[index + 1])).kind != SWEPT_SEGMENT)
         LOG_INFO("tier.topic.deleted", "topic=%.*s prefix=%s", STR_FORMAT(object.place.topic), prefix.text);
     return PST_OK;
 }
@@ -454,6 +518,43 @@ static enum pst_status delete_garbage(struct sweep *sweep)
     return status == PST_OK ? old_layout_delete_garbage(&sweep->old_layout, sweep->error) : status;
 }
 
+static enum pst_status count_every_manifest(struct sweep *sweep)
+{
+    enum pst_status status = PST_OK;
+
+    for (size_t i = 0; i < sweep->index->count && status == PST_OK; i++) {
+        struct bucket_manifest manifest;
+
+        status =
+            manifest_index_get(sweep->index, sweep->index->manifests[i].name.id, &manifest, sweep->error);
+        if (status == PST_OK && !bucket_needs_add(&sweep->needs, &manifest, NULL))
+            status = manifests_lack_memory(sweep->error);
+        bucket_manifest_free(&manifest);
+    }
+    return status == PST_NOT_FOUND ? PST_AGAIN : status;
+}
+
+/* These segments lie within the offsets of a log, so only their names tell them from needed ones. Any
+ * manifest of a series may name one, and the old layout uses segments without naming them. */
+static enum pst_status delete_abandoned_segments(struct sweep *sweep)
+{
+    enum pst_status status;
+
+    if (sweep->abandoned.count == 0 || sweep->old_layout.keys.count > 0 ||
+        sweep->abandoned_ms >= find_settled_time(sweep))
+        return PST_OK;
+    BUG_ON(!sweep->has_read_again); /* rule 7 */
+    status = count_every_manifest(sweep);
+    for (size_t i = 0; i < sweep->abandoned.count && status == PST_OK; i++) {
+        const char *key = sweep->abandoned.at[i];
+        struct swept_object object = swept_object_of(sweep, str_of(key));
+
+        if (bucket_needs_is_abandoned(&sweep->needs, &object.place, &object.segment))
+            status = defer_refusal(sweep, store_delete(sweep->index->store, key, sweep->error));
+    }
+    return status;
+}
+
 static enum pst_status report_refusal(const struct sweep *sweep)
 {
     if (sweep->refusal.status != PST_OK)
@@ -465,12 +566,15 @@ static enum pst_status delete_what_has_expired(struct sweep *sweep)
 {
     enum pst_status status = find_horizon(sweep);
 
+    sweep->settled_ms = find_settled_time(sweep);
     if (status == PST_OK)
         status = count_needs(sweep, false);
     if (status == PST_OK)
         status = delete_expired_manifests(sweep);
     if (status == PST_OK)
         status = delete_garbage(sweep);
+    if (status == PST_OK && !sweep->lacks_space)
+        status = delete_abandoned_segments(sweep);
     if (status == PST_OK)
         status = report_refusal(sweep);
     if (status != PST_OK || !sweep->lacks_space || sweep->needs.has_every_segment)
@@ -484,8 +588,15 @@ static enum pst_status delete_what_has_expired(struct sweep *sweep)
 enum pst_status bucket_sweep(struct bucket_sweeper *sweeper, struct manifest_index *index,
                              struct store_error *error)
 {
-    struct sweep sweep = {sweeper, index, error, .counted = hashmap_new(), .flagged = hashmap_new()};
-    bool has_memory = bucket_needs_init(&sweep.needs) && sweep.counted != NULL && sweep.flagged != NULL;
+    struct sweep sweep = {sweeper,
+                          index,
+                          error,
+                          .counted = hashmap_new(),
+                          .flagged = hashmap_new(),
+                          .erased = hashmap_new(),
+                          .in_use = hashmap_new()};
+    bool has_memory = bucket_needs_init(&sweep.needs) && sweep.counted != NULL && sweep.flagged != NULL &&
+                      sweep.erased != NULL && sweep.in_use != NULL;
     enum pst_status status = has_memory ? manifest_index_read(index, error) : manifests_lack_memory(error);
 
     sweep.old_layout = (struct old_layout){.index = index, .needs = &sweep.needs};
@@ -500,5 +611,8 @@ enum pst_status bucket_sweep(struct bucket_sweeper *sweeper, struct manifest_ind
     bucket_needs_free(&sweep.needs);
     hashmap_free(sweep.counted);
     hashmap_free(sweep.flagged);
+    hashmap_free(sweep.erased);
+    hashmap_free(sweep.in_use);
+    key_list_free(&sweep.abandoned);
     return status;
 }

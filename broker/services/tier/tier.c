@@ -53,6 +53,7 @@ enum pst_status tier_new(const struct tier_settings *settings, struct tier **ret
     tier->generation = stored_generation(settings->metadata);
     tier->interval_us = tier_interval_us(settings->options);
     pthread_mutex_init(&tier->lock, NULL);
+    list_init(&tier->putting);
     status = workers_new("tier", ROUND_THREADS, &tier->rounds);
     if (status == PST_OK)
         status = workers_new("upload", upload_thread_count(settings->options), &tier->uploads);

@@ -48,6 +48,9 @@ void tier_note_published(struct partition *partition, const struct catalog_view 
 /* Begins the uploads of a large backlog before the next tick. After a failure it does so only with `retries`.
  */
 void tier_hasten_uploads(struct partition *partition, bool retries);
+/* Whether a segment of a deleted topic is still on its way. A round without that topic permits its erasure,
+ * so the round must wait. After false, no topic that an earlier image lacks gets another upload. */
+bool tier_uploads_deleted_topic(struct tier *tier);
 
 /* Stores penstock.log.cleanup.paused, once, because `evidence` shows that the data directory has gone back in
  * time. */

@@ -7,6 +7,7 @@
 #include "broker/core/partition/partition_tier.h"
 #include "broker/services/tier/remote/catalog.h"
 #include "broker/services/tier/tier_catalogs.h"
+#include "common/list.h"
 #include "common/store/store.h"
 
 enum pause_state { PAUSE_NONE, PAUSE_WANTED, PAUSE_SUBMITTED, PAUSE_STORED };
@@ -33,6 +34,7 @@ struct tier {
     _Atomic int64_t outside_failed_us[TIER_OUTSIDE_WORKS];
     _Atomic int64_t oldest_failed_us; /* of all partitions, at the last tick */
     pthread_mutex_t lock;             /* guards the rest */
+    struct list putting;              /* the tasks that are sending a segment */
     char error[TIER_ERROR_BYTES];
 };
 
@@ -75,6 +77,7 @@ struct tier_task {
     int64_t upload_from;
     int64_t upload_retry_us;
     struct tier_object uploaded;
+    struct list putting_link; /* guarded by tier.lock */
 
     bool was_tiered; /* owner: the tick */
 

@@ -1,6 +1,7 @@
 /* Uploads one segment of a partition. The next one joins the end of the queue, so partitions take turns. */
 #include "broker/services/tier/tier_internal.h"
 
+#include "broker/core/metadata/metadata.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -58,6 +59,45 @@ static enum pst_status avoid_rival_objects(struct tier_task *task, struct str ta
                       object->first_offset, task->partition->topic, task->partition->index);
 }
 
+bool tier_uploads_deleted_topic(struct tier *tier)
+{
+    const struct metadata_image *image = metadata_acquire(tier->env.metadata);
+    bool is_found = false;
+
+    pthread_mutex_lock(&tier->lock);
+    LIST_FOR_EACH (link, &tier->putting) {
+        const struct tier_task *task = CONTAINER_OF(link, struct tier_task, putting_link);
+
+        is_found |= metadata_topic_find_by_id(image, &task->partition->topic_id) == NULL;
+    }
+    pthread_mutex_unlock(&tier->lock);
+    metadata_release(image);
+    return is_found;
+}
+
+/* The topic may be deleted at any moment. The task joins the list before it reads the metadata, so either it
+ * sees the deletion, or tier_uploads_deleted_topic sees the task. */
+static enum pst_status put_unless_deleted(struct tier_task *task, const char *key,
+                                          const struct store_body *body, struct store_error *error)
+{
+    struct tier *tier = task->tier;
+    const struct metadata_image *image;
+    enum pst_status status;
+    bool is_deleted;
+
+    pthread_mutex_lock(&tier->lock);
+    list_push_back(&tier->putting, &task->putting_link);
+    pthread_mutex_unlock(&tier->lock);
+    image = metadata_acquire(tier->env.metadata);
+    is_deleted = metadata_topic_find_by_id(image, &task->partition->topic_id) == NULL;
+    metadata_release(image);
+    status = is_deleted ? PST_CLOSED : store_put(tier->env.store, key, body, error);
+    pthread_mutex_lock(&tier->lock);
+    list_remove(&task->putting_link);
+    pthread_mutex_unlock(&tier->lock);
+    return status;
+}
+
 static enum pst_status put_segment_object(struct tier_task *task, const struct log_upload *upload,
                                           struct store_error *error)
 {
@@ -65,7 +105,8 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
                                     .file_bytes = upload->object.log_bytes,
                                     .tail = buf_view(&upload->encoded_tail),
                                     .has_crc = true,
-                                    .crc = upload->crc};
+                                    .crc = upload->crc,
+                                    .is_withdrawn = &task->partition->deleted};
     struct tier_object object = upload->object;
     enum pst_status status = tier_check_store(task->tier, error);
     struct tier_key key;
@@ -74,7 +115,7 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
         status = avoid_rival_objects(task, body.tail, &object, error);
     key = remote_log_key(&task->remote, &object);
     if (status == PST_OK)
-        status = store_put(task->tier->env.store, key.text, &body, error);
+        status = put_unless_deleted(task, key.text, &body, error);
     if (status != PST_OK)
         return status;
     task->uploaded = object;

@@ -3,14 +3,16 @@ import re
 import shutil
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.copying import COMPACTED, SELDOM, WEEK, CopyingBroker
+from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
-from tests.harness.stores import isolate
-from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, TIERED
+from tests.harness.stores import HELD, S3Mock, isolate
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TIERED
 
 NO_BACKUP = "penstock.tier.backup=false"
 
@@ -62,6 +64,64 @@ def test_the_segments_from_before_a_compaction_expire():
         stored = b"".join(broker.batches("table"))
         assert b"v5 " in stored and b"v10 " in stored and b"private" not in stored
         broker.stop()
+
+
+def test_the_records_that_a_restore_has_abandoned_expire():
+    for flags in ["--download"], []:
+        broker = CopyingBroker("abandoned-%d" % len(flags), ["penstock.log.cleanup.paused=true"]).start()
+        broker.keeps_gaps = True
+        create(broker.client(), "t", SMALL_SEGMENTS)
+        broker.fill("t", 6)
+        broker.wait_for_offset("t", EARLIEST_PENDING, 4)
+        wanted, at = broker.batches("t"), broker.wait_for_round()
+        assert ask(broker.client(), "CreatePartitions", 1, {"topics": [{"name": "t", "count": 2, "assignments": None}]})["results"][0]["errorCode"] == 0
+        for partition in 0, 1:
+            broker.fill("t", 9, partition, tag=b"private")
+            broker.wait_for_offset("t", EARLIEST_PENDING, 8, partition)
+        broker.stop()
+        broker.settings.pop()
+        broker.come_back("--at", at, *flags)
+        assert has(broker, b"private")
+        broker.resume_cleanup()
+        wait_for(lambda broker=broker: not has(broker, b"private"), "the sweep")
+        broker.stop_completely()
+        broker.come_back("--download")
+        assert broker.batches("t")[:-1] == wanted
+        broker.stop()
+
+
+def test_a_deletion_ends_the_upload_of_a_segment():
+    broker = CopyingBroker("slow", [NO_BACKUP, WEEK, "remote.log.manager.copy.max.bytes.per.second=5000"]).start()
+    broker.create_tiered("t", {"internal.segment.bytes": "1000000"})
+    assert all(broker.client().produce("t", batch([b"private" * 140000]))[0] == 0 for _ in range(2))
+    for _ in range(3):
+        broker.wait_for_round()
+    assert broker.client().delete_topic("t") == 0
+    broker.wait_for_round()  # the whole upload would take three minutes
+    assert not has(broker, b"private") and not broker.has_logged("tier.failed")
+    broker.stop()
+
+
+def test_no_segment_arrives_after_an_erasure():
+    store = S3Mock()
+    store.fail(HELD, "PUT", ".seg")
+    broker = CopyingBroker("late", [*store.settings(), NO_BACKUP, WEEK], environment=store.environment()).start()
+    broker.create_tiered("t")
+    broker.fill("t", 5, tag=b"private")
+    wait_for(lambda: store.count("PUT", ".seg"), "the upload")
+    rounds = store.count("PUT", "/manifests/")
+    wait_for(lambda: store.count("PUT", "/manifests/") > rounds + 1, "rounds beside the upload")
+    assert broker.client().delete_topic("t") == 0
+    with ThreadPoolExecutor() as pool:
+        erasure = pool.submit(broker.offline, "bucket", "erase", store.url, "t", "--wait", "--execute")
+        wait([erasure], 3)  # for the time of 30 rounds, the command must not succeed
+        is_early = erasure.done() and not erasure.exception()
+        store.release()
+    assert not is_early
+    broker.offline("bucket", "erase", store.url, "t", "--wait", "--execute")
+    broker.stop()
+    assert not any(b"private" in content for content in store.objects.values())
+    store.stop()
 
 
 def test_an_erasure_takes_a_whole_queue_and_no_namesake():
@@ -133,5 +193,6 @@ def test_a_second_backup_is_reported_until_the_first_one_goes_on():
 
 isolate()
 run(test_an_expired_record_leaves_the_pack_of_a_quiet_topic, test_the_segments_from_before_a_compaction_expire,
+    test_the_records_that_a_restore_has_abandoned_expire, test_a_deletion_ends_the_upload_of_a_segment, test_no_segment_arrives_after_an_erasure,
     test_an_erasure_takes_a_whole_queue_and_no_namesake, test_the_warning_about_changing_host_names_has_a_remedy_that_works,
     test_a_restore_asks_whether_another_writer_was_a_copy, test_a_second_backup_is_reported_until_the_first_one_goes_on)
