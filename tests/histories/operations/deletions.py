@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 from tests.harness.mirroring import EARLIEST, end_offsets
 from tests.harness.penstock import wait_for
+from tests.harness.tiering import EARLIEST_LOCAL, listed_offset
 from tests.harness.transactions import Producer, patient
 from tests.histories.checks import IN_DOUBT, Finding
 from tests.histories.operations.case import PERIOD_SECONDS, Case
@@ -203,7 +204,12 @@ def shorten_retention(case: Case) -> None:
 
 
 def start_compacting(case: Case) -> None:
-    change_settings(case, "plain", COMPACTED)
+    node = case.site.node
+    if all(listed_offset(node.client(), "plain", EARLIEST_LOCAL, index) == start for index, start in end_offsets(node, "plain", EARLIEST).items()):
+        change_settings(case, "plain", COMPACTED)
+    else:
+        result = case.run("configs", "set", "-t", "plain", "cleanup.policy=compact")
+        assert result.status == 1 and "only in the bucket" in result.text, result.text
 
 
 def delete_keys(case: Case) -> None:

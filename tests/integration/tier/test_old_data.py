@@ -117,7 +117,7 @@ def a_restored_log_that_is_not_tiered_keeps_its_start():
     broker.stop()
 
 
-def restored_and_then_compacted(name):
+def restored_in_part(name):
     """Returns a running broker whose first four records are only in the bucket. All records have the same key."""
     broker = BackedUpBroker(name, ["log.cleaner.backoff.ms=20"]).start()
     create(broker.client(), "t", SMALL_SEGMENTS)
@@ -127,8 +127,31 @@ def restored_and_then_compacted(name):
     broker.stop()
     broker.come_back()
     broker.resume_cleanup()
-    assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": "compact"})[0] == 0 and broker.offset("t", EARLIEST_LOCAL) == 4
+    assert broker.offset("t", EARLIEST_LOCAL) == 4
     return broker, values
+
+
+def restored_and_then_compacted(name):
+    broker, values = restored_in_part(name)
+    assert alter(broker.client(), BROKER, "", {"log.cleanup.policy": "compact"})[0] == 0
+    return broker, values
+
+
+def compaction_is_refused_while_records_are_only_in_the_bucket():
+    broker, values = restored_in_part("refused")
+    for policy in "compact", "delete,compact":
+        error, text = alter(broker.client(), TOPIC, "t", {"cleanup.policy": policy})[:2]
+        assert error == 40 and "penstock restore --download" in text
+    assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": "delete", "retention.ms": "-1"})[0] == 0
+    broker.stop()
+    broker.come_back("--download")
+    broker.resume_cleanup()
+    assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": "compact"})[0] == 0
+    wait_for(lambda: values[0] not in broker.batches("t")[0], "the compaction")
+    broker.let_rounds_pass()
+    untiered = {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true", "cleanup.policy": "compact"}
+    assert alter(broker.client(), TOPIC, "witness", untiered)[0] == 0
+    broker.stop()
 
 
 def a_restored_log_keeps_its_start_under_compaction():
@@ -142,7 +165,7 @@ def a_restored_log_keeps_its_start_under_compaction():
 def a_restored_log_that_cannot_be_compacted_is_reported():
     broker, values = restored_and_then_compacted("reported")
     for policy in "compact", "delete", "compact":
-        assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": policy})[0] == 0
+        assert alter(broker.client(), BROKER, "", {"log.cleanup.policy": policy})[0] == 0
         wait_for(lambda policy=policy: ("t-0: its oldest records are only in the bucket" in broker.cli("cluster", "status")) == (policy == "compact"),
                  "the status")
     broker.wait_for_event(" log.compaction.failed ").stop()
@@ -207,5 +230,6 @@ def a_pause_also_holds_back_delete_on_disable():
 run(a_log_without_checkpoint_and_manifest_keeps_its_start, an_emptied_folder_deletes_no_object, a_folder_that_was_given_up_is_reported_and_changes_nothing,
     an_outdated_retention_waits_for_the_operator, a_later_manifest_pauses_retention, a_restored_log_that_is_not_tiered_keeps_its_start,
     a_restored_log_keeps_its_start_under_compaction, a_restored_log_that_cannot_be_compacted_is_reported,
+    compaction_is_refused_while_records_are_only_in_the_bucket,
     a_log_that_was_compacted_looks_for_no_start_in_the_bucket, a_tiered_log_keeps_its_start_if_compaction_becomes_the_default,
     a_backup_outlives_the_first_segment_and_the_manifest, a_pause_also_holds_back_delete_on_disable)

@@ -335,28 +335,28 @@ static bool would_be_compacted(const struct extra_changes *changes,
     return compacts;
 }
 
-/* `is_tiered` applies if the request does not name remote.storage.enable. */
-static bool requests_tiering(const struct metadata_altered_resource *resource, bool is_tiered)
+/* `is_on` applies if the request does not name the switch. */
+static bool requests_switch(const struct metadata_altered_resource *resource, enum config_id which,
+                            bool is_on)
 {
     for (int32_t i = 0; i < resource->change_count; i++) {
         const struct metadata_config_change *change = &resource->changes[i];
 
-        if (!str_equal_text(change->name, config_rows[TOPIC_REMOTE_STORAGE_ENABLE].name))
+        if (!str_equal_text(change->name, config_rows[which].name))
             continue;
-        if (change->op != METADATA_CONFIG_SET ||
-            !config_parse_bool(properties_trim(change->value), &is_tiered))
-            is_tiered = false;
+        if (change->op != METADATA_CONFIG_SET || !config_parse_bool(properties_trim(change->value), &is_on))
+            is_on = false;
     }
-    return is_tiered;
+    return is_on;
 }
 
-static bool would_be_tiered(const struct extra_changes *changes,
-                            const struct metadata_altered_resource *resource)
+static bool would_have_switch(const struct extra_changes *changes,
+                              const struct metadata_altered_resource *resource, enum config_id which)
 {
     const struct metadata_configs *own =
         resource->replace ? NULL : metadata_configs_find(changes->image, resource->type, resource->name);
 
-    return requests_tiering(resource, tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE, own));
+    return requests_switch(resource, which, tier_config_is_on(which, own));
 }
 
 /* A wider filter shows more of the source, and this broker may not have seen the newest source. So the source
@@ -376,7 +376,7 @@ static bool pin_filtered_source(struct extra_changes *changes, struct extra_chan
                          "broker knows of none. Set penstock.copy.of in the same request.");
 }
 
-/* This sees only the broker's own replicas. The relay reports the others. */
+/* This sees only the broker's own replicas. The relay and the cleaner report the others. */
 static bool has_records_only_in_store(const struct api_env *env, struct str name)
 {
     const struct metadata_image *image = metadata_acquire(env->metadata);
@@ -411,7 +411,8 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
         return refuse_extras(resource, KAFKA_INVALID_CONFIG,
                              "A topic with penstock.deliver.to cannot be compacted, because waiting records "
                              "would be lost. Set cleanup.policy=delete.");
-    if (change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 && would_be_tiered(changes, resource))
+    if (change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 &&
+        would_have_switch(changes, resource, TOPIC_REMOTE_STORAGE_ENABLE))
         return refuse_extras(resource, KAFKA_INVALID_CONFIG,
                              "A topic with penstock.deliver.to cannot be tiered, because due records must "
                              "not wait for the store. Set remote.storage.enable on its target instead.");
@@ -496,7 +497,8 @@ static void refuse_reserved_keys(struct arena *arena, struct metadata_altered_re
 /* Kafka's controllers accept the setting for an internal topic that is not compacted. */
 static void refuse_internal_tiering(struct metadata_altered_resource *resource)
 {
-    if (metadata_name_is_internal(resource->name) && requests_tiering(resource, false))
+    if (metadata_name_is_internal(resource->name) &&
+        requests_switch(resource, TOPIC_REMOTE_STORAGE_ENABLE, false))
         refuse_extras(resource, KAFKA_INVALID_CONFIG,
                       "An internal topic cannot be tiered, because its coordinator must load without the "
                       "store. To back it up, set penstock.tier.backup.");
@@ -517,6 +519,30 @@ static bool spares_schemas_topic(const struct extra_changes *changes,
         return refuse_extras(resource, KAFKA_TOPIC_AUTHORIZATION_FAILED, "Topic authorization failed.");
     fault = schemas_topic_change_fault(resource);
     return fault == NULL || refuse_extras(resource, KAFKA_POLICY_VIOLATION, fault);
+}
+
+/* A restore can leave a topic's older records in the bucket, where the cleaner does not reach them. Kafka's
+ * rules decide for a tiered topic, whose remote records go if it is no longer tiered. */
+static bool can_begin_compaction(const struct extra_changes *changes,
+                                 struct metadata_altered_resource *resource)
+{
+    const struct call *call = changes->call;
+    const struct metadata_altered_resource unchanged = {.type = resource->type, .name = resource->name};
+
+    if (resource->type != METADATA_RESOURCE_TOPIC || call->env->hooks.remote == NULL ||
+        !would_be_compacted(changes, resource) || would_be_compacted(changes, &unchanged) ||
+        would_have_switch(changes, &unchanged, TOPIC_REMOTE_STORAGE_ENABLE) ||
+        would_have_switch(changes, resource, TOPIC_REMOTE_LOG_DELETE_ON_DISABLE) ||
+        !has_records_only_in_store(call->env, resource->name))
+        return true;
+    if (call_authorize(call, ACL_ALTER_CONFIGS, ACL_TOPIC, resource->name) != KAFKA_NONE)
+        return refuse_extras(resource, KAFKA_TOPIC_AUTHORIZATION_FAILED, "Topic authorization failed.");
+    return refuse_extras(
+        resource, KAFKA_INVALID_CONFIG,
+        "The oldest records of this topic are only in the bucket, and cannot be compacted there. "
+        "Copy the records to a new compacted topic, or wait until those have expired. A single node "
+        "with a complete backup can instead be stopped, and restored into a new directory with penstock "
+        "restore --download.");
 }
 
 static bool spares_queue(const struct extra_changes *changes, struct metadata_altered_resource *resource)
@@ -663,8 +689,9 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
         return NULL;
     if (changes->image == NULL)
         changes->image = call_image(changes->call);
-    if (changes->image != NULL &&
-        (!spares_schemas_topic(changes, resource, is_new) || !concerns_extras(changes, resource, is_new)))
+    if (changes->image != NULL && (!spares_schemas_topic(changes, resource, is_new) ||
+                                   (!is_new && !can_begin_compaction(changes, resource)) ||
+                                   !concerns_extras(changes, resource, is_new)))
         return NULL;
     change = arena_alloc_zero(changes->call->arena, sizeof *change);
     if (change == NULL || changes->image == NULL) {
