@@ -36,6 +36,8 @@ bool txn_marker_read(const void *bytes, size_t size_bytes, struct txn_marker *re
 
 /* A gap in a log's offsets ends with a marker, and these clients filter no markers. Each report of a gap says
  * so. */
-#define GAP_MARKER_CLIENTS_TEXT "kafka-go's Reader and kafka-python 2.0 return the gap's marker as a record"
+#define GAP_MARKER_CLIENTS_TEXT                                                                              \
+    "kafka-go's Reader and kafka-python 2.0 return the gap's marker as a record, and a program that waits "  \
+    "for the last offset, such as Faust, hangs until you write a record to the partition"
 
 #endif

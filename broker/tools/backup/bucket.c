@@ -30,8 +30,10 @@ static const char usage[] =
     "with -q they print only that.\n"
     "\n"
     "forget gives up the head of a discarded clone or disk, whose objects then expire.  Separate several\n"
-    "heads with commas.  erase destroys the records of all deleted topics and queues of that name at once,\n"
-    "in every round.  The bucket learns of a deletion only with the next round, for which erase waits up to\n"
+    "heads with commas.\n"
+    "\n"
+    "Experimental: erase destroys the records of all deleted topics and queues of that name at once, in\n"
+    "every round.  The bucket learns of a deletion only with the next round, for which erase waits up to\n"
     "15 seconds.  With --wait, it waits as long as that takes.\n"
     "\n" STORE_KEYS_HELP;
 
@@ -48,7 +50,8 @@ struct bucket_command {
     struct store_flags flags;
     bool lists_rounds;
     bool waits;
-    bool lacks_first_backup; /* only verify looks */
+    bool lacks_first_backup; /* only verify looks for these two */
+    bool has_backup_ended;
     struct bucket_contents bucket;
     struct bucket_histories histories;
     struct decided_txns decided;
@@ -86,9 +89,12 @@ static void print_bucket_summary(const struct bucket_command *command, enum hist
     } else if (!command->cli.quiet) {
         printf("%s %zu partitions with %s", depth == HISTORY_ALL ? "verified" : "listed", histories->count,
                units_format_size(histories->object_bytes + histories->copy_bytes, size));
-        if (problem_count > 0 || !command->lacks_first_backup)
+        if (problem_count > 0 || !(command->lacks_first_backup || command->has_backup_ended))
             printf("; %zu have problems", problem_count);
-        puts(command->lacks_first_backup ? "; the first backup is unfinished" : "");
+        puts(command->lacks_first_backup ? "; the first backup is unfinished"
+             : command->has_backup_ended
+                 ? "; the backup is off (if you want only tiering, name the tiered topics)"
+                 : "");
     }
 }
 
@@ -165,12 +171,13 @@ static int verify_bucket(void *arg)
 
     if (code != CLI_OK)
         return code;
-    if (!bucket_contents_read(bucket) ||
-        (command->cli.argc == FIRST_TOPIC_ARGUMENT && !decided_txns_read(bucket, &command->decided)))
+    if (!bucket_contents_read(bucket) || (command->cli.argc == FIRST_TOPIC_ARGUMENT &&
+                                          (!decided_txns_read(bucket, &command->decided) ||
+                                           !bucket_report_ended_backups(bucket, &command->has_backup_ended))))
         return CLI_FAILED;
     command->lacks_first_backup = !require_first_backups(bucket);
     return examine_partitions(command, HISTORY_ALL) && command->histories.unfinished_count == 0 &&
-                   !command->lacks_first_backup
+                   !command->lacks_first_backup && !command->has_backup_ended
                ? CLI_OK
                : CLI_FAILED;
 }

@@ -131,9 +131,15 @@ bool bucket_report_heads(const struct bucket_contents *bucket)
     return true;
 }
 
+static const struct manifest_header *header_of_name(const struct bucket_contents *bucket,
+                                                    const struct manifest_name *name)
+{
+    return &manifest_index_series_of(&bucket->index, name->id)->header;
+}
+
 static void print_reported_round(const struct bucket_contents *bucket, const struct manifest_name *name)
 {
-    const struct manifest_header *header = &manifest_index_series_of(&bucket->index, name->id)->header;
+    const struct manifest_header *header = header_of_name(bucket, name);
     char when[ROUND_TIME_BYTES];
     struct buf *json;
 
@@ -150,20 +156,78 @@ static void print_reported_round(const struct bucket_contents *bucket, const str
     json_line_end(stdout);
 }
 
+/* Each broker's rounds expire on their own. Returns whether some peer of this round has only later ones.
+ * `rounds` has the newest first. */
+static bool lacks_round_of_peer(const struct bucket_contents *bucket, const struct manifest_name *rounds,
+                                size_t count, const struct manifest_name *round)
+{
+    const struct run_ids *peers = &header_of_name(bucket, round)->registered;
+
+    for (size_t i = 0; i < peers->count; i++) {
+        size_t left = count;
+
+        while (left > 0 && header_of_name(bucket, &rounds[left - 1])->node_id != peers->at[i].number)
+            left--;
+        if (left > 0 && rounds[left - 1].time_ms > round->time_ms)
+            return true;
+    }
+    return false;
+}
+
 bool bucket_report_rounds(const struct bucket_contents *bucket)
 {
-    size_t count;
+    char when[ROUND_TIME_BYTES];
+    size_t count, listed_count;
     struct manifest_name *rounds = bucket_list_rounds(bucket, &bucket->heads, &count);
 
     if (rounds == NULL)
         return bucket_lacks_memory(bucket);
+    listed_count = count;
+    while (listed_count > 0 && lacks_round_of_peer(bucket, rounds, count, &rounds[listed_count - 1]))
+        listed_count--;
+    if (listed_count < count && !bucket->cli->quiet)
+        cli_error(
+            bucket->cli,
+            "the list leaves out %zu of the oldest rounds, from %s on, because another broker has no round "
+            "of their time; restoring one may need --accept-loss",
+            count - listed_count, bucket_round_time(rounds[count - 1].time_ms, when));
     if (!bucket->cli->json)
         printf("%-23s  %6s  %-24s  %s\n", "ROUND", "BROKER", "TIME", "HOST");
-    while (count > 0)
-        print_reported_round(bucket, &rounds[--count]);
+    while (listed_count > 0)
+        print_reported_round(bucket, &rounds[--listed_count]);
     if (!bucket->cli->json)
         putchar('\n');
     free(rounds);
+    return true;
+}
+
+bool bucket_report_ended_backups(const struct bucket_contents *bucket, bool *ret_is_found)
+{
+    char when[ROUND_TIME_BYTES];
+    size_t count;
+    struct manifest_name *names = bucket_list_rounds(bucket, &bucket->heads, &count);
+
+    *ret_is_found = false;
+    if (names == NULL)
+        return bucket_lacks_memory(bucket);
+    for (size_t i = 0; i < bucket->round_count; i++) {
+        const struct bucket_manifest *round = &bucket->rounds[i];
+
+        for (size_t k = 0; k < count && !round->header.has_backup; k++) {
+            const struct manifest_header *earlier = header_of_name(bucket, &names[k]);
+
+            if (!earlier->has_backup || names[k].time_ms > round->name.time_ms ||
+                (!round->header.is_standalone && earlier->node_id != round->header.node_id))
+                continue;
+            cli_error(bucket->cli,
+                      "broker %d has run without penstock.tier.backup=true, so this round has only its "
+                      "uploaded segments; for its last backup, use --at %s",
+                      round->header.node_id, bucket_round_time(names[k].time_ms, when));
+            *ret_is_found = true;
+            break;
+        }
+    }
+    free(names);
     return true;
 }
 

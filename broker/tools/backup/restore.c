@@ -191,6 +191,25 @@ static void print_topics_with_gaps(const struct bucket_histories *histories)
         puts("; " GAP_MARKER_CLIENTS_TEXT);
 }
 
+static void warn_of_reused_offsets(const struct restore *restore)
+{
+    const struct bucket_topic *last = NULL;
+
+    for (size_t i = 0; i < restore->histories.count; i++) {
+        const struct partition_history *history = &restore->histories.at[i];
+
+        if (!history->reuses_offsets || history->topic == last)
+            continue;
+        last = history->topic;
+        cli_error(&restore->cli, "warning: %s had no record in any round, so its offsets begin at 0 again",
+                  last->name);
+    }
+    if (last != NULL)
+        cli_error(&restore->cli,
+                  "restart the consumers of such a topic, and reset any offsets that they store "
+                  "outside the broker; otherwise they may skip new records");
+}
+
 static void print_restore_plan(const struct restore *restore)
 {
     bucket_report_partitions(&restore->bucket, &restore->histories);
@@ -205,6 +224,8 @@ static void print_restore_plan(const struct restore *restore)
     if (!restore->cli.json && !restore->cli.quiet)
         print_topics_with_gaps(&restore->histories);
     fflush(stdout);
+    if (!restore->cli.quiet)
+        warn_of_reused_offsets(restore);
 }
 
 static void print_restore_json(const struct restore *restore)
@@ -275,8 +296,12 @@ static void print_steps_after_restore(const struct restore *restore)
              "     penstock partitions replicate --all -r 3 --execute\n"
              "     penstock partitions rebalance --execute");
     }
-    puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
-         "     " CLEANUP_RESUME_COMMAND);
+    if (files->is_rehearsal) /* without -b, the command would go to the user's real broker */
+        puts("3. Retention and compaction are paused. To resume them, fill in the rehearsal's address:\n"
+             "     " CLEANUP_RESUME_COMMAND " -b HOST:PORT");
+    else
+        puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
+             "     " CLEANUP_RESUME_COMMAND);
     if (files->has_gaps)
         puts("4. Any records from after the round are lost, so new ones follow after a gap in the offsets.");
 }
@@ -307,15 +332,16 @@ static void print_restore_result(const struct restore *restore)
 /* ---- the steps ---- */
 
 /* The records are worth more than a refusal, but they are not all that the broker had. */
-static bool accept_tiered_only(struct restore *restore)
+static bool accept_tiered_only(struct restore *restore, bool had_backup)
 {
     struct bucket_contents *bucket = &restore->bucket;
 
     if (!restore->takes_unknown_topics && !restore->accepts_loss) {
-        cli_error(&restore->cli,
-                  "%s has no backup, which a broker makes with penstock.tier.backup=true; --accept-loss "
-                  "restores the uploaded segments of its tiered topics",
-                  store_url(bucket->store));
+        if (!had_backup)
+            cli_error(&restore->cli,
+                      "%s has no backup, which a broker makes with penstock.tier.backup=true; --accept-loss "
+                      "restores the uploaded segments of its tiered topics",
+                      store_url(bucket->store));
         return false;
     }
     if (bucket->metadata.image != NULL)
@@ -391,8 +417,10 @@ static bool require_finished_partitions(const struct restore *restore)
 static bool plan_restore(struct restore *restore)
 {
     struct bucket_contents *bucket = &restore->bucket;
+    bool had_backup;
 
-    if (!bucket_contents_read(bucket) || (!bucket->metadata.has_backup && !accept_tiered_only(restore)) ||
+    if (!bucket_contents_read(bucket) || !bucket_report_ended_backups(bucket, &had_backup) ||
+        (!bucket->metadata.has_backup && !accept_tiered_only(restore, had_backup)) ||
         !legacy_require_timeline(bucket) || !bucket_check_kept_original(bucket) ||
         !require_requested_topics(restore) || !check_restored_acls(restore) ||
         !read_restored_histories(restore))

@@ -88,10 +88,13 @@ static void plan_gaps_of_topic(const struct end_search *search, size_t first)
 
     for (size_t i = first; i < end; i++)
         has_records |= search->ends[i] > 0 || histories[i].end > 0;
-    for (size_t i = first; i < end && has_records; i++) {
+    for (size_t i = first; i < end; i++) {
         int64_t reached = clamp_i64(max_i64(search->ends[i], histories[i].end), 0, INT64_MAX / 2);
 
-        if (needs_restored_gap(&histories[i], reached))
+        if (!needs_restored_gap(&histories[i], reached))
+            continue;
+        histories[i].reuses_offsets = !has_records;
+        if (has_records)
             histories[i].offset_after_gap = log_offset_after_gap(reached);
     }
 }

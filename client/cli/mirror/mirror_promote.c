@@ -246,7 +246,8 @@ static void warn_of_reset_records(const struct cli *cli, const struct mirror_vie
         cli_error(cli,
                   "warning: up to %zu of the partitions, first those of %.*s, get a marker, because "
                   "both clusters give out the same producer ids; the Reader of kafka-go and kafka-python 2.0 "
-                  "give it to the application, which must skip the key 00 00 00 07",
+                  "give it to the application, which must skip the key 00 00 00 07, and a program that waits "
+                  "for the last offset, such as Faust, hangs until you write a record to the partition",
                   count, STR_FORMAT(first));
 }
 

@@ -156,6 +156,18 @@ def every_disk_is_lost_under_load() -> None:
     restore_and_compare("lost", due_ms)
 
 
+def the_oldest_listed_round_is_whole_after_one_brokers_rounds_have_expired() -> None:
+    viewer = BackedUpBroker("expired", bucket=shutil.copytree(BUCKET, BUCKET + ".expired"))
+    rounds = viewer.look("show", "--rounds").of("round")
+    own = [line for line in rounds if line["broker"] == rounds[0]["broker"]]
+    for run_id in {line["id"][:16] for line in own} - {own[-1]["id"][:16]}:
+        for path in viewer.in_bucket("manifests/*-%s-*" % run_id):
+            os.unlink(path)
+    listed = viewer.look("show", "--rounds")
+    assert "leaves out" in listed.errors and listed.of("round")[0]["id"][:16] == own[-1]["id"][:16]
+    viewer.look("verify", "--at", str(listed.of("round")[0]["time"]))
+
+
 if __name__ == "__main__":
     os.makedirs(BUCKET)
     bed = Testbed(0 if "--combined" in sys.argv else 1, 120)
@@ -167,7 +179,8 @@ if __name__ == "__main__":
         bed.build(1, False, False, False, None)
         for name, settings in TOPICS.items():
             bed.routes.create_topic(name, 3, 3, settings)
-        run(the_nodes_stop_at_once, the_nodes_stop_in_turn_with_an_open_transaction, every_disk_is_lost_under_load)
+        run(the_nodes_stop_at_once, the_nodes_stop_in_turn_with_an_open_transaction, every_disk_is_lost_under_load,
+            the_oldest_listed_round_is_whole_after_one_brokers_rounds_have_expired)
     finally:
         bed.cluster.stop()
     assert sanitizer_reports(daemon.log for daemon in bed.daemons.values()) == []

@@ -41,7 +41,8 @@ export function Losses() {
       <h2>Lost records</h2>
       <p class="note bad">These records are gone from their partitions. Write them again if you can, and then dismiss this report.</p>
       ${found.losses.some(mayHaveLeftGap) && html`<p class="note">
-        After a crash, later offsets may be lost too. New records follow after a gap. kafka-go's Reader and kafka-python 2.0 return the gap's marker as a record.
+        After a crash, later offsets may be lost too. New records follow after a gap. kafka-go's Reader and kafka-python 2.0 return the gap's marker as a record,
+        and a program that waits for the last offset, such as Faust, hangs until you write a record to the partition.
       </p>`}
       ${mayDismiss && html`<div class="tools"><button type="button" onClick=${() => open(found)}>Dismiss</button></div>`}
       <${Table} caption="Lost records" columns=${COLUMNS} rows=${found.losses} id=${keyOf} />
