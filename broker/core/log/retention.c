@@ -412,6 +412,17 @@ static unsigned delete_uploaded_segments(struct log *log, int64_t end)
     return count;
 }
 
+/* Only segments below the recovery point are uploaded, and that point waits for the file of the leader
+ * epochs, which a full disk may have refused. */
+static void flush_for_upload(struct log *log, int64_t end)
+{
+    if (end <= log_offsets(log).recovery_point || !log_dir_needs_cleanup(log->dir))
+        return;
+    reserve_enter(log_dir_reserve(log->dir), RESERVE_FOR_CLEANUP);
+    (void)!log_flush(log); /* an error takes the log offline, or the next round tries again */
+    reserve_leave();
+}
+
 static unsigned apply_local_retention(struct log *log)
 {
     int64_t end = locally_expired_end(log);
@@ -419,9 +430,15 @@ static unsigned apply_local_retention(struct log *log)
 
     if (end >= 0 && log_roll_below(log, end) == PST_OFFLINE)
         return 0;
+    flush_for_upload(log, end);
     pthread_mutex_lock(&log->files_lock);
+    /* Before the first uploaded segment can go, a new file must say where the log starts. */
+    reserve_enter(min_i64(end, log->remote.deletable_end) > log->start_offset ? log_dir_reserve(log->dir)
+                                                                              : NULL,
+                  RESERVE_FOR_CLEANUP);
     if (log_may(log, LOG_REWRITE) && log_settle_remote_start(log, log_config_of(log).is_tiered))
         count = delete_uploaded_segments(log, end);
+    reserve_leave();
     pthread_mutex_unlock(&log->files_lock);
     return count;
 }
