@@ -373,6 +373,7 @@ struct dropped_partition {
     struct replica_manager *replicas;
     struct partition *partition;
     struct log *log;
+    bool is_topic_deleted;
     bool is_copied_again;
     bool is_awaited;   /* by a new replica of the same name */
     bool is_postponed; /* it is unpinned, but its disk hangs */
@@ -566,13 +567,17 @@ static void delete_dropped_log(const struct dropped_partition *dropped)
 {
     const struct api_env *env = dropped->replicas->env;
     const struct partition *partition = dropped->partition;
+    enum pst_status status = PST_NOT_FOUND;
 
     dir_moves_forget(env->moves, partition);
-    if (dropped->log == NULL)
-        return;
-    if (log_manager_delete(env->logs, dropped->log) == PST_OK)
+    if (dropped->log != NULL)
+        status = log_manager_delete(env->logs, dropped->log);
+    else if (dropped->is_topic_deleted)
+        status = log_manager_delete_unopened(env->logs, partition_topic(partition), partition->index,
+                                             &partition->topic_id);
+    if (status == PST_OK)
         LOG_INFO("partition.deleted", "topic=%s partition=%d", partition->topic, partition->index);
-    else
+    else if (dropped->log != NULL || status != PST_NOT_FOUND)
         LOG_ERROR("partition.delete.failed", "topic=%s partition=%d", partition->topic, partition->index);
 }
 
@@ -641,6 +646,7 @@ static void begin_drop(struct replica_manager *replicas, struct partition *parti
     *dropped = (struct dropped_partition){.replicas = replicas,
                                           .partition = partition,
                                           .log = partition_exchange_log(partition, NULL),
+                                          .is_topic_deleted = cause == DROP_TOPIC_DELETED,
                                           .is_copied_again = cause == DROP_COPIED_AGAIN,
                                           .pins = {.pool = replicas->env->control, .done = finish_drop}};
     list_push_back(&replicas->dropped, &dropped->link);

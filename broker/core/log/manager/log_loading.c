@@ -444,6 +444,8 @@ static void report_load_failure(struct log_manager *manager, const struct log_re
 {
     char path[PATH_MAX];
 
+    manager->dirs[job->dir].has_failed_recovery |=
+        job->status != PST_EXISTS && !manager->dirs[job->dir].clean;
     if (job->status == PST_EXISTS) /* the directory has another topic id */
         rename_to_stray(manager, manager->dirs[job->dir].dir, listed_path(job, job->dir, path),
                         "it belongs to an earlier topic of that name");

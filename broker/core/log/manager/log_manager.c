@@ -1,15 +1,20 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/partition_metadata.h"
+#include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/manager/log_visits.h"
 #include "common/bug.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* ---- names ---- */
 
@@ -404,16 +409,73 @@ void log_manager_mark_deleted(struct log_manager *manager, const struct log *log
         manager->env.files->close(fd);
 }
 
+/* A deleted folder's new name is longer, so a full disk can refuse it. The folder then goes at once. */
+static enum pst_status remove_unrenamed_folder(const struct log_manager *manager, const char *path)
+{
+    trash_remove_now(manager->env.files, path);
+    return access(path, F_OK) != 0 ? PST_OK : PST_NOSPACE;
+}
+
 enum pst_status log_manager_delete(struct log_manager *manager, struct log *log)
 {
     struct manager_log *entry = log_manager_take(manager, log);
     enum pst_status status;
+    char path[PATH_MAX];
 
-    reserve_enter(log_dir_reserve(log_dir_of(log)), RESERVE_FOR_CLEANUP); /* the new name is longer */
+    snprintf(path, sizeof path, "%s", log_path(log));
+    reserve_enter(log_dir_reserve(log_dir_of(log)), RESERVE_FOR_CLEANUP);
     status = log_delete(log);
     reserve_leave();
     log_manager_note_deletion(manager, entry->dir, str_of_bytes(entry->topic, entry->topic_length));
     log_manager_entry_free(entry);
+    return status == PST_NOSPACE ? remove_unrenamed_folder(manager, path) : status;
+}
+
+/* A folder that does not name another topic belongs to the topic of its name. */
+static bool is_folder_of_topic(const char *path, const struct uuid *topic_id)
+{
+    const char *reason;
+    struct uuid id;
+
+    return access(path, F_OK) == 0 && (partition_metadata_load(path, &id, &reason) != PST_OK ||
+                                       partition_metadata_may_name(&id, topic_id));
+}
+
+static enum pst_status delete_unopened_folder(struct log_manager *manager, struct log_dir *dir,
+                                              const char *path)
+{
+    char *to = log_dir_unique_path(path, DELETED_DIR_SUFFIX);
+    enum pst_status status;
+
+    if (to == NULL)
+        return PST_NOMEM;
+    status = set_aside_rename(manager->env.files, path, to) == 0 ? trash_add(manager->env.trash, dir, to, 0)
+                                                                 : pst_status_of_errno(errno);
+    free(to);
+    return status == PST_NOSPACE ? remove_unrenamed_folder(manager, path) : status;
+}
+
+enum pst_status log_manager_delete_unopened(struct log_manager *manager, struct str topic, int32_t partition,
+                                            const struct uuid *topic_id)
+{
+    struct log *log = log_manager_find(manager, topic, partition);
+    char name[LOG_NAME_BYTES_MAX], path[PATH_MAX];
+    enum pst_status status = PST_NOT_FOUND;
+
+    if (log != NULL) /* the folder is that of another partition, whose deletion is under way */
+        return PST_NOT_FOUND;
+    pthread_mutex_lock(&manager->mutex);
+    hashmap_remove(manager->unopened, log_name(topic, partition, name));
+    pthread_mutex_unlock(&manager->mutex);
+    for (unsigned i = 0; i < manager->dir_count && (status == PST_OK || status == PST_NOT_FOUND); i++) {
+        struct log_dir *dir = manager->dirs[i].dir;
+
+        snprintf(path, sizeof path, "%s/%s", log_dir_path(dir), name);
+        log_manager_note_deletion(manager, i, topic); /* a checkpoint may also list a lost folder */
+        if (!log_dir_is_offline(dir) && !(manager->dir_count > 1 && manager_dir_hangs(&manager->dirs[i])) &&
+            is_folder_of_topic(path, topic_id))
+            status = delete_unopened_folder(manager, dir, path);
+    }
     return status;
 }
 
@@ -442,6 +504,27 @@ static enum pst_status leave_untouched(struct log_manager *manager)
     return status;
 }
 
+/* Whether a crash has left a log that no start has recovered since. As in Kafka, its directory then gets no
+ * sign of a clean shutdown. */
+static bool has_unrecovered_log(struct log_manager *manager, const struct manager_dir *dir)
+{
+    DIR *listing =
+        !dir->has_failed_recovery || log_dir_is_offline(dir->dir) ? NULL : opendir(log_dir_path(dir->dir));
+    const struct dirent *entry;
+    bool is_found = false;
+    int32_t partition;
+    struct str topic;
+
+    if (listing == NULL)
+        return false;
+    while (!is_found && (entry = readdir(listing)) != NULL)
+        is_found = log_dir_name_parse(str_of(entry->d_name), &topic, &partition) &&
+                   !str_equal_text(topic, "__cluster_metadata") &&
+                   log_manager_find(manager, topic, partition) == NULL;
+    closedir(listing);
+    return is_found;
+}
+
 enum pst_status log_manager_shut_down(struct log_manager *manager)
 {
     enum pst_status status = PST_OK;
@@ -457,13 +540,16 @@ enum pst_status log_manager_shut_down(struct log_manager *manager)
         return leave_untouched(manager);
     checkpointed = log_manager_checkpoint(manager);
     log_manager_end_scrub(manager);
+    for (struct manager_dir *dir = manager->dirs; dir < manager->dirs + manager->dir_count; dir++)
+        dir->has_failed_recovery = has_unrecovered_log(manager, dir);
     log_manager_close_logs(manager);
     log_manager_save_losses(manager);
     for (unsigned i = 0; i < manager->dir_count; i++) {
         const struct manager_dir *dir = &manager->dirs[i];
 
         if (checkpointed == PST_OK && dir->closed && !log_dir_is_offline(dir->dir) &&
-            clean_shutdown_write(manager->env.files, log_dir_path(dir->dir), manager->broker_epoch) == PST_OK)
+            (dir->has_failed_recovery || clean_shutdown_write(manager->env.files, log_dir_path(dir->dir),
+                                                              manager->broker_epoch) == PST_OK))
             continue;
         status = PST_IO;
     }

@@ -170,6 +170,11 @@ void log_manager_mark_deleted(struct log_manager *manager, const struct log *log
  * another broker. Waits for the log's retention and flush jobs. The files are removed after
  * file.delete.delay.ms. Blocks. */
 MUST_CHECK enum pst_status log_manager_delete(struct log_manager *manager, struct log *log);
+/* Deletes the folder of a deleted topic's partition whose log is not open. Returns PST_NOT_FOUND if no
+ * directory that responds has that folder; a later start then renames it to a stray. Thread: the one that
+ * opens logs. Blocks. */
+MUST_CHECK enum pst_status log_manager_delete_unopened(struct log_manager *manager, struct str topic,
+                                                       int32_t partition, const struct uuid *topic_id);
 /* Whether the log's disk hangs while the broker has other directories. The caller should then call
  * log_manager_delete later. Does not block. */
 bool log_manager_deletion_would_hang(const struct log_manager *manager, const struct log *log);

@@ -76,6 +76,7 @@ struct manager_dir {
     bool clean;           /* the last shutdown was clean */
     int64_t broker_epoch; /* of the last shutdown if it was clean, or -1 */
     unsigned partitions;
+    bool has_failed_recovery; /* after a crash, a log could not be opened; the shutdown checks that again */
     bool was_empty; /* it had no partition's folder at the start, like a mount point without its disk */
     struct offset_checkpoint *recovery_points;
     struct offset_checkpoint *start_offsets;
