@@ -1,5 +1,6 @@
 #include "client/cli/cluster/space_advice.h"
 
+#include "client/admin/admin_configs.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/record_counts.h"
 #include "client/cli/core/topic_settings.h"
@@ -17,6 +18,9 @@
 #define ALL_RECORDS        " -p all -o all"
 #define NO_FINISHED_JOBS   " --finished-retention 0"
 #define BRIEF_LOCAL_MS     "1000"
+#define POLICY_SETTING     "cleanup.policy"
+#define TIERED_SETTING     "remote.storage.enable"
+#define NO_UPLOADS_SETTING "remote.log.copy.disable"
 
 struct large_topic {
     const struct cli *cli;
@@ -58,14 +62,14 @@ static bool has_offline_log(const struct large_topic *topic)
 /* Kafka refuses DeleteRecords for such a topic, and so do we. */
 static bool is_only_compacted(const struct large_topic *topic)
 {
-    const char *policy = large_topic_setting(topic, "cleanup.policy");
+    const char *policy = large_topic_setting(topic, POLICY_SETTING);
 
     return strstr(policy, "compact") != NULL && strstr(policy, "delete") == NULL;
 }
 
 static bool is_tiered_topic(const struct large_topic *topic)
 {
-    return strcmp(large_topic_setting(topic, "remote.storage.enable"), "true") == 0;
+    return strcmp(large_topic_setting(topic, TIERED_SETTING), "true") == 0;
 }
 
 static bool can_move_to_bucket(const struct large_topic *topic)
@@ -73,7 +77,7 @@ static bool can_move_to_bucket(const struct large_topic *topic)
     const struct pst_broker_health *health = topic->health;
 
     return is_tiered_topic(topic) && !health->cleanup_paused &&
-           strcmp(large_topic_setting(topic, "remote.log.copy.disable"), "true") != 0 &&
+           strcmp(large_topic_setting(topic, NO_UPLOADS_SETTING), "true") != 0 &&
            !problems_include(health->store_problems, health->store_problem_count, CHECK_STORE_FAILING) &&
            !problems_include(health->store_problems, health->store_problem_count, CHECK_UPLOAD_BEHIND);
 }
@@ -155,6 +159,13 @@ static void advise_on_queue(const struct large_topic *topic, struct str name)
         print_advised_command(cli, "queues purge", queue, "");
         puts("`\n  without the purge, no job is lost, and the space returns as your workers finish the jobs");
     }
+    if (strcmp(topic->name, queue) == 0 && !has_offline_log(topic) &&
+        problems_include(topic->health->node_problems, topic->health->node_problem_count,
+                         CHECK_PROGRESS_STOPPED)) {
+        fputs("  if that frees nothing, because the queue cannot store its progress, `", stdout);
+        print_advised_command(cli, "records delete", queue, ALL_RECORDS);
+        puts("` gives up all its unfinished jobs, including running and failed ones");
+    }
 }
 
 /* A copy starts where its source does, unless it has stopped. */
@@ -206,11 +217,20 @@ static void advise_by_kind(const struct large_topic *topic)
 bool print_space_advice(const struct cli *cli, const struct pst_broker_health *health, const char *topic)
 {
     const struct pst_resource resource = {PST_RESOURCE_TOPIC, topic};
+    /* A broker shows the mirror's setting only to a request that names it. */
+    struct str keys[] = {STR_LITERAL(POLICY_SETTING), STR_LITERAL(TIERED_SETTING),
+                         STR_LITERAL(NO_UPLOADS_SETTING), STR_LITERAL(QUEUE_TOPIC_SETTING),
+                         STR_LITERAL(MIRROR_SETTING)};
+    const struct config_query query = {.resources = &resource,
+                                       .count = 1,
+                                       .broker = -1,
+                                       .keys = keys,
+                                       .key_count = sizeof keys / sizeof *keys};
     const struct pst_configs *configs = NULL;
 
     if (text_starts_with(topic, "__") || strcmp(topic, SCHEMAS_TOPIC) == 0)
         return false;
-    if (pst_describe_configs(cli->client, &resource, 1, false, false, ADVICE_WAIT_MS, &configs, NULL) == 0 &&
+    if (admin_query_configs(cli->client, &query, ADVICE_WAIT_MS, &configs, NULL) == 0 &&
         configs->count == 1 && configs->resources[0].code == 0)
         advise_by_kind(&(struct large_topic){cli, health, topic, &configs->resources[0]});
     else

@@ -9,6 +9,8 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
+from tests.harness.groups import GroupClient
+from tests.harness.messages import ask
 from tests.harness.mirroring import Target, await_copy
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 from tests.harness.tiering import TieredBroker
@@ -36,7 +38,13 @@ def on_small_disk(broker):
 
 def write(broker, topic, partition=0, count=20):
     client = broker.client()
-    assert all(client.produce(topic, batch([b"x" * 100000], keys=[b"%d" % key]), partition)[0] == 0 for key in range(count))
+    for key in range(count):  # the broker may not have noticed the free space yet
+        data = batch([b"x" * 20000], keys=[b"%d" % key])
+        wait_for(lambda data=data: client.produce(topic, data, partition)[0] == 0, "room for a record")
+
+
+def await_disk(broker, is_full, what):
+    wait_for(lambda: (broker.text().rfind(" log.dir.full ") > broker.text().rfind(" log.dir.space ")) == is_full, what)
 
 
 def follow_advice(broker, flags=None, source=None):
@@ -44,14 +52,14 @@ def follow_advice(broker, flags=None, source=None):
     flags = flags or "-b 127.0.0.1:%d" % broker.port
     space = os.statvfs(broker.dir)
     with open(broker.disk.path + "/other", "wb") as other:
-        os.posix_fallocate(other.fileno(), 0, space.f_bavail * space.f_frsize - 400000)
-    wait_for(lambda: "  FULL  " in shell("penstock cluster status " + flags).stdout, "a full disk")
+        os.posix_fallocate(other.fileno(), 0, space.f_bavail * space.f_frsize - 500000)
+    await_disk(broker, True, "a full disk")
     text = shell("penstock cluster status " + flags).stdout
     (command, where), = re.findall(r"(?m)^  to .*, run `(.*)`( at the source)?$", text)
     assert "look for other files first" in text and bool(where) == bool(source) == (flags not in command)
     done = shell(command + (" -b 127.0.0.1:%d" % source.port if source else ""))
     assert done.returncode == 0, done
-    wait_for(lambda: "  FULL  " not in shell("penstock cluster status " + flags).stdout, "space after " + command)
+    await_disk(broker, False, "space after " + command)
     os.remove(other.name)
     return command.replace(" " + flags, "")
 
@@ -96,7 +104,7 @@ def delayed_jobs_and_dead_letters_go_without_the_other_jobs():
     with on_small_disk(Broker("parts")) as broker:
         broker.cli("queues", "create", "mail")
         broker.cli("queues", "send", "mail", "kept")
-        broker.cli("queues", "send", "mail", "--delay", "1d", stdin=("x" * 100000 + "\n") * 20)
+        broker.cli("queues", "send", "mail", "--delay", "1d", stdin=("x" * 20000 + "\n") * 20)
         assert follow_advice(broker) == "penstock records delete mail.later -p all -o all"
         write(broker, "mail.dead")
         assert follow_advice(broker) == "penstock records delete mail.dead -p all -o all"
@@ -123,5 +131,26 @@ def a_log_that_cannot_be_opened_counts():
         assert follow_advice(broker.start()) == "penstock topics delete broken"
 
 
-run(a_compacted_topic_is_deleted, a_tiered_topic_loses_nothing, a_queue_is_purged_only_for_a_backlog, a_plain_topic_gives_up_its_records_and_the_schemas_stay,
+def the_status_says_when_commits_have_stopped_too():
+    with on_small_disk(Broker("progress")) as broker:
+        client, status = GroupClient(broker.port), "penstock cluster status -b 127.0.0.1:%d" % broker.port
+        create(client, "orders")
+        client.find_coordinator("billing")
+        assert client.commit("billing", {("orders", 0): 0}) == 0
+        request = {"groupId": "billing", "generationIdOrMemberEpoch": -1,
+                   "topics": [{"name": "orders", "partitions": [{"partitionIndex": 0, "committedOffset": 0, "committedMetadata": "m" * 4000}]}]}
+
+        def is_reported():
+            broker.disk.fill()
+            error = ask(client, "OffsetCommit", 7, request)["topics"][0]["partitions"][0]["errorCode"]
+            return error != 0 and "have stopped too" in shell(status).stdout
+
+        wait_for(is_reported, "the warning")
+        broker.disk.free()
+        await_disk(broker, False, "free space")
+        wait_for(lambda: "all is well" in shell(status).stdout, "the end of the warning")
+
+
+run(the_status_says_when_commits_have_stopped_too,
+    a_compacted_topic_is_deleted, a_tiered_topic_loses_nothing, a_queue_is_purged_only_for_a_backlog, a_plain_topic_gives_up_its_records_and_the_schemas_stay,
     delayed_jobs_and_dead_letters_go_without_the_other_jobs, a_copy_follows_a_deletion_at_its_source, a_log_that_cannot_be_opened_counts)
