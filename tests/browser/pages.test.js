@@ -174,7 +174,7 @@ test('schemas have colours, and their text stays text', () =>
     assert.deepEqual((await coloured('name')).slice(0, 3), ['"type"', '"name"', '"fields"']);
   }));
 
-// A real forecast takes five minutes; test_health_checks.c tests how the broker makes it.
+// A real forecast takes half an hour; test_health_checks.c tests how the broker makes it.
 test('the Disk page shows the forecast and its cause', () =>
   browser.inPage('disk', async (page) => {
     const disk = { total_bytes: 1e11, free_bytes: 4.32e10, full_in_days: 0.5, used_bytes_per_s: 1e6 };
@@ -192,9 +192,33 @@ test('the Disk page shows the forecast and its cause', () =>
     await shows(page, 'full in about 12 hours, mostly from other files');
   }));
 
+test('the axis of an idle chart repeats no label', () =>
+  browser.inPage('disk', async (page) => {
+    await page.addInitScript(() => {
+      const { fillText, clearRect } = CanvasRenderingContext2D.prototype;
+      Object.assign(CanvasRenderingContext2D.prototype, {
+        clearRect(...place) {
+          window.labels = [];
+          clearRect.apply(this, place);
+        },
+        fillText(text, ...place) {
+          if (text.endsWith('B/s')) window.labels.push(text);
+          fillText.call(this, text, ...place);
+        },
+      });
+    });
+    for (const most of [0, 0.3, 1.4, 3e6]) {
+      await page.route('**/series?*', (route) => route.fulfill({ json: { from_ms: Date.now(), step_s: 10, series: { written_bytes: [0, most, 0] } } }));
+      await page.goto(`${daemon.console}?poll=0&most=${most}#/`);
+      const labels = await (await page.waitForFunction(() => window.labels?.length > 1 && window.labels)).jsonValue();
+      assert.deepEqual(labels, [...new Set(labels)]);
+    }
+  }));
+
 test('a queue takes one row of the topics, and its parts are labelled', () =>
   browser.inPage('topics', async (page) => {
-    await shows(page, 'and 4 topics of queues hidden');
+    await shows(page, '10 topics, including 4 hidden topics of queues');
+    assert.equal(await page.evaluate(async () => (await (await fetch('api/v1/overview')).json()).topics), 10);
     assert.deepEqual(await names(page), ['_schemas schema registry', 'mail queue: jobs', 'orders', 'stock', 'thumbnails queue: jobs', SENSORS]);
     await page.getByLabel('Show all topics of queues').click();
     await row(page, 'thumbnails.later queue: delayed jobs').waitFor();

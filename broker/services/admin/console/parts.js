@@ -268,6 +268,8 @@ export function Copy({ text, children = 'Copy' }) {
   return html`<button type="button" onClick=${copy} onBlur=${() => setDone(false)}>${done ? 'Copied' : children}</button>`;
 }
 
+// The distances between the ticks of an axis. A chart leaves out those that its labels cannot tell apart, such as half a byte.
+const AXIS_STEPS = Array.from({ length: 25 }, (_, i) => [1, 2, 5].map((digit) => Number(`${digit}e${i - 6}`))).flat();
 const COLOURS = ['--line-1', '--line-2', '--line-3'];
 
 /** Returns the indexes of values between two gaps, which need a point because no line reaches them. */
@@ -297,6 +299,7 @@ export function Chart({ title, from, step, lines, say }) {
       const { default: uPlot } = await import('./uplot.js');
       if (gone) return;
       const style = getComputedStyle(element.current);
+      const steps = AXIS_STEPS.filter((one) => say(one) !== say(one * 2) && say(one) !== say(0));
       const axis = { stroke: style.color, grid: { stroke: style.getPropertyValue('--grid'), width: 1 }, ticks: { show: false }, font: '11px system-ui' };
       plot.current?.destroy();
       plot.current = new uPlot(
@@ -305,8 +308,8 @@ export function Chart({ title, from, step, lines, say }) {
           legend: { show: false },
           cursor: { y: false, drag: { setScale: false } },
           hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx)] },
-          scales: { x: { range: (_, min, max) => (latest.current[0].length > 1 ? [min, max] : [min - 60, min]) }, y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
-          axes: [{ ...axis, size: 24, space: 64, values: (_, ticks) => ticks.map((t) => tickText(t, ticks[1] - ticks[0])) }, { ...axis, size: 70, values: (_, ticks) => ticks.map((tick) => say(tick)) }],
+          scales: { x: { range: (_, min, max) => (latest.current[0].length > 1 ? [min, max] : [min - 60, min]) }, y: { range: (_, __, max) => [0, max > 0 ? Math.max(max * 1.1, steps[0]) : 1] } },
+          axes: [{ ...axis, size: 24, space: 64, values: (_, ticks) => ticks.map((t) => tickText(t, ticks[1] - ticks[0])) }, { ...axis, size: 70, incrs: steps, values: (_, ticks) => ticks.map((tick) => say(tick)) }],
           series: [{}, ...lines.map((line, i) => ({ label: line.name, stroke: style.getPropertyValue(COLOURS[i]), width: 1.5, fill: style.getPropertyValue(COLOURS[i]).replace(/^rgb\((.*)\)$/, 'rgba($1, .08)'), points: { show: false, size: 5, filter: findLone } }))],
         },
         latest.current,

@@ -63,6 +63,12 @@ function hiddenText({ hidden_internal: internal, hidden_of_queues: ofQueues }) {
   return parts.length > 0 ? `; ${parts.join(' and ')} hidden` : '';
 }
 
+/** Counts as the overview and the status do: with all topics of queues, and without internal topics unless they are shown. */
+function totalText({ total, hidden_internal: internal, hidden_of_queues: ofQueues = 0 }) {
+  const folded = ofQueues > 0 ? `, including ${plural(ofQueues, 'hidden topic')} of queues` : '';
+  return `${plural(total + ofQueues, 'topic')}${folded}${hiddenText({ hidden_internal: internal, hidden_of_queues: 0 })}`;
+}
+
 const isNarrowed = ({ find, after }) => find || after;
 
 export function Topics({ values }) {
@@ -80,10 +86,10 @@ export function Topics({ values }) {
       <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => refine({ internal: e.target.checked })} /> Show internal topics</label>
       ${!find && (queues || polled.data?.hidden_of_queues > 0) && html`<label class="check"><input type="checkbox" checked=${!!queues} onChange=${(e) => refine({ queues: e.target.checked })} /> Show all topics of queues</label>`}
     </div>
-    <${Loaded} from=${polled}>${({ topics, total, next }) =>
+    <${Loaded} from=${polled}>${({ topics, next }) =>
       topics.length > 0
         ? html`<${Table} caption="Topics" columns=${columns(daemon, polled.at, topics.some(usesStore))} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
-            <${Pages} what=${`${plural(total, 'topic')}${hiddenText(polled.data)}`} next=${next} after=${after} to=${to} />`
+            <${Pages} what=${totalText(polled.data)} next=${next} after=${after} to=${to} />`
         : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics to show'}${hiddenText(polled.data)}.<//>`}<//>
     ${creates && html`<${Create} onClose=${() => setCreates(false)} />`}
   `;
