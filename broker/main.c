@@ -7,12 +7,14 @@
 #include "broker/core/options/restart_needed.h"
 #include "broker/services.h"
 #include "common/os/clock.h"
+#include "common/os/conditions.h"
 #include "common/os/journal.h"
 #include "common/os/logger.h"
 #include "common/os/memory_budget.h"
 #include "common/os/notify.h"
 #include "common/os/output.h"
 #include "common/os/thread.h"
+#include "protocol/health_report.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -152,15 +154,22 @@ static void apply_logger(const struct broker_options *options)
     logger_set_json(strcmp(options->logger_format, "json") == 0);
 }
 
+static struct condition unapplied_file; /* what the last reload has left out */
+
 static void warn_of_restart(const struct broker_options *started, const struct broker_options *fresh)
 {
     struct buf keys;
 
     buf_init(&keys, MESSAGES_BYTES_MAX);
     restart_needed_keys(started, fresh, &keys);
-    if (keys.length > 0)
+    if (keys.length == 0) {
+        condition_clear(&unapplied_file);
+    } else {
+        condition_raise(&unapplied_file, CHECK_SETTINGS_UNAPPLIED,
+                        "these changed options need a restart: %.*s", STR_FORMAT(buf_view(&keys)));
         LOG_WARN("daemon.restart.needed", "text=\"the old values stay in force until a restart\" keys=%.*s",
                  STR_FORMAT(buf_view(&keys)));
+    }
     buf_free(&keys);
 }
 
@@ -173,6 +182,9 @@ static void reload(struct broker *broker, const struct broker_options *started, 
     buf_init(&messages, MESSAGES_BYTES_MAX);
     if (options_init(&fresh) != PST_OK || cmdline_read(argc, argv, &fresh, &messages) == CMDLINE_ERROR ||
         node_check_options(&fresh, &messages) != PST_OK) {
+        condition_raise(&unapplied_file, CHECK_SETTINGS_UNAPPLIED,
+                        "the last reload was refused, and a restart would fail: correct what "
+                        "daemon.reload.refused in the log names, and reload again");
         LOG_ERROR("daemon.reload.refused", "reason=\"%.*s\"", STR_FORMAT(buf_view(&messages)));
         options_free(&fresh);
     } else {

@@ -60,9 +60,6 @@ static const struct {
                                       "lost the controller's log: " CONTROLLER_LOG_REMOVED_HELP},
     [CHECK_UNDER_REPLICATED] = {"under_replicated", HEALTH_LEVEL_DEGRADED, "partition is", "partitions are",
                                 "under-replicated"},
-    [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_DEGRADED, NULL, NULL,
-                                "requests have been failing with broker errors for a minute: see the "
-                                "broker's log"},
     [CHECK_METADATA_UNPROTECTED] =
         {"metadata_unprotected", HEALTH_LEVEL_DEGRADED, NULL, NULL,
          "the broker cannot write both copies of its metadata: free space or repair the disk"},
@@ -94,6 +91,36 @@ static const struct {
     [CHECK_PROGRESS_STOPPED] = {"progress_stopped", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
                                 "no free space at all, so commits, transactions and queues have stopped too: "
                                 "stop the program that fills the disk, and free space"},
+    [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_AT_RISK, NULL, NULL,
+                                "requests have been failing with broker errors for a minute: see the "
+                                "broker's log"},
+    [CHECK_CONNECTIONS_REFUSED] = {"connections_refused", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
+                                   "been at a limit on connections for a minute, so new clients wait or are "
+                                   "refused: penstock cluster status names the limit"},
+    [CHECK_METADATA_BEHIND] = {"metadata_behind", HEALTH_LEVEL_AT_RISK, "broker applies", "brokers apply",
+                               "no changes to topics, users or ACLs: see control.behind in the broker's log"},
+    [CHECK_CERTIFICATE_EXPIRING] = {"certificate_expiring", HEALTH_LEVEL_AT_RISK, "broker has",
+                                    "brokers have",
+                                    "a certificate that expires soon or has expired, which locks clients "
+                                    "out: replace the key store's files"},
+    [CHECK_CRL_EXPIRING] = {"crl_expiring", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
+                            "a CRL that expires soon or has expired, which locks out all certificates of its "
+                            "CA: put a new one into ssl.crl.location"},
+    [CHECK_RENEWAL_REFUSED] =
+        {"renewal_refused", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
+         "refused new TLS files, so the old certificate stays: penstock cluster status gives the reason"},
+    [CHECK_TOKEN_KEYS_FAILING] = {"token_keys_failing", HEALTH_LEVEL_AT_RISK, "broker fails", "brokers fail",
+                                  "to read the keys for OAuth tokens, so logins may be refused: penstock "
+                                  "cluster status gives the reason"},
+    [CHECK_SETTINGS_UNAPPLIED] = {"settings_unapplied", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
+                                  "settings that are not in force: penstock cluster status names them"},
+    [CHECK_SETTINGS_DIFFER] = {"settings_differ", HEALTH_LEVEL_AT_RISK, NULL, NULL,
+                               "the brokers' settings differ, so a failover or a move can delete or expose "
+                               "records: penstock cluster status names the setting"},
+    [CHECK_SINGLE_REPLICA] = {"single_replica", HEALTH_LEVEL_AT_RISK, "partition has", "partitions have",
+                              "only one replica, and would be lost with one disk: let penstock cluster "
+                              "promote finish, or run penstock partitions replicate --all -r 3.  For a topic "
+                              "that needs no more, set its min.insync.replicas=1"},
     [CHECK_MIRROR_BEHIND] =
         {"mirror_behind", HEALTH_LEVEL_AT_RISK, NULL, NULL,
          "a compacted copy is so far behind that it will soon stop: raise delete.retention.ms at the source"},
@@ -137,6 +164,9 @@ static const struct {
     [CHECK_COMPACTION_FAILED] =
         {"compaction_failed", HEALTH_LEVEL_AT_RISK, "broker fails", "brokers fail",
          "to compact partitions, which keep growing: penstock cluster status names one and its remedy"},
+    [CHECK_COMPACTION_BEHIND] =
+        {"compaction_behind", HEALTH_LEVEL_AT_RISK, "broker is", "brokers are",
+         "hours behind with compaction: raise log.cleaner.threads or log.cleaner.io.max.bytes.per.second"},
     [CHECK_REMOVAL_FAILED] =
         {"removal_failed", HEALTH_LEVEL_AT_RISK, "broker fails", "brokers fail",
          "to remove deleted files, which keep their space: penstock cluster status names one and the error"},
@@ -155,6 +185,8 @@ static const struct {
     [CHECK_DRAINED] = {"drained", HEALTH_LEVEL_AT_RISK, "broker gets", "brokers get",
                        "no new partitions after a drain: finish with `penstock cluster remove`, or go back "
                        "with `penstock cluster drain ID --undo --execute`"},
+    [CHECK_OPEN_FILES_HIGH] = {"open_files_high", HEALTH_LEVEL_AT_RISK, "broker uses", "brokers use",
+                               "over 80 % of the limit on open files: raise the service's LimitNOFILE"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_INODES_LOW] = {"inodes_low", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
@@ -295,6 +327,11 @@ enum health_check health_of_partition(const struct isr_facts *partition)
     if (partition->in_sync + partition->adding >= partition->replicas)
         return CHECK_PASSED;
     return partition->in_sync < partition->min_in_sync ? CHECK_UNDER_MIN_ISR : CHECK_UNDER_REPLICATED;
+}
+
+bool health_accepts_single_replica(bool is_internal, struct str own_minimum)
+{
+    return !is_internal && str_equal_text(own_minimum, "1");
 }
 
 static int compare_problem_partitions(const struct replica_problem *left, const struct replica_problem *right)

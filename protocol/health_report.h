@@ -30,7 +30,6 @@ enum health_check {
     CHECK_NOT_VOTING,
     CHECK_CONTROLLER_LOG_REMOVED,
     CHECK_UNDER_REPLICATED,
-    CHECK_REQUESTS_FAILING,
     CHECK_METADATA_UNPROTECTED,
     CHECK_REGISTRY_BROKEN,
     CHECK_QUEUE_INCOMPLETE,
@@ -41,6 +40,16 @@ enum health_check {
     CHECK_MIRROR_UNPROTECTED,
     CHECK_MIRROR_WAITING,
     CHECK_PROGRESS_STOPPED,
+    CHECK_REQUESTS_FAILING,
+    CHECK_CONNECTIONS_REFUSED,
+    CHECK_METADATA_BEHIND,
+    CHECK_CERTIFICATE_EXPIRING,
+    CHECK_CRL_EXPIRING,
+    CHECK_RENEWAL_REFUSED,
+    CHECK_TOKEN_KEYS_FAILING,
+    CHECK_SETTINGS_UNAPPLIED,
+    CHECK_SETTINGS_DIFFER,
+    CHECK_SINGLE_REPLICA,
     CHECK_MIRROR_BEHIND,
     CHECK_MIRROR_INCOMPLETE,
     CHECK_ACLS_UNENFORCED,
@@ -54,12 +63,14 @@ enum health_check {
     CHECK_STRAY_FOLDERS,
     CHECK_APPLY_FAILED,
     CHECK_COMPACTION_FAILED,
+    CHECK_COMPACTION_BEHIND,
     CHECK_REMOVAL_FAILED,
     CHECK_TOPIC_CLOSED,
     CHECK_QUEUE_AT_LIMIT,
     CHECK_DELIVERY_BLOCKED,
     CHECK_VOLUME_UNUSED,
     CHECK_DRAINED,
+    CHECK_OPEN_FILES_HIGH,
     CHECK_DISK_LOW,
     CHECK_INODES_LOW,
     CHECK_DISK_FILLING,
@@ -153,6 +164,10 @@ struct isr_facts {
 };
 
 enum health_check health_of_partition(const struct isr_facts *partition);
+
+/* Returns whether a topic is meant to have one replica, which its own min.insync.replicas=1 says.
+ * `own_minimum` is null or empty if the topic inherits that setting. */
+bool health_accepts_single_replica(bool is_internal, struct str own_minimum);
 
 /* A problem that only the replica's broker can see. */
 struct replica_problem {

@@ -31,6 +31,7 @@ static const char usage[] =
     "  advertised    the brokers are reachable at their advertised addresses\n"
     "  disk          no log directory is full, stalled or has failed (shown only if one is)\n"
     "  partitions    no partition is offline or damaged (shown only if one is)\n"
+    "  node, store   the other problems and warnings of a broker, such as a certificate near its end\n"
     "  permission    the user can see a topic, or each TOPIC that is named\n"
     "\n"
     "It prints one line per step, or with -q only failures, and exits with 1 if a step failed.\n";
@@ -38,7 +39,8 @@ static const char usage[] =
 static const char examples[] = "  penstock doctor\n"
                                "  penstock doctor -b 127.0.0.1:9092 orders\n";
 
-#define MISSING_TOPIC "penstock-doctor-looks-for-nothing"
+#define STEP_TEXT_BYTES 1024
+#define MISSING_TOPIC   "penstock-doctor-looks-for-nothing"
 
 struct doctor {
     struct cli cli;
@@ -50,17 +52,14 @@ struct doctor {
 
 /* ---- a line for each step ---- */
 
-static void report_step(struct doctor *doctor, bool good, const char *step, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+enum step_outcome { STEP_OK, STEP_WARNING, STEP_FAILED };
 
-static void report_step(struct doctor *doctor, bool good, const char *step, const char *format, ...)
+static void print_doctor_step(struct doctor *doctor, enum step_outcome outcome, const char *step,
+                              const char *text)
 {
-    char text[1024];
-    va_list arguments;
+    static const char *const words[] = {[STEP_OK] = "ok", [STEP_WARNING] = "WARN", [STEP_FAILED] = "FAILED"};
+    bool good = outcome != STEP_FAILED;
 
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
     doctor->failed |= !good;
     if (good && doctor->cli.quiet)
         return;
@@ -69,12 +68,26 @@ static void report_step(struct doctor *doctor, bool good, const char *step, cons
 
         json_put_text(json, "step", str_of(step));
         json_put_bool(json, "ok", good);
+        if (outcome == STEP_WARNING)
+            json_put_bool(json, "warning", true);
         json_put_text(json, "text", str_of(text));
         json_line_end(stdout);
     } else {
-        cli_printf(stdout, "%-7s%-12s %s\n", good ? "ok" : "FAILED", step, text);
+        cli_printf(stdout, "%-7s%-12s %s\n", words[outcome], step, text);
     }
     fflush(stdout); /* the next step may be slow */
+}
+
+PRINTF_LIKE(4, 5)
+static void report_step(struct doctor *doctor, bool good, const char *step, const char *format, ...)
+{
+    char text[STEP_TEXT_BYTES];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    print_doctor_step(doctor, good ? STEP_OK : STEP_FAILED, step, text);
 }
 
 static const char *setting(const struct doctor *doctor, const char *key)
@@ -283,24 +296,28 @@ static void try_advertised(struct doctor *doctor, const struct pst_broker_info *
                     broker->port);
 }
 
+static enum step_outcome outcome_of_check(enum health_check check)
+{
+    return health_check_level(check) < HEALTH_LEVEL_DEGRADED ? STEP_WARNING : STEP_FAILED;
+}
+
 static void report_disk_step(void *doctor, const struct broker_answer *answer,
                              const struct pst_dir_health *dir, enum health_check check)
 {
-    char text[HEALTH_TEXT_BYTES];
+    char problem[HEALTH_TEXT_BYTES], text[STEP_TEXT_BYTES];
 
-    if (health_check_level(check) != HEALTH_LEVEL_BAD && check != CHECK_SET_ASIDE)
-        return;
-    health_check_describe(check, 1, text);
-    report_step(doctor, check == CHECK_SET_ASIDE, "disk", "broker %d, %s: %s", answer->broker, dir->path,
-                text);
+    health_check_describe(check, 1, problem);
+    snprintf(text, sizeof text, "broker %d, %s: %s", answer->broker, dir->path, problem);
+    print_doctor_step(doctor, outcome_of_check(check), "disk", text);
 }
 
 static void report_detail_step(struct doctor *doctor, const char *step, int32_t broker,
                                const struct pst_store_problem *problem)
 {
-    enum health_level level = health_check_level(health_check_named(str_of(problem->check)));
+    char text[STEP_TEXT_BYTES];
 
-    report_step(doctor, level < HEALTH_LEVEL_DEGRADED, step, "broker %d: %s", broker, problem->detail);
+    snprintf(text, sizeof text, "broker %d: %s", broker, problem->detail);
+    print_doctor_step(doctor, outcome_of_check(health_check_named(str_of(problem->check))), step, text);
 }
 
 static void report_detail_steps(struct doctor *doctor, const struct broker_answer *answer)

@@ -3,6 +3,7 @@
 
 #include "common/auth/tls_internal.h"
 #include "common/auth/tls_store.h"
+#include "common/minmax.h"
 
 #include <openssl/err.h>
 #include <stdlib.h>
@@ -186,18 +187,29 @@ int64_t tls_time_s(const ASN1_TIME *time)
     return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
-static int64_t earliest_expiry_s(const struct tls_items *keys)
+/* A short-lived certificate is always near its end, so the notice must shrink with its life. */
+int64_t tls_overdue_s(const ASN1_TIME *start, const ASN1_TIME *end, int64_t notice_s)
 {
-    int64_t earliest_s = INT64_MAX;
+    int64_t end_s = tls_time_s(end);
+
+    return end_s - min_i64(notice_s, max_i64(end_s - tls_time_s(start), 0) / 4);
+}
+
+static void note_expiry_of_keys(const struct tls_items *keys, struct tls_expiry *expiry)
+{
+    const int64_t notice_s = INT64_C(14) * 86400;
 
     for (; keys != NULL; keys = keys->next) {
         for (int i = 0; i < sk_X509_num(keys->certificates); i++) {
-            int64_t end_s = tls_time_s(X509_get0_notAfter(sk_X509_value(keys->certificates, i)));
+            const X509 *certificate = sk_X509_value(keys->certificates, i);
+            const ASN1_TIME *end = X509_get0_notAfter(certificate);
 
-            earliest_s = end_s < earliest_s ? end_s : earliest_s;
+            expiry->certificate_s = min_i64(expiry->certificate_s, tls_time_s(end));
+            expiry->certificate_overdue_s =
+                min_i64(expiry->certificate_overdue_s,
+                        tls_overdue_s(X509_get0_notBefore(certificate), end, notice_s));
         }
     }
-    return earliest_s;
 }
 
 /* After a failure the caller frees the partial copy. */
@@ -233,7 +245,7 @@ static enum pst_status use_keys(struct tls_context *context, struct buf *reason)
 
     if (keys->key == NULL)
         return PST_OK;
-    context->expiry.certificate_s = earliest_expiry_s(keys);
+    note_expiry_of_keys(keys, &context->expiry);
     if (keys->next != NULL)
         SSL_CTX_set_cert_cb(context->ssl, tls_choose_key, keys);
     issuers = sk_X509_dup(keys->certificates);
@@ -340,7 +352,7 @@ enum pst_status tls_context_new_with_keys(const struct tls_settings *settings,
     atomic_init(&context->refs, 1);
     context->server = settings->server;
     context->any_host = settings->any_host;
-    context->expiry = (struct tls_expiry){INT64_MAX, INT64_MAX};
+    context->expiry = (struct tls_expiry){INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX};
     context->socket = tls_socket_method();
     context->ssl = SSL_CTX_new(settings->server ? TLS_server_method() : TLS_client_method());
     if (context->socket != NULL && context->ssl != NULL) {

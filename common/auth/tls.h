@@ -55,6 +55,10 @@ struct transport transport_tls(struct tls_context *context, int fd, const char *
 struct tls_expiry {
     int64_t certificate_s; /* the earliest notAfter in the chains of the context's keys */
     int64_t crl_s;         /* the earliest nextUpdate of the context's CRLs */
+    /* The times from which one of them is overdue for its renewal: it is in the last quarter of its life, and
+     * has less than 14 days left, or for a CRL 6 hours. */
+    int64_t certificate_overdue_s;
+    int64_t crl_overdue_s;
 };
 struct tls_expiry tls_context_expiry(const struct tls_context *context);
 

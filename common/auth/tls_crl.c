@@ -1,5 +1,6 @@
 /* Certificate revocation lists (ssl.crl.location). */
 #include "common/auth/tls_internal.h"
+#include "common/minmax.h"
 #include "common/os/file_ops.h"
 
 #include <openssl/err.h>
@@ -30,8 +31,14 @@ static enum pst_status add_crl(struct tls_context *context, X509_CRL *crl)
     const ASN1_TIME *next_update = X509_CRL_get0_nextUpdate(crl);
     bool added = X509_STORE_add_crl(SSL_CTX_get_cert_store(context->ssl), crl) == 1;
 
-    if (next_update != NULL && tls_time_s(next_update) < context->expiry.crl_s)
-        context->expiry.crl_s = tls_time_s(next_update);
+    if (next_update != NULL) {
+        const int64_t notice_s = INT64_C(6) * 3600;
+        struct tls_expiry *expiry = &context->expiry;
+
+        expiry->crl_s = min_i64(expiry->crl_s, tls_time_s(next_update));
+        expiry->crl_overdue_s = min_i64(expiry->crl_overdue_s,
+                                        tls_overdue_s(X509_CRL_get0_lastUpdate(crl), next_update, notice_s));
+    }
     X509_CRL_free(crl);
     return added ? PST_OK : PST_NOMEM;
 }

@@ -21,6 +21,9 @@ struct tls_context {
 
 /* Returns seconds since 1970, or 0 if the time cannot be parsed. */
 int64_t tls_time_s(const ASN1_TIME *time);
+/* Returns the start of the last quarter of this period, but no time that is over `notice_s` before its end.
+ */
+int64_t tls_overdue_s(const ASN1_TIME *start, const ASN1_TIME *end, int64_t notice_s);
 
 /* ---- tls_choice.c ---- */
 

@@ -1,5 +1,6 @@
 """Certificates that `penstock certs` does not make."""
 import subprocess
+import time
 from pathlib import Path
 
 AUTHORITY = """
@@ -14,7 +15,15 @@ commonName = supplied
 
 
 def make_expired(folder):
-    """Returns the paths of an expired certificate for localhost and of its key. The CA in the folder signs it.
+    return make_dated(folder, 1577836800, 1577923200)
+
+
+def openssl_date(seconds):
+    return time.strftime("%Y%m%d%H%M%SZ", time.gmtime(seconds))
+
+
+def make_dated(folder, start, end):
+    """Returns the paths of a certificate for localhost and of its key. The CA in the folder signs it. The times are seconds since 1970.
 
     Only `openssl ca` accepts dates in the past in every version of OpenSSL 3."""
     Path(folder, "expired.conf").write_text(AUTHORITY)
@@ -22,7 +31,7 @@ def make_expired(folder):
     for command in ("req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout old-key.pem -subj /CN=old "
                     "-addext subjectAltName=DNS:localhost,IP:127.0.0.1 -out old.csr",
                     "ca -batch -config expired.conf -name authority -cert ca.pem -keyfile ca-key.pem -md sha256 -create_serial "
-                    "-startdate 20200101000000Z -enddate 20200102000000Z -notext -outdir . -in old.csr -out old.pem"):
+                    f"-startdate {openssl_date(start)} -enddate {openssl_date(end)} -notext -outdir . -in old.csr -out old.pem"):
         subprocess.run(["openssl", *command.split()], cwd=folder, check=True, capture_output=True)
     return str(Path(folder, "old.pem")), str(Path(folder, "old-key.pem"))
 

@@ -2,8 +2,10 @@
 #include "broker/core/net/loop_internal.h"
 #include "common/auth/tls.h"
 #include "common/minmax.h"
+#include "common/os/conditions.h"
 #include "common/os/congestion.h"
 #include "common/os/logger.h"
+#include "protocol/health_report.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -158,6 +160,16 @@ static void hold_unserved(struct listener *listener, int fd, int32_t hold_ms)
     loop_timer_start(listener->acceptor, &rejected->timer, hold_ms);
 }
 
+static void note_connection_limit(const char *limit)
+{
+    static struct condition at_limit;
+
+    condition_recur(
+        &at_limit, clock_monotonic_us(&real_clock), CHECK_CONNECTIONS_REFUSED,
+        "new connections keep reaching a limit (%s): raise it, or find the clients that open too many",
+        limit);
+}
+
 /* Counts the connection. Returns false if it was rejected, and is closed or will be. */
 static bool admit_connection(struct listener *listener, int fd, const struct sockaddr_storage *peer,
                              int64_t *ret_pause_ms)
@@ -167,6 +179,7 @@ static bool admit_connection(struct listener *listener, int fd, const struct soc
     *ret_pause_ms = 0;
     if (fd >= listener->descriptor_max) {
         LOG_WARN("listener.full", "limit=\"open files\" value=%d", listener->descriptor_max);
+        note_connection_limit("open files");
         close(fd);
         return false;
     }
@@ -287,6 +300,7 @@ static bool pause_if_listener_is_full(struct listener *listener)
         return false;
     if (now_us >= listener->silent_until_us)
         LOG_WARN("listener.full", "limit=%s connections=%u", limit, listener->gate.connections);
+    note_connection_limit(limit);
     listener->silent_until_us = now_us + SILENT_US;
     pause_accepting(listener, awaits_logins ? LOGIN_PAUSE_MS : PAUSE_MS);
     return true;
@@ -317,6 +331,7 @@ static void on_acceptable(evutil_socket_t fd, short what, void *arg)
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
             LOG_ERROR("listener.paused", "reason=\"%s\" pause_ms=%d", strerror(errno), PAUSE_MS);
+            note_connection_limit("open files or memory");
             pause_accepting(listener, PAUSE_MS);
         }
         return; /* the queue is empty, or its first connection was aborted */

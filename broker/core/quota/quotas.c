@@ -1,7 +1,9 @@
 #include "broker/core/quota/quotas.h"
 
 #include "broker/core/quota/buckets.h"
+#include "common/os/conditions.h"
 #include "common/os/logger.h"
+#include "protocol/health_report.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -139,9 +141,14 @@ void quotas_follow(void *arg, const struct metadata_image *image, const struct m
     atomic_store(&quotas->limits_addresses, limits_has(quotas->limits, QUOTA_CONNECT));
     atomic_fetch_add(&quotas->generation, 1);
     pthread_mutex_unlock(&quotas->lock);
-    if (!done)
+    if (!done) {
+        static struct condition unenforced;
+
+        condition_raise(&unenforced, CHECK_SETTINGS_UNAPPLIED,
+                        "some quotas are not enforced, for lack of memory: restart the broker");
         LOG_ERROR("quotas.change",
                   "reason=\"out of memory: some quotas are not enforced until the broker restarts\"");
+    }
     arena_free(arena);
 }
 

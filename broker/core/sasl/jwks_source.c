@@ -4,8 +4,10 @@
 #include "common/arena.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
+#include "common/os/conditions.h"
 #include "common/os/logger.h"
 #include "common/os/ticker.h"
+#include "protocol/health_report.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -40,6 +42,7 @@ struct jwks_source {
     int stop_fd;  /* becomes readable to cut a fetch short */
     bool running; /* the ticker has been started */
     struct ticker ticker;
+    struct condition unreadable;
     _Atomic bool has_miss; /* a token has named an unknown key since the last fetch began */
     /* Owned by the thread, or by jwks_source_start before the thread runs. */
     struct buf document; /* the source of `keys` */
@@ -140,6 +143,9 @@ static void note_failure(struct jwks_source *source, struct str problem)
 
     if (is_file)
         set_keys(source, NULL);
+    if (is_file || source->pause_ms != 0) /* a server may fail once */
+        condition_raise(&source->unreadable, CHECK_TOKEN_KEYS_FAILING,
+                        "the keys for OAuth tokens cannot be read: %.*s", STR_FORMAT(problem));
     if (source->pause_ms == 0) /* log only the first of consecutive failures */
         LOG_WARN("jwks.failed", "url=%s reason=\"%.*s\" text=\"%s\"", source->url, STR_FORMAT(problem),
                  is_file ? "every token is refused until the file is repaired" : "the old keys stay in use");
@@ -169,10 +175,12 @@ static int64_t refresh_keys_if_due(void *arg)
     source->has_miss = false;
     buf_init(&reason, PROBLEM_BYTES_MAX);
     status = refresh_keys(source, &reason);
-    if (status == PST_OK)
+    if (status == PST_OK) {
         source->pause_ms = 0;
-    else
+        condition_clear(&source->unreadable);
+    } else {
         note_failure(source, reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status)));
+    }
     buf_free(&reason);
     source->fetched_us = clock_monotonic_us(&real_clock);
     return next_refresh_us(source);
@@ -272,6 +280,7 @@ void jwks_source_free(struct jwks_source *source)
         eventfd_write(source->stop_fd, 1);
         ticker_stop(&source->ticker);
     }
+    condition_clear(&source->unreadable);
     if (source->stop_fd >= 0)
         close(source->stop_fd);
     jwks_unref(source->keys);

@@ -8,15 +8,17 @@
 #include "broker/core/security/principal_rules.h"
 #include "common/auth/tls_name.h"
 #include "common/bug.h"
+#include "common/os/conditions.h"
 #include "common/os/logger.h"
+#include "protocol/health_report.h"
 
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <time.h>
 
 #define POLL_INTERVAL_US INT64_C(2000000)
 #define WARN_INTERVAL_US INT64_C(86400000000)
-#define WARN_DAYS        14
 #define DAY_S            86400
 #define REASON_BYTES_MAX 4096u
 #define SUBJECT_TEXT_MAX 1000u
@@ -35,6 +37,7 @@ struct tls_endpoint {
     struct node_certificate_use use; /* lock: reloading */
     int64_t retry_at_s;              /* when a refused certificate becomes valid, or 0; lock: reloading */
     int64_t warned_us;               /* lock: reloading */
+    struct condition certificate_ends, crl_ends, renewal_refused;
 };
 
 struct certificates {
@@ -82,7 +85,7 @@ static void log_certificate(const struct tls_endpoint *endpoint, bool only_warni
         LOG_WARN("tls.certificate",
                  "listener=%s role=%s subject=\"%.*s\" text=\"has expired: peers will refuse it\"", name,
                  role_of(endpoint), STR_FORMAT(buf_view(&subject)));
-    else if (days < WARN_DAYS)
+    else if (days_until(expiry.certificate_overdue_s) < 0)
         LOG_WARN("tls.certificate",
                  "listener=%s role=%s subject=\"%.*s\" days_left=%" PRId64
                  " text=\"expires soon: replace it\"",
@@ -98,6 +101,36 @@ static void log_certificate(const struct tls_endpoint *endpoint, bool only_warni
                  "listener=%s role=%s text=\"a CRL has expired: certificates of its CA are refused\"", name,
                  role_of(endpoint));
     buf_free(&subject);
+}
+
+/* ---- health ---- */
+
+static void report_expiry(struct condition *condition, enum health_check check, const char *listener,
+                          int64_t overdue_s, int64_t end_s)
+{
+    const time_t end = (time_t)end_s;
+    char when[32] = "";
+    struct tm parts;
+
+    if (days_until(overdue_s) >= 0) {
+        condition_clear(condition);
+        return;
+    }
+    if (gmtime_r(&end, &parts) != NULL)
+        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    condition_raise(condition, (int)check, "a %s of the listener %s %s at %s: replace it",
+                    check == CHECK_CRL_EXPIRING ? "CRL" : "certificate", listener,
+                    days_until(end_s) < 0 ? "expired" : "expires", when);
+}
+
+static void report_endpoint_expiry(struct tls_endpoint *endpoint)
+{
+    struct tls_expiry expiry = tls_context_expiry(endpoint->context);
+
+    report_expiry(&endpoint->certificate_ends, CHECK_CERTIFICATE_EXPIRING, endpoint->address.name,
+                  expiry.certificate_overdue_s, expiry.certificate_s);
+    report_expiry(&endpoint->crl_ends, CHECK_CRL_EXPIRING, endpoint->address.name, expiry.crl_overdue_s,
+                  expiry.crl_s);
 }
 
 /* ---- startup ---- */
@@ -123,6 +156,7 @@ static void set_context(struct certificates *certificates, struct tls_endpoint *
     endpoint->context = context;
     pthread_mutex_unlock(&certificates->current);
     tls_context_unref(old);
+    report_endpoint_expiry(endpoint);
 }
 
 static enum pst_status read_rules(const struct broker_options *options, struct tls_endpoint *listener,
@@ -224,6 +258,9 @@ void certificates_free(struct certificates *certificates)
     for (unsigned i = 0; i < ENDPOINTS_MAX; i++) {
         struct tls_endpoint *endpoint = &certificates->at[i];
 
+        condition_clear(&endpoint->certificate_ends);
+        condition_clear(&endpoint->crl_ends);
+        condition_clear(&endpoint->renewal_refused);
         listener_tls_free(&endpoint->in_use);
         listener_tls_free(&endpoint->last_seen);
         principal_rules_free(endpoint->rules);
@@ -367,9 +404,12 @@ static enum pst_status make_replacement_context(const struct tls_endpoint *endpo
     return status == PST_OK ? check_replacement(endpoint, next, *ret, reason) : status;
 }
 
-static void log_refused_reload(const struct tls_endpoint *endpoint, enum pst_status status,
-                               const struct buf *reason)
+static void report_refused_reload(struct tls_endpoint *endpoint, enum pst_status status,
+                                  const struct buf *reason)
 {
+    condition_raise(&endpoint->renewal_refused, CHECK_RENEWAL_REFUSED,
+                    "the listener %s keeps its old certificate: %.*s", endpoint->address.name,
+                    STR_FORMAT(reason_or_status(reason, status)));
     LOG_ERROR("tls.renewal.refused", "listener=%s role=%s text=\"the old certificate stays\" reason=\"%.*s\"",
               endpoint->address.name, role_of(endpoint), STR_FORMAT(reason_or_status(reason, status)));
 }
@@ -433,16 +473,21 @@ static void reload_endpoint(struct certificates *certificates, struct tls_endpoi
             set_context(certificates, endpoint, fresh);
             listener_tls_free(&endpoint->in_use);
             endpoint->in_use = copy;
+            condition_clear(&endpoint->renewal_refused);
             log_certificate(endpoint, false);
         } else {
             if (fresh != NULL && tls_context_valid_from_s(fresh) >= now_s)
                 endpoint->retry_at_s = tls_context_valid_from_s(fresh);
             tls_context_unref(fresh);
             listener_tls_free(&copy);
-            log_refused_reload(endpoint, status, &reason);
+            report_refused_reload(endpoint, status, &reason);
             reload_trust_only(certificates, endpoint, next);
         }
     }
+    /* A refusal also ends when the operator puts the old files or settings back. */
+    if (listener_tls_same(next, &endpoint->in_use) &&
+        (retry || !listener_tls_same(next, &endpoint->last_seen)))
+        condition_clear(&endpoint->renewal_refused);
     listener_tls_free(&endpoint->last_seen);
     endpoint->last_seen = *next;
     buf_free(&reason);
@@ -502,7 +547,7 @@ void certificates_reload(struct certificates *certificates, const struct broker_
         if (status == PST_OK)
             reload_endpoint(certificates, endpoint, &next, true);
         else
-            log_refused_reload(endpoint, status, &reason);
+            report_refused_reload(endpoint, status, &reason);
     }
     pthread_mutex_unlock(&certificates->reloading);
     buf_free(&reason);
@@ -517,6 +562,7 @@ static void poll_endpoint(struct certificates *certificates, struct tls_endpoint
 
     if (listener_tls_copy(&endpoint->last_seen, &next) == PST_OK)
         reload_endpoint(certificates, endpoint, &next, false);
+    report_endpoint_expiry(endpoint);
     if (endpoint->warned_us == 0) {
         endpoint->warned_us = now_us; /* startup has just logged it */
     } else if (now_us - endpoint->warned_us > WARN_INTERVAL_US) {

@@ -2,6 +2,7 @@
 
 #include "broker/services/admin/routes.h"
 #include "broker/services/admin/search/bookmarks.h"
+#include "broker/services/admin/stats/load_health.h"
 #include "broker/services/admin/stats/series.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/registry_options.h"
@@ -35,9 +36,23 @@ static enum pst_status start_console_charts(const struct service_host *host, voi
 {
     struct admin *admin = *state;
 
-    if (host->api->options->http_listener[0] != '\0')
-        admin->series = series_start(admin);
+    admin->series = series_start(admin, host->api->options->http_listener[0] != '\0');
     return PST_OK;
+}
+
+static void tick_admin_service(void *state, const struct api_env *api)
+{
+    const struct admin *admin = state;
+
+    (void)api;
+    series_tick(admin->series);
+}
+
+static void read_admin_health(const struct api_env *api, struct node_health *health)
+{
+    const struct admin *admin = service_state(api, "admin");
+
+    load_health_read(admin == NULL ? NULL : admin->series, health);
 }
 
 static void stop_console_charts(void *state)
@@ -65,5 +80,7 @@ const struct service admin_service = {
     .start[SERVICE_SERVE] = start_console_charts,
     .stop[SERVICE_STOP] = stop_console_charts,
     .stop[SERVICE_FREE] = free_admin_service,
+    .tick = tick_admin_service,
+    .node_health = read_admin_health,
     .routes = admin_routes,
 };

@@ -16,8 +16,9 @@ struct admin {
     struct socket_server *network;
     struct bookmarks *bookmarks;
     struct http_queues *queues;
-    struct schema_cache *schemas; /* NULL without a schema registry */
-    struct series *series;        /* if NULL, the charts are empty */
+    struct schema_cache *schemas;      /* NULL without a schema registry */
+    struct series *_Atomic series;     /* if NULL, the charts are empty */
+    _Atomic int64_t comparison_due_us; /* monotonic; private to settings_health.c */
 };
 
 #endif

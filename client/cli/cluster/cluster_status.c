@@ -1,7 +1,7 @@
 #include "client/cli/cluster/cluster_status.h"
 
-#include "client/cli/cluster/broker_comparison.h"
 #include "client/cli/cluster/broker_health.h"
+#include "client/cli/cluster/cli_comparison.h"
 #include "client/cli/cluster/cluster_losses.h"
 #include "client/cli/cluster/largest_topics.h"
 #include "client/cli/cluster/single_replicas.h"
@@ -54,7 +54,6 @@ struct cluster_state {
     struct broker_summary *brokers;
     size_t broker_count;
     int32_t *minimum; /* min.insync.replicas by topic; 1 for fully replicated topics */
-    uint64_t partitions;
     uint64_t counts[PROBLEM_COUNT];
     struct health_report report;
     struct brokers_health health;
@@ -93,7 +92,6 @@ static bool count_partition_replicas(struct cluster_state *status, const struct 
         line->replicas++;
         line->leader_count += partition->replicas[i] == partition->leader;
     }
-    status->partitions++;
     return true;
 }
 
@@ -226,66 +224,43 @@ static enum problem problem_of(const struct cluster_state *status, size_t topic,
 
 /* ---- the brokers' settings ---- */
 
-/* Returns whether the difference is harmful.  A broker is listed once for each setting. */
-static bool keep_difference(struct cluster_state *status, int32_t id,
-                            const struct broker_difference *difference)
+/* A broker is listed once for each setting. */
+static void keep_difference(void *arg, int32_t id, const struct broker_difference *difference)
 {
-    if (difference->kind == DIFFERENCE_UNKNOWN && status->unchecked.kind == DIFFERENCE_NONE)
-        status->unchecked = *difference;
-    if (difference->kind != DIFFERENCE_HARMFUL)
-        return false;
+    struct cluster_state *status = arg;
+
+    if (difference->kind != DIFFERENCE_HARMFUL) {
+        if (difference->kind > status->unchecked.kind)
+            status->unchecked = *difference;
+        status->report.is_incomplete = true;
+        return;
+    }
     for (size_t i = 0; i < status->differing_count; i++)
         if (status->differing[i].id == id &&
             strcmp(status->differing[i].difference.setting, difference->setting) == 0)
-            return true;
-    status->differing[status->differing_count++] = (struct differing_broker){id, *difference};
-    return true;
-}
-
-/* Keeps at most two differences. */
-static void compare_broker_pair(struct cluster_state *status, struct broker_comparison *comparison,
-                                int32_t from, int32_t to)
-{
-    struct broker_difference difference;
-
-    compare_broker_access(comparison, ANY_TOPIC, from, to, &difference);
-    if (difference.kind == DIFFERENCE_SILENT) {
-        status->unchecked = difference;
-        return;
-    }
-    keep_difference(status, to, &difference);
-    for (size_t i = 0; i < status->topics->count; i++) {
-        compare_broker_cleanup(comparison, i, from, to, &difference);
-        if (keep_difference(status, to, &difference))
             return;
-    }
+    status->differing[status->differing_count++] = (struct differing_broker){id, *difference};
+    health_report_add(&status->report, CHECK_SETTINGS_DIFFER);
 }
 
-/* Compares the first broker that responds with each other one, in both directions.  Returns false if memory
- * runs out. */
-static bool compare_all_brokers(struct cluster_state *status)
+/* Returns false if memory runs out. */
+static bool compare_responding_brokers(struct cluster_state *status)
 {
-    const struct broker_answer *first = NULL;
-    struct broker_comparison *comparison;
+    struct cli_comparison asking = {.cli = status->cli, .timeout_ms = SETTINGS_MS};
+    int32_t *ids;
+    size_t count = 0;
 
     status->differing = calloc(4 * status->health.count + 1, sizeof *status->differing);
-    if (status->differing == NULL)
+    ids = status->differing == NULL ? NULL : calloc(status->health.count + 1, sizeof *ids);
+    if (ids == NULL)
         return false;
-    comparison = broker_comparison_new(status->cli, status->cluster, status->topics, SETTINGS_MS);
-    for (size_t i = 0; i < status->health.count; i++) {
-        const struct broker_answer *answer = &status->health.answers[i];
-
-        if (answer->is_silent)
-            continue;
-        if (first == NULL) {
-            first = answer;
-            continue;
-        }
-        compare_broker_pair(status, comparison, first->broker, answer->broker);
-        compare_broker_pair(status, comparison, answer->broker, first->broker);
-    }
-    broker_comparison_free(comparison);
-    status->report.is_incomplete |= status->unchecked.kind != DIFFERENCE_NONE;
+    for (size_t i = 0; i < status->health.count; i++)
+        if (!status->health.answers[i].is_silent)
+            ids[count++] = status->health.answers[i].broker;
+    compare_all_brokers(cli_comparison_begin(&asking, status->cluster, status->topics), ids, count,
+                        keep_difference, status);
+    cli_comparison_end(&asking);
+    free(ids);
     return true;
 }
 
@@ -558,7 +533,7 @@ static void print_differing_brokers(const struct cluster_state *status)
 {
     for (size_t i = 0; i < status->differing_count; i++)
         print_problem_detail(status->cli, status->differing[i].id, "SETTINGS DIFFER",
-                             &(struct pst_store_problem){.check = "settings_differ",
+                             &(struct pst_store_problem){.check = health_check_name(CHECK_SETTINGS_DIFFER),
                                                          .detail = status->differing[i].difference.text});
 }
 
@@ -596,7 +571,19 @@ static void print_damaged_replicas(const struct cluster_state *status)
         printf("  and %zu more\n", count - NAMED_MAX);
 }
 
-static void print_health_verdict(const struct cluster_state *status, bool has_warned)
+/* Leaves out the internal topics, as the console and the JSON API do. */
+static void print_topic_counts(const struct pst_topics *topics, const char *verdict)
+{
+    size_t count = 0, partitions = 0;
+
+    for (size_t i = 0; i < topics->count; i++) {
+        count += !topics->topics[i].internal;
+        partitions += topics->topics[i].internal ? 0 : topics->topics[i].partition_count;
+    }
+    printf("%s: %zu topics, %zu partitions\n", verdict, count, partitions);
+}
+
+static void print_health_verdict(const struct cluster_state *status)
 {
     static const char *const verdicts[] = {[HEALTH_LEVEL_OK] = "all is well",
                                            [HEALTH_LEVEL_UNKNOWN] =
@@ -614,12 +601,6 @@ static void print_health_verdict(const struct cluster_state *status, bool has_wa
         health_report_describe(report, check, text);
         printf("%s: %s\n", health_check_level(check) == HEALTH_LEVEL_BAD ? "problem" : "warning", text);
     }
-    if (status->differing_count > 0) {
-        puts("warning: the brokers' settings differ, so a failover or a move can delete or expose records");
-        level = level > HEALTH_LEVEL_AT_RISK ? level : HEALTH_LEVEL_AT_RISK;
-    }
-    if (has_warned && level < HEALTH_LEVEL_AT_RISK)
-        level = HEALTH_LEVEL_AT_RISK;
     if (status->unchecked.kind != DIFFERENCE_NONE)
         cli_printf(stdout, "not checked: %s\n", status->unchecked.text);
     if (!status->health.is_complete)
@@ -627,14 +608,13 @@ static void print_health_verdict(const struct cluster_state *status, bool has_wa
              "cluster), or is Apache Kafka or an earlier release");
     if (status->quorum == NULL && report->counts[CHECK_NO_CONTROLLER] == 0)
         puts("not checked: the controllers");
-    printf("%s: %zu topics, %" PRIu64 " partitions\n", verdicts[level], status->topics->count,
-           status->partitions);
+    print_topic_counts(status->topics, verdicts[level]);
 }
 
 static int print_cluster_status(struct cluster_state *status)
 {
     struct cli *cli = status->cli;
-    bool has_warned;
+    int64_t *single = &status->report.counts[CHECK_SINGLE_REPLICA];
 
     if (!cli->json)
         cli_printf(stdout, "cluster %s\n",
@@ -649,10 +629,13 @@ static int print_cluster_status(struct cluster_state *status)
     for (enum problem problem = NO_LEADER; problem < PROBLEM_COUNT; problem++)
         print_problem_partitions(status, problem);
     /* Without a quorum, further requests would wait behind the one for the controllers. */
-    has_warned = status->report.counts[CHECK_NO_CONTROLLER] == 0 &&
-                 single_replicas_warn(cli, status->cluster, status->topics, status->reassignments);
+    if (status->report.counts[CHECK_NO_CONTROLLER] == 0)
+        *single = (int64_t)single_replicas_count(cli, status->cluster, status->topics, status->reassignments);
+    if (cli->json && *single > 0)
+        printf("{\"state\":\"%s\",\"partitions\":%" PRId64 "}\n", health_check_name(CHECK_SINGLE_REPLICA),
+               *single);
     if (!cli->json)
-        print_health_verdict(status, has_warned);
+        print_health_verdict(status);
     return health_report_level(&status->report) < HEALTH_LEVEL_DEGRADED ? CLI_OK : CLI_FAILED;
 }
 
@@ -687,7 +670,7 @@ int cluster_status(struct cli *cli)
         cli_report_error(cli, "status", &error);
     } else if (!count_brokers(&status) ||
                !brokers_health_read(cli, status.cluster, &status.report, &status.health) ||
-               !compare_all_brokers(&status)) {
+               !compare_responding_brokers(&status)) {
         cli_error(cli, "out of memory");
     } else if (find_minimums(&status)) {
         /* This comes last: without a quorum, it holds up all later requests on its connection. */

@@ -1,6 +1,6 @@
 #include "client/cli/cluster/moves_plan.h"
 
-#include "client/cli/cluster/broker_comparison.h"
+#include "client/cli/cluster/cli_comparison.h"
 #include "client/cli/cluster/cordon.h"
 #include "client/cli/cluster/placement.h"
 #include "client/cli/core/json_line.h"
@@ -313,12 +313,12 @@ static bool keeps_records_and_access(const struct layout *layout)
     bool keeps_access;
 
     for (int attempt = 1;; attempt++) {
-        struct broker_comparison *comparison =
-            broker_comparison_new(layout->cli, layout->cluster, layout->topics, CLI_TIMEOUT_MS);
+        struct cli_comparison asking = {.cli = layout->cli, .timeout_ms = CLI_TIMEOUT_MS};
+        struct broker_comparison *comparison = cli_comparison_begin(&asking, layout->cluster, layout->topics);
 
         compare_move_targets(layout, comparison, compare_broker_access, &access);
         compare_move_targets(layout, comparison, compare_broker_cleanup, &cleanup);
-        broker_comparison_free(comparison);
+        cli_comparison_end(&asking);
         if (access.kind > DIFFERENCE_UNKNOWN || cleanup.kind <= DIFFERENCE_UNKNOWN ||
             attempt == COMPARISONS_MAX)
             break;

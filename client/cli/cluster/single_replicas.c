@@ -1,8 +1,7 @@
 #include "client/cli/cluster/single_replicas.h"
 
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/topic_settings.h"
-#include "common/str.h"
+#include "protocol/health_report.h"
 
 #include <stdlib.h>
 
@@ -43,9 +42,9 @@ static void count_unless_intended(void *arg, size_t index, const struct pst_reso
     struct single_replicas *found = arg;
     const struct pst_topic_info *topic = &found->topics->topics[index];
     const struct pst_config_value *minimum = topic_settings_find(settings, "min.insync.replicas");
+    bool is_own = minimum != NULL && minimum->source == PST_SOURCE_TOPIC;
 
-    if (topic->internal || minimum == NULL || minimum->source != PST_SOURCE_TOPIC ||
-        !str_equal_text(str_of(minimum->value), "1"))
+    if (!health_accepts_single_replica(topic->internal, is_own ? str_of(minimum->value) : str_null()))
         found->count += count_single_replicas(topic, found->moving);
 }
 
@@ -67,8 +66,8 @@ static bool replicates_new_topics(const struct cli *cli, int32_t broker)
     return replicates;
 }
 
-bool single_replicas_warn(const struct cli *cli, const struct pst_cluster *cluster,
-                          const struct pst_topics *topics, const struct pst_reassignments *moving)
+size_t single_replicas_count(const struct cli *cli, const struct pst_cluster *cluster,
+                             const struct pst_topics *topics, const struct pst_reassignments *moving)
 {
     struct single_replicas found = {topics, moving, 0};
     bool has_any = false;
@@ -76,21 +75,7 @@ bool single_replicas_warn(const struct cli *cli, const struct pst_cluster *clust
     for (size_t i = 0; i < topics->count && !has_any; i++)
         has_any = count_single_replicas(&topics->topics[i], moving) > 0;
     if (!has_any || cluster->broker_count == 0 || !replicates_new_topics(cli, cluster->brokers[0].id) ||
-        !topic_settings_each(cli, topics, count_unless_intended, &found) || found.count == 0)
-        return false;
-    if (cli->json) {
-        struct buf *json = json_line_begin();
-
-        json_put_text(json, "state", STR_LITERAL("single_replica"));
-        json_put_number(json, "partitions", (int64_t)found.count);
-        json_line_end(stdout);
-    } else {
-        printf("warning: %zu partition%s only one replica, and would be lost with one disk: let penstock "
-               "cluster promote "
-               "finish, or run penstock partitions replicate --all -r 3.  For a topic that needs no more, "
-               "set its "
-               "min.insync.replicas=1\n",
-               found.count, found.count == 1 ? " has" : "s have");
-    }
-    return true;
+        !topic_settings_each(cli, topics, count_unless_intended, &found))
+        return 0;
+    return found.count;
 }

@@ -5,10 +5,10 @@
 
 #include "client/cli/core/cli.h"
 
-/* Prints a warning and returns true if there are such partitions.  Replicas that are being added do not count
+/* Returns their number, or 0 if it cannot be found out.  Replicas that are being added do not count
  * yet.  A topic with its own min.insync.replicas=1 is meant to have one replica, unless it is internal.
  * `moving` may be NULL. */
-bool single_replicas_warn(const struct cli *cli, const struct pst_cluster *cluster,
-                          const struct pst_topics *topics, const struct pst_reassignments *moving);
+size_t single_replicas_count(const struct cli *cli, const struct pst_cluster *cluster,
+                             const struct pst_topics *topics, const struct pst_reassignments *moving);
 
 #endif

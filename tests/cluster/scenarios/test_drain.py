@@ -26,6 +26,10 @@ def penstock(*words: str, text: str = "", status: int = 0) -> str:
     return out
 
 
+def checks_of_overview() -> list[str]:
+    return [finding["check"] for finding in cluster.brokers[1].get("/overview")["health"]]
+
+
 def holders(topic: str) -> set[int]:
     return {node for part in json.loads(penstock("topics", "describe", topic, "-J"))["partitions"] for node in part["replicas"]}
 
@@ -59,6 +63,7 @@ def a_broker_with_other_settings_gets_nothing() -> None:
     refusal = penstock("cluster", "drain", "1", "--execute", status=1)
     assert "retention.ms is 7775940000 instead of 7776000000" in refusal and "open old to every client" in refusal, refusal
     assert penstock("cluster", "status").count("broker 2  SETTINGS DIFFER") == 2
+    eventually(lambda: "settings_differ" in checks_of_overview(), SECONDS)
     restart_second("log.retention.minutes=129599", *AUTHORIZER, "allow.everyone.if.no.acl.found=true")
     assert "would open own to every user" in penstock("partitions", "move", "own", "--to", "2", status=1)
     restart_second("log.retention.minutes=129599", *AUTHORIZER, "allow.everyone.if.no.acl.found=false")
@@ -69,6 +74,7 @@ def a_broker_with_other_settings_gets_nothing() -> None:
 def a_default_that_the_broker_has_taken_over_counts() -> None:
     restart_second(*AUTHORIZER)
     eventually(lambda: "SETTINGS DIFFER" not in penstock("cluster", "status"), SECONDS)
+    assert "settings_differ" not in checks_of_overview()
     penstock("partitions", "move", "old:0", "--to", "2", "--execute")
 
 

@@ -17,14 +17,17 @@
 #include "broker/core/request/health.h"
 #include "broker/core/service/service.h"
 #include "broker/core/share/share_thread.h"
+#include "common/os/conditions.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/statvfs.h>
 
-#define NODE_DETAIL_BYTES  2048
-#define INODES_LOW_PERCENT 10
+#define NODE_DETAIL_BYTES     2048
+#define HOUR_MS               3600000
+#define COMPACTION_WAIT_HOURS 6
+#define INODES_LOW_PERCENT    10
 
 void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
 {
@@ -65,6 +68,9 @@ static void find_dir_problems(struct log_dir *dir, struct node_health *health)
                          "%s/%s`. It may be the only copy, which penstock recover --adopt serves again. If "
                          "you do not need it, run `penstock recover --discard %s/%s`",
                          strays.count, strays.bytes, path, strays.largest, path, strays.largest);
+    if (log_dir_stops_progress(dir))
+        node_problem_add(health, CHECK_PROGRESS_STOPPED,
+                         "%s has no room even for commits, transaction markers and job states", path);
     if (!node_count_inodes(dir, &inodes) || log_dir_is_full(dir))
         return;
     if (inodes.free < LOG_DIR_INODES_MIN)
@@ -113,10 +119,15 @@ static void find_failed_cleanup(struct log_manager *logs, struct node_health *he
 {
     struct trash_failures removals;
     struct cleaner_counts compactions;
+    bool compacts = cleaner_count(logs, &compactions);
 
-    if (cleaner_count(logs, &compactions) && compactions.failed > 0)
+    if (compacts && compactions.failed > 0)
         node_problem_add(health, CHECK_COMPACTION_FAILED, "partitions whose compaction fails: %u, such as %s",
                          compactions.failed, compactions.first_failure);
+    if (compacts && compactions.oldest_ms / HOUR_MS >= COMPACTION_WAIT_HOURS)
+        node_problem_add(health, CHECK_COMPACTION_BEHIND,
+                         "a partition has waited %" PRId64 " hours for its compaction",
+                         compactions.oldest_ms / HOUR_MS);
     trash_count_failures(log_manager_trash(logs), &removals);
     if (removals.count > 0)
         node_problem_add(health, CHECK_REMOVAL_FAILED,
@@ -222,8 +233,17 @@ static void find_troubled_queues(struct shares *shares, struct node_health *heal
             found.queue);
 }
 
+static void add_raised_condition(void *health, int check, const char *text)
+{
+    node_problem_add(health, (enum health_check)check, "%s", text);
+}
+
 void node_health_read(const struct api_env *api, struct node_health *health)
 {
+    conditions_each(clock_monotonic_us(&real_clock), add_raised_condition, health);
+    if (api->health != NULL && api->health->is_control_behind)
+        node_problem_add(health, CHECK_METADATA_BEHIND,
+                         "the thread that applies the metadata does not respond");
     find_missing_defaults(api, health);
     for (unsigned i = 0; i < log_manager_dir_count(api->logs); i++)
         find_dir_problems(log_manager_dir(api->logs, i), health);

@@ -22,6 +22,7 @@
 #include "broker/services/admin/metrics/metrics_shares.h"
 #include "broker/services/admin/search/search.h"
 #include "broker/services/admin/stats/health_checks.h"
+#include "broker/services/admin/stats/load_health.h"
 #include "broker/services/admin/stats/series.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
@@ -30,7 +31,6 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -55,30 +55,15 @@ static int64_t resident_bytes(void)
 }
 
 /* Returns -1 if the number is unknown. */
-static int64_t open_files(void)
-{
-    DIR *dir = opendir("/proc/self/fd");
-    int64_t count = -4; /* excludes ".", "..", the descriptor of `dir` and the last turn of the loop */
-
-    if (dir == NULL)
-        return -1;
-    do
-        count++;
-    while (readdir(dir) != NULL);
-    closedir(dir);
-    return count;
-}
-
 static void write_files(struct buf *to)
 {
-    struct rlimit limit;
-    int64_t open = open_files();
+    struct open_files open = open_files_count();
 
-    if (open >= 0)
-        metric_single(to, "process_open_fds", "gauge", "Open file descriptors, including sockets.", open);
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        metric_single(to, "process_max_fds", "gauge", "The limit on open file descriptors.",
-                      (int64_t)limit.rlim_cur);
+    if (open.count >= 0)
+        metric_single(to, "process_open_fds", "gauge", "Open file descriptors, including sockets.",
+                      open.count);
+    if (open.limit >= 0)
+        metric_single(to, "process_max_fds", "gauge", "The limit on open file descriptors.", open.limit);
 }
 
 static void write_process(int64_t started_ms, struct buf *to)
@@ -322,7 +307,7 @@ void handle_get_metrics(struct http_call *call)
             row->service->metrics(admin->api, to);
     }
     metrics_write_quorum(admin->api, to);
-    metrics_write_health(admin->api, call->series, to);
+    metrics_write_health(admin->api, to);
     if (!call->health->has_stalled_dir)
         write_blocking_metrics(admin, to);
     write_quotas(admin->api->quotas, to);

@@ -57,9 +57,11 @@ static bool add_topic(void *arg, const struct metadata_topic *topic)
 
 /* ---- health ---- */
 
-static void put_finding(struct http_call *call, const char *level, const char *link, const char *text)
+static void put_finding(struct http_call *call, const char *check, const char *level, const char *link,
+                        const char *text)
 {
     json_open(&call->response_body, NULL, '{');
+    json_put_text(&call->response_body, "check", str_of(check));
     json_put_text(&call->response_body, "level", str_of(level));
     json_put_text(&call->response_body, "text", str_of(text));
     json_put_text(&call->response_body, "link", str_of(link));
@@ -71,7 +73,7 @@ static const char *finding_link(enum health_check check, bool standalone)
 {
     if (check == CHECK_DIR_FAILED || check == CHECK_DIR_STALLED || check == CHECK_DISK_FULL ||
         check == CHECK_DISK_LOW || check == CHECK_DISK_FILLING || check == CHECK_RECORDS_LOST ||
-        check == CHECK_PARTITION_LOST)
+        check == CHECK_PARTITION_LOST || check == CHECK_PROGRESS_STOPPED)
         return "#/disk";
     if (check == CHECK_REMOTE_MISSING || check == CHECK_BUCKET_TAKEN || check == CHECK_STORE_FAILING ||
         check == CHECK_UPLOAD_BEHIND || check == CHECK_BACKUP_BEHIND || check == CHECK_STRAY_OBJECTS)
@@ -81,19 +83,26 @@ static const char *finding_link(enum health_check check, bool standalone)
     if (check == CHECK_MIRROR_STOPPED || check == CHECK_MIRROR_UNPROTECTED || check == CHECK_MIRROR_WAITING ||
         check == CHECK_MIRROR_BEHIND || check == CHECK_MIRROR_INCOMPLETE)
         return "#/mirror";
+    if (check == CHECK_CONNECTIONS_REFUSED || check == CHECK_OPEN_FILES_HIGH)
+        return "#/connections";
+    if (check == CHECK_DELIVERY_BLOCKED)
+        return "#/topics";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
         check == CHECK_REQUESTS_FAILING || check == CHECK_NO_INODES || check == CHECK_INODES_LOW ||
         check == CHECK_ACLS_SUSPENDED || check == CHECK_METADATA_UNPROTECTED ||
         check == CHECK_STRAY_FOLDERS || check == CHECK_APPLY_FAILED || check == CHECK_REGISTRY_BROKEN ||
         check == CHECK_ACLS_UNENFORCED || check == CHECK_COMPACTION_FAILED || check == CHECK_REMOVAL_FAILED ||
-        check == CHECK_DEFAULT_MISSING)
+        check == CHECK_DEFAULT_MISSING || check == CHECK_CERTIFICATE_EXPIRING ||
+        check == CHECK_CRL_EXPIRING || check == CHECK_RENEWAL_REFUSED || check == CHECK_TOKEN_KEYS_FAILING ||
+        check == CHECK_SETTINGS_UNAPPLIED || check == CHECK_SETTINGS_DIFFER ||
+        check == CHECK_METADATA_BEHIND || check == CHECK_COMPACTION_BEHIND)
         return NULL;
     return standalone ? "#/topics" : "#/cluster";
 }
 
 static void put_health(struct http_call *call, const struct disk_forecast *forecast)
 {
-    struct health_report report = health_checks_run(call->admin->api, call->series);
+    struct health_report report = health_checks_run(call->admin->api);
     bool standalone = metadata_is_standalone(call->admin->api->metadata);
     char text[HEALTH_TEXT_BYTES];
 
@@ -102,19 +111,20 @@ static void put_health(struct http_call *call, const struct disk_forecast *forec
         if (report.counts[check] == 0)
             continue;
         health_report_describe(&report, check, text);
-        if (check == CHECK_DISK_FILLING && forecast->filler != NULL)
+        if (check == CHECK_DISK_FILLING && forecast->full_in_days < 1)
             snprintf(text + strlen(text), sizeof text - strlen(text), ". %s", forecast->filler->advice);
-        put_finding(call, health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
+        put_finding(call, health_check_name(check),
+                    health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
                     finding_link(check, standalone), text);
     }
     if (report.is_incomplete)
         put_finding(
-            call, "warn", standalone ? "#/disk" : "#/cluster",
+            call, NULL, "warn", standalone ? "#/disk" : "#/cluster",
             standalone
                 ? "the free space of a log directory or the age of the backup is not known"
                 : "the disks or replicas of a broker could not be checked: see `penstock cluster status`");
     if (health_report_level(&report) == HEALTH_LEVEL_OK)
-        put_finding(call, "ok", NULL,
+        put_finding(call, NULL, "ok", NULL,
                     standalone ? "all is well"
                                : "all brokers are healthy, and every partition is fully replicated");
     json_close(&call->response_body, ']');

@@ -2,6 +2,7 @@
 
 #include "broker/core/api/admin/node_health.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/configs/config_rows.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/metadata/quorum_state.h"
@@ -10,8 +11,9 @@
 #include "broker/core/request/env.h"
 #include "broker/core/request/health.h"
 #include "broker/core/request/peer_calls.h"
+#include "broker/core/server/voters.h"
 #include "broker/core/service/store_health.h"
-#include "broker/services/admin/stats/series.h"
+#include "broker/services/admin/stats/settings_health.h"
 #include "common/text/prometheus.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -19,7 +21,6 @@
 #include "broker/core/peers/in_cluster.h"
 #include "msg/describe_log_dirs.h"
 
-#define FAILING_STEPS       6 /* consecutive samples with failed requests */
 #define HEALTH_DIRS_VERSION 4 /* the first with the free space */
 #define HEALTH_ARENA_BYTES  (64u << 20)
 
@@ -29,6 +30,9 @@ struct health_scan {
     struct replica_problems problems; /* of all brokers */
     struct health_report report;
     int64_t own_damaged; /* replicas of this broker; -1: unknown */
+    bool knows_voters;   /* only a node with a controller follows the quorum */
+    int32_t *responding; /* the ids of the brokers that have responded, this one first */
+    size_t responding_count;
 };
 
 static void check_own_broker(struct health_scan *scan)
@@ -75,6 +79,7 @@ static void take_broker_health(struct health_scan *scan, const struct peer_call 
         scan->report.is_incomplete = true;
     if (call->status != PST_OK)
         return;
+    scan->responding[scan->responding_count++] = call->broker_id;
     scan->report.counts[CHECK_CLEANUP_PAUSED] += response->is_cleanup_paused;
     scan->report.counts[CHECK_NOT_VOTING] += response->is_not_voting;
     for (int32_t i = 0; i < response->store_problems_count; i++)
@@ -111,7 +116,8 @@ static void check_other_brokers(struct health_scan *scan)
     struct describe_log_dirs_response *responses = arena_array(arena, broker_count, sizeof *responses);
     size_t count = 0;
 
-    if (calls == NULL || responses == NULL) {
+    scan->responding = arena_array(arena, broker_count + 1, sizeof *scan->responding);
+    if (calls == NULL || responses == NULL || scan->responding == NULL) {
         scan->report.is_incomplete = true;
         return;
     }
@@ -128,6 +134,7 @@ static void check_other_brokers(struct health_scan *scan)
     }
     peer_calls_run(&(struct peer_calls){scan->api, .at = calls, .count = count, .timeout_ms = PEER_CALL_MS},
                    arena);
+    scan->responding[scan->responding_count++] = scan->api->node_id;
     for (size_t i = 0; i < count; i++)
         take_broker_health(scan, &calls[i]);
 }
@@ -166,6 +173,15 @@ static void note_awaited_brokers(struct health_scan *scan, const struct metadata
     scan->report.needs_election |= !is_any_absent;
 }
 
+static bool needs_more_replicas(const struct health_scan *scan, const struct metadata_topic *topic)
+{
+    return scan->api->options->default_replication_factor > 1 &&
+           !health_accepts_single_replica(
+               topic->internal, config_own_value(TOPIC_MIN_INSYNC_REPLICAS,
+                                                 metadata_configs_find(scan->image, METADATA_RESOURCE_TOPIC,
+                                                                       metadata_topic_name(topic))));
+}
+
 static bool check_topic_health(void *arg, const struct metadata_topic *topic)
 {
     struct health_scan *scan = arg;
@@ -186,29 +202,19 @@ static bool check_topic_health(void *arg, const struct metadata_topic *topic)
         if (known->leader == scan->api->node_id)
             check_led_partition(scan, name, i, &facts);
         health_report_add(&scan->report, health_of_partition(&facts));
+        if (facts.replicas - facts.adding == 1 && needs_more_replicas(scan, topic))
+            health_report_add(&scan->report, CHECK_SINGLE_REPLICA);
     }
     return true;
 }
 
-/* Ignores short bursts, because a loading coordinator returns errors for a moment. */
-static bool are_requests_failing(struct series *series)
-{
-    double values[SERIES_STEPS];
-    int64_t from_ms;
-    unsigned count = series_read(series, SERIES_BROKER_ERRORS, FAILING_STEPS, values, &from_ms);
-    unsigned failing = 0;
-
-    while (failing < count && values[failing] > 0)
-        failing++;
-    return failing == FAILING_STEPS;
-}
-
-/* Only `report` and own_damaged of the result are valid. */
-static struct health_scan scan_health(const struct api_env *api, struct series *series)
+/* Only `report`, own_damaged and knows_voters of the result are valid. */
+static struct health_scan scan_health(const struct api_env *api)
 {
     struct health_scan scan = {
         .api = api, .problems.arena = arena_new(HEALTH_ARENA_BYTES), .own_damaged = -1};
     int64_t *counts = scan.report.counts;
+    int current, behind;
 
     if (scan.problems.arena == NULL)
         return (struct health_scan){.report.is_incomplete = true, .own_damaged = -1};
@@ -220,27 +226,32 @@ static struct health_scan scan_health(const struct api_env *api, struct series *
     health_report_add_replicas(&scan.report, scan.problems.at, scan.problems.count);
     scan.report.is_incomplete |= scan.problems.is_incomplete;
     metadata_topic_each(scan.image, check_topic_health, &scan);
+    /* A broker with a stalled disk may not describe its settings, which would hold up the report of the
+     * stall. */
+    if (scan.responding_count > 1 && counts[CHECK_DIR_STALLED] == 0 && counts[CHECK_METADATA_BEHIND] == 0)
+        counts[CHECK_SETTINGS_DIFFER] =
+            do_settings_differ(api, scan.image, scan.responding, scan.responding_count);
     metadata_release(scan.image);
     arena_free(scan.problems.arena);
     counts[CHECK_NO_CONTROLLER] = quorum_state_of(api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS;
-    counts[CHECK_REQUESTS_FAILING] = are_requests_failing(series);
-    counts[CHECK_DISK_FILLING] = series_disk_forecast(series).full_in_days < 1;
+    scan.knows_voters = voters_count(api, &api->health->voters, &current, &behind);
+    counts[CHECK_CONTROLLER_DOWN] = scan.knows_voters ? behind : 0;
     return scan;
 }
 
-struct health_report health_checks_run(const struct api_env *api, struct series *series)
+struct health_report health_checks_run(const struct api_env *api)
 {
-    return scan_health(api, series).report;
+    return scan_health(api).report;
 }
 
-void metrics_write_health(const struct api_env *api, struct series *series, struct buf *to)
+void metrics_write_health(const struct api_env *api, struct buf *to)
 {
-    struct health_scan scan = scan_health(api, series);
+    struct health_scan scan = scan_health(api);
 
     metric_family(to, "penstock_health_problems", "gauge",
                   "Log directories, partitions or brokers of the cluster that fail this health check.");
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {
-        if (check == CHECK_CONTROLLER_DOWN) /* a broker cannot tell, so 0 would be a guess */
+        if (check == CHECK_CONTROLLER_DOWN && !scan.knows_voters) /* 0 would be a guess */
             continue;
         metric_name(to, "penstock_health_problems");
         metric_label(to, "check", str_of(health_check_name(check)));

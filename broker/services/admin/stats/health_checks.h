@@ -8,11 +8,10 @@
 #include "protocol/health_report.h"
 
 struct api_env;
-struct series;
 
 /* Covers all topics, regardless of the user's permissions. Asks each unfenced broker about its
- * disks and replicas. It cannot detect a standby controller that is down. */
-struct health_report health_checks_run(const struct api_env *api, struct series *series);
-void metrics_write_health(const struct api_env *api, struct series *series, struct buf *to);
+ * disks and replicas. Only a node with a controller detects a standby controller that is down. */
+struct health_report health_checks_run(const struct api_env *api);
+void metrics_write_health(const struct api_env *api, struct buf *to);
 
 #endif

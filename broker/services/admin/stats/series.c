@@ -3,6 +3,7 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
+#include "broker/core/request/health.h"
 #include "broker/core/request/request_errors.h"
 #include "broker/core/request/session.h"
 #include "broker/core/server/socket_server.h"
@@ -19,7 +20,9 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define STEPS_FOR_FORECAST 30u
+#define STEPS_FOR_RATES    30u
+#define STEPS_FOR_FORECAST (SERIES_STEPS / 2)
+#define FORECAST_PARTS     6u
 #define STEPS_A_MINUTE     (60u / SERIES_STEP_S)
 #define DAYS_MAX           1000
 
@@ -48,7 +51,10 @@ struct seen_topics {
 
 struct series {
     const struct admin *admin;
-    struct ticker ticker;
+    bool has_charts;
+    struct ticker ticker;  /* with charts */
+    struct worker_job job; /* without charts */
+    _Atomic bool is_job_busy;
     pthread_mutex_t lock;
     int64_t started_ms;
     struct lag_series *lags;
@@ -247,16 +253,18 @@ static void sample_all_series(struct series *series)
 
     for (unsigned i = 0; i < SERIES_COUNT; i++)
         values[i] = NAN;
-    lag_series_sample(series->lags, series->admin->api);
-    values[SERIES_RECORDS] = sample_topics(series, seconds);
-    sample_loops(series, seconds, values);
-    sample_produces(series, values);
+    if (series->has_charts) {
+        lag_series_sample(series->lags, series->admin->api);
+        values[SERIES_RECORDS] = sample_topics(series, seconds);
+        sample_loops(series, seconds, values);
+        sample_produces(series, values);
+        values[SERIES_FLUSH_P99] = sample_flushes(series);
+        values[SERIES_CONNECTIONS] = socket_server_connections(series->admin->network);
+    }
     sample_errors(series, seconds, values);
-    values[SERIES_FLUSH_P99] = sample_flushes(series);
     values[SERIES_FREE_BYTES] = (double)disks_of(series->admin->api->logs).free_bytes;
     if (!first && series->steps % STEPS_A_MINUTE == 0) /* only this thread changes `steps` */
         values[SERIES_LOG_BYTES] = sample_log_bytes(series->admin->api);
-    values[SERIES_CONNECTIONS] = socket_server_connections(series->admin->network);
     series->seen_us = now_us;
     if (first)
         return; /* rates need two samples */
@@ -277,21 +285,47 @@ static int64_t tick_series(void *arg)
     return series->due_us;
 }
 
+static void run_sampling_job(struct worker_job *job)
+{
+    struct series *series = CONTAINER_OF(job, struct series, job);
+
+    sample_all_series(series);
+    series->is_job_busy = false;
+}
+
+void series_tick(struct series *series)
+{
+    const int64_t step_us = SERIES_STEP_S * INT64_C(1000000);
+    int64_t late_us;
+
+    if (series == NULL || series->has_charts || series->is_job_busy ||
+        series->admin->api->health->has_stalled_dir)
+        return;
+    late_us = clock_monotonic_us(&real_clock) - series->due_us;
+    if (late_us < 0)
+        return;
+    series->due_us += (late_us / step_us + 1) * step_us;
+    series->is_job_busy = true;
+    series->job = (struct worker_job){.run = run_sampling_job};
+    workers_submit(series->admin->api->workers, &series->job);
+}
+
 /* ---- lifecycle ---- */
 
-struct series *series_start(const struct admin *admin)
+struct series *series_start(const struct admin *admin, bool has_charts)
 {
     struct series *series = calloc(1, sizeof *series);
 
     if (series == NULL)
         return NULL;
     series->admin = admin;
+    series->has_charts = has_charts;
     series->lags = lag_series_new();
     series->started_ms = clock_wall_ms(admin->api->clock);
     pthread_mutex_init(&series->lock, NULL);
     series->due_us = clock_monotonic_us(&real_clock);
     series->ticker = (struct ticker){.tick = tick_series, .arg = series};
-    if (series->lags != NULL && ticker_start(&series->ticker, "series"))
+    if (series->lags != NULL && (!has_charts || ticker_start(&series->ticker, "series")))
         return series;
     lag_series_free(series->lags);
     pthread_mutex_destroy(&series->lock);
@@ -301,7 +335,7 @@ struct series *series_start(const struct admin *admin)
 
 void series_stop(struct series *series)
 {
-    if (series != NULL)
+    if (series != NULL && series->has_charts)
         ticker_stop(&series->ticker);
 }
 
@@ -381,6 +415,33 @@ int64_t series_started_ms(const struct series *series)
     return series == NULL ? -1 : series->started_ms;
 }
 
+/* A burst takes much space in a short time, and says nothing about the next day. So this function cuts the
+ * steps into equal parts, and returns the bytes per second that all parts but one have used at least. The
+ * exception allows for one deletion by retention. The caller holds the lock. */
+static double steady_use_rate(const struct series *series, uint64_t first, uint64_t last)
+{
+    const double *free_bytes = series->values[SERIES_FREE_BYTES];
+    double lowest = INFINITY, second = INFINITY;
+    uint64_t from = first;
+
+    for (unsigned part = 1; part <= FORECAST_PARTS; part++) {
+        uint64_t to = first + (last - first) * part / FORECAST_PARTS;
+        double rate = 0;
+
+        while (to > from && isnan(free_bytes[to % SERIES_STEPS]))
+            to--;
+        if (to > from)
+            rate = (free_bytes[from % SERIES_STEPS] - free_bytes[to % SERIES_STEPS]) /
+                   ((double)(to - from) * SERIES_STEP_S);
+        if (rate < second)
+            second = rate < lowest ? lowest : rate;
+        if (rate < lowest)
+            lowest = rate;
+        from = to;
+    }
+    return second;
+}
+
 /* Compares the first and the last step that have the size of the logs. The caller holds the lock. */
 static struct disk_forecast forecast_disks(const struct series *series)
 {
@@ -394,9 +455,9 @@ static struct disk_forecast forecast_disks(const struct series *series)
     struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
     uint64_t first = series->steps > SERIES_STEPS ? series->steps - SERIES_STEPS : 0;
     uint64_t last = series->steps - 1;
-    double seconds, days;
+    double seconds, rate, days;
 
-    if (series->steps < STEPS_FOR_FORECAST)
+    if (series->steps < STEPS_FOR_RATES)
         return forecast;
     while (first < last && isnan(log_bytes[first % SERIES_STEPS]))
         first++;
@@ -408,9 +469,12 @@ static struct disk_forecast forecast_disks(const struct series *series)
     forecast.used_bytes_per_s =
         (free_bytes[first % SERIES_STEPS] - free_bytes[last % SERIES_STEPS]) / seconds;
     forecast.log_bytes_per_s = (log_bytes[last % SERIES_STEPS] - log_bytes[first % SERIES_STEPS]) / seconds;
-    if (forecast.used_bytes_per_s <= 0)
+    rate = steady_use_rate(series, first, last);
+    if (forecast.used_bytes_per_s < rate)
+        rate = forecast.used_bytes_per_s;
+    if (series->steps < STEPS_FOR_FORECAST || rate <= 0)
         return forecast;
-    days = free_bytes[(series->steps - 1) % SERIES_STEPS] / forecast.used_bytes_per_s / 86400;
+    days = free_bytes[(series->steps - 1) % SERIES_STEPS] / rate / 86400;
     if (days < DAYS_MAX) {
         forecast.full_in_days = days;
         forecast.filler = forecast.log_bytes_per_s * 2 >= forecast.used_bytes_per_s ? &topics : &others;

@@ -1,7 +1,8 @@
 /* Time series of the last hour, for charts without Prometheus: one value every SERIES_STEP_S seconds, in
  * bounded memory.
  *
- * A dedicated thread samples the broker. The functions may be called from any thread. */
+ * With charts, a dedicated thread samples the broker. Without them, a worker samples only the errors and the
+ * disks, for the health checks. The functions may be called from any thread. */
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_SERIES_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_STATS_SERIES_H
 
@@ -32,8 +33,11 @@ enum series_id {
     SERIES_COUNT,
 };
 
-/* `admin` is borrowed until series_stop. Returns NULL if out of memory or threads. */
-struct series *series_start(const struct admin *admin);
+/* `admin` is borrowed until series_stop has returned and the workers have finished. Returns NULL if out of
+ * memory or threads. */
+struct series *series_start(const struct admin *admin, bool has_charts);
+/* Call it about once a second, always from the same thread. Never blocks; accepts NULL. */
+void series_tick(struct series *series);
 void series_stop(struct series *series); /* accepts NULL */
 void series_free(struct series *series); /* after series_stop; accepts NULL */
 
@@ -55,7 +59,7 @@ int64_t series_started_ms(const struct series *series);
 struct disk_forecast {
     double used_bytes_per_s; /* the loss of free space; negative if space was freed */
     double log_bytes_per_s;  /* the growth of the partitions; likewise */
-    double full_in_days;     /* also NAN if the disks are not filling */
+    double full_in_days;     /* also NAN unless the disks have filled steadily for half an hour */
     /* What has taken most of the space. It is NULL if full_in_days is NAN. */
     const struct disk_filler {
         const char *name;   /* for programs */

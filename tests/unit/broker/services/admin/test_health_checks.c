@@ -1,10 +1,12 @@
-/* The health checks that depend on a time series. A real series needs five minutes for a forecast, so the
+/* The health checks that depend on a time series. A real series needs half an hour for a forecast, so the
  * test includes the modules' source and stores the samples itself. */
 #include "broker/services/admin/rest/api_overview.c"
 #include "broker/services/admin/stats/series.c"
 
 #include "broker/broker_internal.h"
+#include "broker/core/api/admin/node_health.h"
 #include "broker/services/admin/stats/health_checks.h"
+#include "broker/services/http/http_service.h"
 #include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>
@@ -44,12 +46,33 @@ static int stop_test_broker(void **state)
     return 0;
 }
 
+/* The broker takes the series, and frees its old one. No thread samples it, because the test never ticks. */
+static struct series *give_series(struct series *series)
+{
+    series_free(atomic_exchange(&admin_of(&test_broker->api)->series, series));
+    return series;
+}
+
+/* Returns whether the check fails with this series. The status and the overview must agree. */
+static bool fails_with(struct series *series, enum health_check check)
+{
+    struct node_health of_status = {.arena = arena_new(1 << 20)};
+    bool fails;
+
+    give_series(series);
+    node_health_read(&test_broker->api, &of_status);
+    fails = of_status.details[check] != NULL;
+    arena_free(of_status.arena);
+    assert_int_equal(health_checks_run(&test_broker->api).counts[check], fails);
+    assert_int_equal(health_check_level(check), HEALTH_LEVEL_AT_RISK);
+    return fails;
+}
+
 /* Returns the count of CHECK_DISK_FILLING after `samples` samples in which `rate` bytes a second were used.
  * The last sample has room for `hours` at BYTES_A_SECOND. */
 static int64_t count_filling(unsigned samples, double rate, double hours)
 {
     struct series *series = calloc(1, sizeof *series);
-    struct health_report report;
 
     assert_non_null(series);
     pthread_mutex_init(&series->lock, NULL);
@@ -59,10 +82,7 @@ static int64_t count_filling(unsigned samples, double rate, double hours)
         values[SERIES_FREE_BYTES] = hours * 3600 * BYTES_A_SECOND + rate * SERIES_STEP_S * (left - 1);
         push_step(series, values);
     }
-    report = health_checks_run(&test_broker->api, series);
-    pthread_mutex_destroy(&series->lock);
-    free(series);
-    return report.counts[CHECK_DISK_FILLING];
+    return fails_with(series, CHECK_DISK_FILLING);
 }
 
 static void a_disk_that_is_full_within_a_day_is_reported(void **state)
@@ -105,6 +125,65 @@ static struct series *series_after(unsigned samples, double used, double logged)
     return series;
 }
 
+static void a_burst_is_not_reported_wherever_it_falls(void **state)
+{
+    const unsigned length = SERIES_STEPS / 3;
+
+    (void)state;
+    for (unsigned start = 0; start < SERIES_STEPS; start += 7) {
+        struct series *series = series_after(SERIES_STEPS, 1000, 1000);
+
+        for (unsigned step = start; step < SERIES_STEPS; step++)
+            series->values[SERIES_FREE_BYTES][step] -= 5e7 * (step - start < length ? step - start : length);
+        assert_false(fails_with(series, CHECK_DISK_FILLING));
+    }
+}
+
+static void one_deletion_does_not_hide_steady_growth(void **state)
+{
+    struct series *series = series_after(SERIES_STEPS, BYTES_A_SECOND, BYTES_A_SECOND);
+
+    (void)state;
+    for (unsigned step = 100; step < SERIES_STEPS; step++)
+        series->values[SERIES_FREE_BYTES][step] += 1e9;
+    assert_true(fails_with(series, CHECK_DISK_FILLING));
+}
+
+static void requests_must_fail_for_a_minute(void **state)
+{
+    (void)state;
+    for (unsigned steps = STEPS_A_MINUTE - 1; steps <= STEPS_A_MINUTE; steps++) {
+        struct series *series = series_after(10, 0, 0);
+
+        for (unsigned i = 0; i < steps; i++)
+            push_step(series, (double[SERIES_COUNT]){[SERIES_BROKER_ERRORS] = 1});
+        assert_int_equal(fails_with(series, CHECK_REQUESTS_FAILING), steps == STEPS_A_MINUTE);
+    }
+}
+
+static void a_broker_without_http_samples_its_disks(void **state)
+{
+    struct series *series = admin_of(&test_broker->api)->series;
+
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        series->due_us = 0;
+        services_tick(&test_broker->services, &test_broker->api);
+        workers_drain(test_broker->api.workers);
+    }
+    assert_true(series_latest(series, SERIES_FREE_BYTES) > 0);
+}
+
+static void a_stuck_control_thread_is_reported(void **state)
+{
+    struct health stuck = {.is_control_behind = true}; /* the broker's watch would reset its own flag */
+    struct api_env api = test_broker->api;
+
+    (void)state;
+    api.health = &stuck;
+    assert_int_equal(health_checks_run(&api).counts[CHECK_METADATA_BEHIND], 1);
+}
+
 static struct disk_forecast forecast_after(unsigned samples, double used, double logged)
 {
     struct series *series = series_after(samples, used, logged);
@@ -136,7 +215,7 @@ static void assert_overview_says(double logged, const char *text)
 {
     struct admin admin = {.api = &test_broker->api};
     struct http_call call = {.admin = &admin,
-                             .series = series_after(STEPS_FOR_FORECAST, BYTES_A_SECOND, logged)};
+                             .series = give_series(series_after(STEPS_FOR_FORECAST, BYTES_A_SECOND, logged))};
     struct disk_forecast forecast = series_disk_forecast(call.series);
 
     buf_init(&call.response_body, 1 << 16);
@@ -144,7 +223,6 @@ static void assert_overview_says(double logged, const char *text)
     put_health(&call, &forecast);
     assert_non_null(memmem(call.response_body.at, call.response_body.length, text, strlen(text)));
     buf_free(&call.response_body);
-    series_free(call.series);
 }
 
 static void the_overview_names_the_cause_after_the_warning(void **state)
@@ -161,6 +239,11 @@ static void the_overview_names_the_cause_after_the_warning(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_broker_without_http_samples_its_disks),
+        cmocka_unit_test(a_burst_is_not_reported_wherever_it_falls),
+        cmocka_unit_test(one_deletion_does_not_hide_steady_growth),
+        cmocka_unit_test(requests_must_fail_for_a_minute),
+        cmocka_unit_test(a_stuck_control_thread_is_reported),
         cmocka_unit_test(a_disk_that_is_full_within_a_day_is_reported),
         cmocka_unit_test(a_disk_that_lasts_longer_is_not_reported),
         cmocka_unit_test(too_few_samples_give_no_forecast),

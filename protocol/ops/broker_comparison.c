@@ -1,22 +1,18 @@
-#include "client/cli/cluster/broker_comparison.h"
+#include "protocol/ops/broker_comparison.h"
 
-#include "client/admin/admin_configs.h"
-#include "client/cli/core/topic_settings.h"
-#include "client/cli/ops/cli_sender.h"
-#include "protocol/error_codes.h"
-#include "protocol/ops/mirror/status.h"
+#include "common/minmax.h"
+#include "protocol/mirror_setting.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
-#include <stdlib.h>
+#include <stdio.h>
 
-#define TOPICS_PER_QUERY 500u
-#define NO_LIMIT         INT64_MAX
-#define POLICY_KEY       "cleanup.policy"
-#define AUTHORIZER_KEY   "authorizer.class.name"
-#define ALLOW_KEY        "allow.everyone.if.no.acl.found"
-#define OFFSETS_KEY      "offsets.retention.minutes"
-#define OFFSETS_TOPIC    "__consumer_offsets"
+#define NO_LIMIT       INT64_MAX
+#define POLICY_KEY     "cleanup.policy"
+#define AUTHORIZER_KEY "authorizer.class.name"
+#define ALLOW_KEY      "allow.everyone.if.no.acl.found"
+#define OFFSETS_KEY    "offsets.retention.minutes"
+#define OFFSETS_TOPIC  "__consumer_offsets"
 
 enum cleanup_action { CLEANUP_DELETE, CLEANUP_COMPACT, CLEANUP_ACTION_COUNT };
 
@@ -65,72 +61,57 @@ struct compared_broker {
 };
 
 struct broker_comparison {
-    const struct cli *cli;
-    const struct pst_cluster *cluster;
-    const struct pst_topics *topics;
-    int64_t timeout_ms;
-    struct arena *arena;
+    struct compared_cluster *cluster;
     struct compared_broker *brokers; /* in the order of the cluster's */
     size_t acl_topic;                /* the topic whose ACLs were looked up last, or ANY_TOPIC */
     bool has_acls;
 };
 
-static void *require_memory(const struct cli *cli, void *memory)
-{
-    if (memory == NULL) {
-        cli_error(cli, "out of memory");
-        exit(CLI_FAILED);
-    }
-    return memory;
-}
+/* The places of the keys in the two queries.  That for topics begins with the limits. */
+enum { AT_POLICY = LIMIT_COUNT, AT_MIRROR, TOPIC_KEY_COUNT };
+enum { AT_AUTHORIZER, AT_ALLOW, AT_OFFSETS, BROKER_KEY_COUNT };
+_Static_assert(TOPIC_KEY_COUNT <= COMPARED_KEYS_MAX, "raise COMPARED_KEYS_MAX");
 
-struct broker_comparison *broker_comparison_new(const struct cli *cli, const struct pst_cluster *cluster,
-                                                const struct pst_topics *topics, int64_t timeout_ms)
+struct broker_comparison *broker_comparison_new(struct compared_cluster *cluster)
 {
-    struct arena *arena = require_memory(cli, arena_new(SIZE_MAX / 2));
-    struct broker_comparison *comparison = require_memory(cli, arena_alloc(arena, sizeof *comparison));
+    struct broker_comparison *comparison = arena_alloc(cluster->arena, sizeof *comparison);
+    struct compared_broker *brokers = arena_array(cluster->arena, cluster->broker_count, sizeof *brokers);
 
-    *comparison = (struct broker_comparison){
-        .cli = cli,
-        .cluster = cluster,
-        .topics = topics,
-        .timeout_ms = timeout_ms,
-        .arena = arena,
-        .brokers =
-            require_memory(cli, arena_array(arena, cluster->broker_count, sizeof *comparison->brokers)),
-        .acl_topic = ANY_TOPIC};
+    if (comparison == NULL || brokers == NULL)
+        return NULL;
+    *comparison = (struct broker_comparison){.cluster = cluster, .brokers = brokers, .acl_topic = ANY_TOPIC};
     return comparison;
-}
-
-void broker_comparison_free(struct broker_comparison *comparison)
-{
-    arena_free(comparison->arena);
 }
 
 /* ---- asking a broker ---- */
 
-/* Returns NULL if the setting is missing or hidden. */
-static const char *shown_value(const struct pst_resource_configs *settings, const char *key)
+bool described_settings_add(struct described_settings *to, struct arena *arena,
+                            const struct settings_query *query, struct str key, struct str value)
 {
-    const struct pst_config_value *value = topic_settings_find(settings, key);
-
-    return value == NULL ? NULL : value->value;
+    for (size_t i = 0; i < query->key_count; i++) {
+        if (!str_equal(query->keys[i], key))
+            continue;
+        to->is_listed[i] = true;
+        to->values[i] = str_is_null(value) ? NULL : arena_str_dup(arena, value);
+        return str_is_null(value) || to->values[i] != NULL;
+    }
+    return true;
 }
 
-static struct topic_cleanup read_topic_cleanup(const struct pst_resource_configs *settings)
+static struct topic_cleanup read_topic_cleanup(const struct described_settings *settings)
 {
-    const char *policy = shown_value(settings, POLICY_KEY);
+    const char *policy = settings->values[AT_POLICY];
     struct topic_cleanup cleanup = {.state = policy != NULL ? TOPIC_READ : TOPIC_UNREADABLE};
     struct mirror_setting mirror;
 
-    if (settings->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) /* it has just been created or deleted */
+    if (settings->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) /* it has just been created or deleted */
         return (struct topic_cleanup){.state = TOPIC_ABSENT};
-    mirror_setting_parse(str_of(shown_value(settings, MIRROR_SETTING)), &mirror);
+    mirror_setting_parse(str_of(settings->values[AT_MIRROR]), &mirror);
     cleanup.is_copy = mirror_stage_is_copy(mirror.stage);
     for (size_t i = 0; policy != NULL && i < CLEANUP_ACTION_COUNT; i++)
         cleanup.does[i] = str_list_has(str_of(policy), str_of(cleanup_words[i]));
     for (size_t i = 0; i < LIMIT_COUNT; i++) {
-        const char *limit = shown_value(settings, cleanup_limits[i].key);
+        const char *limit = settings->values[i];
 
         if (limit == NULL || !str_parse_i64(str_of(limit), &cleanup.limits[i]))
             cleanup.state = TOPIC_UNREADABLE;
@@ -143,82 +124,74 @@ static struct topic_cleanup read_topic_cleanup(const struct pst_resource_configs
 static bool ask_about_topics(const struct broker_comparison *comparison, int32_t id,
                              struct compared_broker *broker)
 {
-    const struct pst_topics *topics = comparison->topics;
-    struct pst_resource resources[TOPICS_PER_QUERY];
-    struct str keys[LIMIT_COUNT + 2] = {STR_LITERAL(POLICY_KEY), STR_LITERAL(MIRROR_SETTING)};
-    struct config_query query = {
-        .resources = resources, .broker = id, .keys = keys, .key_count = LIMIT_COUNT + 2};
-    bool has_responded = true;
+    struct compared_cluster *cluster = comparison->cluster;
+    struct described_settings *found = arena_array(cluster->arena, cluster->topic_count, sizeof *found);
+    struct str keys[] = {[AT_POLICY] = STR_LITERAL(POLICY_KEY), [AT_MIRROR] = STR_LITERAL(MIRROR_SETTING)};
+    struct settings_query query = {.broker = id, .keys = keys, .key_count = TOPIC_KEY_COUNT};
 
     for (size_t i = 0; i < LIMIT_COUNT; i++)
-        keys[i + 2] = str_of(cleanup_limits[i].key);
-    broker->topics = require_memory(comparison->cli,
-                                    arena_array(comparison->arena, topics->count, sizeof *broker->topics));
-    for (size_t first = 0; first < topics->count && has_responded; first += query.count) {
-        const struct pst_configs *configs;
-
-        query.count = topics->count - first < TOPICS_PER_QUERY ? topics->count - first : TOPICS_PER_QUERY;
-        for (size_t i = 0; i < query.count; i++)
-            resources[i] = (struct pst_resource){PST_RESOURCE_TOPIC, topics->topics[first + i].name};
-        if (admin_query_configs(comparison->cli->client, &query, comparison->timeout_ms, &configs, NULL) != 0)
+        keys[i] = str_of(cleanup_limits[i].key);
+    broker->topics = arena_array(cluster->arena, cluster->topic_count, sizeof *broker->topics);
+    if (found == NULL || broker->topics == NULL)
+        return false;
+    for (size_t first = 0; first < cluster->topic_count; first += query.count) {
+        query.names = cluster->topics + first;
+        query.count = min_size(cluster->topic_count - first, COMPARED_NAMES_MAX);
+        if (!cluster->describe(cluster, &query, found + first))
             return false;
-        for (size_t i = 0; i < query.count; i++) {
-            pst_err_t code = configs->resources[i].code;
-
-            broker->topics[first + i] = read_topic_cleanup(&configs->resources[i]);
-            has_responded &= code == 0 || code == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
-                             code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-        }
-        pst_result_free(configs);
     }
-    return has_responded;
+    for (size_t i = 0; i < cluster->topic_count; i++) {
+        if (found[i].error != KAFKA_NONE && found[i].error != KAFKA_TOPIC_AUTHORIZATION_FAILED &&
+            found[i].error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+            return false;
+        broker->topics[i] = read_topic_cleanup(&found[i]);
+    }
+    return true;
 }
 
-static enum default_access read_default_access(const struct pst_resource_configs *settings)
+static enum default_access read_default_access(const struct described_settings *settings)
 {
-    const struct pst_config_value *allow = topic_settings_find(settings, ALLOW_KEY);
-    const char *authorizer = shown_value(settings, AUTHORIZER_KEY);
+    const char *allow = settings->values[AT_ALLOW];
+    const char *authorizer = settings->values[AT_AUTHORIZER];
 
-    if (settings->code != 0)
+    if (settings->error != 0)
         return ACCESS_UNREADABLE;
     if (authorizer == NULL || authorizer[0] == '\0')
         return ACCESS_NO_AUTHORIZER;
-    if (allow == NULL)
+    if (!settings->is_listed[AT_ALLOW])
         return ACCESS_NOT_SET;
-    if (allow->value == NULL)
+    if (allow == NULL)
         return ACCESS_HIDDEN;
-    return strcmp(allow->value, "true") == 0 ? ACCESS_ALLOWED : ACCESS_DENIED;
+    return strcmp(allow, "true") == 0 ? ACCESS_ALLOWED : ACCESS_DENIED;
 }
 
 static bool ask_about_broker(const struct broker_comparison *comparison, int32_t id,
                              struct compared_broker *broker)
 {
     char name[16];
-    struct str keys[] = {STR_LITERAL(AUTHORIZER_KEY), STR_LITERAL(ALLOW_KEY), STR_LITERAL(OFFSETS_KEY)};
-    const struct pst_resource resource = {PST_RESOURCE_BROKER, name};
-    const struct config_query query = {.resources = &resource,
-                                       .count = 1,
-                                       .broker = id,
-                                       .keys = keys,
-                                       .key_count = sizeof keys / sizeof *keys};
-    const struct pst_configs *configs;
-    const char *authorizer, *minutes;
-    pst_err_t code;
+    const char *names[] = {name}, *authorizer, *minutes;
+    struct str keys[] = {[AT_AUTHORIZER] = STR_LITERAL(AUTHORIZER_KEY),
+                         [AT_ALLOW] = STR_LITERAL(ALLOW_KEY),
+                         [AT_OFFSETS] = STR_LITERAL(OFFSETS_KEY)};
+    const struct settings_query query = {.broker = id,
+                                         .is_about_broker = true,
+                                         .names = names,
+                                         .count = 1,
+                                         .keys = keys,
+                                         .key_count = BROKER_KEY_COUNT};
+    struct described_settings found = {0};
 
     snprintf(name, sizeof name, "%" PRId32, id);
-    if (admin_query_configs(comparison->cli->client, &query, comparison->timeout_ms, &configs, NULL) != 0)
+    if (!comparison->cluster->describe(comparison->cluster, &query, &found))
         return false;
-    code = configs->resources->code;
-    broker->access = read_default_access(configs->resources);
-    authorizer = shown_value(configs->resources, AUTHORIZER_KEY);
+    broker->access = read_default_access(&found);
+    authorizer = found.values[AT_AUTHORIZER];
     if (authorizer != NULL && authorizer[0] != '\0')
-        broker->authorizer =
-            require_memory(comparison->cli, arena_str_dup(comparison->arena, str_of(authorizer)));
-    minutes = shown_value(configs->resources, OFFSETS_KEY);
+        broker->authorizer = authorizer;
+    minutes = found.values[AT_OFFSETS];
     if (minutes == NULL || !str_parse_i64(str_of(minutes), &broker->offsets_minutes))
         broker->offsets_minutes = -1;
-    pst_result_free(configs);
-    return code == 0 || code == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    return found.error == KAFKA_NONE || found.error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 }
 
 __attribute__((format(printf, 4, 5))) static void note_difference(struct broker_difference *ret,
@@ -242,7 +215,7 @@ static struct compared_broker *find_compared_broker(struct broker_comparison *co
     for (size_t i = 0; i < comparison->cluster->broker_count; i++) {
         struct compared_broker *broker = &comparison->brokers[i];
 
-        if (comparison->cluster->brokers[i].id != id)
+        if (comparison->cluster->brokers[i] != id)
             continue;
         if (!broker->is_asked)
             broker->has_responded =
@@ -264,11 +237,7 @@ static void check_copy_protection(const struct broker_comparison *comparison, co
                                   struct compared_broker *broker, struct broker_difference *ret)
 {
     if (!broker->is_asked_about_copies) {
-        struct cli_sender sender = cli_sender_of(comparison->cli, comparison->timeout_ms);
-        struct mirror_status status = {.sender = &sender.base, .arena = comparison->arena};
-        struct describe_log_dirs_response response;
-
-        broker->copies_error = mirror_status_request(&status, id, false, &response);
+        broker->copies_error = comparison->cluster->ask_about_copies(comparison->cluster, id);
         broker->is_asked_about_copies = true;
     }
     if (broker->copies_error == KAFKA_UNSUPPORTED_VERSION)
@@ -316,7 +285,7 @@ void compare_broker_cleanup(struct broker_comparison *comparison, size_t topic, 
 {
     const struct compared_broker *source = find_compared_broker(comparison, from, ret);
     struct compared_broker *target = source == NULL ? NULL : find_compared_broker(comparison, to, ret);
-    const char *name = comparison->topics->topics[topic].name;
+    const char *name = comparison->cluster->topics[topic];
     const struct topic_cleanup *kept, *other;
 
     if (target == NULL)
@@ -353,7 +322,7 @@ void compare_broker_cleanup(struct broker_comparison *comparison, size_t topic, 
                         " keeps, because its " OFFSETS_KEY " is %" PRId64 " instead of %" PRId64
                         "; put the same value into both files, and restart the broker that you change",
                         to, from, target->offsets_minutes, source->offsets_minutes);
-    else if (kept->is_copy || other->is_copy)
+    else if ((kept->is_copy || other->is_copy) && comparison->cluster->ask_about_copies != NULL)
         check_copy_protection(comparison, name, to, target, ret);
 }
 
@@ -363,20 +332,12 @@ void compare_broker_cleanup(struct broker_comparison *comparison, size_t topic, 
  * which ACLs on topics do not protect. */
 static bool has_topic_acls(struct broker_comparison *comparison, size_t topic)
 {
-    struct pst_acl filter = PST_ACL_FILTER_INIT;
-    const struct pst_acls *acls = NULL;
-
-    if (topic == ANY_TOPIC || str_starts_with(str_of(comparison->topics->topics[topic].name), "__"))
+    if (topic == ANY_TOPIC || str_starts_with(str_of(comparison->cluster->topics[topic]), "__"))
         return false;
     if (topic != comparison->acl_topic) {
-        filter.resource = PST_ACL_TOPIC;
-        filter.pattern = PST_ACL_MATCH;
-        filter.name = comparison->topics->topics[topic].name;
         comparison->acl_topic = topic;
         comparison->has_acls =
-            pst_describe_acls(comparison->cli->client, &filter, comparison->timeout_ms, &acls, NULL) == 0 &&
-            acls->count > 0;
-        pst_result_free(acls);
+            comparison->cluster->has_acls(comparison->cluster, comparison->cluster->topics[topic]);
     }
     return comparison->has_acls;
 }
@@ -398,7 +359,7 @@ void compare_broker_access(struct broker_comparison *comparison, size_t topic, i
 {
     const struct compared_broker *source = find_compared_broker(comparison, from, ret);
     const struct compared_broker *target = source == NULL ? NULL : find_compared_broker(comparison, to, ret);
-    const char *name = topic == ANY_TOPIC ? "the topics" : comparison->topics->topics[topic].name;
+    const char *name = topic == ANY_TOPIC ? "the topics" : comparison->cluster->topics[topic];
     enum difference_kind kind;
 
     if (target == NULL)
@@ -434,4 +395,35 @@ void compare_broker_access(struct broker_comparison *comparison, size_t topic, i
                         "whether the different authorizers of brokers %" PRId32 " and %" PRId32
                         " allow the same (%s and %s)",
                         from, to, source->authorizer, target->authorizer);
+}
+
+/* ---- the whole cluster ---- */
+
+static void compare_broker_pair(struct broker_comparison *comparison, int32_t from, int32_t to,
+                                difference_fn fn, void *arg)
+{
+    struct broker_difference difference;
+
+    compare_broker_access(comparison, ANY_TOPIC, from, to, &difference);
+    if (difference.kind != DIFFERENCE_NONE)
+        fn(arg, to, &difference);
+    if (difference.kind == DIFFERENCE_SILENT)
+        return;
+    for (size_t i = 0; i < comparison->cluster->topic_count; i++) {
+        compare_broker_cleanup(comparison, i, from, to, &difference);
+        /* Both brokers have responded, so silence means only that the topic is new or deleted. */
+        if (difference.kind != DIFFERENCE_NONE && difference.kind != DIFFERENCE_SILENT)
+            fn(arg, to, &difference);
+        if (difference.kind == DIFFERENCE_HARMFUL)
+            return;
+    }
+}
+
+void compare_all_brokers(struct broker_comparison *comparison, const int32_t *brokers, size_t count,
+                         difference_fn fn, void *arg)
+{
+    for (size_t i = 1; i < count; i++) {
+        compare_broker_pair(comparison, brokers[0], brokers[i], fn, arg);
+        compare_broker_pair(comparison, brokers[i], brokers[0], fn, arg);
+    }
 }
