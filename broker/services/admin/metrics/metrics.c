@@ -57,7 +57,7 @@ static int64_t resident_bytes(void)
 /* Returns -1 if the number is unknown. */
 static void write_files(struct buf *to)
 {
-    struct open_files open = open_files_count();
+    struct descriptor_use open = descriptors_in_use();
 
     if (open.count >= 0)
         metric_single(to, "process_open_fds", "gauge", "Open file descriptors, including sockets.",

@@ -24,12 +24,12 @@ static int64_t count_descriptors(void)
     return count;
 }
 
-struct open_files open_files_count(void)
+struct descriptor_use descriptors_in_use(void)
 {
     struct rlimit limit;
     bool is_limited = getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
 
-    return (struct open_files){count_descriptors(), is_limited ? (int64_t)limit.rlim_cur : -1};
+    return (struct descriptor_use){count_descriptors(), is_limited ? (int64_t)limit.rlim_cur : -1};
 }
 
 /* Ignores short bursts, because a loading coordinator returns errors for a moment. */
@@ -48,7 +48,7 @@ static bool are_requests_failing(struct series *series)
 void load_health_read(struct series *series, struct node_health *health)
 {
     struct disk_forecast forecast = series_disk_forecast(series);
-    struct open_files files = open_files_count();
+    struct descriptor_use files = descriptors_in_use();
 
     if (forecast.full_in_days < 1)
         node_problem_add(health, CHECK_DISK_FILLING, "the disk will be full in about %.1f hours. %s",

@@ -9,12 +9,12 @@
 struct node_health;
 struct series;
 
-struct open_files {
+struct descriptor_use {
     int64_t count; /* including sockets; -1: not known */
     int64_t limit; /* -1: none, or not known */
 };
 
-struct open_files open_files_count(void);
+struct descriptor_use descriptors_in_use(void);
 
 /* `series` may be NULL. */
 void load_health_read(struct series *series, struct node_health *health);
