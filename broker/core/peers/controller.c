@@ -37,6 +37,13 @@ static void wait_for_controller(struct peers *peers, struct peer_request *reques
     set_controller_timer(peers);
 }
 
+static void resume_controller_requests(struct peers *peers)
+{
+    LIST_FOR_EACH (link, &peers->controller.waiting)
+        CONTAINER_OF(link, struct peer_request, link)->retry_at_us = 0;
+    set_controller_timer(peers); /* the timer sends the queued requests */
+}
+
 static struct peer_request *find_due(const struct peers *peers, int64_t now_us)
 {
     LIST_FOR_EACH (link, &peers->controller.waiting) {
@@ -75,6 +82,21 @@ static bool is_misdirected(const struct peer_request *request, const void *respo
            KAFKA_NOT_CONTROLLER;
 }
 
+/* A new leader answers lookups while it still reads its log, and then denies topics that exist. It answers a
+ * heartbeat only afterwards. */
+static void note_loaded_controller(const struct peer_request *request, const void *response)
+{
+    struct peers_controller *controller = &request->peers->controller;
+
+    if (!controller->may_be_loading || controller->notice == NULL ||
+        request->controller_connection != CONNECTION_HEARTBEATS ||
+        message_get_error(api_find(request->api_key)->response, request->version, response) ==
+            KAFKA_REQUEST_TIMED_OUT)
+        return;
+    controller->may_be_loading = false;
+    resume_controller_requests(request->peers);
+}
+
 static void controller_call_ended(struct peer_request *request, link_err_t error, const char *text,
                                   const void *response)
 {
@@ -82,6 +104,8 @@ static void controller_call_ended(struct peer_request *request, link_err_t error
     bool again = error == LINK_ERR_TRANSPORT || error == LINK_ERR_TIMED_OUT ||
                  (error == LINK_ERR_NONE && is_misdirected(request, response));
 
+    if (error == LINK_ERR_NONE && !again)
+        note_loaded_controller(request, response);
     if (again && now_us < request->deadline_us && !request->peers->closed)
         wait_for_controller(request->peers, request, now_us + RETRY_BACKOFF_US);
     else
@@ -99,7 +123,9 @@ static void submit_to_controller(struct peers *peers, struct peer_request *reque
     if (*connection == NULL && peers->controller.notice != NULL)
         *connection = peer_connection_new(peers, PEER_CONTROLLER, peers->controller.notice->host,
                                           peers->controller.notice->port);
-    if (peers->controller.notice == NULL)
+    if (peers->controller.notice == NULL ||
+        (peers->controller.may_be_loading && request->controller_connection == CONNECTION_FORWARDED &&
+         request->api_key != API_API_VERSIONS))
         wait_for_controller(peers, request, INT64_MAX);
     else if (*connection == NULL)
         wait_for_controller(peers, request, reactor_now_us(&peers->reactor) + RETRY_BACKOFF_US);
@@ -187,6 +213,7 @@ static void deliver_controller(struct mail *mail)
     controller->notice = notice;
     if (notice->gone || peers->closed) {
         controller->notice = NULL;
+        controller->may_be_loading = true;
         free(notice);
         return;
     }
@@ -194,9 +221,7 @@ static void deliver_controller(struct mail *mail)
         if (controller->connections[i] != NULL)
             peer_connection_redirect(controller->connections[i], notice->host, notice->port);
     }
-    LIST_FOR_EACH (link, &controller->waiting)
-        CONTAINER_OF(link, struct peer_request, link)->retry_at_us = 0;
-    set_controller_timer(peers); /* the timer sends the queued requests */
+    resume_controller_requests(peers);
     request_controller_versions(peers);
 }
 

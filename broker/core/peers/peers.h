@@ -131,7 +131,8 @@ void peers_set_broker(struct peers *peers, int32_t id, const char *host, uint16_
  * API. */
 void peers_send(struct peers *peers, int32_t broker_id, struct peer_request *request);
 
-/* Sets the active controller, which the metadata observer discovers. A NULL host means that it is unknown. */
+/* Sets the active controller, which the metadata observer discovers. A NULL host means that it is unknown.
+ * Forwarded requests then wait until the next one has answered a heartbeat. */
 void peers_set_controller(struct peers *peers, int32_t id, const char *host, uint16_t port);
 /* Sends a request to the active controller. Until the timeout, retries if the controller changes or the
  * connection breaks. The controllers may therefore execute a request twice. */

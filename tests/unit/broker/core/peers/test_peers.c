@@ -311,6 +311,27 @@ static void a_request_is_retried_when_the_controller_disconnects(void **state)
     assert_int_equal(inquiry.by, 1);
 }
 
+static void forwarded_requests_wait_until_a_new_controller_answers_a_heartbeat(void **state)
+{
+    struct stage *stage = *state;
+    struct inquiry forwarded, heartbeat;
+
+    peers_set_controller(stage->peers, -1, NULL, 0);
+    peers_set_controller(stage->peers, 3000, "127.0.0.1", stage->nodes[1].fake.port);
+    prepare(&forwarded, 200);
+    peers_send_to_controller(stage->peers, CONNECTION_FORWARDED, &forwarded.request);
+    await(&forwarded);
+    assert_int_equal(forwarded.error, LINK_ERR_TIMED_OUT);
+
+    prepare(&forwarded, PATIENCE_MS);
+    prepare(&heartbeat, PATIENCE_MS);
+    peers_send_to_controller(stage->peers, CONNECTION_FORWARDED, &forwarded.request);
+    peers_send_to_controller(stage->peers, CONNECTION_HEARTBEATS, &heartbeat.request);
+    await(&heartbeat);
+    await(&forwarded);
+    assert_int_equal(forwarded.by, 1);
+}
+
 /* ---- a dedicated connection ---- */
 
 struct dedicated_connection {
@@ -457,6 +478,8 @@ int main(void)
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_request_is_retried_when_the_controller_disconnects, open_stage,
                                         close_stage),
+        cmocka_unit_test_setup_teardown(forwarded_requests_wait_until_a_new_controller_answers_a_heartbeat,
+                                        open_stage, close_stage),
         cmocka_unit_test_setup_teardown(the_highest_common_version_is_sent, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(any_controller_knows_the_cluster, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(everything_ends_with_the_peers, open_stage, close_stage),
