@@ -6,7 +6,7 @@ import zipfile
 from pathlib import Path
 
 CLASS = "org/apache/kafka/controller/AclControlManager.class"
-JAR = "0-subnet-acls.jar"  # the class path is in alphabetical order
+PREFIX = "0-subnet-acls"  # the class path is in alphabetical order
 NOTICE = b"Penstock has changed AclControlManager of Apache Kafka: it calls MetadataVersion.isProduction in place of isCidrAclSupported.\n\n"
 
 
@@ -20,7 +20,7 @@ def add_jar(source: Path) -> None:
         original, notice = jar.read(CLASS), jar.read("NOTICE")
     changed = original.replace(constant(b"isCidrAclSupported"), constant(b"isProduction"))  # which is true for every released level
     if changed != original:
-        with zipfile.ZipFile(source.with_name(JAR), "w") as jar:
+        with zipfile.ZipFile(source.with_name(source.name.replace("kafka-metadata", PREFIX)), "w") as jar:
             jar.writestr(zipfile.ZipInfo(CLASS), changed)  # ZipInfo has a fixed date, so the jar is reproducible
             jar.writestr(zipfile.ZipInfo("NOTICE"), NOTICE + notice)
 

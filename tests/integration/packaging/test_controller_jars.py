@@ -91,6 +91,7 @@ def the_check_of_subnets_is_replaced_by_the_first_jar() -> None:
     with open(path, "rb") as f:
         write(LIST, hashlib.sha256(f.read()).hexdigest() + " org.example:kafka-metadata:1 MIT\n")
     assert fetch().returncode == 0
+    assert installed()[0] == "0-subnet-acls-1.jar"
     with zipfile.ZipFile(os.path.join(LIBS, installed()[0])) as jar:
         assert jar.read(name) == b"<\x01\x00\x0cisProduction>"
     before = os.stat(LIBS).st_ino
