@@ -4,18 +4,14 @@
 #include "broker/core/group/core/table.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/own_topics.h"
-#include "broker/core/request/peer_calls.h"
 #include "broker/core/security/audit.h"
 #include "broker/services/mirror/groups_internal.h"
-#include "broker/services/mirror/partition_rows.h"
 #include "broker/services/mirror/source.h"
 #include "common/array.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "common/os/ticker.h"
-#include "protocol/api.h"
 #include "protocol/message_array.h"
-#include "protocol/mirror_state.h"
 
 #include "msg/describe_log_dirs.h"
 
@@ -53,6 +49,7 @@ struct mirror_groups {
     struct mirror *mirror;
     struct ticker ticker;
     _Atomic bool is_stopping; /* set under the lock */
+    struct completion stopped;
 
     /* These belong to the rounds' thread. */
     struct hashmap *known;  /* by id: a malloc'ed struct known_group */
@@ -144,52 +141,6 @@ static const struct metadata_image *list_current_copies(struct mirror_groups *gr
     groups->copies = listing.copies;
     groups->looked_ms = now_ms;
     return listing.image;
-}
-
-static void take_copy_positions(struct group_round *round, const struct describe_log_dirs_response *response)
-{
-    for (int32_t i = 0; i < response->mirror_partitions_count; i++) {
-        const struct describe_log_dirs_response_mirror_partition *row = &response->mirror_partitions[i];
-        struct round_copy *copy = hashmap_get(round->copies, row->topic);
-
-        if (copy != NULL && row->state == MIRROR_PARTITION_COPYING && row->high_watermark >= 0 &&
-            metadata_has_partition(round->image, row->topic, row->partition_index))
-            copy->positions[row->partition_index] =
-                (struct copy_position){true, row->high_watermark, row->source_high_watermark};
-    }
-}
-
-/* A partition whose leader does not respond keeps `is_copying` false, so its offsets wait. */
-static void find_copy_positions(struct group_round *round)
-{
-    const struct api_env *api = round->mirror->api;
-    const struct describe_log_dirs_request request = {.wants_mirror = true, .only_mirror_partitions = true};
-    unsigned count = metadata_is_standalone(api->metadata) ? 0 : metadata_broker_count(round->image);
-    struct describe_log_dirs_response *responses = arena_array(round->batch_arena, count, sizeof *responses);
-    struct peer_calls calls = {.api = api,
-                               .at = arena_array(round->batch_arena, count, sizeof *calls.at),
-                               .timeout_ms = PEER_CALL_MS};
-    struct describe_log_dirs_response own = {0};
-
-    if (responses == NULL || calls.at == NULL ||
-        !mirror_list_partition_rows(round->mirror, round->batch_arena, &own)) {
-        group_round_fail(round, "out of memory");
-        return;
-    }
-    take_copy_positions(round, &own);
-    for (unsigned i = 0; i < count; i++) {
-        const struct metadata_broker *broker = metadata_broker_at(round->image, i);
-
-        if (broker->id != api->node_id && !broker->fenced)
-            calls.at[calls.count++] = (struct peer_call){broker->id, API_DESCRIBE_LOG_DIRS,
-                                                         MIRROR_DESCRIBE_VERSION, &request, &responses[i]};
-    }
-    if (calls.count > 0)
-        peer_calls_run(&calls, round->batch_arena);
-    for (size_t i = 0; i < calls.count; i++)
-        if (calls.at[i].status == PST_OK)
-            take_copy_positions(round, calls.at[i].response);
-    arena_clear(round->batch_arena);
 }
 
 /* ---- this broker's groups ---- */
@@ -373,6 +324,7 @@ static void copy_all_groups(struct mirror_groups *groups, struct group_round *ro
         count = read_source_offsets(round, batch, round->count - first);
         for (size_t i = 0; i < count; i++)
             recall_group(groups, &batch[i]);
+        limit_copied_offsets(round, batch, count);
         write_copied_offsets(round, batch, count);
         for (size_t i = 0; i < count; i++)
             if (batch[i].is_read && (!remember_group(groups, &batch[i]) || !report_group(report, &batch[i])))
@@ -407,9 +359,11 @@ static void publish_group_round(struct mirror_groups *groups, const struct group
         LOG_WARN("mirror.groups.failed", "reason=\"%s\"", audit_escape(str_of(round->problem), &reason));
 }
 
-static void run_group_round(struct mirror_groups *groups, int64_t began_us)
+/* Returns how long the round has waited for the copies, which is no load. */
+static int64_t run_group_round(struct mirror_groups *groups, int64_t began_us)
 {
     struct group_round round = {.mirror = groups->mirror,
+                                .stopped = &groups->stopped,
                                 .image = list_current_copies(groups),
                                 .arena = arena_new(GROUPS_ARENA_BYTES),
                                 .batch_arena = arena_new(GROUPS_ARENA_BYTES)};
@@ -426,6 +380,7 @@ static void run_group_round(struct mirror_groups *groups, int64_t began_us)
     arena_free(round.batch_arena);
     arena_free(round.arena);
     metadata_release(round.image);
+    return round.waited_us;
 }
 
 struct source_readiness {
@@ -444,7 +399,7 @@ static int64_t tick_mirror_groups(void *arg)
 {
     struct mirror_groups *groups = arg;
     struct source_readiness readiness = {groups->mirror->source, false};
-    int64_t began_us = clock_monotonic_us(&real_clock), now_us, took_us, next_us;
+    int64_t began_us = clock_monotonic_us(&real_clock), now_us, took_us, next_us, waited_us = 0;
 
     pthread_mutex_lock(&groups->lock);
     groups->is_wanted = false;
@@ -452,9 +407,9 @@ static int64_t tick_mirror_groups(void *arg)
     pthread_mutex_unlock(&groups->lock);
     reactor_run(&groups->mirror->reactor, check_source_readiness, &readiness);
     if (readiness.is_ready)
-        run_group_round(groups, began_us);
+        waited_us = run_group_round(groups, began_us);
     now_us = clock_monotonic_us(&real_clock);
-    took_us = now_us - began_us;
+    took_us = now_us - began_us - waited_us;
 
     pthread_mutex_lock(&groups->lock);
     if (groups->failures > 0) /* the round may have waited for a timeout, which is no load */
@@ -481,6 +436,7 @@ struct mirror_groups *mirror_groups_new(struct mirror *mirror)
     groups->ticker = (struct ticker){.tick = tick_mirror_groups,
                                      .arg = groups,
                                      .due_us = clock_monotonic_us(&real_clock) + ROUND_PAUSE_US};
+    completion_init(&groups->stopped);
     pthread_mutex_init(&groups->lock, NULL);
     image = list_current_copies(groups);
     metadata_release(image);
@@ -497,6 +453,7 @@ void mirror_groups_stop(struct mirror_groups *groups)
     pthread_mutex_lock(&groups->lock);
     groups->is_stopping = true;
     pthread_mutex_unlock(&groups->lock);
+    completion_signal(&groups->stopped);
     ticker_stop(&groups->ticker);
 }
 

@@ -1,4 +1,5 @@
-/* One round of the groups' copy: groups.c runs it, groups_read.c asks the source, and groups_write.c commits.
+/* One round of the groups' copy: groups.c runs it, groups_read.c asks the source, groups_limit.c asks the
+ * copies, and groups_write.c commits.
  *
  * Thread: that of the rounds. The functions block. */
 #ifndef PENSTOCK_BROKER_SERVICES_MIRROR_GROUPS_INTERNAL_H
@@ -6,6 +7,7 @@
 
 #include "broker/services/mirror/groups.h"
 #include "common/hashmap.h"
+#include "common/os/completion.h"
 
 #define GROUPS_PER_BATCH     100 /* share a request to the source, and their commits overlap */
 #define GROUPS_PROBLEM_BYTES 320
@@ -18,17 +20,22 @@ struct offset_history {
     int64_t copy_since_ms; /* as in struct round_copy */
     int64_t source;        /* the source's offset when it was last compared; -1: never */
     int64_t written;       /* for share groups: what the mirror has last set here, or found equal; -1: none */
+    /* the source's latest commit with metadata */
+    uint32_t commit_crc;
+    int64_t commit_read_us; /* on real_clock, when it was first read; 0: there is none */
+    int64_t described_end;  /* the source's end after that time; INT64_MAX: not known yet */
 };
 
 struct copied_offset {
     struct offset_history history; /* must be first */
     struct str topic;
     struct str metadata;
-    int64_t source;  /* -1 if an open transaction at the source may change it */
-    int64_t wanted;  /* `source`, at most the copy's high watermark; -1: it cannot be copied in this round */
-    bool is_behind;  /* the offset here is not yet the one at which the group has to go on */
-    bool has_moved;  /* the group keeps an offset of its own */
-    bool is_written; /* in this round */
+    int64_t source; /* -1 if an open transaction at the source may change it */
+    int64_t wanted; /* `source`, at most the copy's high watermark; -1: it cannot be copied in this round */
+    bool is_behind; /* the offset here is not yet the one at which the group has to go on */
+    bool metadata_waits; /* it may describe records that the copy lacks */
+    bool has_moved;      /* the group keeps an offset of its own */
+    bool is_written;     /* in this round */
 };
 
 struct copied_group {
@@ -46,6 +53,7 @@ struct copy_position {
     bool is_copying;
     int64_t high_watermark;
     int64_t source_high_watermark;
+    int64_t source_asked_us; /* on real_clock; source_high_watermark is no older. -1: never */
 };
 
 struct round_copy {
@@ -63,6 +71,8 @@ struct group_round {
     struct copied_group *groups;
     size_t count;
     size_t capacity;
+    struct completion *stopped;         /* ends a wait when the broker stops */
+    int64_t waited_us;                  /* for the copies */
     char problem[GROUPS_PROBLEM_BYTES]; /* the first failure; empty: none */
 };
 
@@ -77,6 +87,11 @@ void list_source_groups(struct group_round *round);
 bool source_lists_all_groups(struct group_round *round);
 /* Reads the offsets of the first groups into the batch's arena. Returns how many it has tried, at least 1. */
 size_t read_source_offsets(struct group_round *round, struct copied_group *groups, size_t count);
+
+/* Asks the leaders where the round's copies stand. */
+void find_copy_positions(struct group_round *round);
+/* Sets `wanted`, is_behind and metadata_waits of each offset, whose history must be recalled. */
+void limit_copied_offsets(struct group_round *round, struct copied_group *groups, size_t count);
 
 /* Commits what has to change here. Updates the history of each offset, unless its group fails. */
 void write_copied_offsets(struct group_round *round, struct copied_group *groups, size_t count);

@@ -182,18 +182,8 @@ static void add_group_offset(struct group_round *round, struct copied_group *gro
         (struct copied_offset){.history = {copy->id, partition, found->since_ms, .source = -1, .written = -1},
                                .topic = topic,
                                .metadata = str_is_null(metadata) ? STR_LITERAL("") : metadata,
-                               .source = error == KAFKA_NONE ? offset : -1,
-                               .wanted = -1,
-
-                               .is_behind = true};
+                               .source = error == KAFKA_NONE ? offset : -1};
     group->count++;
-    if (error == KAFKA_NONE && partition < copy->partition_count && found->positions[partition].is_copying) {
-        const struct copy_position *position = &found->positions[partition];
-
-        to->wanted = offset < position->high_watermark ? offset : position->high_watermark;
-        /* A group may commit an offset beyond the end of the source's log, which the copy never reaches. */
-        to->is_behind = to->wanted < offset && to->wanted < position->source_high_watermark;
-    }
 }
 
 static void take_fetched_group(struct group_round *round, struct copied_group *group,

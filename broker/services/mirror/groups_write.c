@@ -97,30 +97,49 @@ static bool needs_new_commit(const struct shard *shard, const struct copied_offs
             shard_now_ms(shard) - here->commit_ms >= retention_ms / 4);
 }
 
+/* A commit that is here already has passed the check before, for example before a restart. */
+static void withhold_metadata(struct copied_offset *offset, const struct committed *here)
+{
+    if (here != NULL && here->offset == offset->source && str_equal(here->metadata, offset->metadata))
+        return;
+    if (offset->metadata_waits || offset->wanted != offset->source)
+        offset->metadata = STR_LITERAL("");
+    offset->is_behind |= offset->metadata_waits && !offset->has_moved;
+}
+
 static void judge_group_offsets(const struct shard *shard, struct copied_group *group)
 {
     const struct group *local = group_find(shard, group->id);
-    bool has_members = local != NULL && (!local->protocol->is_empty(local) || !list_is_empty(&local->txns));
+    bool has_members = local != NULL && !local->protocol->is_empty(local);
+    bool has_transaction = local != NULL && !list_is_empty(&local->txns);
 
     for (size_t i = 0; i < group->count; i++) {
         struct copied_offset *offset = &group->offsets[i];
         const struct committed *here =
             local == NULL ? NULL : offsets_find(&local->offsets, offset->topic, offset->history.partition);
+        /* On the way back, the group may still have its own offset from an earlier time as a copy. */
+        bool is_own =
+            here != NULL && here->overrides_mirror && here->commit_ms >= offset->history.copy_since_ms;
 
         if (shard->image == NULL ||
             topic_mirror_setting(shard->image, offset->topic).stage != MIRROR_STAGE_COPYING)
             offset->wanted = -1;
         if (offset->wanted < 0)
             continue;
-        if (has_members) {
+        if (has_members || (has_transaction && is_own)) {
             keep_offset_of_members(offset, here == NULL ? -1 : here->offset);
             continue;
         }
-        /* On the way back, the group may still have its own offset from an earlier time as a copy. */
-        judge_offset(offset, here == NULL ? -1 : here->offset,
-                     here != NULL && here->overrides_mirror &&
-                         here->commit_ms >= offset->history.copy_since_ms);
+        judge_offset(offset, here == NULL ? -1 : here->offset, is_own);
+        withhold_metadata(offset, here);
         offset->is_written |= here != NULL && needs_new_commit(shard, offset, here);
+        /* The transaction may be left from before a failover, so it does not show that the group has moved.
+         */
+        if (has_transaction && offset->is_written) {
+            offset->is_written = false;
+            offset->is_behind = true;
+            offset->wanted = -1;
+        }
     }
 }
 

@@ -14,6 +14,7 @@ from tests.harness.batches import CONTROL, batch, raw_batches, record
 from tests.harness.messages import MESSAGES, ask, decode, encode, uuid_text
 from tests.harness.mirroring import EARLIEST, Target, end_offsets, read_log, when_available
 from tests.harness.penstock import run, wait_for
+from tests.harness.switching import FAST_GROUPS, copy_groups, groups_of
 from tests.harness.transactions import TRANSACTIONAL
 
 COPYING, STOPPED = 1, 2
@@ -41,6 +42,7 @@ class Topic:
 
     def __init__(self, *batches: bytes, start: int = 0, settings: dict[str, str] | None = None) -> None:
         self.batches, self.start, self.settings = list(batches), start, {**SETTINGS, **(settings or {})}
+        self.in_transit = 0  # further records, which no response has yet
         self.id, self.epoch, self.error = uuid_text(struct.pack(">qq", 1, next(TOPIC_NUMBERS))), 5, 0
 
     @property
@@ -138,8 +140,21 @@ class Source(socketserver.ThreadingTCPServer):
             return {"errorCode": 74 if asked["currentLeaderEpoch"] < topic.epoch else 75}
         if not topic.start <= asked["fetchOffset"] <= topic.end:
             return {"errorCode": OUT_OF_RANGE, "highWatermark": -1}
-        return {"highWatermark": topic.end, "logStartOffset": topic.start,
+        return {"highWatermark": topic.end + topic.in_transit, "logStartOffset": topic.start,
                 "records": b"".join(data for data in topic.batches if end_of(data) > asked["fetchOffset"])}
+
+
+class SourceWithGroups(Source):
+    def __init__(self, **topics: Topic) -> None:
+        super().__init__(**topics)
+        self.versions |= {"ListGroups": 4, "OffsetFetch": 7}
+        self.offsets, self.read_metadata = {"early": 1, "late": 2}, lambda: "first"
+
+    def ListGroups(self, _):
+        return {"groups": [{"groupId": name} for name in self.offsets]}
+
+    def OffsetFetch(self, request):
+        return {"topics": [{"name": "orders", "partitions": [{"committedOffset": self.offsets[request["groupId"]], "metadata": self.read_metadata()}]}]}
 
 
 class Copy(Target):
@@ -456,7 +471,35 @@ def the_status_exits_with_3_if_a_copy_is_only_behind():
     copy.stop()
 
 
-run(the_status_exits_with_3_if_a_copy_is_only_behind,
+def the_metadata_of_a_commit_waits_for_the_records_that_it_can_describe():
+    def commits() -> list[tuple[int, str]]:
+        copy_groups(copy)
+        return [groups_of(copy).committed(name)["orders", 0] for name in source.offsets]
+
+    def finish_new_records() -> str:
+        """The source grows after the round has looked at the copy."""
+        topic.in_transit = 2
+        return "second"
+
+    topic = Topic(at(0, b"a", b"b"))
+    source = SourceWithGroups(orders=topic)
+    copy = Copy(source, "metadata", settings=FAST_GROUPS).start()
+    copy.await_equal("orders")
+    wait_for(lambda: commits() == [(1, "first"), (2, "first")], "the metadata", 60)
+    with source.lock:
+        source.offsets["late"], source.read_metadata = 3, finish_new_records
+    assert commits() == [(1, ""), (2, "")]
+    assert all(row["isBehind"] for row in copy_groups(copy)["mirrorGroups"])
+    with source.lock:
+        topic.batches.append(at(2, b"c", b"d"))  # two later records are in transit now
+    wait_for(lambda: commits() == [(1, "second"), (3, "second")], "the metadata", 60)
+    copy.restart().await_row("orders", state=COPYING)
+    assert commits() == [(1, "second"), (3, "second")]
+    copy.stop()
+
+
+run(the_metadata_of_a_commit_waits_for_the_records_that_it_can_describe,
+    the_status_exits_with_3_if_a_copy_is_only_behind,
     a_copy_begins_where_the_source_does_and_follows_its_start, a_source_that_has_lost_records_stops_only_their_copies,
     a_response_may_take_longer_than_the_timeout_while_its_bytes_arrive,
     the_source_alone_decides_where_a_copy_starts, another_topic_or_cluster_stops_the_copy_until_the_original_is_back,

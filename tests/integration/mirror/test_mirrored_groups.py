@@ -53,10 +53,11 @@ def offsets_arrive_with_their_metadata_and_without_an_epoch():
     wait_for(lambda: mirror_report(target)["mirrorGroups"], "a round that nobody has asked for", 60)
     create(target.client(), "private")
     copy_groups(target)
+    wait_for(lambda: not row_of("billing")["isBehind"], "the metadata", 60)
     assert groups_of(target).committed("billing") == {ORDERS: (7, "state")}
     assert by_partition(ask(target.client(), "OffsetFetch", 7, {"groupId": "billing", "topics": None}))[ORDERS]["committedLeaderEpoch"] == -1
     commit(there, "billing", 7, metadata="newer")
-    copy_groups(target)
+    wait_for(lambda: not row_of("billing")["isBehind"], "the metadata", 60)
     assert groups_of(target).committed("billing") == {ORDERS: (7, "newer")}
 
 
@@ -165,6 +166,19 @@ def the_offsets_of_an_open_transaction_are_awaited():
     assert offset_here("exact") == 20
 
 
+def a_transaction_that_is_left_open_here_is_no_move():
+    commit(there, "returned", 10)
+    assert offset_here("returned") == 10
+    producer, here = Producer(target.client(), "returned"), groups_of(target)
+    request = {**producer.who(), **commit_request("returned", {ORDERS: 20}), "generationId": -1}
+    assert patient(lambda: (by_partition(ask(here, "TxnOffsetCommit", 5, request))[ORDERS]["errorCode"],), "the commit") == (0,)
+    commit(there, "returned", 50)
+    row = row_of("returned")
+    assert row["isBehind"] and not row["hasMoved"]
+    assert producer.end(False) == 0
+    wait_for(lambda: offset_here("returned") == 50, "the source's offset", 60)
+
+
 def share_groups_get_their_start_offset():
     def set_start(broker: Broker, offset: int) -> None:
         request = {"groupId": "jobs", "topics": [{"topicName": "orders", "partitions": [{"partitionIndex": 0, "startOffset": offset}]}]}
@@ -269,7 +283,7 @@ def missing_permissions_are_reported():
 run(offsets_arrive_with_their_metadata_and_without_an_epoch, offsets_follow_the_source_in_both_directions_up_to_the_copys_end,
     a_group_that_has_moved_keeps_its_offsets, the_source_is_followed_after_a_restart, consumer_and_streams_groups_go_on_here,
     a_commit_with_its_own_expiry_time_stays_after_a_restart, a_commit_keeps_its_own_expiry_time_after_a_restart,
-    the_offsets_of_an_open_transaction_are_awaited,
+    the_offsets_of_an_open_transaction_are_awaited, a_transaction_that_is_left_open_here_is_no_move,
     share_groups_get_their_start_offset, many_groups_are_written_only_when_they_change, a_promoted_topic_gets_no_more_offsets,
     offsets_are_committed_again_before_they_expire, missing_permissions_are_reported)
 target.stop()
