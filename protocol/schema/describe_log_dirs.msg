@@ -9,7 +9,7 @@ message DescribeLogDirsRequest request 35 0-5 flexible 2+ {
     WantsSourceAccess bool 2+ tag 1002 ignorable # with WantsMirror: asks for the source's ACLs and users
     OnlyMirrorPartitions bool 2+ tag 1003 ignorable # with WantsMirror: asks only for the states and offsets of MirrorPartitions
     WantsAttachable bool 2+ tag 1004 ignorable # with WantsMirror: asks for MirrorAttachable
-    WantsSettings bool 2+ tag 1005 ignorable # with WantsMirror: asks for MirrorSettings, NeedsReset and LacksCopyPosition
+    WantsSettings bool 2+ tag 1005 ignorable # with WantsMirror: asks for what only a promotion's plan needs, such as MirrorSettings
     WantsCuts bool 2+ tag 1006 ignorable # with WantsMirror: asks for MirrorCuts
 }
 
@@ -137,6 +137,16 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         TopicId uuid 2+
         Offsets []int64 2+ # for each partition, the end of the copy when its promotion began; -1: not known
     }
+    MirrorDefaults []DescribeLogDirsMirrorDefault 2+ tag 1039 ignorable { # this broker's, for the settings that a copy follows
+        Name string 2+
+        Value string 2+
+    }
+    MirrorInherited []DescribeLogDirsMirrorInherited 2+ tag 1040 ignorable {
+        Topic string 2+
+        Values []string 2+ # the copy's own, in the order of MirrorDefaults; empty unless the source's topic uses a default
+    }
+    KnowsSourceTopics bool 2+ tag 1041 ignorable # the source has listed its topics since this broker's start
+    MirrorOwnTopics []string 2+ tag 1042 ignorable # those here that the source's last list lacks
     MirrorTopicsAgeMs int64 2+ tag 1036 default -1 ignorable # of the last list of the source's topics that was worked through; one broker has it
     # For WantsSourceAccess. The codes are the source's.
     SourceAclsErrorCode int16 2+ tag 1030 ignorable

@@ -7,6 +7,7 @@
 #include "broker/services/mirror/access.h"
 #include "broker/services/mirror/ends.h"
 #include "broker/services/mirror/groups.h"
+#include "broker/services/mirror/inherited.h"
 #include "broker/services/mirror/notes.h"
 #include "broker/services/mirror/partition_rows.h"
 #include "broker/services/mirror/settings.h"
@@ -88,6 +89,30 @@ static void list_open_transactions(struct mirror_description *description, parti
 
 /* ---- the source ---- */
 
+static bool add_topic_unless_listed(void *arg, const struct metadata_topic *topic)
+{
+    struct mirror_description *description = arg;
+    struct describe_log_dirs_response *response = description->response;
+    struct str name = metadata_topic_name(topic);
+    const struct source_topic *theirs = source_find_topic(description->mirror->source, name);
+
+    if (!metadata_name_is_internal(name) &&
+        (theirs == NULL || theirs->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION))
+        response->mirror_own_topics[response->mirror_own_topics_count++] = name;
+    return true;
+}
+
+static void list_topics_only_here(struct mirror_description *description)
+{
+    struct describe_log_dirs_response *response = description->response;
+
+    response->mirror_own_topics = arena_array(description->arena, metadata_topic_count(description->image),
+                                              sizeof *response->mirror_own_topics);
+    response->knows_source_topics = response->mirror_own_topics != NULL;
+    if (response->knows_source_topics)
+        metadata_topic_each(description->image, add_topic_unless_listed, description);
+}
+
 /* Thread: the reactor's. */
 static void describe_source(void *arg)
 {
@@ -104,6 +129,9 @@ static void describe_source(void *arg)
         if (topic != NULL && topic->error == KAFKA_NONE)
             response->mirror_partitions[i].source_partition_count = topic->partition_count;
     }
+    if (description->request->wants_settings && source_listing(source) > 0 &&
+        source_cluster_id(source) != NULL)
+        list_topics_only_here(description);
     response->mirror_topics_age_ms = mirror_topics_age_ms(description->mirror->topics);
     if (description->request->refreshes_mirror) {
         mirror_topics_refresh(description->mirror->topics, description->request->wants_attachable);
@@ -136,7 +164,8 @@ static void describe_whole_mirror(struct mirror_description *description)
         list_open_transactions(description, &response->mirror_partitions[i]);
     if (description->request->wants_settings)
         description->has_failed |=
-            !source_settings_describe(description->image, description->arena, response);
+            !source_settings_describe(description->image, description->arena, response) ||
+            !mirror_describe_inherited(mirror->api, description->image, description->arena, response);
     if (mirror->source == NULL)
         return;
     response->mirror_source = str_of(source_address(mirror->source));

@@ -11,6 +11,7 @@
 
 #define SETTINGS_PREFIX    "penstock.config.topic.source."
 #define ALL_SETTINGS       STR_LITERAL("all settings")
+#define OWN_NAMES_NOTE     "own settings"
 #define GROUPS_PER_REQUEST 200
 #define NOTES_PER_WRITE    500
 
@@ -62,7 +63,7 @@ bool source_setting_parse(struct str key, struct str value, setting_row *ret)
         return false;
     ret->resource_name = str_of_bytes(key.at, (size_t)(slash - key.at));
     ret->name = str_of_bytes(slash + 1, key.length - ret->resource_name.length - 1);
-    if (str_take_prefix(&value, "="))
+    if (str_take_prefix(&value, "=") || str_take_prefix(&value, "~"))
         ret->value = value;
     else if (str_take_prefix(&value, "!") && value.length > 0)
         ret->problem = value;
@@ -99,15 +100,27 @@ static bool is_tiered_here(const struct metadata_image *image, struct str topic)
                                             metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic)));
 }
 
-bool source_settings_lack_tiering(const struct metadata_image *image, struct str topic)
+/* Returns what follows `kind` in the note, or a null string. */
+static struct str noted_topic_text(const struct metadata_image *image, struct str topic, const char *name,
+                                   const char *kind)
 {
     char key[EXTRA_KEY_BYTES_MAX];
     struct str value;
 
-    snprintf(key, sizeof key, SETTINGS_PREFIX "%d/%.*s/%s", METADATA_RESOURCE_TOPIC, STR_FORMAT(topic),
-             config_rows[TOPIC_REMOTE_STORAGE_ENABLE].name);
+    snprintf(key, sizeof key, SETTINGS_PREFIX "%d/%.*s/%s", METADATA_RESOURCE_TOPIC, STR_FORMAT(topic), name);
     value = metadata_config_get(all_setting_notes(image), str_of(key));
-    return value.length > 0 && str_take_prefix(&value, "=") && is_setting_true(value) &&
+    return value.length > 0 && str_take_prefix(&value, kind) ? value : str_null();
+}
+
+struct str source_settings_own_names(const struct metadata_image *image, struct str topic)
+{
+    return noted_topic_text(image, topic, OWN_NAMES_NOTE, "~");
+}
+
+bool source_settings_lack_tiering(const struct metadata_image *image, struct str topic)
+{
+    return is_setting_true(
+               noted_topic_text(image, topic, config_rows[TOPIC_REMOTE_STORAGE_ENABLE].name, "=")) &&
            !is_tiered_here(image, topic);
 }
 
@@ -150,8 +163,9 @@ bool source_settings_describe(const struct metadata_image *image, struct arena *
     for (unsigned cursor = 0; (note = next_setting_note(image, SETTINGS_PREFIX, &cursor)) != NULL;) {
         setting_row *row = &response->mirror_settings[response->mirror_settings_count];
 
-        response->mirror_settings_count +=
-            source_setting_parse(note->name, note->value, row) && compare_noted_setting(image, row);
+        response->mirror_settings_count += source_setting_parse(note->name, note->value, row) &&
+                                           !str_starts_with(note->value, "~") &&
+                                           compare_noted_setting(image, row);
     }
     return true;
 }
@@ -253,6 +267,20 @@ static void note_local_settings(struct settings_update *update,
                 update, result->resource_name, str_of(row->name), '!',
                 STR_LITERAL("the source uses the default, but the value that is set here stays"));
     }
+}
+
+static void note_own_names(struct settings_update *update,
+                           const struct describe_configs_response_result *result)
+{
+    const char *names = "";
+
+    for (int32_t i = 0; names != NULL && i < result->configs_count; i++) {
+        if (is_own_setting(&result->configs[i]) && update->is_followed(result->configs[i].name))
+            names = arena_printf(update->batch->arena, "%s%s%.*s", names, names[0] == '\0' ? "" : ",",
+                                 STR_FORMAT(result->configs[i].name));
+    }
+    update->has_failed |= names == NULL;
+    keep_setting_note(update, result->resource_name, STR_LITERAL(OWN_NAMES_NOTE), '~', str_of(names));
 }
 
 /* Returns the topic that the setting makes the broker write to, or an empty string if it is no link. */
@@ -362,8 +390,10 @@ static void note_described_resource(struct settings_update *update,
         return;
     }
     note_local_settings(update, result);
-    if (update->type == METADATA_RESOURCE_TOPIC)
+    if (update->type == METADATA_RESOURCE_TOPIC) {
+        note_own_names(update, result);
         drop_setting_notes(update, result->resource_name);
+    }
 }
 
 static void note_source_resources(struct settings_update *update, const struct str *names, size_t count)

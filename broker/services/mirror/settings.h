@@ -2,7 +2,8 @@
  * is lost. The command applies them, because they need a user's permissions, and some do not suit a copy.
  *
  * Each is the cluster-wide broker setting "penstock.config.topic.source.TYPE/RESOURCE/NAME". Its value is "="
- * and the source's value, or "!" and the reason why it is not carried over. */
+ * and the source's value, or "!" and the reason why it is not carried over. A value that begins with "~"
+ * is another fact about the source's topic, which the command does not get as a setting. */
 #ifndef PENSTOCK_BROKER_SERVICES_MIRROR_SETTINGS_H
 #define PENSTOCK_BROKER_SERVICES_MIRROR_SETTINGS_H
 
@@ -22,6 +23,9 @@ bool source_setting_parse(struct str key, struct str value,
                           struct describe_log_dirs_response_mirror_setting *ret);
 /* Iterates, from *cursor = 0, over the keys that no promotion needs any more. Thread: any. */
 bool source_settings_next_stale(const struct metadata_image *image, unsigned *cursor, struct str *ret_key);
+/* Lists the settings that a copy follows and that the source's topic sets itself. Returns a null string if
+ * that is not known. Thread: any. */
+struct str source_settings_own_names(const struct metadata_image *image, struct str topic);
 /* Whether the source's topic is tiered, and its copy is not. Thread: any. */
 bool source_settings_lack_tiering(const struct metadata_image *image, struct str topic);
 /* Fills in MirrorSettings, whose strings point into the image. Returns false if the arena is full. Thread:

@@ -337,7 +337,7 @@ static struct str nearest_valid_value(enum config_id which, struct str value)
                                                                                     : value;
 }
 
-static bool is_followed_setting(struct str name)
+bool mirror_follows_setting(struct str name)
 {
     for (size_t i = 0; i < FOLLOWED_COUNT; i++) {
         if (described[i] != TOPIC_FLUSH_MESSAGES && str_equal_text(name, config_rows[described[i]].name))
@@ -929,7 +929,7 @@ static bool note_planned_settings(struct topic_batch *batch, const struct topic_
         if (plans[i].step == STEP_FOLLOW)
             names[used++] = plans[i].name;
     }
-    return source_settings_note_topics(batch, names, used, is_followed_setting);
+    return source_settings_note_topics(batch, names, used, mirror_follows_setting);
 }
 
 static bool note_group_settings(struct mirror_topics *topics)

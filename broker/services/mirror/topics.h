@@ -23,6 +23,9 @@ void mirror_topics_stop(struct mirror_topics *topics);
 /* Any thread, after the reactor has stopped. Accepts NULL. */
 void mirror_topics_free(struct mirror_topics *topics);
 
+/* Whether a copy always has the value that is in effect at the source. Any thread. */
+bool mirror_follows_setting(struct str name);
+
 /* Calls `fn` for each topic of the source that matches the pattern, and that is not copied or whose
  * partitions or settings do not follow the source. A null name stands for all topics. Other brokers than
  * the one with the lowest id report nothing. `fn` runs under a lock. Any thread. */

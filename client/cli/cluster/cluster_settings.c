@@ -1,6 +1,8 @@
 #include "client/cli/cluster/cluster_settings.h"
 
 #include "client/cli/core/json_line.h"
+#include "client/cli/core/name_list.h"
+#include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/retention_warning.h"
 #include "client/cli/core/topic_settings.h"
@@ -41,6 +43,49 @@ static void print_cluster_default(const struct cli *cli, const char *name, const
     }
 }
 
+struct override_search {
+    const struct pst_topics *topics;
+    const char *settings[DEFAULTS_MAX];
+    struct name_list found[DEFAULTS_MAX];
+    size_t count;
+};
+
+static void find_overrides(void *arg, size_t topic_index, const struct pst_resource_configs *settings)
+{
+    struct override_search *search = arg;
+
+    for (size_t i = 0; i < search->count && !search->topics->topics[topic_index].internal; i++) {
+        const struct pst_config_value *value = topic_settings_find(settings, search->settings[i]);
+
+        if (value != NULL && value->source == PST_SOURCE_TOPIC)
+            name_list_add(&search->found[i], str_of(settings->name));
+    }
+}
+
+static void warn_of_overrides(const struct cli *cli, const struct pst_resource_changes *resource)
+{
+    struct override_search search = {0};
+
+    for (size_t i = 0; i < resource->change_count; i++) {
+        search.settings[search.count] = topic_setting_of_option(resource->changes[i].name);
+        search.count += search.settings[search.count] != NULL;
+    }
+    if (search.count == 0)
+        return;
+    if (pst_describe_topics(cli->client, NULL, 0, CLI_CONNECT_MS, &search.topics, NULL) != 0 ||
+        !topic_settings_each(cli, search.topics, find_overrides, &search))
+        cli_error(cli, "warning: it is not known which topics override these defaults");
+    for (size_t i = 0; i < search.count; i++) {
+        if (search.found[i].count > 0)
+            cli_error(cli,
+                      "warning: the default does not apply to these topics, which have their own %s: %.*s; "
+                      "to let one follow the default, run penstock configs delete -t TOPIC %s",
+                      search.settings[i], STR_FORMAT(buf_view(&search.found[i].text)), search.settings[i]);
+        buf_free(&search.found[i].text);
+    }
+    pst_result_free(search.topics);
+}
+
 static int change_cluster_defaults(const struct cli *cli, const struct pst_resource_configs *old,
                                    struct pst_resource_changes *resource, bool execute)
 {
@@ -58,6 +103,7 @@ static int change_cluster_defaults(const struct cli *cli, const struct pst_resou
     for (size_t i = 0; i < resource->change_count; i++)
         print_cluster_default(cli, resource->changes[i].name,
                               topic_settings_find(old, resource->changes[i].name), &resource->changes[i]);
+    warn_of_overrides(cli, resource);
     if (cli_executes(cli, execute))
         cli_print_done(cli, "changed", "cluster", "defaults");
     return CLI_OK;

@@ -32,6 +32,8 @@ struct removing_setting {
 /* `key` is the setting's name, or that of the broker option with its default.  Returns false for all other
  * keys. */
 bool removing_setting_find(const char *key, struct removing_setting *ret);
+/* Returns the static name of the topic setting whose default is this broker option, or NULL. */
+const char *topic_setting_of_option(const char *key);
 
 struct offline_user {
     const char *data; /* the directory, which may be new */

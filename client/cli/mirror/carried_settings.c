@@ -1,5 +1,6 @@
 #include "client/cli/mirror/carried_settings.h"
 
+#include "client/cli/mirror/inherited_settings.h"
 #include "protocol/api.h"
 #include "protocol/ops/part_list.h"
 
@@ -25,12 +26,14 @@ static void warn_of_setting(const struct carrier *carrier, const carried_row *ro
                                                                 : "groups";
 
     cli_error(carrier->cli, "warning: %s: %.*s%s%.*s of the %s%.*s: %.*s",
-              carrier->only_checks ? "not carried over" : "could not set", STR_FORMAT(row->name),
-              row->value.length > 0 ? "=" : "", STR_FORMAT(row->value), kind, STR_FORMAT(row->resource_name),
-              STR_FORMAT(reason));
+              carrier->only_checks      ? "not carried over"
+              : str_is_null(row->value) ? "could not remove"
+                                        : "could not set",
+              STR_FORMAT(row->name), row->value.length > 0 ? "=" : "", STR_FORMAT(row->value), kind,
+              STR_FORMAT(row->resource_name), STR_FORMAT(reason));
 }
 
-/* Returns why the cluster refuses one of the settings, or a null string. */
+/* Returns why the cluster refuses one of the settings, or a null string. A null value removes its setting. */
 static struct str send_carried_rows(struct carrier *carrier, const carried_row *rows, size_t count)
 {
     struct incremental_alter_configs_request_alter_configs_resource resources[SETTINGS_PER_REQUEST];
@@ -45,6 +48,8 @@ static struct str send_carried_rows(struct carrier *carrier, const carried_row *
     for (size_t i = 0; i < count; i++) {
         configs[i] = (struct incremental_alter_configs_request_alterable_config){.name = rows[i].name,
                                                                                  .value = rows[i].value};
+        if (str_is_null(rows[i].value))
+            configs[i].config_operation = VIEW_OPERATION_DELETE;
         if (i == 0 || !str_equal(rows[i].resource_name, rows[i - 1].resource_name))
             resources[request.resources_count++] =
                 (struct incremental_alter_configs_request_alter_configs_resource){
@@ -119,6 +124,28 @@ static void carry_rows_of_type(struct carrier *carrier, int8_t type)
         if (count == SETTINGS_PER_REQUEST) {
             carry_rows(carrier, rows, count);
             count = 0;
+        }
+    }
+    carry_rows(carrier, rows, count);
+}
+
+static void remove_inherited_settings(struct carrier *carrier)
+{
+    const struct describe_log_dirs_response *response = &carrier->broker->response;
+    carried_row rows[SETTINGS_PER_REQUEST] = {{0}};
+    size_t count = 0;
+
+    for (int32_t i = 0; i < response->mirror_inherited_count; i++) {
+        const inherited_row *topic = &response->mirror_inherited[i];
+
+        for (int32_t k = 0; k < response->mirror_defaults_count; k++) {
+            if (inherited_setting_goes(carrier->view, topic, k))
+                rows[count++] =
+                    (carried_row){PST_RESOURCE_TOPIC, topic->topic, response->mirror_defaults[k].name};
+            if (count == SETTINGS_PER_REQUEST) {
+                carry_rows(carrier, rows, count);
+                count = 0;
+            }
         }
     }
     carry_rows(carrier, rows, count);
@@ -214,6 +241,8 @@ static enum view_outcome carry_settings(const struct cli *cli, struct mirror_vie
     }
     carry_rows_of_type(&carrier, PST_RESOURCE_TOPIC);
     carry_rows_of_type(&carrier, PST_RESOURCE_GROUP);
+    if (!only_checks)
+        remove_inherited_settings(&carrier);
     carry_links(&carrier);
     return carrier.must_retry ? VIEW_RETRY : VIEW_DONE;
 }

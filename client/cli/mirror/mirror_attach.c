@@ -58,6 +58,7 @@ static bool choose_attachable_topics(const struct mirror_command *command, struc
                                      size_t *ret_count)
 {
     const struct cli *cli = &command->cli;
+    bool is_valid = true;
 
     *ret_count = 0;
     for (size_t i = 0; i < view->broker_count; i++) {
@@ -83,7 +84,8 @@ static bool choose_attachable_topics(const struct mirror_command *command, struc
                     "nothing is attached, because this may be the only copy of records of %.*s: %.*s; check "
                     "that -b names the standby, and if so, save those records and delete the topic there",
                     STR_FORMAT(topic->name), STR_FORMAT(offer->objection));
-                return false;
+                is_valid = false;
+                continue;
             }
             cli_error(
                 cli,
@@ -91,11 +93,10 @@ static bool choose_attachable_topics(const struct mirror_command *command, struc
                 "and "
                 "the source's retention could delete its records; if both have the same records, add --force",
                 cli->argc > 1 ? "" : "warning: ", STR_FORMAT(topic->name));
-            if (cli->argc > 1)
-                return false;
+            is_valid &= cli->argc <= 1;
         }
     }
-    return true;
+    return is_valid;
 }
 
 /* Returns false after printing an error. */
@@ -121,15 +122,16 @@ static bool check_attaching_brokers(const struct cli *cli, const struct mirror_v
 /* Returns false after printing an error. */
 static bool check_attached_topics(const struct cli *cli, const struct mirror_view *view)
 {
+    const struct describe_log_dirs_response *response = &mirror_view_planner(view)->response;
     bool is_valid = true;
 
     for (int i = 1; i < cli->argc; i++) {
         const struct viewed_topic *topic = mirror_view_find(view, str_of(cli->argv[i]));
         bool is_offered = topic != NULL && mirror_stage_is_copy(topic->setting.stage);
-        const attach_offer *offer;
 
-        for (int32_t cursor = 0; !is_offered && (offer = next_missing_topic(cli, view, &cursor)) != NULL;)
-            is_offered = str_equal_text(offer->name, cli->argv[i]);
+        for (int32_t k = 0; !is_offered && k < response->mirror_attachable_count; k++)
+            is_offered = str_equal_text(response->mirror_attachable[k].name, cli->argv[i]) &&
+                         (topic != NULL || response->mirror_attachable[k].is_missing);
         if (is_offered)
             continue;
         cli_error(cli, "%s cannot be attached: %s; see penstock mirror status", cli->argv[i],
@@ -147,8 +149,9 @@ static int attach_viewed_topics(const struct mirror_command *command, struct mir
     enum view_outcome outcome;
     size_t count;
     const attach_offer *offer;
+    bool is_valid = choose_attachable_topics(command, view, &count);
 
-    if (!choose_attachable_topics(command, view, &count) || !check_attached_topics(cli, view))
+    if (!check_attached_topics(cli, view) || !is_valid)
         return CLI_FAILED;
     outcome = mirror_view_set_stage(cli, view, MIRROR_STAGE_COPYING, !command->cli.execute);
     if (outcome == VIEW_RETRY)

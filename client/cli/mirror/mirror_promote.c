@@ -5,7 +5,9 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/mirror/carried_settings.h"
+#include "client/cli/mirror/inherited_settings.h"
 #include "client/cli/mirror/mirror_command.h"
+#include "client/cli/mirror/only_here.h"
 #include "client/cli/mirror/promote_waits.h"
 #include "client/cli/ops/cli_sender.h"
 
@@ -258,6 +260,8 @@ static enum view_outcome warn_of_differences(const struct cli *cli, struct mirro
 
     if (outcome != VIEW_DONE)
         return outcome;
+    inherited_settings_warn(cli, view);
+    only_here_warn(cli, view);
     warn_of_refused_topics(cli, view);
     warn_of_moved_groups(cli, view);
     warn_of_reset_records(cli, view);

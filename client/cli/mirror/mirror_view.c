@@ -14,7 +14,6 @@
 #define VIEW_ARENA_BYTES         (1u << 30)
 #define VIEW_WAIT_MS             5000 /* for one request */
 #define VIEW_METADATA_VERSION    9
-#define VIEW_OPERATION_DELETE    1
 #define VIEW_RESOURCE_TYPE_TOPIC 2
 
 const char *mirror_view_send(const struct cli *cli, const struct outgoing_request *outgoing)
@@ -257,6 +256,7 @@ enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_vie
         .resources = arena_array(view->arena, view->topic_count, sizeof *request.resources),
         .validate_only = only_checks};
     struct incremental_alter_configs_response response;
+    enum view_outcome outcome = VIEW_DONE;
     const char *problem;
 
     if (request.resources == NULL)
@@ -272,10 +272,15 @@ enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_vie
                                                                view->arena});
     if (problem != NULL)
         return retry_view(view, problem);
-    for (int32_t i = 0; i < response.responses_count; i++)
-        if (response.responses[i].error_code != KAFKA_NONE)
-            return judge_topic_error(cli, view, response.responses[i].resource_name,
+    for (int32_t i = 0; i < response.responses_count; i++) {
+        enum view_outcome of_topic;
+
+        if (response.responses[i].error_code == KAFKA_NONE)
+            continue;
+        of_topic = judge_topic_error(cli, view, response.responses[i].resource_name,
                                      response.responses[i].error_code, response.responses[i].error_message,
                                      "you need ALTER on the cluster, and ALTER_CONFIGS on the topic");
-    return VIEW_DONE;
+        outcome = outcome == VIEW_FAILED ? outcome : of_topic;
+    }
+    return outcome;
 }

@@ -10,9 +10,10 @@
 
 #include "msg/describe_log_dirs.h"
 
-#define VIEW_PROBLEM_BYTES 400
-#define VIEW_ALTER_VERSION 1
-#define FILTER_SETTING     "penstock.copy.filter"
+#define VIEW_PROBLEM_BYTES    400
+#define VIEW_ALTER_VERSION    1
+#define VIEW_OPERATION_DELETE 1
+#define FILTER_SETTING        "penstock.copy.filter"
 
 struct viewed_partition {
     int32_t leader; /* -1: none */
