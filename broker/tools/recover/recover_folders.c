@@ -4,19 +4,16 @@
 
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/partition_metadata.h"
-#include "broker/core/log/files/segment.h"
 #include "broker/core/log/files/segment_gap.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/text_file.h"
-#include "broker/core/log/log_internal.h"
-#include "broker/core/log/lost_end.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/services/controller/new_quorum.h"
 #include "broker/services/controller/storage.h"
 #include "broker/tools/offline_log.h"
+#include "broker/tools/recover/folder_records.h"
 #include "broker/tools/scratch_log.h"
-#include "protocol/groups/offset_gaps.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -214,25 +211,6 @@ bool recover_set_aside(struct recover *recover, const char *path)
     if (dir != NULL && recover->cli.dry_run)
         return preview_folder_change(recover, "set aside", path);
     return dir != NULL && recover_check(recover, set_entry_aside(recover, dir, name), path);
-}
-
-/* A gap begins a segment, whose first batch is the gap's marker. */
-static int64_t count_folder_records(struct log *log)
-{
-    struct offset_gaps gaps = {0};
-
-    for (unsigned i = log->segment_count; i-- > 0;) {
-        struct segment *segment = log->segments[i];
-        struct record_batch_info batch;
-
-        if (log_end_of_segment(log, i) - segment->base_offset < LOG_GAP_MIN_OFFSETS)
-            continue;
-        if (segment_find_batch(segment, segment->base_offset, &batch) >= 0 && log_is_gap_marker(&batch))
-            offset_gaps_add(&gaps, (struct offset_gap){segment->base_offset, batch.last_offset + 1});
-        if (segment->sealed)
-            segment_close_files(segment);
-    }
-    return offset_gaps_count_records(&gaps, log_offsets(log).local_start, log_offsets(log).end);
 }
 
 /* Says how many records a partition's folder has.  Other entries have no such number. */
