@@ -57,12 +57,14 @@ def the_counts_of_a_topic_leave_them_out():
 def previews_and_warnings_leave_them_out():
     for line, count in (("topics delete orders", 8), ("records delete orders -p all -o all", 8), ("records delete orders -p 0 -o 2000001", 5),
                         ("consume -G new orders -o beginning", 8), ("configs set -t orders retention.ms=1", 8),
-                        ("configs set -t orders retention.bytes=1", 8), ("configs set -t orders cleanup.policy=compact", 8)):
+                        ("configs set -t orders retention.bytes=1", 8)):
         done = penstock(line + " --dry-run", broker.port)
         assert " %d records" % count in done.stdout + done.stderr, line
     broker.stop()
     stray = shutil.copytree(broker.dir + "/orders-0", broker.dir + "/orders-0.%s-stray" % ("0" * 32))
-    assert ": 4 records" in penstock("recover --dry-run --discard " + stray, broker.port).stdout  # the others are only in the bucket
+    lines = penstock("dump " + stray, broker.port).stdout.splitlines()  # a restore may leave the older records in the bucket
+    count = sum(line.startswith("batch ") and not line.endswith("control") for line in lines)
+    assert ": %d records" % count in penstock("recover --dry-run --discard " + stray, broker.port).stdout
     shutil.rmtree(stray)
     broker.start()
 
@@ -88,6 +90,7 @@ def a_gap_is_found_after_compaction_has_removed_its_marker():
     settings = {"cleanup.policy": "compact", "delete.retention.ms": 0, "max.compaction.lag.ms": 1, "min.cleanable.dirty.ratio": 0}
     client = broker.client()
     last_gap_end = client.list_offset("orders", -1)[2] - 2
+    assert "up to 3 records" in penstock("configs set -t orders cleanup.policy=compact --dry-run", broker.port).stderr
     assert alter(client, TOPIC, "orders", settings)[0] == 0
     broker.resume_cleanup()
 
