@@ -3,6 +3,7 @@
 #include "broker/core/api/data/fetch_session.h"
 #include "broker/core/api/dispatch.h"
 #include "broker/core/coordinator/coordinator.h"
+#include "broker/core/coordinator/deletion_records.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/open_files.h"
 #include "broker/core/log/manager/cleaner.h"
@@ -546,6 +547,7 @@ static void free_broker_parts(struct broker *broker)
     workers_free(broker->api.syncers);
     partition_table_free(broker->api.partition_table);
     shares_free(broker->api.shares);
+    deletion_records_free(broker->api.deletions);
     fetch_sessions_free(broker->api.fetch_sessions);
     acl_authorizer_free(broker->authorizer);
     quotas_free(broker->api.quotas);

@@ -140,6 +140,7 @@ static enum pst_status start_coordinator(struct broker *broker, const struct sha
                                             .partition_table = broker->api.partition_table,
                                             .workers = broker->api.workers,
                                             .thread_count = (unsigned)thread_count,
+                                            .deletions = broker->api.deletions,
                                             .is_clustered = in_cluster(broker->api.peers)};
     enum pst_status status = coordinator_start(&settings, ret);
 
@@ -160,6 +161,7 @@ static enum pst_status start_shares(struct api_env *api)
                                        .workers = api->workers,
                                        .control = api->control,
                                        .authorizer = api->authorizer,
+                                       .deletions = api->deletions,
                                        .node_id = api->node_id};
 
     return shares_start(&settings, &api->shares);

@@ -16,6 +16,7 @@ message ProduceRequest request 0 3-13 flexible 9+ {
         StartOffset int64 13+
         KnownEndOffset int64 13+
         Batches bytes 13+ null 13+ default null
+        LeaderEpoch int32 13+ tag 0
     }
 }
 

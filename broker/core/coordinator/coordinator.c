@@ -1,4 +1,5 @@
 #include "broker/core/coordinator/coordinator_internal.h"
+#include "broker/core/coordinator/deletion_records.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
@@ -208,6 +209,23 @@ static void resign_slots(struct shard_thread *thread, const struct metadata_topi
     }
 }
 
+static void record_deleted_topics(const struct image_update *update)
+{
+    const struct shard_thread *thread = update->thread;
+    struct deletion_records *deletions = thread->coordinator->settings.deletions;
+    bool has_state = false;
+
+    for (uint32_t i = 0; i < thread->slot_count && update->deleted_count > 0; i++) {
+        struct shard *shard = thread->slots[i]->shard;
+
+        if (shard != NULL && shard->image != update->image)
+            has_state |= deletion_records_add(deletions, shard, update->image);
+    }
+    if (has_state)
+        deletion_records_await_file(deletions);
+    deletion_records_expect(deletions, -1);
+}
+
 static void take_update(struct mail *mail)
 {
     struct image_update *update = CONTAINER_OF(mail, struct image_update, mail);
@@ -221,6 +239,7 @@ static void take_update(struct mail *mail)
     resign_slots(thread, topic);
     if (update->is_applied && !atomic_load(&thread->coordinator->stopping))
         assign_slots(thread, topic);
+    record_deleted_topics(update);
     for (uint32_t i = 0; i < thread->slot_count; i++) {
         struct slot *slot = thread->slots[i];
 
@@ -305,6 +324,7 @@ static void post_updates(struct coordinator *coordinator, const struct metadata_
             continue;
         }
         update->is_applied = is_applied;
+        deletion_records_expect(coordinator->settings.deletions, 1);
         mailbox_post(coordinator->threads[i].box, &update->mail);
     }
 }

@@ -14,6 +14,7 @@
 #include "protocol/error_codes.h"
 
 struct coordinator;
+struct deletion_records;
 struct metadata;
 struct metadata_delta;
 struct partition_table;
@@ -40,6 +41,7 @@ struct coordinator_settings { /* all pointers must outlive the coordinator */
     /* May be NULL. With hooks, the thread starts only when the topic exists or coordinator_run is called.
      */
     const struct coordinator_hooks *hooks;
+    struct deletion_records *deletions; /* may be NULL */
 };
 
 /* Starts the threads. There are no shards before the first coordinator_image_changed. Fails with PST_NOMEM

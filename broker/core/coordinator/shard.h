@@ -52,6 +52,10 @@ struct shard_kind {
     /* The remaining callbacks may be NULL. */
     void (*image_changed)(struct shard *shard); /* shard->image has changed */
     void (*topics_deleted)(struct shard *shard, const struct str *topics, uint32_t count);
+    /* Appends the shard's state in a deleted topic (deletion_entry.h), before the shard drops it. Only a
+     * coordinator with deletion records needs it. */
+    void (*record_deletion)(struct shard *shard, struct str topic, const struct uuid *topic_id,
+                            struct buf *to);
     /* Called when all turns up to shard->committed_turn are committed and their responses are sent. */
     void (*committed)(struct shard *shard);
 };

@@ -1,5 +1,6 @@
 /* One partition of a coordinator's topic, which has a shard while this broker leads it. */
 #include "broker/core/coordinator/coordinator_internal.h"
+#include "broker/core/coordinator/deletion_records.h"
 #include "broker/core/coordinator/loader.h"
 #include "broker/core/log/log.h"
 #include "broker/core/metadata/image/image.h"
@@ -54,9 +55,22 @@ static void start_loading(struct slot *slot)
 {
     slot->loading = true;
     slot->coordinator->loading++;
+    deletion_records_expect(slot->coordinator->settings.deletions, 1);
     slot->fresh = NULL;
     atomic_store(&slot->stop_loading, false);
     workers_submit(slot->coordinator->settings.workers, &slot->job);
+}
+
+/* A topic may have been deleted during the load, or just before a crash. In a cluster, another broker may
+ * have led the shard since the deletion, so its state is no longer that of the deletion. */
+static void record_missed_deletions(const struct slot *slot)
+{
+    const struct coordinator_settings *settings = &slot->coordinator->settings;
+
+    if (!settings->is_clustered && !atomic_load(&slot->stop_loading) && slot->load_status == PST_OK &&
+        deletion_records_add(settings->deletions, slot->fresh, slot->thread->image))
+        deletion_records_await_file(settings->deletions);
+    deletion_records_expect(settings->deletions, -1);
 }
 
 static void loading_done(struct mail *mail)
@@ -65,6 +79,7 @@ static void loading_done(struct mail *mail)
 
     slot->loading = false;
     slot->coordinator->loading--;
+    record_missed_deletions(slot);
     if (atomic_load(&slot->stop_loading)) { /* there has been a new election, even if this broker won */
         shard_free(slot->fresh, KAFKA_NOT_COORDINATOR);
         return;

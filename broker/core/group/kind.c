@@ -174,4 +174,5 @@ const struct shard_kind group_shard_kind = {
     .loaded = group_shard_loaded,
     .image_changed = image_changed,
     .topics_deleted = group_topics_deleted,
+    .record_deletion = offset_record_deletion,
 };

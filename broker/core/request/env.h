@@ -19,6 +19,7 @@ struct log_manager;
 struct metadata;
 struct broker_options;
 struct coordinator;
+struct deletion_records;
 struct fetch_sessions;
 struct health;
 struct producer_ids;
@@ -62,6 +63,7 @@ struct api_env {
     struct coordinator *groups;
     struct coordinator *txns;
     struct shares *shares;
+    struct deletion_records *deletions; /* NULL without a backup */
     struct add_partitions_manager *add_partitions_manager;
     struct copy_limits *copy_limits;             /* replication throttles; NULL on a standalone broker */
     const struct listener_addresses *advertised; /* indexed by listener */

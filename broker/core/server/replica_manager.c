@@ -101,6 +101,7 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
         ret->delete_expired = false;
     } else if (!metadata_name_is_internal(topic)) {
         ret->is_closed = extra_topic_is_closed(image, topic);
+        ret->is_being_filled = extra_topic_is_being_filled(image, topic);
         ret->cleanup_paused |= ret->is_closed;
         if (ret->is_closed) /* it has no readers, and may need the space of its uploaded segments */
             ret->file_delete_delay_ms = 0;

@@ -30,6 +30,7 @@ struct shares_settings { /* the fields of struct api_env with the same names; an
     struct workers *control;
     const struct authorizer *authorizer; /* NULL: none */
     int32_t node_id;
+    struct deletion_records *deletions;
 };
 
 struct share_timer {

@@ -93,6 +93,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
                                                .partition_table = settings->partition_table,
                                                .workers = settings->workers,
                                                .thread_count = 1,
+                                               .deletions = settings->deletions,
                                                .is_clustered = in_cluster(settings->peers)};
     const struct metadata_image *image;
     enum pst_status status;

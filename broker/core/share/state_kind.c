@@ -1,5 +1,6 @@
 #include "broker/core/share/state_kind.h"
 
+#include "broker/core/coordinator/deletion_entry.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
@@ -174,6 +175,32 @@ void share_state_run(struct shard *shard, struct shard_request *request)
 
 /* ---- deleted topics ---- */
 
+static void record_share_deletion(struct shard *shard, struct str topic, const struct uuid *topic_id,
+                                  struct buf *to)
+{
+    void *value;
+
+    (void)topic;
+    for (size_t cursor = 0; hashmap_next(state_table_of(shard)->states, &cursor, NULL, &value);) {
+        const struct stored_state *state = value;
+
+        if (!uuid_equal(&state->topic_id, topic_id))
+            continue;
+        deletion_entry_put(to,
+                           &(struct deletion_entry){DELETION_START, .partition = state->partition,
+                                                    .offset = state->start_offset, .name = state->group_id});
+        for (uint32_t i = 0; i < state->batches.count; i++) {
+            const struct state_batch *batch = &state->batches.at[i];
+
+            if (batch->delivery_state == RECORD_ACKNOWLEDGED || batch->delivery_state == RECORD_ARCHIVED)
+                deletion_entry_put(
+                    to, &(struct deletion_entry){DELETION_FINISHED, .partition = state->partition,
+                                                 .offset = batch->first_offset,
+                                                 .last_offset = batch->last_offset, .name = state->group_id});
+        }
+    }
+}
+
 static void drop_states_of_deleted_topics(struct shard *shard)
 {
     struct state_table *table = state_table_of(shard);
@@ -316,5 +343,6 @@ const struct shard_kind share_shard_kind = {
     .replay = state_table_replay,
     .loaded = state_table_loaded,
     .topics_deleted = share_topics_deleted,
+    .record_deletion = record_share_deletion,
     .committed = prune_after_round,
 };

@@ -1,5 +1,7 @@
 #include "broker/core/txn/kind.h"
 
+#include "broker/core/coordinator/deletion_entry.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/txn/markers.h"
 #include "broker/core/txn/requests.h"
@@ -167,6 +169,40 @@ static void resume_txns(struct shard *shard)
     table->has_resumed = true;
 }
 
+/* ---- deleted topics ---- */
+
+/* A decision may have raised the producer's epoch. The coordinator does not know in which topics a
+ * transaction commits offsets, so it records every transaction that commits any. */
+static void record_txn_deletion(struct shard *shard, struct str topic, const struct uuid *topic_id,
+                                struct buf *to)
+{
+    void *value;
+
+    (void)topic_id;
+    for (size_t cursor = 0; hashmap_next(txn_table(shard)->txns, &cursor, NULL, &value);) {
+        const struct txn *txn = value;
+        struct deletion_entry entry = {DELETION_TXN,
+                                       .producer_id = txn->producer_id,
+                                       .first_epoch = (int16_t)(txn->epoch - txn_is_ending(txn)),
+                                       .last_epoch = txn->epoch,
+                                       .started_ms = txn->start_ms,
+                                       .timeout_ms = txn->timeout_ms,
+                                       .name = txn_id(txn)};
+
+        if (txn_is_ending(txn) && txn->decided_turn <= shard->committed_turn)
+            entry.decision = txn->state == TXN_PREPARE_COMMIT ? DELETION_COMMITS : DELETION_ABORTS;
+        for (uint32_t i = 0; i < txn->partitions.count; i++) {
+            const struct named_partition *partition = &txn->partitions.items[i];
+            bool has_positions = metadata_name_is_internal(partition->topic);
+
+            entry.partition = has_positions ? DELETION_OF_POSITIONS : partition->index;
+            entry.offset = has_positions ? -1 : partition->floor_offset;
+            if (has_positions || str_equal(partition->topic, topic))
+                deletion_entry_put(to, &entry);
+        }
+    }
+}
+
 const struct shard_kind txn_shard_kind = {
     .topic = TXN_TOPIC,
     .name = "txn",
@@ -175,5 +211,6 @@ const struct shard_kind txn_shard_kind = {
     .replay = replay_txn_record,
     .loaded = txn_shard_loaded,
     .image_changed = resume_txns,
+    .record_deletion = record_txn_deletion,
     .committed = txn_decisions_committed,
 };

@@ -168,7 +168,8 @@ static void watch_backup(struct backup *backup)
     backup->last_pass = pass;
     if (pass.oldest_ms >= 0 || pass.now_ms < backup->known_ms)
         backup->known_ms = pass.now_ms;
-    /* The next round must still find the last positions and job states of a deleted topic. */
+    /* The next round must still find how a deleted topic's open transactions have ended. If an
+     * earlier release has deleted the topic, its last positions are only in the internal topics too. */
     holds_history = backup->saved_offset < backup->writer.deleted_offset;
     pthread_mutex_unlock(&backup->lock);
     if (holds_history || backup->held_us != 0)

@@ -1,6 +1,7 @@
 /* One round: it takes a cut, uploads the packs, and publishes the manifest. */
 #include "broker/services/backup/backup_round.h"
 
+#include "broker/core/coordinator/deletion_records.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/metadata.h"
@@ -83,6 +84,7 @@ static void announce_round(const struct backup_round *round)
             backup_logs_note_saved(round->writer->logs, log->partition, log->summary.offsets.start,
                                    log->summary.offsets.high_watermark, published->name.time_ms);
     }
+    deletion_records_release(round->settings->deletions, published->metadata_offset);
     LOG_DEBUG("backup.published", "manifest=%s one_moment=%d", run_id_text(published->name.id).text,
               published->is_one_moment);
 }
@@ -110,18 +112,6 @@ static bool should_repeat_round(const struct backup_round *round)
         if (log->partition->deleted && log->plan != PLAN_CAPTURED && log->plan != PLAN_UNCHANGED)
             return round->writer->repeated_rounds++ < REPEATED_ROUNDS_MAX;
     return false;
-}
-
-/* The groups lose their positions in a deleted topic before the metadata loses the topic. If a round had
- * those tombstones and the topic, undelete would conclude that a user had deleted the positions. */
-static bool should_repeat_cut(const struct backup_round *round)
-{
-    struct backup_writer *writer = round->writer;
-    bool repeats = writer->deleted_offset > round->manifest.metadata_offset &&
-                   writer->repeated_cuts < REPEATED_ROUNDS_MAX;
-
-    writer->repeated_cuts = repeats ? writer->repeated_cuts + 1 : 0;
-    return repeats;
 }
 
 static enum pst_status publish_cut(struct backup_round *round)
@@ -168,7 +158,7 @@ enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
     enum pst_status status = deleted_topics_are_in_use(writer) ? PST_AGAIN : backup_cut(&round);
 
     /* A topic may have been deleted just before the cut, or during it. */
-    if (status == PST_OK && (deleted_topics_are_in_use(writer) || should_repeat_cut(&round)))
+    if (status == PST_OK && deleted_topics_are_in_use(writer))
         status = PST_AGAIN;
     if (status == PST_OK && tier_uploads_deleted_topic(tier))
         status = PST_AGAIN;

@@ -71,10 +71,11 @@ struct metadata_delta;
 void deleted_topics_mark(struct backup_writer *writer, const struct metadata_image *image,
                          const struct metadata_delta *delta);
 bool deleted_topics_are_unsaved(const struct backup_settings *settings); /* any thread; never blocks */
-/* Whether a round must wait, because the folder of a deleted topic may not be in the trash yet. */
+/* Whether a round must wait, because the folder of a deleted topic may not be in the trash yet, or its
+ * deletion record is not complete. */
 bool deleted_topics_are_in_use(const struct backup_writer *writer);
-/* Saves and releases the folders of the topics that the round lacks. The run must be open. Fails with
- * PST_NOMEM or the store's error, and then keeps the folders. */
+/* Saves the deletion records and the folders of the topics that the round lacks, and releases the folders.
+ * The run must be open. Fails with PST_NOMEM or the store's error, and then keeps the folders. */
 MUST_CHECK enum pst_status deleted_topics_save(struct backup_round *round);
 /* Releases the unsaved folders on full disks. An operator deletes a topic there to get its space. */
 void deleted_topics_make_room(const struct backup_settings *settings);

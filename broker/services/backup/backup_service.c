@@ -1,5 +1,7 @@
 #include "broker/services/backup/backup_service.h"
 
+#include "broker/core/coordinator/deletion_records.h"
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/options/options.h"
@@ -34,6 +36,23 @@ static enum pst_status check_backup_options(const struct broker_options *options
                           "a backup needs a store; set penstock.tier.url");
 }
 
+/* The coordinators start before the backup, and the core frees the records after their end. */
+static enum pst_status open_backup_service(const struct service_host *host, void **state)
+{
+    struct api_env *api = host->api;
+
+    (void)state;
+    if (host->metadata_dir == NULL)
+        return PST_OK;
+    if (api->options->tier_backup) {
+        api->deletions = deletion_records_new(host->log_env->files, host->metadata_dir, api->workers);
+        return api->deletions != NULL ? PST_OK : PST_NOMEM;
+    }
+    if (text_file_find(host->metadata_dir, DELETION_RECORDS_FILE) == PST_OK) /* the next start tries again */
+        (void)!text_file_remove(host->log_env->files, host->metadata_dir, DELETION_RECORDS_FILE);
+    return PST_OK;
+}
+
 static enum pst_status start_backup_service(const struct service_host *host, void **state)
 {
     const struct api_env *api = host->api;
@@ -44,6 +63,7 @@ static enum pst_status start_backup_service(const struct service_host *host, voi
                                              .logs = api->logs,
                                              .log_env = host->log_env,
                                              .metadata = api->metadata,
+                                             .deletions = api->deletions,
                                              .files = host->log_env->files,
                                              .dir = host->metadata_dir,
                                              .urgent_topic = SCHEMAS_TOPIC,
@@ -135,6 +155,7 @@ static void write_backup_metrics(const struct api_env *api, struct buf *to)
 
 const struct service backup_service = {
     .check = check_backup_options,
+    .start[SERVICE_OPEN] = open_backup_service,
     .start[SERVICE_START] = start_backup_service,
     .stop[SERVICE_LEAVE] = hand_over_backup,
     .stop[SERVICE_FLUSH] = flush_backup_service,

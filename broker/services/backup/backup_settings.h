@@ -7,6 +7,7 @@
 
 struct broker_options;
 struct clock;
+struct deletion_records;
 struct file_ops;
 struct log_env;
 struct log_manager;
@@ -23,6 +24,7 @@ struct backup_settings {
     struct log_manager *logs;      /* may be NULL */
     const struct log_env *log_env; /* goes with `logs` */
     struct metadata *metadata;
+    struct deletion_records *deletions; /* may be NULL */
     const struct file_ops *files;
     const char *dir;          /* holds the files of bucket_note.h */
     const char *urgent_topic; /* is copied soon after each change, because other records depend on it */

@@ -45,7 +45,6 @@ struct backup_writer {
     _Atomic int64_t deleted_us;     /* monotonic; 0: never */
     bool has_saved_strays;          /* those of the topics that were deleted before this run */
     unsigned repeated_rounds;       /* in a row, because a topic was deleted meanwhile */
-    unsigned repeated_cuts;         /* in a row, because a topic was deleted during the cut */
     /* of the last survey; each may be empty */
     char rival[TIER_ERROR_BYTES];
     char kept[TIER_ERROR_BYTES];

@@ -113,6 +113,12 @@ bool manifest_name_parse(struct str text, struct manifest_name *ret)
            str_equal(text, tier_key_last_part(str_of(canonical.text)));
 }
 
+struct tier_key bucket_deletion_key(const char *cluster_id, struct str topic, const struct uuid *topic_id,
+                                    uint64_t run)
+{
+    return tier_key_of("%sdeletion-%016" PRIx64, tier_topic_prefix(cluster_id, topic, topic_id).text, run);
+}
+
 struct tier_key bucket_pack_key(const char *cluster_id, struct run_id pack)
 {
     return tier_key_of("%s/" PACKS_FOLDER "%s", cluster_id, run_id_text(pack).text);

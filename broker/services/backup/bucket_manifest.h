@@ -4,6 +4,7 @@
  *   CLUSTER/packs/RUN-NUMBER                 parts of any logs, with nothing between them
  *   CLUSTER/dropped/TOPIC_ID                 empty; the sweep is deleting this topic's objects
  *   CLUSTER/erased/TOPIC_ID                  empty; manifests may name this topic, but its records are gone
+ *   CLUSTER/topics/NAME/ID/deletion-RUN      a deletion record (core/coordinator/deletion_entry.h)
  *
  * A stored manifest is a format number, a zstd frame and a CRC-32C. A full manifest is its own base. The
  * others are compressed with the content of their base as the dictionary. Any thread; needs no broker. */
@@ -56,6 +57,8 @@ struct tier_key bucket_pack_key(const char *cluster_id, struct run_id pack);
 /* `folder` is DROPPED_FOLDER or ERASED_FOLDER. */
 struct tier_key bucket_topic_flag_key(const char *cluster_id, const char *folder,
                                       const struct uuid *topic_id);
+struct tier_key bucket_deletion_key(const char *cluster_id, struct str topic, const struct uuid *topic_id,
+                                    uint64_t run);
 
 /* ---- contents. Each struct begins zeroed, and owns all that it points to. ---- */
 
@@ -98,6 +101,7 @@ struct manifest_header {
     int64_t period_ms;  /* for which it stays after it was replaced */
     int64_t silence_ms; /* its run may still go on for this long after a manifest */
     char host[MANIFEST_HOST_BYTES];
+    bool records_deletions;   /* its broker uploads deletion records, which releases up to 0.7.0 do not */
     uint64_t writer_hash;     /* of penstock.tier.writer; 0: that is empty */
     struct run_ids ancestors; /* it replaces these manifests, and the earlier ones of their runs */
     /* Manifests with records that the broker has lost since, or that another machine or directory has

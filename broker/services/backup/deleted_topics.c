@@ -3,11 +3,19 @@
  * The topic's folders get the file TRASH_UNSAVED_FILE, for which the trash spares them, also after a restart.
  * Before the first round without the topic, the broker publishes an empty manifest with the topic's metadata
  * and the ends of its logs. Only penstock undelete reads such a manifest.
+ * The topic's deletion record goes to the bucket before that manifest, and stays on the disk until the round.
  *
- * A broker that was down or has crashed during the deletion has no marks, and its start renames the folders
- * to strays. It saves those in the same way, but leaves them on the disk. */
+ *   A folder that ...                                 is saved                          and then
+ *   has the mark                                      before the first round without    deleted
+ *                                                     its topic
+ *   is a stray, because the broker was down or has    if the last round has its topic   left on the disk
+ *   crashed during the deletion
+ *   belongs to an erased topic                        never                             as above
+ *   cannot be read                                    never                             renamed to a stray
+ *   is on a full disk while the store fails           never                             deleted */
 #include "broker/services/backup/backup_round.h"
 
+#include "broker/core/coordinator/deletion_records.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/text_file.h"
@@ -77,6 +85,7 @@ static void mark_deleted_topic(const struct backup_writer *writer, const struct 
 {
     struct partition *partition, *last = NULL;
     struct log_summary summary;
+    bool is_open;
     /* A queue can come back only with all its topics, even if one is empty and no round has seen it. */
     bool is_of_queue = !str_is_null(queue_of_topic(image, metadata_topic_name(topic)));
 
@@ -84,8 +93,11 @@ static void mark_deleted_topic(const struct backup_writer *writer, const struct 
         if (partition_table_find_by_id(writer->settings->partition_table, &topic->id, i, &partition) !=
             PST_OK)
             continue;
-        if (!partition_summarize_log(partition, &summary) ||
-            (summary.offsets.end == 0 && !(is_of_queue && i == 0))) {
+        is_open = partition_summarize_log(partition, &summary);
+        if (!is_open)
+            report_unsaved(tier_key_of("%s-%d", topic->name, i).text, "its log is not open",
+                           "the folder is deleted");
+        if (!is_open || (summary.offsets.end == 0 && !(is_of_queue && i == 0))) {
             partition_unref(partition);
             continue;
         }
@@ -105,10 +117,13 @@ void deleted_topics_mark(struct backup_writer *writer, const struct metadata_ima
         writer->deleted_offset = metadata_image_offset(image);
         mark_deleted_topic(writer, delta->before, delta->topics[i].before);
     }
+    deletion_records_open(writer->settings->deletions, image, delta);
 }
 
 bool deleted_topics_are_in_use(const struct backup_writer *writer)
 {
+    if (deletion_records_are_growing(writer->settings->deletions))
+        return true;
     return writer->deleted_us != 0 && writer->publisher.last.metadata_offset < writer->deleted_offset &&
            clock_monotonic_us(&real_clock) - writer->deleted_us < IN_USE_WAIT_US &&
            (metadata_seen_offset(writer->settings->metadata) < writer->deleted_offset ||
@@ -376,6 +391,32 @@ static enum pst_status note_erased_flag(void *is_erased, const struct store_entr
 }
 
 /* The operator may have erased the topic while this broker was away, and its records must not return. */
+static enum pst_status find_erased_flag(struct backup_writer *writer, const struct uuid *topic_id, bool *ret)
+{
+    struct tier_key flag = bucket_topic_flag_key(writer->publisher.index.cluster_id, ERASED_FOLDER, topic_id);
+    const struct store_listing listing = {.prefix = flag.text, .visit = note_erased_flag, .context = ret};
+
+    *ret = false;
+    return store_list(writer->publisher.index.store, &listing, &writer->error);
+}
+
+/* The round has the topic only if the metadata was put back since the deletion. */
+static enum pst_status upload_deletion_record(void *arg, const struct uuid *topic_id, struct str topic,
+                                              struct str sealed)
+{
+    const struct backup_round *round = arg;
+    const struct publisher *publisher = &round->writer->publisher;
+    bool is_erased;
+    enum pst_status status = find_erased_flag(round->writer, topic_id, &is_erased);
+
+    if (status != PST_OK || is_erased || bucket_manifest_has_topic(&round->manifest, topic_id))
+        return status;
+    return store_put_bytes(
+        publisher->index.store,
+        bucket_deletion_key(publisher->index.cluster_id, topic, topic_id, publisher->run).text, sealed,
+        &round->writer->error);
+}
+
 static enum pst_status save_deleted_topic(struct backup_round *round, struct unsaved_folder *folders,
                                           size_t count)
 {
@@ -386,13 +427,9 @@ static enum pst_status save_deleted_topic(struct backup_round *round, struct uns
                                          .header = round->manifest.header,
                                          .metadata_offset = last->metadata_offset},
                                         {&writer->publisher, &writer->error, writer->uploaders}};
-    struct tier_key flag =
-        bucket_topic_flag_key(writer->publisher.index.cluster_id, ERASED_FOLDER, &folders[0].topic_id);
     bool is_erased = false;
-    const struct store_listing listing = {
-        .prefix = flag.text, .visit = note_erased_flag, .context = &is_erased};
     enum pst_status status = packer_plan(&remainder.packer, last, last, &writer->lost_packs)
-                                 ? store_list(writer->publisher.index.store, &listing, &writer->error)
+                                 ? find_erased_flag(writer, &folders[0].topic_id, &is_erased)
                                  : PST_NOMEM;
 
     remainder.manifest.header.registered = (struct run_ids){0};
@@ -445,7 +482,10 @@ enum pst_status deleted_topics_save(struct backup_round *round)
     for (unsigned i = 0;
          may_have_missed_deletion(round->writer) && i < log_manager_dir_count(round->settings->logs); i++)
         add_stray_folders(&folders, log_manager_dir(round->settings->logs, i));
-    status = folders.lacks_memory ? PST_NOMEM : PST_OK;
+    status = folders.lacks_memory
+                 ? PST_NOMEM
+                 : deletion_records_visit(round->settings->deletions, round->manifest.metadata_offset,
+                                          upload_deletion_record, round);
     for (size_t i = 0; i < folders.count; i++) {
         struct unsaved_folder folder = folders.at[i];
         bool is_stalled = log_dir_is_stalled(folder.dir);

@@ -10,6 +10,7 @@
 #include <zstd_errors.h>
 
 #define WRITER_NODE_ID      (INT64_C(1) << 32)
+#define RECORDER_ENTRY      ((struct run_id){1, WRITER_NODE_ID + 1})
 #define MANIFEST_FORMAT     1
 #define MANIFEST_NUMBER_MAX (INT64_MAX - 1)
 #define MANIFEST_WINDOW_LOG 30        /* zstd lowers it to what the content and its base need */
@@ -45,12 +46,15 @@ static void put_run_ids(struct buf *to, const struct run_ids *ids)
 }
 
 /* Releases without writers must read the manifest, and find their own host's name in it. So the writer's hash
- * is stored as the last registered run, with a node id that no broker has. */
+ * is stored as the last registered run, with a node id that no broker has. The flag
+ * records_deletions precedes it in the same form. */
 static void put_registered_and_writer(struct buf *to, const struct manifest_header *header)
 {
-    buf_put_be64(to, header->registered.count + (header->writer_hash != 0));
+    buf_put_be64(to, header->registered.count + header->records_deletions + (header->writer_hash != 0));
     for (size_t i = 0; i < header->registered.count; i++)
         put_run_id(to, header->registered.at[i]);
+    if (header->records_deletions)
+        put_run_id(to, RECORDER_ENTRY);
     if (header->writer_hash != 0)
         put_run_id(to, (struct run_id){header->writer_hash, WRITER_NODE_ID});
 }
@@ -199,6 +203,8 @@ static void split_off_writer(struct manifest_header *header)
     if (ids->count > 0 && ids->at[ids->count - 1].number == WRITER_NODE_ID &&
         ids->at[ids->count - 1].run != 0)
         header->writer_hash = ids->at[--ids->count].run;
+    header->records_deletions = ids->count > 0 && run_id_equal(ids->at[ids->count - 1], RECORDER_ENTRY);
+    ids->count -= header->records_deletions;
 }
 
 static void read_manifest_header(struct wire_reader *reader, struct manifest_header *header)

@@ -90,6 +90,7 @@ bool backup_describe_broker(const struct backup_settings *settings, const struct
     *header = (struct manifest_header){.node_id = settings->node_id,
                                        .is_standalone = metadata_is_standalone(settings->metadata),
                                        .has_backup = settings->options->tier_backup,
+                                       .records_deletions = settings->deletions != NULL,
                                        .generation = tier_generation(settings->tier),
                                        .period_ms = OPTION_NOW(settings->options, tier_delete_delay_ms),
                                        .silence_ms = SILENT_GAPS * backup_regular_gap_ms(settings->options)};

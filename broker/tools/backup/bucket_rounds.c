@@ -595,7 +595,8 @@ static bool find_rounds_before_deletion(const struct bucket_contents *bucket, st
     return is_read;
 }
 
-/* Adds each broker's first round after those with the deleted topic. It has the groups' last positions. */
+/* Adds each broker's first round after those with the deleted topic. A round of another
+ * generation follows a restore, and knows nothing of the topic's last state. */
 static bool find_rounds_after_deletion(const struct bucket_contents *bucket, struct run_ids *rounds)
 {
     size_t before_count = rounds->count, count;
@@ -611,7 +612,9 @@ static bool find_rounds_after_deletion(const struct bucket_contents *bucket, str
         for (size_t k = before_count; k > 0; k--)
             if (header_of_round(bucket, rounds->at[k - 1])->node_id == series->header.node_id)
                 last = rounds->at[k - 1];
-        if (series->status == PST_OK && !(name->id.run == last.run && name->id.number <= last.number) &&
+        if (series->status == PST_OK &&
+            series->header.generation == header_of_round(bucket, last)->generation &&
+            !(name->id.run == last.run && name->id.number <= last.number) &&
             name->time_ms >= manifest_index_find(&bucket->index, last)->name.time_ms &&
             is_further_broker(bucket, &after, &series->header))
             has_memory = run_ids_add(&after, name->id) && run_ids_add(rounds, name->id);
@@ -650,7 +653,8 @@ static bool add_chosen_rounds(struct bucket_contents *bucket, struct run_ids *ro
 {
     size_t chosen_count = rounds->count;
 
-    if (bucket->flags->deleted_topic != NULL && !find_rounds_after_deletion(bucket, rounds))
+    if (bucket->flags->deleted_topic != NULL && !bucket->flags->ends_before_deletion &&
+        !find_rounds_after_deletion(bucket, rounds))
         return false;
     bucket->rounds = calloc(rounds->count + 1, sizeof *bucket->rounds);
     if (bucket->rounds == NULL)

@@ -16,8 +16,8 @@ struct unfinished_txn {
     int64_t marker_offset; /* of the producer's previous marker; -1: the copy has none */
     int64_t marker_ms;
     enum txn_outcome outcome;
-    bool has_position; /* it is in __consumer_offsets, and commits a position in the deleted topic */
-    /* The rest is from its first record in the coordinator's log. */
+    bool has_position; /* it commits a position in the deleted topic, and `history` may be NULL */
+    /* The rest is from the deletion record, or from its first record in the coordinator's log. */
     const char *transactional_id; /* NULL: none was found */
     int64_t state_offset;
     int64_t started_ms;

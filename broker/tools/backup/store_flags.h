@@ -25,6 +25,7 @@ struct store_flags {
     const char *deleted_topic; /* if not NULL, the last round with a topic of this name applies, */
     struct uuid existing_id;   /* unless the topic has this id */
     struct uuid wanted_id;     /* if not zero, only the deleted topic with this id applies */
+    bool ends_before_deletion; /* the rounds after the deletion do not apply */
     bool names_others;         /* the search prints the ids of the other deleted topics of that name */
 };
 

@@ -3,6 +3,7 @@
 
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/topic_writer.h"
 #include "broker/core/metadata/files/last_boot.h"
@@ -328,6 +329,8 @@ struct log_config recover_config_of(const struct recover *recover, const char *n
                                                            metadata_topic_name(topic)),
                                      STR_LITERAL("cleanup.policy"));
     config.compact = str_list_has(policy, STR_LITERAL("compact"));
+    config.is_being_filled =
+        topic != NULL && extra_topic_is_being_filled(recover->metadata.image, metadata_topic_name(topic));
     if (topic != NULL)
         topic_writer_resolve(topic_mirror_setting(recover->metadata.image, metadata_topic_name(topic)).stage,
                              &config);

@@ -1,4 +1,5 @@
 #include "broker/tools/backup/bucket_report.h"
+#include "broker/tools/backup/history_records.h"
 #include "broker/tools/undelete/topic_import.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -20,55 +21,58 @@ struct imported_group {
     size_t member_count; /* that it had to remove */
 };
 
-/* A group that had finished the earlier records goes on with its position in the later ones. Any other stays
- * behind, and gets the later ones again. A position beyond a later topic's end is left from the earlier one.
- */
-static void place_imported_position(const struct topic_import *import, size_t source,
-                                    struct old_position *position)
+static enum pst_status stop_at_records(void *arg, uint8_t *bytes, const struct record_batch_info *batch,
+                                       struct store_error *error)
 {
-    int64_t shift = topic_import_shift(import, source, position->partition);
-    int64_t end = import->sources[source].partitions[position->partition].end;
-
-    position->offset =
-        position->old_offset < 0 || position->is_deleted || (source > 0 && position->old_offset > end)
-            ? -1
-            : min_i64(position->old_offset, end) + shift;
-    if (source > 0 && import_has_part(import, PART_QUEUE_WORKERS, position->group))
-        position->offset =
-            -1; /* the workers begin with the earlier jobs, and the finished ones are left out */
-    for (size_t i = 0; i < source && position->offset >= 0; i++) {
-        struct old_position *earlier = deleted_topic_position(&import->sources[i], position->is_share,
-                                                              str_of(position->group), position->partition);
-
-        if (earlier != NULL && earlier->offset >= 0)
-            (earlier->offset == shift ? earlier : position)->offset = -1;
-    }
+    (void)arg, (void)bytes, (void)error;
+    return (batch->attributes & RECORD_BATCH_CONTROL) == 0 && batch->record_count > 0 ? PST_EOF : PST_OK;
 }
 
-/* A group that has a position only in a later source stays there, although it has never read the earlier
- * ones. */
-static void warn_of_skipped_sources(const struct topic_import *import, size_t source,
-                                    const struct old_position *position)
+/* A position beyond a later topic's end is left from the earlier one. A queue's workers begin with the
+ * earlier jobs, and the finished ones are left out. Only a later position needs to know whether one is
+ * finished. */
+static bool gather_source_positions(const struct topic_import *import, struct position_key key,
+                                    struct source_position *ret)
 {
-    int32_t index = position->partition;
+    bool is_of_workers = import_has_part(import, PART_QUEUE_WORKERS, key.group.at), has_later = false;
+    struct store_error error;
 
-    for (size_t i = source; i-- > 0;) {
-        const struct deleted_topic *earlier = &import->sources[i];
-        const struct old_position *old =
-            deleted_topic_position(earlier, position->is_share, str_of(position->group), index);
-        int64_t first, end = topic_import_shift(import, i + 1, index);
+    for (size_t i = import->mark.count; i-- > 0; has_later |= ret[i].offset >= 0) {
+        static const struct partition_history empty;
+        const struct deleted_topic *from = &import->sources[i];
+        const struct partition_history *log =
+            key.partition < from->topic->partition_count ? &from->partitions[key.partition] : &empty;
+        const struct old_position *old = old_position_find(from, key);
+        int64_t shift = topic_import_shift(import, i, key.partition);
+        int64_t offset = old == NULL || (i > 0 && (is_of_workers || old->old_offset > log->end))
+                             ? -1
+                             : min_i64(old->old_offset, log->end);
+        enum pst_status status = PST_OK;
 
-        if (old != NULL && old->old_offset >= 0 && !old->is_deleted)
-            return;
-        if (index >= earlier->topic->partition_count)
-            continue;
-        first = topic_import_shift(import, i, index) + earlier->partitions[index].start;
-        if (first < end && end <= position->offset)
+        if (has_later && max_i64(offset, log->start) < log->end)
+            status = history_read_batches(log, offset, &from->decided, stop_at_records, NULL, &error);
+        if (status != PST_OK && status != PST_EOF)
+            return bucket_fail(&from->bucket, &error);
+        ret[i] = (struct source_position){shift + log->start, shift + log->end,
+                                          offset < 0 ? -1 : shift + offset, status == PST_OK};
+    }
+    return true;
+}
+
+static void warn_of_merged_position(const struct topic_import *import, struct position_key key,
+                                    const struct source_position *sources, size_t chosen)
+{
+    for (size_t i = 0; i < import->mark.count; i++) {
+        bool skips = i < chosen && !sources[i].is_finished;
+
+        if (skips || (i > chosen && sources[i].offset > sources[i].start))
             cli_error(import->cli,
-                      "warning: %s-%d: group %s skips the offsets %" PRId64 " to %" PRId64
-                      ", because it had no position in the deleted topic; if it needs them, stop its members "
-                      "and run penstock groups reset",
-                      import->name, index, position->group, first, end - 1);
+                      "warning: %s-%d: group %s %s the offsets %" PRId64 " to %" PRId64
+                      ", because it had %s the deleted topic; to change that, stop its members and run "
+                      "penstock groups reset",
+                      import->name, key.partition, key.group.at, skips ? "skips" : "repeats",
+                      sources[i].start, (skips ? sources[i].end : sources[i].offset) - 1,
+                      skips ? "no position in" : "not finished");
     }
 }
 
@@ -88,10 +92,9 @@ static void add_redriven_run(const struct topic_import *import, int32_t partitio
 static bool parse_old_redrives(const struct topic_import *import, size_t source,
                                const struct old_position *position, struct redrive_progress *ret)
 {
-    const struct old_position *old =
-        deleted_topic_position(&import->sources[source], false, str_of(position->group), position->partition);
+    const struct old_position *old = old_position_find(&import->sources[source], position->key);
 
-    if (old == NULL || old->is_deleted || !progress_parse(old->old_offset, str_of(old->metadata), ret))
+    if (old == NULL || old->old_offset < 0 || !progress_parse(old->old_offset, str_of(old->metadata), ret))
         return false;
     return ret->topic_key == 0 ? import_has_part(import, PART_QUEUE_REDRIVES, old->group)
                                : ret->topic_key == progress_key_of_topic(&import->sources[source].topic->id);
@@ -100,34 +103,34 @@ static bool parse_old_redrives(const struct topic_import *import, size_t source,
 /* The progress of redrives names its topic's id, and the dead letters that were chosen beyond its offset.
  * This joins that of all sources for the new topic, and leaves any other commit alone. Returns false if
  * memory runs out. */
-static bool carry_over_redrives(const struct topic_import *import, struct old_position *position)
+static bool carry_over_redrives(const struct topic_import *import, struct old_position *position,
+                                bool *is_found)
 {
     struct redrive_progress joined = {0}, old;
     char text[PROGRESS_TEXT_BYTES];
-    bool is_found = false;
 
-    for (size_t source = 0; source < import->mark.count && !position->is_share; source++) {
-        int64_t shift = topic_import_shift(import, source, position->partition);
+    for (size_t source = 0; source < import->mark.count && !position->key.is_share; source++) {
+        int64_t shift = topic_import_shift(import, source, position->key.partition);
 
         if (!parse_old_redrives(import, source, position, &old))
             continue;
-        is_found = true;
-        old.offset = min_i64(old.offset, import->sources[source].partitions[position->partition].end);
+        *is_found = true;
+        old.offset = min_i64(old.offset, import->sources[source].partitions[position->key.partition].end);
         if (shift == 0) {
             joined = old;
             continue;
         }
-        add_redriven_run(import, position->partition, &joined, shift,
+        add_redriven_run(import, position->key.partition, &joined, shift,
                          shift + progress_position(&old, import_is_of_queue(import)
                                                              ? progress_key_of(import->queue)
                                                              : ALL_SHARE_GROUPS));
         for (const struct group_position *run = old.ahead; run < old.ahead + old.ahead_count; run++)
             if (progress_key_is_run(run->group) &&
-                run->offset <= import->sources[source].partitions[position->partition].end)
-                add_redriven_run(import, position->partition, &joined,
+                run->offset <= import->sources[source].partitions[position->key.partition].end)
+                add_redriven_run(import, position->key.partition, &joined,
                                  shift + progress_first_of_run(run->group), shift + run->offset);
     }
-    if (!is_found)
+    if (!*is_found)
         return true;
     joined.topic_key = progress_key_of_topic(&import->live.id);
     position->offset = joined.offset;
@@ -138,7 +141,8 @@ static bool carry_over_redrives(const struct topic_import *import, struct old_po
 
 static int compare_imported_groups(const struct old_position *a, const struct old_position *b)
 {
-    return a->is_share != b->is_share ? a->is_share - b->is_share : strcmp(a->group, b->group);
+    return a->key.is_share != b->key.is_share ? a->key.is_share - b->key.is_share
+                                              : strcmp(a->group, b->group);
 }
 
 static int compare_imported_positions(const void *left, const void *right)
@@ -147,7 +151,7 @@ static int compare_imported_positions(const void *left, const void *right)
                               *b = *(const struct old_position *const *)right;
     int order = compare_imported_groups(a, b);
 
-    return order != 0 ? order : a->partition - b->partition;
+    return order != 0 ? order : a->key.partition - b->key.partition;
 }
 
 /* Returns the number of the group's members, and removes them if `removes` is set. The next commit reports
@@ -183,7 +187,7 @@ static pst_err_t commit_imported_group(const struct topic_import *import, struct
     struct pst_error error = {0};
 
     for (int attempt = 0;; attempt++) {
-        pst_err_t code = (first->is_share ? pst_alter_share_group_offsets : pst_alter_group_offsets)(
+        pst_err_t code = (first->key.is_share ? pst_alter_share_group_offsets : pst_alter_group_offsets)(
             import->cli->client, first->group, commits, group->count, CLI_TIMEOUT_MS, &error);
 
         for (size_t i = 0; i < group->count && code == 0; i++)
@@ -199,13 +203,13 @@ static void print_imported_position(const struct topic_import *import, const str
 {
     if (import->cli->json) {
         struct buf *json = bucket_report_position(str_of(position->group), str_of(import->name),
-                                                  position->partition, position->offset);
+                                                  position->key.partition, position->offset);
 
         json_put_number(json, "oldOffset", position->old_offset);
         json_line_end(stdout);
     } else if (!import->cli->quiet) {
         cli_printf(stdout, "%s-%d: group %s continues at offset %" PRId64 ", and was at %" PRId64 "\n",
-                   import->name, position->partition, position->group, position->offset,
+                   import->name, position->key.partition, position->group, position->offset,
                    position->old_offset);
     }
 }
@@ -214,7 +218,7 @@ static void print_imported_position(const struct topic_import *import, const str
 static bool set_imported_group(const struct topic_import *import, struct imported_group *group)
 {
     bool is_copy = strcmp(import->name, import->sources->topic->name) != 0,
-         is_share = group->positions[0]->is_share;
+         is_share = group->positions[0]->key.is_share;
     struct pst_commit *commits = arena_array(import->arena, group->count, sizeof *commits);
     pst_err_t code;
 
@@ -223,9 +227,9 @@ static bool set_imported_group(const struct topic_import *import, struct importe
     if (is_copy && is_share)
         return true;
     for (size_t i = 0; i < group->count; i++)
-        commits[i] = (struct pst_commit){import->name, group->positions[i]->partition,
+        commits[i] = (struct pst_commit){import->name, group->positions[i]->key.partition,
                                          group->positions[i]->offset, -1, group->positions[i]->metadata};
-    code = commit_imported_group(import, group, commits, !is_copy && !is_share);
+    code = import->cli->dry_run ? 0 : commit_imported_group(import, group, commits, !is_copy && !is_share);
     if (code == PST_KAFKA_NON_EMPTY_GROUP && import_is_of_queue(import))
         return true; /* its workers start at the first job, and the finished ones are not there */
     for (size_t i = 0; i < group->count; i++)
@@ -251,9 +255,7 @@ bool imported_positions_commit(const struct topic_import *import)
     void *value;
 
     for (size_t source = 0; source < import->mark.count; source++)
-        for (size_t cursor = 0; hashmap_next(import->sources[source].positions, &cursor, NULL, &value);
-             count++)
-            place_imported_position(import, source, value);
+        count += hashmap_count(import->sources[source].positions);
     positions = arena_array(import->arena, count, sizeof(struct old_position *));
     groups = arena_array(import->arena, count, sizeof *groups);
     if (positions == NULL || groups == NULL)
@@ -261,11 +263,19 @@ bool imported_positions_commit(const struct topic_import *import)
     count = 0;
     for (size_t source = 0; source < import->mark.count; source++)
         for (size_t cursor = 0; hashmap_next(import->sources[source].positions, &cursor, NULL, &value);) {
-            if (((struct old_position *)value)->offset < 0)
+            struct source_position found[IMPORT_SOURCES_MAX];
+            struct old_position *position = value;
+            bool is_redrive = false;
+
+            if (!gather_source_positions(import, position->key, found))
+                return false;
+            if (plan_position(found, import->mark.count) != source)
                 continue;
-            if (!carry_over_redrives(import, value))
+            position->offset = found[source].offset;
+            if (!carry_over_redrives(import, position, &is_redrive))
                 return bucket_lacks_memory(&import->sources->bucket);
-            warn_of_skipped_sources(import, source, value);
+            if (!is_redrive)
+                warn_of_merged_position(import, position->key, found, source);
             positions[count++] = value;
         }
     qsort(positions, count, sizeof(struct old_position *), compare_imported_positions);
@@ -276,10 +286,79 @@ bool imported_positions_commit(const struct topic_import *import)
     }
     for (size_t i = 0; i < group_count; i++)
         is_whole &= set_imported_group(import, &groups[i]);
+    for (size_t i = 0; i < group_count && import->needs_restarts; i++)
+        cli_error(import->cli, "warning: restart the members of the group %s when this command has ended",
+                  groups[i].positions[0]->group);
+    if (import->needs_restarts)
+        cli_error(import->cli,
+                  "warning: the leader epochs of %s have begun again, so a running librdkafka client may "
+                  "stall on it until you restart that client",
+                  import->name);
     /* A removed member reads on until its next heartbeat, so the topic must not open before then. */
     for (size_t i = 0, pauses = 0; i < group_count; i++)
         while (groups[i].member_count > 0 && pauses++ < PAUSES_MAX &&
                count_group_members(import, groups[i].positions[0]->group, false) < groups[i].member_count)
             cli_sender_wait(NULL, PAUSE_US);
     return is_whole;
+}
+
+/* ---- the dry run of a merge ---- */
+
+/* Leaves out a group that the user may not describe. Returns false if memory runs out. */
+static bool add_live_group(const struct cli *cli, struct deleted_topic *live,
+                           const struct pst_group_listing *group)
+{
+    struct position_key key = {strcmp(group->type, "share") == 0, str_of(group->group_id)};
+    const struct pst_share_offsets *starts = NULL;
+    const struct pst_group_offsets *commits = NULL;
+    struct pst_error error;
+    bool has_memory = true;
+
+    if ((key.is_share ? pst_share_group_offsets(cli->client, group->group_id, CLI_TIMEOUT_MS, &starts, &error)
+                      : pst_group_offsets(cli->client, group->group_id, NULL, 0, CLI_TIMEOUT_MS, &commits,
+                                          &error)) != 0)
+        return true;
+    for (size_t i = 0; i < (key.is_share ? starts->count : commits->count); i++) {
+        const struct pst_share_offset *start = key.is_share ? &starts->offsets[i] : NULL;
+        struct pst_group_offset one =
+            key.is_share ? (struct pst_group_offset){start->topic, start->partition, 0, start->start_offset}
+                         : commits->offsets[i];
+
+        key.partition = one.partition;
+        if (strcmp(one.topic, live->topic->name) == 0)
+            has_memory &= old_position_set(live, key, one.offset, str_of(one.metadata)) == PST_OK;
+    }
+    pst_result_free(starts);
+    pst_result_free(commits);
+    return has_memory;
+}
+
+bool imported_positions_add_live(struct topic_import *import)
+{
+    struct bucket_topic *topic = arena_alloc(import->arena, sizeof *topic + strlen(import->name) + 1);
+    struct partition_history *logs =
+        arena_array(import->arena, (size_t)import->live.partition_count, sizeof *logs);
+    struct deleted_topic *live = &import->sources[import->mark.count++];
+    const struct cli *cli = import->cli;
+    const struct pst_group_list *groups;
+    struct pst_error error;
+    bool is_read = true;
+
+    *live = (struct deleted_topic){.topic = topic, .partitions = logs, .positions = hashmap_new()};
+    if (topic == NULL || logs == NULL || live->positions == NULL)
+        return bucket_lacks_memory(&import->sources->bucket);
+    *topic = (struct bucket_topic){import->live.id, .partition_count = import->live.partition_count};
+    memcpy(topic->name, import->name, strlen(import->name) + 1);
+    for (int32_t i = 0; i < topic->partition_count && is_read; i++)
+        is_read = pst_watermarks(cli->client, import->name, i, CLI_TIMEOUT_MS, &logs[i].start, &logs[i].end,
+                                 &error) == 0;
+    if (!is_read || pst_list_groups(cli->client, CLI_TIMEOUT_MS, &groups, &error) != 0) {
+        cli_report_error(cli, import->name, &error);
+        return false;
+    }
+    for (size_t i = 0; i < groups->count && is_read; i++)
+        is_read =
+            add_live_group(cli, live, &groups->groups[i]) || bucket_lacks_memory(&import->sources->bucket);
+    pst_result_free(groups);
+    return is_read;
 }

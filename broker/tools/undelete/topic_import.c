@@ -1,6 +1,5 @@
 #include "broker/tools/undelete/topic_import.h"
 
-#include "broker/core/log/lost_end.h"
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/history_records.h"
 #include "client/cli/core/json_line.h"
@@ -128,6 +127,30 @@ bool topic_import_probe(const struct topic_import *import, int32_t partition, in
     if (send_install_request(import, &request, &error) != PST_OK)
         return bucket_fail(&import->sources->bucket, &error);
     *ret_end = request.install.known_end_offset;
+    return true;
+}
+
+/* librdkafka ignores a leader with a lower epoch than it has seen under the topic's name. The records are in
+ * the log by now, so a consumer that checks its position against the new epoch finds no truncation. */
+bool topic_import_raise_epochs(struct topic_import *import)
+{
+    struct live_topic now = {0};
+    struct store_error error;
+    int64_t old_epoch = 0;
+
+    if (import->mark.count == 1 && strcmp(import->name, import->sources->topic->name) != 0)
+        return true;
+    for (size_t i = 0; i < import->mark.count; i++)
+        old_epoch = clamp_i64(import->sources[i].bucket.highest_epoch, old_epoch, INT32_MAX - 1);
+    for (int32_t i = 0; i < import->live.partition_count; i++) {
+        struct produce_request request = install_request_of(import, i);
+
+        request.install.leader_epoch = (int32_t)old_epoch + 1;
+        if (send_install_request(import, &request, &error) != PST_OK)
+            return bucket_fail(&import->sources->bucket, &error);
+    }
+    import->needs_restarts =
+        !live_topic_describe(import->cli, import->name, &now) || now.leader_epoch <= old_epoch;
     return true;
 }
 
@@ -288,29 +311,6 @@ int64_t topic_import_shift(const struct topic_import *import, size_t source, int
     return shift;
 }
 
-/* A broker that has lost the end of a log continues it at a multiple of LOG_GAP_MIN_OFFSETS. The records
- * below such an offset may never have been sent, and a closed topic cannot be read to find that out. */
-static enum pst_status check_end_of_earlier_attempt(const struct partition_sender *sender,
-                                                    struct store_error *error)
-{
-    const struct topic_import *import = sender->import;
-    const char *help = "delete the topic, and run the command again";
-    int64_t end = sender->request.install.known_end_offset;
-
-    if (end > topic_import_shift(import, import->mark.count, sender->index))
-        return store_fail(
-            error, PST_INVALID, help,
-            "%s-%d ends after its backup, so it has lost or gained records since an earlier attempt",
-            import->name, sender->index);
-    if (end % LOG_GAP_MIN_OFFSETS == 0 && end > sender->shift + sender->first_offset &&
-        end < sender->shift + sender->source->partitions[sender->index].end)
-        return store_fail(
-            error, PST_INVALID, help,
-            "%s-%d ends where a gap would end, so it may have lost records since an earlier attempt",
-            import->name, sender->index);
-    return PST_OK;
-}
-
 /* A log that ends with records that do not come back gets a marker there, as at the end of a gap. */
 static enum pst_status send_imported_partition(void *senders, size_t index, struct store_error *error)
 {
@@ -322,8 +322,10 @@ static enum pst_status send_imported_partition(void *senders, size_t index, stru
     buf_init(&sender->batches, INT32_MAX);
     sender->builder = record_batch_builder_new();
     status = sender->builder == NULL ? PST_NOMEM : flush_imported_batches(sender, error); /* finds the end */
-    if (status == PST_OK)
-        status = check_end_of_earlier_attempt(sender, error);
+    if (status == PST_OK && sender->request.install.known_end_offset >
+                                topic_import_shift(sender->import, sender->import->mark.count, sender->index))
+        status = store_fail(error, PST_INVALID, "delete the topic, and run the command again",
+                            "%s-%d ends after its backup", sender->import->name, sender->index);
     if (status == PST_OK && sender->merges_delays)
         status = merged_delays_read(sender->import, (size_t)(sender->source - sender->import->sources),
                                     sender->index, &sender->delays, error);
@@ -354,8 +356,8 @@ static struct partition_sender partition_sender_of(const struct topic_import *im
         .source = from,
         .index = index,
         .shift = topic_import_shift(import, source, index),
-        .jobs = has_jobs ? deleted_topic_position(from, true, str_of(import->name), index) : NULL,
-        .is_delay_topic = deleted_topic_setting(from, extra_config_rows[EXTRA_TOPIC_DELIVER_TO]).length > 0,
+        .jobs = has_jobs ? old_position_find(from, (struct position_key){true, import->queue, index}) : NULL,
+        .is_delay_topic = deleted_topic_setting(from, TOPIC_DELIVER_TO).length > 0,
         .first_offset = from->partitions[index].start,
         .built_end = -1,
         .request = install_request_of(import, index)};
@@ -364,7 +366,7 @@ static struct partition_sender partition_sender_of(const struct topic_import *im
     /* A producer's retry is then known as a duplicate. Anywhere else its id or its sequence would mislead. */
     sender.keeps_producers = import->is_in_old_cluster && from->flags.at == NULL &&
                              !import_is_of_queue(import) && strcmp(from->topic->name, import->name) == 0 &&
-                             deleted_topic_setting(from, &config_rows[TOPIC_MIRROR]).length == 0;
+                             deleted_topic_setting(from, TOPIC_MIRROR).length == 0;
     if (sender.jobs != NULL)
         sender.first_offset = max_i64(sender.first_offset, sender.jobs->old_offset);
     /* A running worker may have started its queue at 0, and jobs below the log start would count as lost. */

@@ -3,30 +3,10 @@
 #ifndef PENSTOCK_BROKER_TOOLS_UNDELETE_TOPIC_IMPORT_H
 #define PENSTOCK_BROKER_TOOLS_UNDELETE_TOPIC_IMPORT_H
 
-#include "broker/tools/undelete/deleted_topic.h"
+#include "broker/tools/undelete/old_positions.h"
+#include "broker/tools/undelete/plan.h"
 #include "protocol/ops/part_list.h"
 #include "protocol/record_batch_builder.h"
-
-#define IMPORT_SOURCES_MAX 12
-
-/* The setting penstock.undelete is a list of such a word and the ids of the sources. */
-enum import_state { IMPORT_NONE, IMPORT_CHECKING, IMPORT_FILLING, IMPORT_DONE };
-
-struct import_mark {
-    enum import_state state;
-    struct uuid ids[IMPORT_SOURCES_MAX];
-    size_t count;
-};
-
-/* What the cluster has under a name. */
-struct live_topic {
-    struct uuid id;
-    int32_t partition_count; /* 0: there is no such topic */
-    struct import_mark mark;
-    bool is_of_queue;
-    bool is_compacted;
-    const char *repeating; /* a setting that would deliver, copy or run the records again, or NULL; static */
-};
 
 struct topic_import {
     const struct cli *cli; /* connected; all pointers are borrowed */
@@ -34,10 +14,11 @@ struct topic_import {
     const char *name; /* in the cluster */
     struct str queue; /* null unless it comes back as a part of this queue */
     bool is_in_old_cluster;
-    bool is_compacted;
-    bool has_default_size_limit; /* the broker has log.retention.bytes */
+    bool needs_restarts; /* of the running consumers */
+    struct plan_facts facts;
+    struct topic_plan plan;
     struct live_topic live;
-    int64_t *live_ends; /* of its partitions once it is closed; NULL if it has no records */
+    int64_t *live_ends; /* of its partitions once it is closed */
     struct import_mark mark;
     /* For each id of the mark. The records of the first keep their offsets, and those of the others follow.
      */
@@ -58,16 +39,18 @@ static inline bool import_has_part(const struct topic_import *import, enum part_
 /* ---- live_topic.c ---- */
 
 struct import_mark import_mark_parse(struct str value);
-/* Reads the settings only if `with_settings` is set, which needs DescribeConfigs. */
-bool live_topic_describe(const struct cli *cli, const char *name, bool with_settings, struct live_topic *ret);
+/* Sets the id, the number of partitions and the leader epoch, and leaves the rest of *live. */
+bool live_topic_describe(const struct cli *cli, const char *name, struct live_topic *live);
+/* Reads live.own and facts.defaults, which needs DescribeConfigs. */
+bool live_topic_read_settings(struct topic_import *import);
+/* Gathers the other facts, once the first source has been read. */
+bool live_topic_gather(struct topic_import *import);
+/* Asks the broker whether it would accept the plan's topic and settings. */
+bool live_topic_validate(const struct topic_import *import);
 /* Creates the topic if it is missing, and stores import->mark with this state. IMPORT_FILLING and IMPORT_DONE
- * also apply the old settings, and IMPORT_NONE opens the topic as it was. Updates import->live. */
+ * also apply the plan's settings, and IMPORT_NONE opens the topic as it was. Updates import->live. */
 bool live_topic_mark(struct topic_import *import, enum import_state state);
 bool live_topic_delete(struct topic_import *import);
-/* Fails if a filtered topic would copy all records a second time. */
-bool live_topic_check_filtered(const struct topic_import *import);
-/* Fails if the records must stay on the disks, and exceed their free space. */
-bool live_topic_check_space(const struct topic_import *import);
 /* Gives the group of a queue its old settings, or only those that it needs while its topic is filled. */
 bool live_queue_configure(const struct topic_import *jobs, bool is_ready);
 
@@ -79,6 +62,8 @@ bool topic_import_probe(const struct topic_import *import, int32_t partition, in
 int64_t topic_import_shift(const struct topic_import *import, size_t source, int32_t partition);
 /* Sends what the topic lacks of all sources, and prints their partitions. */
 bool topic_import_send(struct topic_import *import);
+/* Takes the leader epochs above those of the sources, and sets needs_restarts if the brokers cannot. */
+bool topic_import_raise_epochs(struct topic_import *import);
 
 /* ---- merged_delays.c: the records of a delay topic name offsets, which a merge moves. Any thread. ---- */
 
@@ -105,7 +90,17 @@ MUST_CHECK enum pst_status merged_delays_copy(const struct merged_delays *delays
 
 /* ---- imported_positions.c ---- */
 
-/* Sets and prints the positions of the groups. Goes on after a failure. */
+/* Prints the groups' positions, and sets them unless this is a dry run. Goes on after a failure. */
 bool imported_positions_commit(const struct topic_import *import);
+/* For the dry run of a merge: adds the live topic as a source that has only its offsets and positions. */
+bool imported_positions_add_live(struct topic_import *import);
+
+/* ---- plan_report.c ---- */
+
+/* Returns true, and prints nothing, unless the plan is a refusal. */
+bool plan_report_refusal(const struct topic_import *import);
+void plan_report_steps(const struct topic_import *import);
+void plan_report_lost_settings(const struct topic_import *import);
+void plan_report_withheld_settings(const struct topic_import *import);
 
 #endif

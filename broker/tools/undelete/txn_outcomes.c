@@ -3,7 +3,9 @@
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/coordinator_state.h"
 #include "broker/tools/backup/history_records.h"
+#include "broker/tools/undelete/old_positions.h"
 #include "client/cli/ops/cli_sender.h"
+#include "common/array.h"
 #include "common/minmax.h"
 
 #include "msg/transaction_log.h"
@@ -12,40 +14,72 @@
 
 #define ABORT_DELAY_MS 60000 /* after its timeout, a transaction has surely ended by then */
 
+/* ---- the deletion record ---- */
+
+static bool is_recorded_txn(const struct deletion_entry *entry, const struct unfinished_txn *txn)
+{
+    const struct log_producer *producer = &txn->producer;
+
+    if (entry->kind != DELETION_TXN || entry->producer_id != producer->producer_id)
+        return false;
+    if (txn->has_position)
+        return entry->partition == DELETION_OF_POSITIONS;
+    return entry->partition == txn->history->index && entry->offset <= producer->txn_first_offset &&
+           entry->first_epoch <= producer->producer_epoch && producer->producer_epoch <= entry->last_epoch;
+}
+
+/* Adds the transactions that commit positions, and then identifies all. */
+static bool read_recorded_txns(struct deleted_topic *deleted)
+{
+    struct unfinished_txns *txns = &deleted->decided.unfinished;
+    struct deletion_entry entry;
+    int64_t shard_end = 0;
+
+    for (struct wire_reader rest = deleted_topic_entries(deleted); deletion_entry_next(&rest, &entry);) {
+        if (!ARRAY_RESERVE(txns->at, txns->capacity, txns->count + 1))
+            return bucket_lacks_memory(&deleted->bucket);
+        if (entry.kind == DELETION_COMMIT && entry.producer_id >= 0)
+            txns->at[txns->count++] =
+                (struct unfinished_txn){.producer.producer_id = entry.producer_id, .has_position = true};
+    }
+    for (struct wire_reader rest = deleted_topic_entries(deleted); deletion_entry_next(&rest, &entry);) {
+        shard_end = entry.kind == DELETION_SHARD ? entry.offset : shard_end;
+        for (struct unfinished_txn *txn = txns->at; txn < txns->at + txns->count; txn++) {
+            if (!is_recorded_txn(&entry, txn))
+                continue;
+            txn->state_offset = shard_end;
+            txn->started_ms = entry.started_ms;
+            txn->timeout_ms = entry.timeout_ms;
+            txn->outcome = entry.decision == DELETION_COMMITS  ? OUTCOME_COMMITTED
+                           : entry.decision == DELETION_ABORTS ? OUTCOME_ABORTED
+                                                               : OUTCOME_PENDING;
+            if ((txn->transactional_id = arena_str_dup(deleted->decided.scratch, entry.name)) == NULL)
+                return bucket_lacks_memory(&deleted->bucket);
+        }
+    }
+    return true;
+}
+
 /* ---- the coordinator's log ---- */
 
 struct outcome_reading {
-    struct decided_txns *decided;
-    struct arena *scratch; /* for one record */
-    int64_t alive_ms;      /* of the last round that has the topic */
+    struct deleted_topic *deleted;
     bool identifies; /* it is the round after the deletion, until which the broker compacts nothing away */
 };
 
-/* Before transaction.version 2, a producer's transactions share an epoch. The earlier ones got their markers.
- */
-static bool has_got_marker(const struct outcome_reading *reading, const struct unfinished_txn *txn,
-                           const struct transaction_log_value *state)
-{
-    int64_t floor_offset = logged_txn_floor(state, txn->history);
-
-    if (state->transaction_status == LOGGED_ONGOING || state->producer_epoch != txn->producer.producer_epoch)
-        return false;
-    if (state->transaction_status >= LOGGED_COMPLETE_COMMIT)
-        return state->transaction_last_update_timestamp_ms < reading->alive_ms;
-    return floor_offset >= 0 ? floor_offset <= txn->marker_offset
-                             : state->transaction_last_update_timestamp_ms <= txn->marker_ms;
-}
-
+/* From transaction.version 2 on, the epoch identifies a transaction that no deletion record names. */
 static enum pst_status apply_logged_state(const struct outcome_reading *reading, struct unfinished_txn *txn,
                                           int64_t offset, struct str id,
                                           const struct transaction_log_value *state)
 {
     int8_t status = state->transaction_status;
+    bool infers = reading->identifies && reading->deleted->origin == ORIGIN_INFERRED;
 
-    if (txn->transactional_id == NULL && reading->identifies &&
+    if (txn->transactional_id == NULL && txn->history != NULL &&
+        (infers || (reading->identifies && state->client_transaction_version >= 2)) &&
         state->producer_id == txn->producer.producer_id &&
         logged_txn_fits(state, txn->history, &txn->producer)) {
-        txn->transactional_id = arena_str_dup(reading->decided->scratch, id);
+        txn->transactional_id = arena_str_dup(reading->deleted->decided.scratch, id);
         txn->state_offset = offset;
         txn->started_ms = state->transaction_start_timestamp_ms;
         txn->timeout_ms = state->transaction_timeout_ms;
@@ -53,9 +87,10 @@ static enum pst_status apply_logged_state(const struct outcome_reading *reading,
             return PST_NOMEM;
     }
     if (txn->transactional_id == NULL || !str_equal_text(id, txn->transactional_id) ||
-        offset < txn->state_offset || state->transaction_start_timestamp_ms != txn->started_ms)
+        (offset < txn->state_offset && status != LOGGED_ONGOING) ||
+        state->transaction_start_timestamp_ms != txn->started_ms)
         return PST_OK;
-    if (reading->identifies && has_got_marker(reading, txn, state)) {
+    if (infers && inferred_txn_is_earlier(reading->deleted, txn, state)) {
         txn->transactional_id = NULL;
         txn->outcome = OUTCOME_UNKNOWN;
     } else if (txn->outcome <= OUTCOME_PENDING) {
@@ -70,7 +105,8 @@ static enum pst_status apply_logged_state(const struct outcome_reading *reading,
 static enum pst_status read_logged_state(void *arg, const struct record *record, struct store_error *error)
 {
     const struct outcome_reading *reading = arg;
-    const struct unfinished_txns *txns = &reading->decided->unfinished;
+    const struct unfinished_txns *txns = &reading->deleted->decided.unfinished;
+    struct arena *scratch = reading->deleted->scratch;
     struct transaction_log_value state;
     struct transaction_log_key key;
     enum pst_status status = PST_OK;
@@ -78,31 +114,25 @@ static enum pst_status read_logged_state(void *arg, const struct record *record,
     (void)error;
     if (record->key.length < sizeof(int16_t) || load_be16(record->key.at) != 0 || str_is_null(record->value))
         return PST_OK;
-    arena_clear(reading->scratch);
-    if (!latest_record_decode(record->key, &transaction_log_key_schema, true, reading->scratch, &key) ||
-        !latest_record_decode(record->value, &transaction_log_value_schema, false, reading->scratch, &state))
+    arena_clear(scratch);
+    if (!latest_record_decode(record->key, &transaction_log_key_schema, true, scratch, &key) ||
+        !latest_record_decode(record->value, &transaction_log_value_schema, false, scratch, &state))
         return PST_CORRUPT;
     for (size_t i = 0; i < txns->count && status == PST_OK; i++)
         status = apply_logged_state(reading, &txns->at[i], record->offset, key.transactional_id, &state);
     return status;
 }
 
-/* A pending outcome becomes unknown if the coordinator's log in these rounds no longer has the transaction.
- */
+/* A pending outcome becomes unknown if the coordinator's log in later rounds lacks the transaction. */
 static bool read_logged_states(struct deleted_topic *deleted, const struct bucket_contents *bucket)
 {
-    struct outcome_reading reading = {&deleted->decided, arena_new(INT32_MAX), 0, bucket == &deleted->bucket};
+    struct outcome_reading reading = {deleted, bucket == &deleted->bucket};
     struct bucket_histories states = {0};
     struct store_error error;
-    bool is_read = (reading.scratch != NULL || bucket_lacks_memory(bucket)) &&
-                   bucket_histories_read(bucket, deleted->accepts_loss ? HISTORY_COPIES : HISTORY_NAMES,
+    bool is_read = bucket_histories_read(bucket, deleted->accepts_loss ? HISTORY_COPIES : HISTORY_NAMES,
                                          is_transaction_state, NULL, &states);
 
-    for (size_t i = 0; i < bucket->round_count; i++)
-        if (!bucket->rounds[i].header.is_empty &&
-            bucket_manifest_has_topic(&bucket->rounds[i], &deleted->topic->id))
-            reading.alive_ms = max_i64(reading.alive_ms, bucket->rounds[i].name.time_ms);
-    for (size_t i = 0; i < deleted->decided.unfinished.count; i++)
+    for (size_t i = 0; i < deleted->decided.unfinished.count && !reading.identifies; i++)
         if (deleted->decided.unfinished.at[i].outcome == OUTCOME_PENDING)
             deleted->decided.unfinished.at[i].outcome = OUTCOME_UNKNOWN;
     for (size_t i = 0; i < states.count && is_read; i++)
@@ -112,7 +142,6 @@ static bool read_logged_states(struct deleted_topic *deleted, const struct bucke
                                  &(struct history_walk){read_logged_state, &reading}, &error) == PST_OK ||
             bucket_fail(bucket, &error);
     bucket_histories_free(&states);
-    arena_free(reading.scratch);
     return is_read;
 }
 
@@ -171,11 +200,8 @@ static void await_end_of_txn(const struct cli *cli, struct unfinished_txn *txn)
             txn->outcome = OUTCOME_ABORTED;
         pst_result_free(info);
         if (is_open && pauses == 0)
-            cli_error(
-                cli,
-                "waiting for the end of the transaction %s, which has records in %s-%d and a timeout of %d s",
-                txn->transactional_id, txn->history->topic->name, txn->history->index,
-                txn->timeout_ms / 1000);
+            cli_error(cli, "waiting for the end of the transaction %s, which has a timeout of %d s",
+                      txn->transactional_id, txn->timeout_ms / 1000);
         is_open = is_open && cli_sender_wait(NULL, ROUND_PAUSE_US);
     }
 }
@@ -231,12 +257,12 @@ bool txn_outcomes_find(struct deleted_topic *deleted, bool waits)
     bool is_running = str_equal_text(str_of(deleted->running->cluster_id), bucket->cluster_id);
     struct store_error error;
 
-    if (deleted->flags.deleted_topic == NULL || bucket->round_count == 0 || !has_transaction_log(bucket))
+    if (deleted->origin == ORIGIN_ROUND || !has_transaction_log(bucket))
         return true;
     for (int32_t i = 0; i < deleted->topic->partition_count; i++)
         if (history_find_unfinished(&deleted->partitions[i], txns, &error) != PST_OK)
             return bucket_fail(bucket, &error);
-    if (!deleted_topic_find_open_commits(deleted))
+    if (!(deleted->origin == ORIGIN_INFERRED ? inferred_open_commits_find : read_recorded_txns)(deleted))
         return false;
     if (txns->count > 0 &&
         !(read_logged_states(deleted, bucket) && read_later_outcomes(deleted, pending_until_ms(txns))))
@@ -258,5 +284,5 @@ bool txn_outcomes_await(struct deleted_topic *deleted)
             return false;
     }
     return report_lacking_outcomes(deleted, OUTCOME_PENDING) &&
-           (deleted->decided.unfinished.count == 0 || deleted_topic_read_positions(deleted));
+           (deleted->decided.unfinished.count == 0 || old_positions_read(deleted));
 }

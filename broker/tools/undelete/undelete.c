@@ -18,13 +18,13 @@
 static const char usage[] =
     "usage: penstock undelete [OPTION]... URL TOPIC\n"
     "\n"
-    "Brings a deleted topic or queue back from the backup into a running broker or cluster.  URL is the\n"
-    "brokers' penstock.tier.url.  With --at and --as, it copies an earlier state of any topic.\n"
+    "Experimental.  Brings a deleted topic or queue back from the backup into a running broker or cluster.\n"
+    "URL is the brokers' penstock.tier.url.  With --at and --as, it copies an earlier state of any topic.\n"
     "\n"
     "The committed records get their old offsets, and each group continues where it was.  Applications may\n"
     "keep running: they retry while the topic is being filled, and consumers join their groups again.  The\n"
     "topic gets its old settings, except for those that the command prints.  A queue gets its unfinished,\n"
-    "delayed and dead jobs.  If the command is interrupted, run it again.\n"
+    "delayed and dead jobs.  If the command is interrupted, run it again.  --dry-run prints the plan.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock undelete file:///mnt/backup orders\n"
@@ -38,6 +38,7 @@ struct undelete {
     const char *id_text;
     struct uuid wanted_id; /* zero: the last deleted topic */
     int64_t started_ms;
+    char time_text[ROUND_TIME_BYTES];
     bool has_suspended_queue;
     bool accepts_loss;
     bool merges;
@@ -52,7 +53,7 @@ static const struct cli_flag undelete_flags[] = {
     {0, "id", "ID", CLI_TEXT(struct undelete, id_text), NULL,
      "choose one of several deleted topics of that name"},
     {0, "merge", NULL, CLI_SWITCH(struct undelete, merges), NULL,
-     "if a new topic of that name has records, put them after the old ones"},
+     "if a new topic of that name has records, put them after the old ones; --as is safer"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct undelete, accepts_loss), NULL,
      "leave out the records of missing and damaged objects"},
     STORE_FLAGS(struct undelete, flags, NULL, NULL),
@@ -62,7 +63,7 @@ static const struct cli_flag undelete_flags[] = {
 
 static struct import_mark import_mark_of(const struct deleted_topic *source)
 {
-    return import_mark_parse(deleted_topic_setting(source, extra_config_rows[EXTRA_TOPIC_UNDELETE]));
+    return import_mark_parse(deleted_topic_setting(source, TOPIC_UNDELETE));
 }
 
 static bool find_source(struct undelete *command, struct deleted_topic *source, const char *name)
@@ -108,9 +109,9 @@ static bool read_first_source(struct undelete *command, struct topic_import *imp
 {
     struct deleted_topic *first = import->sources;
     struct import_mark *mark = &import->mark;
-    struct live_topic existing;
+    struct live_topic existing = {0};
 
-    if (!live_topic_describe(&command->cli, name, false, &existing))
+    if (!live_topic_describe(&command->cli, name, &existing))
         return false;
     *first =
         (struct deleted_topic){command->flags, command->cluster, command->accepts_loss, command->started_ms};
@@ -132,6 +133,7 @@ static bool read_first_source(struct undelete *command, struct topic_import *imp
         if (!find_source(command, first, name))
             return false;
     }
+    mark->at_ms = command->flags.at != NULL ? command->flags.at_ms : 0;
     import->is_in_old_cluster =
         str_equal_text(str_of(command->cluster->cluster_id), first->bucket.cluster_id);
     return deleted_topic_read(first);
@@ -146,7 +148,7 @@ static bool read_later_sources(struct undelete *command, struct topic_import *im
         source->flags.deleted_topic = import->name;
         source->flags.wanted_id = import->mark.ids[i];
         if (!find_source(command, source, import->name) || !deleted_topic_read(source) ||
-            !txn_outcomes_find(source, true))
+            !txn_outcomes_find(source, !command->cli.dry_run))
             return false;
     }
     return true;
@@ -163,86 +165,11 @@ static bool await_later_outcomes(struct topic_import *import)
 
 /* ---- the topic that has the name now ---- */
 
-static bool refuse_new_records(const struct topic_import *import)
+static bool decide_on_import(struct topic_import *import)
 {
-    cli_error(
-        import->cli,
-        "the topic %s exists, and has new records; add --merge to put them after the old ones, at higher "
-        "offsets, or leave them alone and choose another name with --as",
-        import->name);
-    return false;
-}
-
-/* Only the producers know in which of the old partitions a new record belongs. */
-static bool refuse_stranded_keys(const struct topic_import *import)
-{
-    char old_id[UUID_TEXT_LENGTH + 1], new_id[UUID_TEXT_LENGTH + 1];
-    const char *name = import->name, *url = import->cli->argv[0];
-
-    uuid_format(&import->sources->topic->id, old_id);
-    uuid_format(&import->live.id, new_id);
-    cli_error(import->cli,
-              "the compacted topic %s had %d partitions, and the new one has %d, so a merge would leave "
-              "values where no tombstone reaches them. Stop its producers, and send the new records again "
-              "with their partitioner (-X partitioner=NAME):",
-              name, import->sources->topic->partition_count, import->live.partition_count);
-    cli_printf(stderr, "  penstock topics delete %s\n", name);
-    cli_printf(stderr, "  penstock undelete --id %s --as %s-newer %s %s\n", new_id, name, url, name);
-    cli_printf(stderr, "  penstock undelete %s %s --as %s %s %s\n",
-               import->sources->flags.at != NULL ? "--at" : "--id",
-               import->sources->flags.at != NULL ? import->sources->flags.at : old_id, name, url,
-               import->sources->topic->name);
-    cli_printf(stderr, "  penstock consume %s-newer -o beginning -e -J | penstock produce -J -t %s -p any\n",
-               name, name);
-    cli_printf(stderr, "  # Then delete %s-newer, and erase it from the bucket: it is a second copy.\n",
-               name);
-    return false;
-}
-
-/* The live topic has records. */
-static bool check_merge(const struct undelete *command, const struct topic_import *import)
-{
-    if (import->is_compacted && import->live.partition_count != import->sources->topic->partition_count)
-        return refuse_stranded_keys(import);
-    return (command->merges && import->mark.count < IMPORT_SOURCES_MAX) || refuse_new_records(import);
-}
-
-/* Changes nothing. It takes the mark of an earlier attempt. */
-static bool check_live_topic(const struct undelete *command, struct topic_import *import)
-{
-    const struct live_topic *live = &import->live;
-    bool is_ours = live->mark.count > 0 && uuid_equal(live->mark.ids, import->mark.ids), has_records = false;
-    struct pst_error error;
-
-    if (uuid_equal(&live->id, import->mark.ids) ||
-        (is_ours && live->mark.state == IMPORT_DONE && command->flags.at != NULL) ||
-        (!is_ours && (live->mark.state == IMPORT_CHECKING || live->mark.state == IMPORT_FILLING))) {
-        cli_error(import->cli, "the topic %s exists; choose another name with --as", import->name);
-        return false;
-    }
-    import->mark.state = IMPORT_NONE;
-    if (is_ours)
-        import->mark = live->mark;
-    if (import->mark.state != IMPORT_NONE)
-        return true;
-    for (int32_t i = 0; i < live->partition_count && !has_records; i++) {
-        int64_t start, end;
-
-        if (pst_watermarks(import->cli->client, import->name, i, CLI_TIMEOUT_MS, &start, &end, &error) != 0) {
-            cli_report_error(import->cli, import->name, &error);
-            return false;
-        }
-        has_records = end > 0;
-    }
-    if (live->repeating != NULL && (!import_is_of_queue(import) || (has_records && !live->is_of_queue))) {
-        cli_error(
-            import->cli,
-            "the topic %s exists with %s, which would repeat records; %s, or choose another name with --as",
-            import->name, live->repeating, live->is_of_queue ? "delete that queue" : "delete that setting");
-        return false;
-    }
-    return (!has_records || check_merge(command, import)) && live_topic_check_filtered(import) &&
-           live_topic_check_space(import);
+    import->plan = plan_topic(&import->mark, &import->live, &import->facts);
+    import->mark = import->plan.mark;
+    return plan_report_refusal(import);
 }
 
 static bool is_live_topic(const void *import, const struct bucket_topic *topic)
@@ -291,7 +218,7 @@ static bool await_saved_topic(const struct undelete *command, const struct topic
                    saved.histories.damaged_count == 0 && import_mark_of(&saved).state == IMPORT_CHECKING;
         for (size_t i = 0; is_saved && i < saved.histories.count; i++)
             is_saved = saved.histories.at[i].end >= import->live_ends[i];
-        if (is_saved && import->is_compacted)
+        if (is_saved && import->plan.is_compacted)
             fits = check_keys_of_saved_topic(&saved);
         deleted_topic_close(&saved);
     }
@@ -304,35 +231,23 @@ static bool await_saved_topic(const struct undelete *command, const struct topic
     return is_saved && fits;
 }
 
-/* Sets import->live_ends. */
-static bool close_live_topic(const struct undelete *command, struct topic_import *import)
+/* Clients may have written to the topic, or created it, since the plan was made. So this decides once more.
+ */
+static bool close_live_topic(struct topic_import *import)
 {
-    int64_t *ends;
-
-    import->live_ends = NULL;
     if (import->mark.state >= IMPORT_FILLING)
         return true;
     if (import->live.mark.state != IMPORT_CHECKING && !live_topic_mark(import, IMPORT_CHECKING))
         return false;
-    ends = arena_array(import->arena, (size_t)import->live.partition_count, sizeof *ends);
-    if (ends == NULL)
+    import->live_ends = arena_array(import->arena, (size_t)import->live.partition_count, sizeof(int64_t));
+    if (import->live_ends == NULL)
         return bucket_lacks_memory(&import->sources->bucket);
     for (int32_t i = 0; i < import->live.partition_count; i++) {
-        if (!topic_import_probe(import, i, &ends[i]))
+        if (!topic_import_probe(import, i, &import->live_ends[i]))
             return false;
-        if (ends[i] > 0)
-            import->live_ends = ends;
+        import->live.has_records |= import->live_ends[i] > 0;
     }
-    return import->live_ends == NULL || check_merge(command, import);
-}
-
-/* A topic with records cannot get earlier ones, and no topic can lose the partitions that would split its
- * keys. */
-static bool must_be_replaced(const struct topic_import *import)
-{
-    return import->live_ends != NULL ||
-           (import->mark.state == IMPORT_CHECKING && import->is_compacted &&
-            import->live.partition_count > import->sources->topic->partition_count);
+    return live_topic_read_settings(import) && decide_on_import(import);
 }
 
 /* The broker guards the other parts of a queue for as long as it is in service. */
@@ -341,9 +256,10 @@ static bool replace_live_topic(struct undelete *command, struct topic_import *im
     if (import != command->imports &&
         !(command->has_suspended_queue = live_queue_configure(command->imports, false)))
         return false;
+    plan_report_lost_settings(import);
     if (!live_topic_delete(import))
         return false;
-    if (import->live_ends != NULL)
+    if (import->plan.step == STEP_MERGE)
         import->mark.ids[import->mark.count++] = import->live.id;
     import->live = (struct live_topic){0};
     return live_topic_mark(import, IMPORT_CHECKING);
@@ -359,14 +275,14 @@ static bool empty_live_topics(struct undelete *command)
         bool are_empty = true;
 
         for (struct topic_import *import = first; import < end; import++)
-            if (!close_live_topic(command, import))
+            if (!close_live_topic(import))
                 return false;
         for (struct topic_import *import = first; import < end; import++)
             if (!txn_outcomes_await(import->sources) ||
-                (import->live_ends != NULL && !await_saved_topic(command, import)))
+                (import->plan.step == STEP_MERGE && !await_saved_topic(command, import)))
                 return false;
         for (struct topic_import *import = first; import < end; import++) {
-            if (!must_be_replaced(import))
+            if (import->plan.step != STEP_MERGE && import->plan.step != STEP_REPLACE)
                 continue;
             if (!replace_live_topic(command, import))
                 return false;
@@ -388,7 +304,7 @@ static void reopen_live_topics(struct undelete *command)
     for (const struct topic_import *import = first; import < end; import++)
         if (import->mark.count > 1 || import->mark.state >= IMPORT_FILLING)
             return;
-    if (command->has_suspended_queue && first->live.is_of_queue)
+    if (command->has_suspended_queue && first->live.own[TOPIC_QUEUE] != NULL)
         (void)live_queue_configure(first, true);
     for (struct topic_import *import = first; import < end; import++)
         if (import->live.mark.state == IMPORT_CHECKING)
@@ -400,21 +316,35 @@ static void reopen_live_topics(struct undelete *command)
 static bool begin_import(struct undelete *command, const char *name, struct topic_import *ret)
 {
     *ret = (struct topic_import){.cli = &command->cli, .arena = command->arena, .name = name};
-    return live_topic_describe(&command->cli, name, true, &ret->live);
+    if (!live_topic_describe(&command->cli, name, &ret->live) || !live_topic_read_settings(ret))
+        return false;
+    ret->live.mark = import_mark_parse(str_of(ret->live.own[TOPIC_UNDELETE]));
+    return true;
 }
 
 /* The import's first source has been read. */
 static bool check_import(const struct undelete *command, struct topic_import *import)
 {
-    struct str policy = deleted_topic_setting(import->sources, &config_rows[TOPIC_CLEANUP_POLICY]);
-
-    import->is_compacted = str_is_null(policy)
-                               ? import->live.is_compacted
-                               : str_list_has(config_without_brackets(policy), STR_LITERAL("compact"));
+    import->facts.merges = command->merges;
     if (command->cli.dry_run)
         bucket_report_partitions(&import->sources->bucket, &import->sources->histories);
-    return check_live_topic(command, import) &&
+    return live_topic_gather(import) && decide_on_import(import) &&
+           (import->mark.state != IMPORT_NONE || live_topic_validate(import)) &&
            (import->mark.state == IMPORT_DONE || txn_outcomes_find(import->sources, !command->cli.dry_run));
+}
+
+/* A time such as -2h moves on, so the first attempt's time applies until the topic is back. */
+static void fix_chosen_time(struct undelete *command, const struct import_mark *earlier)
+{
+    bool continues = earlier->at_ms != 0 && earlier->state != IMPORT_DONE;
+
+    if (continues)
+        command->flags.at_ms = earlier->at_ms;
+    if (continues || command->flags.at != NULL)
+        command->flags.at = bucket_round_time(command->flags.at_ms, command->time_text);
+    if (continues)
+        cli_error(&command->cli, "continuing with --at %s; for another time, delete the topic %s first",
+                  command->flags.at, command->new_name);
 }
 
 /* Several queues may have had the name, so a part is the topic that existed together with the first one. */
@@ -431,7 +361,7 @@ static bool plan_further_part(struct undelete *command, enum part_id part)
     if (!begin_import(command, name, import) ||
         (command->flags.at == NULL && !bucket_find_contemporary(&jobs->sources->bucket, name, &id)))
         return false;
-    if (uuid_is_zero(&id) ? import->live.is_of_queue && !jobs->live.is_of_queue &&
+    if (uuid_is_zero(&id) ? import->live.own[TOPIC_QUEUE] != NULL && jobs->live.own[TOPIC_QUEUE] == NULL &&
                                 import->live.mark.state != IMPORT_CHECKING
                           : uuid_equal(&id, &import->live.id))
         return true; /* this part has outlived the queue's own topic */
@@ -453,12 +383,12 @@ static bool plan_undelete(struct undelete *command, const char *name)
     }
     command->started_ms = clock_wall_ms(&real_clock);
     command->import_count = 1;
-    if (!begin_import(command, command->new_name, first) ||
-        !read_first_source(command, first, name, &command->wanted_id))
+    if (!begin_import(command, command->new_name, first))
         return false;
-    owner = part_owner_of_topic(str_of(name),
-                                deleted_topic_setting(first->sources, extra_config_rows[EXTRA_TOPIC_QUEUE]),
-                                str_null());
+    fix_chosen_time(command, &first->live.mark);
+    if (!read_first_source(command, first, name, &command->wanted_id))
+        return false;
+    owner = part_owner_of_topic(str_of(name), deleted_topic_setting(first->sources, TOPIC_QUEUE), str_null());
     if (owner.kind == OWNER_QUEUE && str_equal_text(owner.name, name) && strcmp(name, first->name) == 0)
         first->queue = owner.name;
     if (!check_import(command, first))
@@ -469,6 +399,22 @@ static bool plan_undelete(struct undelete *command, const char *name)
         if (part->type == PART_IS_TOPIC && part->id != PART_QUEUE_JOBS &&
             !plan_further_part(command, part->id))
             return false;
+    return true;
+}
+
+static bool print_undelete_plan(struct undelete *command)
+{
+    for (struct topic_import *import = command->imports; import < command->imports + command->import_count;
+         import++) {
+        plan_report_steps(import);
+        plan_report_lost_settings(import);
+        if (import->plan.step != STEP_NOTHING &&
+            !(old_positions_read(import->sources) && read_later_sources(command, import) &&
+              (import->plan.step != STEP_MERGE || imported_positions_add_live(import)) &&
+              imported_positions_commit(import)))
+            return false;
+        plan_report_withheld_settings(import);
+    }
     return true;
 }
 
@@ -487,10 +433,13 @@ static bool fill_topics(struct undelete *command, bool *ret_has_positions)
     for (struct topic_import *import = end; import-- > first;) {
         if (import->mark.state == IMPORT_DONE)
             continue;
+        plan_report_lost_settings(import);
         if (!read_later_sources(command, import) || !live_topic_mark(import, IMPORT_FILLING) ||
-            !await_later_outcomes(import) || !topic_import_send(import))
+            !await_later_outcomes(import) || !topic_import_send(import) || !topic_import_raise_epochs(import))
             return false;
         *ret_has_positions &= imported_positions_commit(import);
+        plan_report_withheld_settings(
+            import); /* before the mark, because a repeated command skips the topic */
         if ((import == first && import_is_of_queue(first) && !live_queue_configure(first, true)) ||
             !live_topic_mark(import, IMPORT_DONE))
             return false;
@@ -541,6 +490,7 @@ static int run_undelete(struct undelete *command)
     if (code != CLI_OK)
         return code;
     store_close(store);
+    command->flags.at_ms = flags.at_ms;
     command->arena = arena_new(INT32_MAX);
     command->imports = calloc(QUEUE_TOPIC_COUNT, sizeof *command->imports);
     if (command->arena == NULL || command->imports == NULL) {
@@ -548,7 +498,7 @@ static int run_undelete(struct undelete *command)
         return CLI_FAILED;
     }
     return cli_connect(cli) && plan_undelete(command, cli->argv[1]) &&
-                   (command->cli.dry_run || execute_undelete(command))
+                   (cli->dry_run ? print_undelete_plan : execute_undelete)(command)
                ? CLI_OK
                : CLI_FAILED;
 }

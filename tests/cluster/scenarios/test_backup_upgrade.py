@@ -47,12 +47,16 @@ def each_step_can_be_restored() -> None:
 
 def a_deleted_topic_comes_back_into_the_cluster() -> None:
     wanted = write_and_restore("upgraded")
+    for group in (groups := ["a", "b", "c"]):
+        viewer.cli("groups", "reset-offsets", group, "-t", "tiered", "--to-latest", "--execute")
     viewer.cli("topics", "delete", "tiered", stdin="")
     eventually(lambda: viewer.look("show", "tiered", code=1), START_SECONDS, "a round without the topic")
     routes.forget()
     routes.create_topic("tiered", 1, 3, {})
     viewer.cli("produce", "-t", "tiered", stdin="newer\n")
-    merged = viewer.undelete("tiered", "--merge").of("undeleted")
+    outcome = viewer.undelete("tiered", "--merge")
+    assert all("restart the members of the group %s " % group in outcome.errors for group in groups) and "may repeat" not in outcome.errors
+    merged = outcome.of("undeleted")
     assert (merged[-1]["records"], merged[-1]["keepsOffsets"]) == (1, False)
     assert [record for record in records_of(viewer, "tiered") if "newer" not in str(record)] == wanted["tiered"]
     assert viewer.cli("consume", "tiered", "-p", "0", "-o", "-1", "-e", "-q") == "newer\n"

@@ -5,6 +5,7 @@ import shlex
 import zlib
 from collections.abc import Iterable
 
+from tests.harness.messages import ask
 from tests.harness.mirroring import EARLIEST, end_offsets
 from tests.harness.penstock import wait_for
 from tests.harness.tiering import EARLIEST_LOCAL, listed_offset
@@ -81,9 +82,18 @@ def bring_back(case: Case, name: str) -> None:
     raise AssertionError("penstock undelete %s has ended with %d: %s" % (name, status, text[-600:]))
 
 
+def leader_epochs(case: Case) -> dict[str, int]:
+    topics = ask(case.site.client(), "Metadata", 9, {"topics": None})["topics"]
+    return {topic["name"]: min(one["leaderEpoch"] for one in topic["partitions"]) for topic in topics}
+
+
 def undelete_all(case: Case, names: Iterable[str]) -> None:
+    """The broker has restarted since the topics' creation, so a running librdkafka client would ignore an epoch that begins again."""
+    before = leader_epochs(case)
     for name in delete(case, names):
         bring_back(case, name)
+    fallen = [name for name, epoch in leader_epochs(case).items() if epoch < before.get(name, 0)]
+    assert not fallen, "the leader epochs of %s have fallen" % fallen
 
 
 def undelete(case: Case) -> None:

@@ -127,6 +127,7 @@ LEFT_OUT = {
     ".clean-start": "counts by its name",
     "TOPIC-N/.topic.unsaved": "exists only in a deleted folder; tier/test_deleted_topics.py changes it",
     "penstock-bucket-restored": "has the format of penstock-bucket",
+    "penstock-deletions": "exists only until the next round; tier/test_deletion_records.py damages it",
     METADATA + "incarnation": "exists only in a cluster",
     METADATA + "absences": "exists only in a cluster",
     "controller/*": "exists only in a cluster",

@@ -55,6 +55,13 @@ def test_a_topic_that_must_stay_on_the_disk_is_refused():
     assert "free space" in broker.undelete("plain", code=1).errors and "plain" not in broker.cli("topics", "list")
 
 
+def test_a_tiered_topic_whose_uploads_were_stopped_is_refused():
+    broker.cli("configs", "set", "-t", "events", "remote.log.copy.disable=true", "local.retention.ms=-2", "local.retention.bytes=-2")
+    broker.wait_for_round()
+    assert broker.client().delete_topic("events") == 0
+    assert "free space" in broker.undelete("events", code=1).errors and "events" not in broker.cli("topics", "list")
+
+
 def test_a_merge_needs_room_for_the_new_records_in_the_bucket():
     """The deleted topic was not tiered, so the merged one would not be."""
     create(broker.client(), "small")
@@ -66,5 +73,6 @@ def test_a_merge_needs_room_for_the_new_records_in_the_bucket():
 
 
 run(test_a_merge_needs_room_for_the_new_records_in_the_bucket,
-    test_recover_leaves_the_objects_in_the_bucket, test_undelete_waits_for_the_uploads, test_a_topic_that_must_stay_on_the_disk_is_refused)
+    test_recover_leaves_the_objects_in_the_bucket, test_undelete_waits_for_the_uploads, test_a_topic_that_must_stay_on_the_disk_is_refused,
+    test_a_tiered_topic_whose_uploads_were_stopped_is_refused)
 broker.kill()

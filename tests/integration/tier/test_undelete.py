@@ -205,9 +205,9 @@ def test_a_compacted_topic_keeps_its_batches():
                stdin="".join("%d:%s\n" % (key, "x" * 1100000) for key in range(4)))
     before = broker.batches("table")
     delete("table")
-    broker.undelete("table")
+    withheld = {line["name"]: line["value"] for line in broker.undelete("table").of("withheld")}
     assert [one[16:] for one in broker.batches("table")] == [one[16:] for one in before]  # without the leader epoch
-    assert own_settings(broker.client(), TOPIC, "table")["retention.bytes"] == "100000"
+    assert withheld == {"retention.bytes": "100000", "retention.ms": None, "min.compaction.lag.ms": None}
 
 
 def test_a_new_waiting_topic_delivers_nothing_again():
@@ -243,7 +243,7 @@ def test_an_abandoned_run_is_not_taken_for_the_topic():
 
 
 def test_a_gap_in_a_half_filled_topic_is_not_taken_for_records():
-    """A broker that loses the end of a log continues it after a gap, whose last batch the test installs here."""
+    """An earlier release that lost the end of such a log continued it after a gap, whose last batch the test installs here."""
     broker.create_tiered("cut")
     wanted = broker.fill("cut", 10)
     broker.wait_for_offset("cut", EARLIEST_LOCAL, 8)

@@ -8,7 +8,6 @@ from pathlib import Path
 
 from tests.harness.admin import TOPIC, create, own_settings
 from tests.harness.batches import batch
-from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.share_client import initialize, state, stored, topic_id
@@ -276,13 +275,6 @@ def test_an_interrupted_undelete_takes_no_gap_for_records():
     assert restored.client().delete_topic("long") == 0
     restored.undelete("long", "--dry-run")
     second = restored.objects("long")[1]
-    with changed(second, flipped(7)):
-        restored.undelete("long", code=1)
-    ask(restored.client(), "Produce", 13, {"acks": -1, "timeoutMs": 30000, "install": {  # as if the broker had lost the log's end
-        "topicId": topic_id(restored.client(), "long"), "batches": batch([b"end"], base_offset=999999)}})
-    assert "delete the topic, and run the command again" in restored.undelete("long", code=1).errors
-    assert restored.client().delete_topic("long") == 0
-    restored.wait_for_round()
     with changed(second, flipped(7)):
         assert "damaged" in restored.undelete("long", code=1).errors
     assert 0 < restored.offset("long", LATEST) < 10

@@ -1,6 +1,8 @@
 #include "broker/core/api/data/produce_install.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/metadata/image/clock_epoch.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/append_error.h"
 #include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_log.h"
@@ -18,6 +20,8 @@
 /* Each batch may begin a segment, and the log closes files and waits for seals only between two appends. */
 #define BATCHES_PER_APPEND   16
 #define SPARED_BYTES_MAX     (INT64_C(4) << 30)
+/* Each restore takes the epochs a million ahead of the clock. A user must not be able to use them all up. */
+#define EPOCH_LEAD_MAX       100000000
 
 struct installation {
     struct call *call;
@@ -30,6 +34,8 @@ struct installation {
     bool lacks_space;
     struct pending_ack ack;
     enum kafka_error ack_error;
+    struct metadata_leader_epoch epoch;
+    struct metadata_op op;
 };
 
 static void end_installation(struct installation *install, enum kafka_error error)
@@ -55,6 +61,24 @@ static void end_installation(struct installation *install, enum kafka_error erro
     call_respond(call, &response);
 }
 
+static void installed_epoch_raised(struct metadata_op *op)
+{
+    end_installation(CONTAINER_OF(op, struct installation, op), op->error);
+}
+
+/* Thread: control. */
+static void raise_installed_epoch(struct call *call)
+{
+    struct installation *install = call->state;
+    int64_t of_clock = metadata_clock_epoch(0, clock_wall_ms(call->env->clock));
+
+    install->epoch = (struct metadata_leader_epoch){
+        install->wanted.topic_id, install->wanted.partition,
+        (int32_t)clamp_i64(install->wanted.leader_epoch, of_clock, of_clock + EPOCH_LEAD_MAX)};
+    install->op.done = installed_epoch_raised;
+    metadata_raise_leader_epochs(call->env->metadata, &install->epoch, 1, &install->op);
+}
+
 static void raise_installed_start(struct call *call)
 {
     struct installation *install = call->state;
@@ -68,7 +92,13 @@ static void raise_installed_start(struct call *call)
         error = KAFKA_NOT_ENOUGH_REPLICAS; /* a marker is still to come, or has come meanwhile */
     if (error == KAFKA_NONE && start > offsets.start)
         error = error_of_status(partition_raise_start(install->partition, start, &start));
-    end_installation(install, error);
+    if (error != KAFKA_NONE || install->wanted.leader_epoch <= 0) {
+        end_installation(install, error);
+        return;
+    }
+    partition_unref(install->partition); /* the control thread may be waiting to delete it */
+    install->partition = NULL;
+    call_on_control(call, raise_installed_epoch);
 }
 
 static void installed_ack_ended(struct pending_ack *ack, enum kafka_error error)

@@ -9,6 +9,7 @@
  * | KnownEndOffset | The request fails with OFFSET_OUT_OF_RANGE if the log ends below it. |
  * | Batches | Whole batches, or none. Those that the log has are skipped. After an error, it may have some. |
  * | StartOffset | The log start rises to it, as far as the log reaches. |
+ * | LeaderEpoch | Unless it is 0, a single node then raises the partition's leader epoch at least to it. |
  *
  * The response has one partition, whose BaseOffset is the log's end. It comes once the log is synced and
  * replicated. The error is retriable while the partition is not closed, or has an open transaction. It is

@@ -1,6 +1,7 @@
 /* Deletes committed offsets: on a client's request, when their topic is deleted, and when they expire. */
 #include "broker/core/group/core/offset_requests.h"
 
+#include "broker/core/coordinator/deletion_entry.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/txn_offsets.h"
 #include "broker/core/metadata/image/image.h"
@@ -92,6 +93,41 @@ void offset_topics_deleted(struct shard *shard, const struct str *topics, uint32
     }
 }
 
+/* An offset in a transaction has no effect if the group has committed a later one since. */
+static void record_group_offsets(const struct group *group, const struct offsets_topic *topic,
+                                 const struct uuid *topic_id, int64_t producer_id, struct buf *to)
+{
+    for (uint32_t i = 0; topic != NULL && i < topic->count; i++) {
+        const struct committed *one = &topic->partitions[i],
+                               *now = offsets_find(&group->offsets, topic->name, one->partition);
+
+        if ((uuid_is_zero(&one->topic_id) || uuid_equal(&one->topic_id, topic_id)) &&
+            (now == NULL || now->order <= one->order))
+            deletion_entry_put(to,
+                               &(struct deletion_entry){DELETION_COMMIT, .partition = one->partition,
+                                                        .offset = one->offset, .producer_id = producer_id,
+                                                        .name = group_id(group), .metadata = one->metadata});
+    }
+}
+
+void offset_record_deletion(struct shard *shard, struct str topic, const struct uuid *topic_id,
+                            struct buf *to)
+{
+    void *value;
+
+    for (size_t cursor = 0; hashmap_next(group_table(shard)->groups, &cursor, NULL, &value);) {
+        struct group *group = value;
+
+        record_group_offsets(group, offsets_topic_find(&group->offsets, topic), topic_id, NO_PRODUCER_ID, to);
+        LIST_FOR_EACH (link, &group->txns) {
+            const struct txn_offsets *txn = CONTAINER_OF(link, struct txn_offsets, of_group);
+
+            record_group_offsets(group, offsets_topic_find(&txn->offsets, topic), topic_id, txn->producer_id,
+                                 to);
+        }
+    }
+}
+
 static bool is_of_deleted_topic(const struct metadata_topic *now, const struct committed *committed)
 {
     return !uuid_is_zero(&committed->topic_id) &&
@@ -150,8 +186,6 @@ static enum kafka_error delete_one(struct shard *shard, struct group *group, str
     if (offsets_find(&group->offsets, topic, partition) == NULL &&
         !txn_offsets_are_open(group, topic, partition))
         return KAFKA_NONE;
-    /* The tombstone is written twice, so that penstock undelete can tell this deletion from the topic's. */
-    write_offset_tombstone(shard, group, topic, partition);
     delete_committed_offset(shard, group, topic, partition);
     return KAFKA_NONE;
 }

@@ -64,6 +64,9 @@ void group_delete_with_offsets(struct shard *shard, struct group *group);
 void offset_delete_stale_topics(struct shard *shard);
 /* Deletes every group's offsets for these topics. */
 void offset_topics_deleted(struct shard *shard, const struct str *topics, uint32_t count);
+/* The record_deletion callback of struct shard_kind. */
+void offset_record_deletion(struct shard *shard, struct str topic, const struct uuid *topic_id,
+                            struct buf *to);
 /* Starts the timer that deletes expired offsets, and groups with nothing left, every
  * offsets.retention.check.interval.ms. */
 void offset_expiry_start(struct shard *shard);

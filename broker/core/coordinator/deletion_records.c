@@ -1,0 +1,353 @@
+#include "broker/core/coordinator/deletion_records.h"
+
+#include "broker/core/coordinator/deletion_entry.h"
+#include "broker/core/coordinator/shard.h"
+#include "broker/core/log/files/text_file.h"
+#include "broker/core/metadata/metadata.h"
+#include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
+
+#include <stdlib.h>
+
+#define FILE_WAIT_US        1000000
+#define COORDINATOR_WAIT_US 5000000
+#define BEFORE_THE_START    (-1)
+
+struct deletion_record {
+    struct list link;
+    struct uuid topic_id;
+    int64_t metadata_offset; /* of the deletion, or BEFORE_THE_START */
+    int64_t opened_us;       /* monotonic */
+    struct buf entries;
+    char topic[];
+};
+
+struct deletion_records {
+    const struct file_ops *files;
+    const char *dir;
+    struct workers *workers;
+    struct worker_job save_job;
+    pthread_mutex_t lock; /* guards the rest */
+    pthread_cond_t has_saved;
+    struct list all; /* oldest first */
+    int expected_count;
+    uint64_t version; /* rises with each change */
+    uint64_t tried_version;
+};
+
+/* Returns NULL if out of memory. */
+static struct deletion_record *add_deletion_record(struct deletion_records *records, const void *topic_id,
+                                                   struct str topic, int64_t metadata_offset)
+{
+    struct deletion_record *record = calloc(1, sizeof *record + topic.length + 1);
+
+    if (record == NULL)
+        return NULL;
+    memcpy(&record->topic_id, topic_id, sizeof record->topic_id);
+    memcpy(record->topic, topic.at, topic.length);
+    record->metadata_offset = metadata_offset;
+    record->opened_us = clock_monotonic_us(&real_clock);
+    buf_init(&record->entries, DELETION_RECORD_BYTES_MAX / 2);
+    list_push_back(&records->all, &record->link);
+    return record;
+}
+
+static void drop_deletion_records(struct deletion_records *records, int64_t metadata_offset)
+{
+    LIST_FOR_EACH (link, &records->all) {
+        struct deletion_record *record = CONTAINER_OF(link, struct deletion_record, link);
+
+        if (record->metadata_offset > metadata_offset)
+            break;
+        list_remove(link);
+        buf_free(&record->entries);
+        free(record);
+        records->version++;
+    }
+}
+
+/* ---- the file ---- */
+
+static void report_deletion_file(const struct deletion_records *records, enum pst_status status)
+{
+    LOG_WARN("coordinator.deletion.unsaved",
+             "path=%s/" DELETION_RECORDS_FILE
+             " reason=\"%s\" effect=\"the backup may lack the last positions "
+             "in the topics that were deleted since its last round\"",
+             records->dir, pst_status_text(status));
+}
+
+static void save_deletion_records(struct worker_job *job)
+{
+    struct deletion_records *records = CONTAINER_OF(job, struct deletion_records, save_job);
+    enum pst_status status;
+    uint64_t version;
+    struct buf text;
+
+    buf_init(&text, DELETION_RECORD_BYTES_MAX);
+    pthread_mutex_lock(&records->lock);
+    version = records->version;
+    LIST_FOR_EACH (link, &records->all) {
+        const struct deletion_record *record = CONTAINER_OF(link, struct deletion_record, link);
+
+        deletion_text_put(&text, str_of_bytes(&record->topic_id, sizeof record->topic_id));
+        deletion_text_put(&text, str_of(record->topic));
+        deletion_text_put(&text, buf_view(&record->entries));
+    }
+    pthread_mutex_unlock(&records->lock);
+    if (text.length == 0 && text.status == PST_OK) {
+        status = text_file_remove(records->files, records->dir, DELETION_RECORDS_FILE);
+    } else {
+        deletion_bytes_seal(&text);
+        status = text_file_save(records->files, records->dir, DELETION_RECORDS_FILE, &text);
+    }
+    if (status != PST_OK)
+        report_deletion_file(records, status);
+    pthread_mutex_lock(&records->lock);
+    records->tried_version = version;
+    pthread_cond_broadcast(&records->has_saved);
+    pthread_mutex_unlock(&records->lock);
+}
+
+/* The caller holds the lock. */
+static void request_deletion_file(struct deletion_records *records)
+{
+    if (records->tried_version < records->version)
+        (void)workers_submit_unless_queued(records->workers, &records->save_job);
+}
+
+void deletion_records_await_file(struct deletion_records *records)
+{
+    int64_t deadline_us = clock_monotonic_us(&real_clock) + FILE_WAIT_US;
+    uint64_t version;
+
+    if (records == NULL)
+        return;
+    pthread_mutex_lock(&records->lock);
+    version = records->version;
+    request_deletion_file(records);
+    while (records->tried_version < version && clock_monotonic_us(&real_clock) < deadline_us)
+        monotonic_cond_wait(&records->has_saved, &records->lock, deadline_us);
+    pthread_mutex_unlock(&records->lock);
+}
+
+static enum pst_status parse_deletion_file(struct deletion_records *records, struct str text)
+{
+    struct wire_reader reader = deletion_bytes_open(text);
+
+    while (reader.status == PST_OK && wire_left(&reader) > 0) {
+        struct str id = deletion_text_read(&reader), topic = deletion_text_read(&reader),
+                   entries = deletion_text_read(&reader);
+        struct deletion_record *record;
+
+        if (reader.status != PST_OK || id.length != sizeof(struct uuid))
+            return PST_CORRUPT;
+        record = add_deletion_record(records, id.at, topic, BEFORE_THE_START);
+        if (record == NULL)
+            return PST_NOMEM;
+        buf_append_str(&record->entries, entries);
+    }
+    return reader.status;
+}
+
+struct deletion_records *deletion_records_new(const struct file_ops *files, const char *dir,
+                                              struct workers *workers)
+{
+    struct deletion_records *records = malloc(sizeof *records);
+    enum pst_status status;
+    size_t length;
+    char *text;
+
+    if (records == NULL)
+        return NULL;
+    *records = (struct deletion_records){
+        files,
+        dir,
+        workers,
+        {.run = save_deletion_records, .ordering_key = (uintptr_t)records, .may_use_spare = true}};
+    pthread_mutex_init(&records->lock, NULL);
+    monotonic_cond_init(&records->has_saved);
+    list_init(&records->all);
+    status = text_file_load(dir, DELETION_RECORDS_FILE, DELETION_RECORD_BYTES_MAX, &text, &length, NULL);
+    if (status == PST_OK) {
+        status = parse_deletion_file(records, str_of_bytes(text, length));
+        free(text);
+    }
+    if (status != PST_OK && status != PST_NOT_FOUND) {
+        report_deletion_file(records, status);
+        records->version++; /* so that the file is replaced */
+    }
+    return records;
+}
+
+void deletion_records_free(struct deletion_records *records)
+{
+    if (records == NULL)
+        return;
+    drop_deletion_records(records, INT64_MAX);
+    pthread_cond_destroy(&records->has_saved);
+    pthread_mutex_destroy(&records->lock);
+    free(records);
+}
+
+/* ---- the coordinators ---- */
+
+void deletion_records_expect(struct deletion_records *records, int change)
+{
+    if (records == NULL)
+        return;
+    pthread_mutex_lock(&records->lock);
+    records->expected_count += change;
+    if (records->expected_count == 0)
+        request_deletion_file(records);
+    pthread_mutex_unlock(&records->lock);
+}
+
+/* Whether the shard existed at the deletion, and has not added its entries yet. */
+static bool record_lacks_shard(const struct deletion_record *record, const struct shard *shard)
+{
+    struct wire_reader reader = wire_reader_of(buf_view(&record->entries).at, record->entries.length);
+    struct deletion_entry entry;
+    bool has_existed = false;
+
+    while (deletion_entry_next(&reader, &entry)) {
+        if (entry.kind > DELETION_SHARD || !str_equal_text(entry.name, shard->env->kind->topic))
+            continue;
+        if (entry.kind == DELETION_SHARD && entry.partition == shard->partition)
+            return false;
+        has_existed |= entry.kind == DELETION_COORDINATOR && shard->partition < entry.partition;
+    }
+    return has_existed;
+}
+
+/* After a restart, a shard without state may have dropped it while the file could not be written. It then
+ * stays out of the record, so that the reader knows of the lack. */
+static bool add_shard_to_record(struct deletion_record *record, struct shard *shard)
+{
+    size_t header_bytes;
+    struct buf entries;
+    bool has_state;
+
+    buf_init(&entries, DELETION_RECORD_BYTES_MAX);
+    deletion_entry_put(&entries, &(struct deletion_entry){DELETION_SHARD, .partition = shard->partition,
+                                                          .offset = shard->end_offset,
+                                                          .name = str_of(shard->env->kind->topic)});
+    header_bytes = entries.length;
+    shard->env->kind->record_deletion(shard, str_of(record->topic), &record->topic_id, &entries);
+    has_state = entries.length > header_bytes;
+    if (entries.status == PST_OK && (has_state || record->metadata_offset != BEFORE_THE_START))
+        buf_append_str(&record->entries, buf_view(&entries));
+    buf_free(&entries);
+    return has_state;
+}
+
+bool deletion_records_add(struct deletion_records *records, struct shard *shard,
+                          const struct metadata_image *image)
+{
+    bool has_state = false;
+
+    if (records == NULL)
+        return false;
+    pthread_mutex_lock(&records->lock);
+    LIST_FOR_EACH (link, &records->all) {
+        struct deletion_record *record = CONTAINER_OF(link, struct deletion_record, link);
+
+        if (shard->image != NULL ? record->metadata_offset != metadata_image_offset(image)
+                                 : record->metadata_offset > metadata_image_offset(image) ||
+                                       !record_lacks_shard(record, shard))
+            continue;
+        has_state |= add_shard_to_record(record, shard);
+        records->version++;
+    }
+    pthread_mutex_unlock(&records->lock);
+    return has_state;
+}
+
+/* ---- the backup ---- */
+
+static bool put_coordinator_entry(void *entries, const struct metadata_topic *topic)
+{
+    if (topic->internal)
+        deletion_entry_put(entries,
+                           &(struct deletion_entry){DELETION_COORDINATOR, .partition = topic->partition_count,
+                                                    .name = metadata_topic_name(topic)});
+    return true;
+}
+
+void deletion_records_open(struct deletion_records *records, const struct metadata_image *image,
+                           const struct metadata_delta *delta)
+{
+    struct buf coordinators;
+
+    if (records == NULL || delta->topic_count == 0 || delta->topics[0].after != NULL)
+        return;
+    buf_init(&coordinators, DELETION_RECORD_BYTES_MAX);
+    metadata_topic_each(delta->before, put_coordinator_entry, &coordinators);
+    pthread_mutex_lock(&records->lock);
+    for (unsigned i = 0;
+         i < delta->topic_count && delta->topics[i].after == NULL && coordinators.status == PST_OK; i++) {
+        const struct metadata_topic *topic = delta->topics[i].before;
+        struct deletion_record *record = add_deletion_record(records, &topic->id, metadata_topic_name(topic),
+                                                             metadata_image_offset(image));
+
+        if (record != NULL)
+            buf_append_str(&record->entries, buf_view(&coordinators));
+    }
+    records->version++;
+    pthread_mutex_unlock(&records->lock);
+    buf_free(&coordinators);
+    deletion_records_await_file(records);
+}
+
+bool deletion_records_are_growing(struct deletion_records *records)
+{
+    bool are_growing;
+
+    if (records == NULL)
+        return false;
+    pthread_mutex_lock(&records->lock);
+    are_growing = records->expected_count > 0 && !list_is_empty(&records->all) &&
+                  clock_monotonic_us(&real_clock) <
+                      CONTAINER_OF(records->all.previous, struct deletion_record, link)->opened_us +
+                          COORDINATOR_WAIT_US;
+    pthread_mutex_unlock(&records->lock);
+    return are_growing;
+}
+
+enum pst_status deletion_records_visit(struct deletion_records *records, int64_t metadata_offset,
+                                       deletion_record_visitor visit, void *arg)
+{
+    enum pst_status status = PST_OK;
+
+    if (records == NULL)
+        return PST_OK;
+    pthread_mutex_lock(&records->lock);
+    LIST_FOR_EACH (link, &records->all) {
+        const struct deletion_record *record = CONTAINER_OF(link, struct deletion_record, link);
+        struct buf sealed;
+
+        if (status != PST_OK || record->metadata_offset > metadata_offset)
+            break;
+        buf_init(&sealed, DELETION_RECORD_BYTES_MAX);
+        buf_append_str(&sealed, buf_view(&record->entries));
+        pthread_mutex_unlock(&records->lock);
+        deletion_bytes_seal(&sealed);
+        status = sealed.status == PST_OK
+                     ? visit(arg, &record->topic_id, str_of(record->topic), buf_view(&sealed))
+                     : PST_NOMEM;
+        buf_free(&sealed);
+        pthread_mutex_lock(&records->lock);
+    }
+    pthread_mutex_unlock(&records->lock);
+    return status;
+}
+
+void deletion_records_release(struct deletion_records *records, int64_t metadata_offset)
+{
+    if (records == NULL)
+        return;
+    pthread_mutex_lock(&records->lock);
+    drop_deletion_records(records, metadata_offset);
+    request_deletion_file(records);
+    pthread_mutex_unlock(&records->lock);
+}

@@ -1,0 +1,171 @@
+"""The coordinators record what they drop with a topic. Without that record, undelete takes the last round with the topic, and says so."""
+import os
+import shutil
+from pathlib import Path
+
+from tests.harness.admin import create
+from tests.harness.batches import parse_batches
+from tests.harness.messages import ask
+from tests.harness.penstock import run, wait_for
+from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
+from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
+from tests.harness.share_client import ACCEPT, Member, topic_id
+from tests.harness.transactions import Producer, patient, read_committed
+
+FILE = "penstock-deletions"
+EXACT, OF_LAST_ROUND = ({"billing": 2}, False), ({"billing": 1}, True)
+
+
+def during_an_outage(name: str, program: str = "") -> BackedUpBroker:
+    """The last round has the group at 1, and the group has committed 2 since."""
+    broker = BackedUpBroker(name, [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=3600000"], faults=not program)
+    broker.program = program or broker.program
+    create(broker.start().client(), "t")
+    broker.fill("t", 3)
+    assert broker.groups().commit("billing", {("t", 0): 1}) == 0
+    broker.stop()
+    broker.start()
+    os.rename(broker.bucket, broker.bucket + ".away")
+    assert broker.groups().commit("billing", {("t", 0): 2}) == 0
+    return broker
+
+
+def delete(broker: BackedUpBroker) -> None:
+    assert broker.client().delete_topic("t") == 0
+    wait_for(lambda: not broker.positions("billing"), "the end of the position")
+
+
+def planned(broker: BackedUpBroker) -> tuple[dict[str, int], bool]:
+    """Ends the outage. Returns the positions, and whether the command has warned."""
+    if os.path.exists(broker.bucket + ".away"):
+        os.rename(broker.bucket + ".away", broker.bucket)
+    outcome = broker.undelete("t", "--dry-run")
+    return {line["group"]: line["offset"] for line in outcome.of("position")}, "may repeat the records" in outcome.errors
+
+
+def delete_offset(broker: BackedUpBroker) -> None:
+    assert broker.groups().commit("former", {("t", 0): 1}) == 0
+    assert ask(broker.groups(), "OffsetDelete", 0, {"groupId": "former", "topics": [
+        {"name": "t", "partitions": [{"partitionIndex": 0}]}]})["errorCode"] == 0
+
+
+def test_the_record_outlasts_a_kill_and_goes_with_an_erasure() -> None:
+    broker = during_an_outage("killed")
+    delete_offset(broker)
+    assert len(parse_batches(b"".join(broker.batches("__consumer_offsets")))) == 4  # three commits and one tombstone
+    delete(broker)
+    broker.kill()
+    assert planned(broker.start()) == EXACT
+    wait_for(lambda: not Path(broker.dir, FILE).exists(), "the end of the file")
+    (record,) = broker.in_bucket("topics/t/*/deletion-*")
+    for damage in flipped(60), lambda data: b"", lambda data: None:
+        with changed(record, damage):
+            assert planned(broker) == OF_LAST_ROUND
+    broker.stop()
+    broker.look("erase", "t", "--execute")
+    assert not os.path.exists(record)
+
+
+def test_a_coordinator_that_was_killed_first_records_after_its_load() -> None:
+    """The broker dies when it saves the file for the second time, with the group's entries."""
+    broker = during_an_outage("early")
+    broker.fail("rename", FILE, "KILL", 1)
+    client = broker.client()
+    client.send_request("DeleteTopics", 1, {"timeoutMs": 30000, "topicNames": ["t"]})
+    broker.process.wait(120)
+    broker.work()
+    assert b"billing" not in Path(broker.dir, FILE).read_bytes() and planned(broker.start()) == EXACT
+    broker.kill()
+
+
+def test_a_deletion_waits_for_no_disk() -> None:
+    """The record is still in memory, unless the broker is killed too. The file then lacks the group's entries, or is missing."""
+    for error, passed, kills in ("ENOSPC", 0, False), ("HOLD", 0, False), ("ENOSPC", 0, True), ("EIO", 1, True):
+        broker = during_an_outage("%s-%s" % (error, kills))
+        broker.fail("rename", FILE, error, passed)
+        delete(broker)
+        if kills:
+            broker.wait_for_event(" coordinator.deletion.unsaved ")
+            broker.kill()
+            broker.work()
+            broker.start()
+        assert planned(broker) == (OF_LAST_ROUND if kills else EXACT)
+        broker.kill()
+
+
+def test_a_damaged_file_stops_no_start() -> None:
+    broker = during_an_outage("damaged")
+    delete(broker)
+    broker.kill()
+    os.truncate(Path(broker.dir, FILE), 100)
+    assert planned(broker.start()) == OF_LAST_ROUND
+    broker.kill()
+
+
+def test_the_record_of_another_history_does_not_count() -> None:
+    """An old copy of the disk has the topic again, and its group is deleted before the second deletion."""
+    broker = during_an_outage("copied")
+    broker.kill()
+    shutil.copytree(broker.dir, broker.dir + ".old")
+    delete(broker.start())
+    assert planned(broker) == EXACT
+    broker.lose_disk()
+    os.rename(broker.dir + ".old", broker.dir)
+    broker.start().cli("groups", "delete", "billing")
+    broker.stop()
+    broker.look("forget", broker.heads()[0], "--execute")
+    delete(broker.start())
+    assert planned(broker) == ({}, False)
+    broker.kill()
+
+
+def finish_one_job(broker: BackedUpBroker) -> None:
+    broker.cli("queues", "create", "mail")
+    broker.cli("produce", "-t", "mail", "-X", "linger.ms=1000", stdin="first\nfinished\nlast\n")
+    worker = Member(broker.client(), "mail", [(topic_id(broker.client(), "mail"), 0)])
+    assert len(worker.take()) == 3 and worker.ack((1, 1, ACCEPT)) == 0
+    worker.close()
+
+
+def test_a_queue_that_a_restore_has_left_out_keeps_its_job_states() -> None:
+    broker = BackedUpBroker("restored", FREQUENT).start()
+    broker.cli("queues", "create", "other")
+    broker.cli("queues", "send", "other", "job")
+    broker.cli("queues", "receive", "other", "-c", "1")
+    before = broker.wait_for_round()
+    finish_one_job(broker)
+    assert broker.groups().commit("billing", {("mail", 0): 2}) == 0
+    broker.stop()
+    broker.come_back("--at", before)
+    broker.wait_for_round()
+    broker.undelete("mail")
+    assert broker.positions("billing") == {("mail", 0): 2} and broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
+    broker.kill()
+
+
+@needs_earlier_release
+def test_the_state_is_inferred_for_a_deletion_by_release_0_7() -> None:
+    broker = during_an_outage("inferred", os.path.join(build_commit("0.7.0", PROGRAMS), "penstockd"))
+    delete_offset(broker)
+    broker.cli("consume", "t", "-G", "gone", "-c", "1", "-X", "auto.offset.reset=earliest", "-X", "group.protocol=consumer")
+    broker.cli("groups", "delete", "gone")
+    finish_one_job(broker)
+    producer = Producer(broker.client(), "pipeline", False, 900000)
+    assert patient(lambda: producer.send("t", [b"wrong"]), "a write")[0] == producer.end(False) == 0
+    assert patient(lambda: producer.send("t", [b"open"]), "a write")[0] == producer.send_position(broker.client(), "pipeline", "t", 3) == 0
+    delete(broker)
+    broker.cli("queues", "delete", "mail")
+    assert producer.end() == 0
+    os.rename(broker.bucket + ".away", broker.bucket)
+    broker.stop()
+    broker.program = "penstockd"
+    assert planned(broker.start()) == ({"billing": 2, "pipeline": 3}, False)
+    for topic in "t", "mail":
+        broker.undelete(topic)
+    assert read_committed(broker.client(), "t")[3:] == [b"open"] and broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
+    broker.kill()
+
+
+run(test_the_record_outlasts_a_kill_and_goes_with_an_erasure, test_a_coordinator_that_was_killed_first_records_after_its_load,
+    test_a_deletion_waits_for_no_disk, test_a_damaged_file_stops_no_start, test_the_record_of_another_history_does_not_count,
+    test_a_queue_that_a_restore_has_left_out_keeps_its_job_states, test_the_state_is_inferred_for_a_deletion_by_release_0_7)
