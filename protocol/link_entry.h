@@ -8,7 +8,10 @@
 
 #include "common/str.h"
 
-#define LINK_ENTRY_NAME "penstock.links"
+#define LINK_ENTRY_NAME   "penstock.links"
+/* The problem is normally one of permissions. If a request for one topic also names this key, the topic's own
+ * links report any problem in the partitions that the broker leads. */
+#define LINK_PROBLEMS_KEY "penstock.links.problems"
 
 enum link_entry_field {
     LINK_ENTRY_DIRECTION, /* "in" or "out" */

@@ -1,8 +1,9 @@
 /* What the relay reads: batches from a log or from another broker, with their scheduling headers and progress
- * records, the values of extra settings, and places in a list of scheduled records. The input is a value as
- * one part, and then batches. The target corrects the CRCs. */
+ * records, the values of extra settings and of notes, and places in a list of scheduled records. The input is
+ * a value as one part, and then batches. The target corrects the CRCs. */
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/record_selector.h"
+#include "broker/core/replication/copy_notes.h"
 #include "broker/services/relay/outgoing.h"
 #include "broker/services/relay/progress.h"
 #include "common/bug.h"
@@ -105,6 +106,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
             extra_config_is_valid((enum extra_config)i, fuzzed.filter);
         resume_fuzzed_walk(fuzzed.filter);
+        filter_change_parse(fuzzed.filter, &(struct copy_source){.partition = 1}, &(struct filter_change){0});
+        position_note_parse(fuzzed.filter, &(struct copy_source){.partition = 1}, &(struct position_note){0});
         buf_append(&bytes, reader.at, wire_left(&reader));
         fuzz_seal_batches(bytes.at, bytes.length);
         read_fuzzed_batches(&fuzzed, &bytes);

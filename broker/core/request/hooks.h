@@ -13,6 +13,7 @@ struct metadata_image;
 struct partition;
 struct principal;
 struct remote_storage;
+struct uuid;
 
 struct hooks {
     /* Decides whether Produce calls checked_append for this topic. The partitions keep the result in
@@ -32,6 +33,10 @@ struct hooks {
     void (*list_scheduled)(struct call *call);
     void (*describe_delivery)(const struct call *call, const struct partition *partition,
                               struct list_offsets_response_partition_response *ret);
+
+    /* Returns why this broker's partitions of a filtered topic or a delay topic move no records, as a static
+     * text, or NULL. Thread: control. */
+    const char *(*find_relay_problem)(const struct api_env *api, const struct uuid *topic_id, bool is_copy);
 
     /* Responds to DescribeLogDirs with WantsMirror. Thread: a worker. */
     void (*describe_mirror)(struct call *call);

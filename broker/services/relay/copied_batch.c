@@ -199,7 +199,14 @@ enum pst_status copied_batch_fill(struct copied_batch *batch, const struct log_c
     batch->bytes_max = (size_t)config->max_message_bytes + relay_added_bytes(&batch->origin);
     while (status == PST_OK && !is_full && (status = batch_reader_committed_record(reader)) == PST_OK) {
         enum pst_status selection = select_read_record(batch, config, &selector);
+        bool is_past_skipping = batch->skips_until > 0 && reader->record.offset >= batch->skips_until;
 
+        if (!batch->has_selected && (selection != PST_NOT_FOUND || is_past_skipping)) {
+            batch->has_selected = true;
+            batch->selected_offset = reader->record.offset;
+        }
+        if (batch->has_selected && batch->skips_until > 0)
+            break;
         /* A copy of an undecided record might reveal it, and skipping it might lose it. */
         batch->is_undecided = selection == PST_INVALID;
         if (selection == PST_NOT_FOUND)

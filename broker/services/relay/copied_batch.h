@@ -13,6 +13,9 @@ struct copied_batch {
     struct copy_source source;
     struct relay_origin origin;
     int64_t oldest_ms; /* older records are not copied */
+    /* Above 0: nothing is copied. The reader stops at this offset, or before a record that is not withheld.
+     */
+    int64_t skips_until;
 
     /* out */
     bool is_on_packer; /* the other results are valid once the task's operation has ended */
@@ -23,6 +26,8 @@ struct copied_batch {
     bool is_too_large;
     bool is_undecided; /* the batch ends before a record for which the filter cannot be evaluated */
     int64_t undecided_offset;
+    bool has_selected;       /* the reader has met a record that the filter does not withhold */
+    int64_t selected_offset; /* of the first such record */
 
     /* private */
     size_t bytes_max;

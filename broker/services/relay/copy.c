@@ -5,6 +5,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/record_selector.h"
+#include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/partition/partition_log.h"
@@ -12,6 +13,7 @@
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/work_accounts.h"
 #include "broker/services/relay/copied_batch.h"
+#include "broker/services/relay/examined.h"
 #include "broker/services/relay/problems.h"
 #include "broker/services/relay/remote_read.h"
 #include "common/minmax.h"
@@ -37,6 +39,7 @@ struct topic_copy {
     struct remote_read remote;
     int64_t last_stable; /* of the source; -1: not known in this epoch */
     struct copied_batch batch;
+    struct examined examined;
     int64_t logged_offset; /* 1 + the offset of the last record that was logged as undecided */
 };
 
@@ -64,6 +67,11 @@ static void count_waiting_copies(struct relay_task *task)
 }
 
 /* ---- the position ---- */
+
+static struct copy_position last_passed_record(const struct topic_copy *copy)
+{
+    return (struct copy_position){copy->last_epoch, copy->offset - 1};
+}
 
 /* Newer copies may name the source by its id in a third cluster. The copies of one source partition may also
  * have been deleted before the mirror began. */
@@ -124,8 +132,11 @@ static const char *load_copy_position(struct topic_copy *copy)
     if (!partition_log_config(copy->task.own.partition, &config))
         return relay_offline_problem;
     if (copy_position_read(copy->task.own.partition, &source, copy->epoch_max, &last) != PST_OK ||
-        skip_mirrored_copies(copy, &last) != PST_OK)
+        skip_mirrored_copies(copy, &last) != PST_OK ||
+        examined_load(&copy->examined, &copy->task, &last) != PST_OK)
         return relay_read_problem(PST_NOMEM);
+    if (last.leader_epoch > copy->epoch_max) /* the source lacks the epoch of the note */
+        last.leader_epoch = copy->epoch_max;
     /* This broker's metadata is behind, and the leader that it names would seem to have lost the record. */
     if (last.leader_epoch > copy->source_epoch)
         return relay_epoch_problem;
@@ -169,6 +180,9 @@ static int64_t rewind_topic_copy(struct topic_copy *copy, int32_t epoch, int64_t
     if (problem != NULL)
         return relay_task_retry(&copy->task, problem);
     copy->offset = min_i64(end_offset, copy->offset);
+    copy->examined.has_wrong_note = true;
+    if (copy->offset == before)
+        return TASK_NOW;
     LOG_WARN("relay.rewound",
              "topic=%s partition=%d source=%s source_partition=%d from=%" PRId64 " to=%" PRId64
              " reason=\"the source has lost records that were copied\" effect=\"their copies stay, and the "
@@ -202,6 +216,12 @@ static const char *append_copied_batch(struct topic_copy *copy)
     return NULL;
 }
 
+static int64_t stop_at_source_record(struct topic_copy *copy, const char *problem)
+{
+    examined_note_stop(&copy->examined, &copy->task, last_passed_record(copy));
+    return relay_task_retry_rarely(&copy->task, problem);
+}
+
 /* Appends the finished batch, if it has records, and moves the position to that of the reader. */
 static int64_t commit_copied_batch(struct topic_copy *copy)
 {
@@ -215,23 +235,31 @@ static int64_t commit_copied_batch(struct topic_copy *copy)
         problem = append_copied_batch(copy);
     if (problem == NULL && (batch->count == 0 || !batch->is_too_large))
         copy->offset = task->reader.offset;
+    else if (batch->has_selected)
+        copy->offset = batch->selected_offset;
     count_waiting_copies(task);
+    /* An earlier task would have copied a selected record, or stopped at it. */
+    copy->examined.is_exact |=
+        batch->has_selected || (copy->last_stable >= 0 && copy->offset >= copy->last_stable);
     copied_batch_end(batch);
     if (batch->is_too_large)
-        return relay_task_retry_rarely(task, relay_target_problem(KAFKA_MESSAGE_TOO_LARGE));
+        return stop_at_source_record(copy, relay_target_problem(KAFKA_MESSAGE_TOO_LARGE));
     if (problem != NULL)
         return relay_task_retry(task, problem);
     return TASK_NOW;
 }
 
-static enum pst_status fill_copied_batch(struct topic_copy *copy)
+/* Leaves the batch empty if it sets *ret_wait_ms to more than TASK_NOW. */
+static enum pst_status fill_copied_batch(struct topic_copy *copy, int64_t *ret_wait_ms)
 {
     struct relay_task *task = &copy->task;
     const struct metadata_image *image = metadata_acquire(task->context->env.metadata);
     struct str target = partition_topic(task->own.partition);
     struct log_config config;
     enum pst_status status = PST_EOF;
+    struct filter_change change;
 
+    *ret_wait_ms = TASK_NOW;
     copy->batch = (struct copied_batch){.task = task,
                                         .source = source_of_copy(copy),
                                         .origin = {str_of(copy->source), task->route.other_partition},
@@ -239,11 +267,18 @@ static enum pst_status fill_copied_batch(struct topic_copy *copy)
     /* The route may be older than the image, whose filter may be invalid or gone with the source. */
     if (str_equal_text(extra_config_text(image, EXTRA_TOPIC_COPY_OF, target), copy->source) &&
         !extra_config_is_unusable(image, EXTRA_TOPIC_COPY_FILTER, target) &&
-        partition_log_config(task->own.partition, &config))
-        status = copied_batch_fill(&copy->batch, &config,
-                                   extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, target));
-    else
+        partition_log_config(task->own.partition, &config)) {
+        *ret_wait_ms = examined_follow_filter(&copy->examined, task, image, last_passed_record(copy),
+                                              copy->last_stable, &change);
+        copy->batch.skips_until = change.end_offset;
+        if (*ret_wait_ms == TASK_NOW)
+            status = copied_batch_fill(&copy->batch, &config,
+                                       change.end_offset > 0
+                                           ? change.old_filter
+                                           : extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, target));
+    } else {
         task->awaits_plan = true;
+    }
     metadata_release(image);
     return status;
 }
@@ -260,7 +295,7 @@ static int64_t wait_at_undecided_record(struct topic_copy *copy)
         LOG_WARN("relay.undecided", "topic=%s partition=%d source=%s source_partition=%d offset=%" PRId64,
                  own->topic, own->index, copy->source, copy->task.route.other_partition, offset);
     copy->logged_offset = offset + 1;
-    return relay_task_retry_rarely(&copy->task, problem);
+    return stop_at_source_record(copy, problem);
 }
 
 /* Copies from the reader's slice. Returns TASK_NEVER if it had nothing new. */
@@ -268,10 +303,14 @@ static int64_t copy_from_slice(struct topic_copy *copy)
 {
     struct relay_task *task = &copy->task;
     int64_t before = copy->offset;
-    enum pst_status status = fill_copied_batch(copy);
+    enum pst_status status;
     int64_t wait_ms;
 
     copy->last_epoch = copy->source_epoch;
+    count_waiting_copies(task);
+    status = fill_copied_batch(copy, &wait_ms);
+    if (wait_ms != TASK_NOW)
+        return wait_ms;
     if (task->is_busy) /* the packer finishes the batch */
         return TASK_NEVER;
     wait_ms = commit_copied_batch(copy);
@@ -286,9 +325,13 @@ static int64_t copy_from_slice(struct topic_copy *copy)
     if (copy->batch.is_undecided && copy->offset == before)
         return wait_at_undecided_record(copy);
     if (status == PST_FULL && copy->offset == before)
-        return relay_task_retry_rarely(task, relay_read_problem(status));
+        return stop_at_source_record(copy, relay_read_problem(status));
     if (status != PST_OK && status != PST_EOF && copy->offset == before)
         return relay_task_retry(task, relay_read_problem(status));
+    if (copy->batch.skips_until > 0 && copy->batch.has_selected) {
+        copy->examined.has_passed_withheld = true;
+        return TASK_NOW;
+    }
     return copy->offset > before ? TASK_NOW : TASK_NEVER;
 }
 
@@ -298,9 +341,20 @@ static int64_t skip_deleted_source(struct topic_copy *copy, int64_t log_start)
 {
     if (log_start <= copy->offset)
         return relay_task_retry(&copy->task, relay_source_problem(KAFKA_OFFSET_OUT_OF_RANGE));
+    examined_skip_gone(&copy->examined, &copy->task, last_passed_record(copy), log_start);
     copy->offset = log_start;
     copy->last_epoch = copy->source_epoch;
     return TASK_NOW;
+}
+
+/* A read moves past the records whose TTL is over, and also past a gap at the end of a stored object. */
+static void skip_expired_source(struct topic_copy *copy, int64_t end_offset)
+{
+    struct log_config config;
+
+    if (partition_log_config(copy->task.source.partition, &config) && config.ttl_ms > 0)
+        examined_skip_gone(&copy->examined, &copy->task, last_passed_record(copy), end_offset);
+    copy->offset = copy->task.reader.offset = end_offset;
 }
 
 /* Makes the check of a Fetch request with a last fetched epoch. */
@@ -345,8 +399,8 @@ static int64_t copy_local_source(struct topic_copy *copy)
             task, "the object store cannot supply the source's records; see the broker's health");
     if (status != PST_OK)
         return relay_task_retry(task, relay_read_problem(status));
-    if (!batch_reader_has_more(reader)) /* the rest may be past the TTL */
-        reader->offset = reader->read.fetch.offset;
+    if (reader->read.fetch.offset > copy->offset)
+        skip_expired_source(copy, reader->read.fetch.offset);
     return copy_from_slice(copy);
 }
 
@@ -471,7 +525,24 @@ static int64_t step_topic_copy(struct relay_task *task)
     return wait_ms == TASK_NEVER ? 1 : wait_ms; /* the source may have grown since the slice was read */
 }
 
+/* If the link is removed or its user has lost a permission, no other task takes over. */
+static void finish_topic_copy(struct relay_task *task)
+{
+    struct topic_copy *copy = CONTAINER_OF(task, struct topic_copy, task);
+    const struct metadata_image *image = metadata_acquire(task->context->env.metadata);
+    struct str own = partition_topic(task->own.partition);
+    bool is_stopped =
+        metadata_topic_find_by_id(image, &task->own.partition->topic_id) != NULL &&
+        (extra_config_text(image, EXTRA_TOPIC_COPY_OF, own).length == 0 ||
+         topic_link_state(image, task->context->authorizer, EXTRA_TOPIC_COPY_OF, own) != LINK_ALLOWED);
+
+    metadata_release(image);
+    if (is_stopped && copy->is_open)
+        examined_note_stop(&copy->examined, task, last_passed_record(copy));
+}
+
 const struct relay_task_kind relay_copy_kind = {.size_bytes = sizeof(struct topic_copy),
                                                 .step = step_topic_copy,
                                                 .count_waiting = count_waiting_copies,
+                                                .finish = finish_topic_copy,
                                                 .free = free_topic_copy};

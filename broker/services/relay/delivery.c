@@ -752,6 +752,8 @@ static void finish_delivery(struct relay_task *task)
     struct delivery *delivery = delivery_of(task);
     struct relay_progress arrived = {.floor = delivery->table.last.floor};
 
+    if (task->is_busy)
+        return;
     if (delivery->has_unrecorded_arrival ||
         (delivery->state == DELIVERY_SENDING && task->error == KAFKA_NONE))
         append_progress(delivery, &arrived);

@@ -14,6 +14,8 @@ const char relay_room_problem[] =
     "create this topic again with as many partitions as its source, or give the broker more memory";
 const char relay_store_problem[] = "some records are only in the object store, and cannot be delivered from "
                                    "there; delete them, or use a new delay topic";
+const char relay_note_problem[] = "the position at the change of the filter cannot be stored in the "
+                                  "metadata; check the disks and the controllers";
 const char relay_offline_problem[] = "the partition's log is offline";
 const char relay_epoch_problem[] = "the copies are from a later leader epoch of the source than this broker "
                                    "knows; if that lasts, create the filtered topic again";

@@ -12,6 +12,7 @@ extern const char relay_setting_problem[];
 extern const char relay_room_problem[];
 extern const char relay_epoch_problem[];
 extern const char relay_store_problem[];
+extern const char relay_note_problem[];
 extern const char relay_offline_problem[];
 extern const char relay_partitions_warning[]; /* records move nevertheless */
 

@@ -9,6 +9,7 @@
 #include "broker/core/peers/in_cluster.h"
 #include "broker/services/relay/copy.h"
 #include "broker/services/relay/delivery.h"
+#include "broker/services/relay/note_writer.h"
 #include "broker/services/relay/problems.h"
 #include "broker/services/relay/query.h"
 #include "broker/services/relay/room.h"
@@ -72,10 +73,10 @@ struct planned_link {
 
 struct relay {
     struct relay_context context;
-    const struct authorizer *authorizer; /* NULL: none */
     struct mail replan;
     _Atomic bool is_replan_posted;
     _Atomic bool is_stopping;
+    _Atomic bool has_failed;
     pthread_mutex_t lock; /* guards the next four fields and each `task`; only the thread changes tasks */
     bool is_started;
     const struct metadata_image
@@ -374,7 +375,7 @@ static void end_relay_plan(struct relay *relay, bool is_complete)
 static void read_planned_link(struct relay *relay)
 {
     struct relay_plan *plan = &relay->plan;
-    enum pst_status status = relay_links_read_next(&plan->links, plan->image, relay->authorizer);
+    enum pst_status status = relay_links_read_next(&plan->links, plan->image, relay->context.authorizer);
 
     if (status == PST_OK && relay_room_ask(&relay->room, plan->image, &plan->links))
         return;
@@ -461,7 +462,7 @@ static void follow_wall_clock(struct relay *relay, int64_t now_us)
 /* Links pause while the ACLs may be stale, because their users may have lost the permission. */
 static void follow_stale_acls(struct relay *relay)
 {
-    bool is_stale = relay->authorizer != NULL && quorum_may_be_stale(relay->context.env.metadata);
+    bool is_stale = relay->context.authorizer != NULL && quorum_may_be_stale(relay->context.env.metadata);
 
     if (is_stale != relay->has_stale_acls)
         relay->replan_at_us = 0;
@@ -488,7 +489,7 @@ static void *run_relay(void *arg)
         context->has_ended_task = false;
         if (relay->replan_at_us != INT64_MAX && wait_ms > REPLAN_US / 1000)
             wait_ms = REPLAN_US / 1000;
-        if (relay->authorizer != NULL && in_cluster(context->env.peers)) /* for follow_stale_acls */
+        if (relay->context.authorizer != NULL && in_cluster(context->env.peers)) /* for follow_stale_acls */
             wait_ms = min_i64(wait_ms, CLOCK_CHECK_MS);
         if (relay->plan.phase != PLAN_DONE || relay->replan_at_us == 0)
             wait_ms = TASK_NOW;
@@ -547,6 +548,7 @@ void relay_follow(void *arg, const struct metadata_image *image, const struct me
     needs_plan = !relay->is_started || delta == NULL || delta_may_concern_links(image, delta);
     if (!relay->is_started && !atomic_load(&relay->is_stopping) && has_relay_links(image)) {
         relay->is_started = start_relay_thread(relay);
+        atomic_store(&relay->has_failed, !relay->is_started);
         if (!relay->is_started)
             LOG_ERROR("relay.failed",
                       "reason=\"its thread cannot be started\" effect=\"no record is delivered or "
@@ -566,17 +568,22 @@ void relay_follow(void *arg, const struct metadata_image *image, const struct me
 /* ---- lifecycle ---- */
 
 struct relay *relay_new(const struct internal_producer *env, const struct log_env *logs,
-                        struct quotas *quotas, const struct authorizer *authorizer)
+                        struct workers *control, struct quotas *quotas, const struct authorizer *authorizer)
 {
     struct relay *relay = calloc(1, sizeof *relay);
 
     if (relay == NULL)
         return NULL;
+    relay->context.notes = note_writer_new(env->metadata, control);
+    if (relay->context.notes == NULL) {
+        free(relay);
+        return NULL;
+    }
     relay->context.env = *env;
     relay->context.files = logs->files;
     relay->context.workers = logs->workers;
     relay->context.quotas = quotas;
-    relay->authorizer = authorizer;
+    relay->context.authorizer = authorizer;
     relay_room_init(&relay->room, memory_size_bytes());
     list_init(&relay->context.active);
     relay->replan.deliver = deliver_relay_replan;
@@ -616,6 +623,7 @@ void relay_free(struct relay *relay)
     mailbox_free(relay->context.mailbox, NULL);
     metadata_release(relay->newest);
     metadata_release(relay->plan.before);
+    note_writer_free(relay->context.notes);
     relay_room_free(&relay->room);
     heap_free(&relay->context.timers);
     hashmap_free(relay->context.accounts);
@@ -671,7 +679,8 @@ static void read_planned_status(const struct planned_task *planned, struct relay
                                  .partitions = 1,
                                  .waiting = -1,
                                  .next_due_ms = INT64_MAX,
-                                 .lateness_ms = -1};
+                                 .lateness_ms = -1,
+                                 .held_up_since_us = INT64_MAX};
     snprintf(ret->topic, sizeof ret->topic, "%s", planned->topic);
     if (task == NULL)
         return;
@@ -679,6 +688,7 @@ static void read_planned_status(const struct planned_task *planned, struct relay
     ret->next_due_ms = atomic_load(&task->next_due_ms);
     ret->moved = atomic_load(&task->moved);
     ret->lateness_ms = atomic_load(&task->lateness_ms);
+    ret->held_up_since_us = atomic_load(&task->held_up_since_us);
     ret->problem = atomic_load(&task->problem);
 }
 
@@ -689,6 +699,7 @@ void relay_status_add(struct relay_status *sum, const struct relay_status *part)
     sum->next_due_ms = min_i64(part->next_due_ms, sum->next_due_ms);
     sum->moved += part->moved;
     sum->lateness_ms = max_i64(part->lateness_ms, sum->lateness_ms);
+    sum->held_up_since_us = min_i64(part->held_up_since_us, sum->held_up_since_us);
     sum->problem = sum->problem != NULL ? sum->problem : part->problem;
 }
 
@@ -739,6 +750,11 @@ bool relay_delivery_status(struct relay *relay, const struct uuid *topic_id, int
         read_planned_status(planned, ret);
     pthread_mutex_unlock(&relay->lock);
     return planned != NULL;
+}
+
+bool relay_has_failed(const struct relay *relay)
+{
+    return atomic_load(&relay->has_failed);
 }
 
 const struct durations *relay_lateness(const struct relay *relay)

@@ -15,7 +15,7 @@ struct relay_query;
 
 /* Returns NULL if out of memory. */
 struct relay *relay_new(const struct internal_producer *env, const struct log_env *logs,
-                        struct quotas *quotas, const struct authorizer *authorizer);
+                        struct workers *control, struct quotas *quotas, const struct authorizer *authorizer);
 /* A metadata subscriber, which must come after the one that gives the partitions their roles. `arg` is the
  * relay. */
 void relay_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
@@ -37,6 +37,9 @@ struct relay_status {
     int64_t moved;       /* records delivered or copied since this broker began to lead */
     int64_t lateness_ms; /* the largest lateness in the last batch of any partition; -1: there was none */
     const char *problem; /* static; why records do not move; NULL: nothing is wrong */
+    /* Since when a partition has had a problem or long overdue records, by the monotonic clock; INT64_MAX:
+     * none has. */
+    int64_t held_up_since_us;
 };
 
 /* Returns a malloc'ed array, sorted by topic, or NULL with a count of 0 if there is none or memory runs out.
@@ -46,6 +49,8 @@ struct relay_status *relay_statuses(struct relay *relay, const struct uuid *topi
  * thread that may block. */
 bool relay_delivery_status(struct relay *relay, const struct uuid *topic_id, int32_t partition,
                            struct relay_status *ret);
+/* Returns true if there are links, but the thread could not be started. Any thread. */
+bool relay_has_failed(const struct relay *relay);
 /* Has the relay do the first step of a query (query.h) and then call query->asked, which must not block.
  * Returns false, and does neither, if the thread does not run. Any thread that may block. */
 MUST_CHECK bool relay_ask(struct relay *relay, struct relay_query *query);

@@ -161,6 +161,7 @@ struct relay_task *relay_task_new(const struct relay_task_kind *kind, struct rel
                                 .waiting = -1,
                                 .next_due_ms = INT64_MAX,
                                 .lateness_ms = -1,
+                                .held_up_since_us = INT64_MAX,
                                 .reader = BATCH_READER(.view = VIEW_LAST_STABLE),
                                 .due_reader = BATCH_READER(.view = VIEW_END, .reads_headers = true),
                                 .timer.index = HEAP_NOWHERE,
@@ -188,7 +189,7 @@ bool relay_task_set_account(struct relay_task *task, struct str name, const stru
 void relay_task_release(struct relay_task *task)
 {
     ASSERT_OWNER(task->context);
-    if (task->kind->finish != NULL && !task->has_ended && !task->is_busy)
+    if (!task->has_ended)
         task->kind->finish(task);
     end_relay_task(task);
     task->is_released = true;
@@ -234,6 +235,15 @@ static int64_t take_task_search_us(struct relay_task *task)
     return search_us;
 }
 
+static void note_held_up_task(struct relay_task *task, int64_t now_us)
+{
+    if (atomic_load(&task->problem) == NULL &&
+        atomic_load(&task->next_due_ms) > clock_wall_ms(task->context->env.clock) - RELAY_OVERDUE_MS)
+        atomic_store(&task->held_up_since_us, INT64_MAX);
+    else if (atomic_load(&task->held_up_since_us) == INT64_MAX)
+        atomic_store(&task->held_up_since_us, now_us);
+}
+
 static void run_relay_step(struct relay_task *task)
 {
     struct relay_context *context = task->context;
@@ -253,6 +263,7 @@ static void run_relay_step(struct relay_task *task)
     leave_task_reader(task, &task->due_reader, wait_ms == TASK_NOW || task->is_busy);
     trim_relay_builder(context->builder);
     now_us = task_clock_us(task);
+    note_held_up_task(task, now_us);
     work_account_charge(task->account, now_us, now_us - began_us + take_task_search_us(task));
     schedule_relay_step(task, wait_ms);
 }

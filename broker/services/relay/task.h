@@ -16,6 +16,8 @@
 
 #define RELAY_SLICE_BYTES (512u << 10) /* per read; a larger batch is still read whole */
 
+#define RELAY_OVERDUE_MS  60000 /* a delivery that is so late counts as held up */
+
 #define RELAY_CLIENT_ID   "relay" /* for quotas */
 
 /* What all tasks share. */
@@ -27,6 +29,8 @@ struct relay_context {
     struct workers *packer;  /* one thread, for compression that takes longer than a step; NULL until then */
     unsigned job_count;      /* of tasks, on those threads */
     struct quotas *quotas;
+    const struct authorizer *authorizer; /* NULL: none */
+    struct note_writer *notes;
     struct heap timers;       /* has room for every task */
     struct hashmap *accounts; /* struct work_account */
     struct list active;       /* the accounts that have a task whose time has come */
@@ -57,8 +61,7 @@ struct relay_task_kind {
     /* May be NULL. Updates `waiting` when a watched partition has changed, because the step may come much
      * later. */
     void (*count_waiting)(struct relay_task *task);
-    /* May be NULL. Called before a task is released that still leads and has no operation. It may begin one.
-     */
+    /* Called before a task is released that still leads. If the task has no operation, it may begin one. */
     void (*finish)(struct relay_task *task);
     void (*free)(struct relay_task *task); /* frees what the task owns */
 };
@@ -94,6 +97,7 @@ struct relay_task {
     _Atomic int64_t moved;
     _Atomic int64_t lateness_ms;
     const char *_Atomic problem;
+    _Atomic int64_t held_up_since_us;
 
     /* private */
     bool is_busy; /* an operation is in progress */

@@ -72,7 +72,8 @@ class Model:
         for queue in self.queues.values():
             queue.restart()
         for copy in self.copies.values() if was_settled else []:
-            copy.passed.clear()
+            if len(copy.links) == 1:
+                copy.passed.clear()
 
     def update(self) -> None:
         """Works out what the broker has to do after a change."""
@@ -124,6 +125,8 @@ class Model:
     def note_settled(self) -> None:
         for delivery in self.deliveries.values():
             delivery.settled_end = delivery.source.end
+        for copy in self.copies.values():
+            copy.note_settled()
 
     def require_status(self, topic: Topic, status: dict) -> None:
         """Checks the objects `delivery` and `copy` of the JSON API."""

@@ -122,8 +122,8 @@ class Delivery:
 class Copy:
     """The copies from one partition of a source to one partition of a filtered topic.
 
-    "A new filter applies from the current position", which lies anywhere after the last copy. So a record that the broker
-    could have skipped is optional, until a restart makes the broker continue "after the last record that it copied"."""
+    A record that the broker could have skipped is optional. Once the broker has caught up, the records that the filter has
+    withheld must never arrive. Other skipped records are examined again after a restart, unless a change has stored the position."""
 
     def __init__(self, source: Partition, target: Partition) -> None:
         self.source, self.target = source, target
@@ -131,13 +131,25 @@ class Copy:
         self.allowed: dict[int, Record] = {}
         self.passed: set[int] = set()
         self.owed: list[int] = []
+        self.refused: set[int] = set()  # by the current filter
+        self.withheld: set[int] = set()
+        self.links: set[tuple[bool, str | None]] = set()  # every state of the link and its filter so far
+
+    def note_settled(self) -> None:
+        self.withheld |= self.refused
+        self.allowed = {offset: record for offset, record in self.allowed.items() if offset not in self.withheld}
 
     def update(self, is_linked: bool) -> None:
-        self.owed = []
+        condition = self.target.topic.settings.get("penstock.copy.filter")
+        self.owed, self.refused = [], set()
+        self.links.add((is_linked, condition))
+        if not is_linked and self.target.topic.settings.get("penstock.copy.of"):  # the notes of another source replace those of this one
+            self.withheld.clear()
         unexpired, removable = self.source.unexpired_start(), self.source.removable()
         for record in self.source.records(True, self.next) if is_linked else []:
-            matches = passes(record, self.target.topic.settings.get("penstock.copy.filter")) and \
-                (record.key is not None or not self.target.topic.is_compacted)
+            if not passes(record, condition) or record.offset in self.withheld:
+                self.refused.add(record.offset)
+            matches = record.offset not in self.refused and (record.key is not None or not self.target.topic.is_compacted)
             if matches and record.offset >= self.source.seen_expired:
                 self.allowed[record.offset] = record
             if not matches or record.offset < unexpired or record.offset in removable:

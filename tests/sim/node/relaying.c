@@ -1,13 +1,17 @@
 #include "tests/sim/node/relaying.h"
 
+#include "broker/core/replication/copy_notes.h"
+
+#include <stdio.h>
 #include <stdlib.h>
 
 struct relay *node_relay;
+static char taken_key[EXTRA_KEY_BYTES_MAX], taken_value[POSITION_NOTE_BYTES];
 
 void relaying_open(void)
 {
     node_open();
-    node_relay = relay_new(&node.env, &node.disk.env, NULL, NULL);
+    node_relay = relay_new(&node.env, &node.disk.env, node.disk.env.workers, NULL, NULL);
     assert_int_equal(metadata_subscribe(node.env.metadata, relay_follow, node_relay), PST_OK);
 }
 
@@ -40,4 +44,19 @@ const char *relaying_problem(const char *topic, const char *part)
     if (problem == NULL)
         return "none";
     return strstr(problem, part) != NULL ? part : problem;
+}
+
+bool relaying_take_notes(const struct metadata_config *configs, unsigned count, struct metadata_op *op)
+{
+    if (!extra_key_is_reserved(configs->name))
+        return false;
+    snprintf(taken_key, sizeof taken_key, "%.*s", STR_FORMAT(configs[count - 1].name));
+    snprintf(taken_value, sizeof taken_value, "%.*s", STR_FORMAT(configs[count - 1].value));
+    op->done(op);
+    return true;
+}
+
+void relaying_publish_note(void)
+{
+    node_set_default(taken_key, taken_value);
 }

@@ -18,4 +18,9 @@ const char *relaying_problem(const char *topic, const char *part);
 
 #define assert_problem(topic, part) assert_string_equal(relaying_problem(topic, part), part)
 
+/* Takes a write of position notes and returns true, or returns false for other settings. */
+bool relaying_take_notes(const struct metadata_config *configs, unsigned count, struct metadata_op *op);
+/* Puts the last of these notes into the image. */
+void relaying_publish_note(void);
+
 #endif

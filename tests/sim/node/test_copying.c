@@ -1,5 +1,6 @@
 /* The filtered topic d and its source s, on this broker or on another (broker/services/relay/README.md). */
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/replication/copy_notes.h"
 #include "broker/services/relay/room.h"
 #include "common/os/memory_budget.h"
 #include "protocol/offset_times.h"
@@ -185,6 +186,47 @@ static void a_new_leader_continues_after_the_last_copy(void **state)
     node_assign("s", 1, "23", "3");
     expect_position(3, INT32_MAX + INT64_C(4), 1);
     assert_log("d", 1, "a|b c|d");
+}
+
+/* The old task's request to the source is still open. */
+static void elect_new_copier(void)
+{
+    node_assign("d", 1, "1", "");
+    node_assign("d", 1, "1", "1");
+    RESPOND(2, .error_code = KAFKA_NONE);
+}
+
+static void new_leaders_keep_what_the_old_filter_has_withheld(void **state)
+{
+    struct arena *arena = arena_new(1 << 16);
+    struct uuid id = node_topic_id("d");
+    const struct metadata_image *image;
+    struct metadata_config change;
+
+    (void)state;
+    node_assign("d", 0, "1", "");
+    node_set_topic("d", "penstock.copy.filter", "tag:none");
+    RESPOND(2, .records = records_at(0, 0, "a b"), .last_stable_offset = 2);
+    elect_new_copier();
+    expect_position(2, 0, 0);
+    image = metadata_acquire(node.env.metadata);
+    assert_int_equal(filter_change_build(image, node.env.partition_table, &id, 1, arena, &change), PST_OK);
+    metadata_release(image);
+    node_set_default(change.name.at, change.value.at);
+    node_set_topic("d", "penstock.copy.filter", NULL);
+    RESPOND(2, .records = records_at(0, 0, "a b"), .last_stable_offset = 2);
+    for (int second = 0; second < 7; second++) {
+        RESPOND(2, .records = records_at(2, 0, "c"), .last_stable_offset = 3);
+        node_pass_ms(RETRY_MS_MAX);
+    }
+    assert_problem("d", "cannot be stored");
+    assert_log("d", 1, "");
+    relaying_publish_note();
+    elect_new_copier();
+    expect_position(2, 2, 0);
+    RESPOND(2, .records = records_at(2, 0, "c"), .last_stable_offset = 3);
+    assert_log("d", 1, "c");
+    arena_free(arena);
 }
 
 static void the_source_may_leave_this_broker_and_come_back_shorter(void **state)
@@ -449,6 +491,7 @@ int main(void)
         TEST(the_copy_goes_on_at_the_start_of_a_shortened_source),
         TEST(the_position_moves_back_epoch_by_epoch_when_the_source_has_lost_records),
         TEST(a_new_leader_continues_after_the_last_copy),
+        TEST(new_leaders_keep_what_the_old_filter_has_withheld),
         TEST(the_source_may_leave_this_broker_and_come_back_shorter),
         TEST(an_abort_hides_only_its_own_transaction),
         TEST(a_replica_without_a_position_skips_what_retention_has_removed),

@@ -10,6 +10,7 @@
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/lockstep.h"
+#include "tests/sim/node/relaying.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -75,6 +76,8 @@ void metadata_store_extra_configs(struct metadata *md, const struct metadata_con
 {
     (void)md;
     (void)arena;
+    if (relaying_take_notes(configs, count, op))
+        return;
     assert_true(count == 1 && str_equal_text(configs->name, "penstock.log.cleanup.paused"));
     assert_true(str_equal_text(configs->value, "true"));
     assert_null(tiering.pause);

@@ -196,7 +196,7 @@ bool config_entry_of_unknown(const struct config_sources *sources, enum metadata
 }
 
 bool config_entry_of_link(const struct config_sources *sources, const struct metadata_image *image,
-                          const struct link_end *end, config_entry *ret)
+                          const struct link_end *end, bool asks_relay, config_entry *ret)
 {
     const struct call *call = sources->call;
     struct link_description link;
@@ -205,6 +205,10 @@ bool config_entry_of_link(const struct config_sources *sources, const struct met
     if (!begin_entry(sources, LINK_ENTRY_NAME, NULL, ret))
         return false;
     link_end_describe(end, image, call->env->authorizer, call->principal, &link);
+    if (asks_relay && link.problem == NULL && call->env->hooks.find_relay_problem != NULL &&
+        end->which == (end->is_incoming ? EXTRA_TOPIC_COPY_OF : EXTRA_TOPIC_DELIVER_TO))
+        link.problem = call->env->hooks.find_relay_problem(
+            call->env, &metadata_topic_find(image, end->owner)->id, end->is_incoming);
     buf_init(&text, VALUE_BYTES_MAX);
     buf_printf(&text, "%s\n%s\n%s\n", end->is_incoming ? "in" : "out", extra_config_rows[end->which]->name,
                link.problem == NULL ? "" : link.problem);

@@ -54,9 +54,9 @@ bool config_entry_of_row(const struct config_sources *sources, const struct conf
 /* Describes a setting that is stored with a topic, a group or a subscription, and has no row. */
 MUST_CHECK bool config_entry_of_unknown(const struct config_sources *sources, enum metadata_resource type,
                                         const struct metadata_config *config, config_entry *ret);
-/* Describes a link in the form of protocol/link_entry.h. */
+/* Describes a link in the form of protocol/link_entry.h. `asks_relay` stands for LINK_PROBLEMS_KEY. */
 bool config_entry_of_link(const struct config_sources *sources, const struct metadata_image *image,
-                          const struct link_end *end, config_entry *ret);
+                          const struct link_end *end, bool asks_relay, config_entry *ret);
 bool config_entry_of_option(const struct config_sources *sources, const struct option_row *row,
                             config_entry *ret);
 bool config_entry_of_listener(const struct config_sources *sources, const struct listener_setting *setting,

@@ -72,6 +72,9 @@ static bool describe_rows(const struct config_sources *sources, const struct met
 static bool describe_rows_and_links(struct config_sources *sources, const struct metadata_image *image,
                                     const describe_resource *resource, describe_result *result)
 {
+    const struct describe_configs_request *request = sources->call->request;
+    bool asks_relay =
+        request->resources_count == 1 && is_config_wanted(resource, STR_LITERAL(LINK_PROBLEMS_KEY));
     struct link_ends ends = {0};
 
     if (resource->configuration_keys_count > 0 && is_config_wanted(resource, STR_LITERAL(LINK_ENTRY_NAME))) {
@@ -82,7 +85,8 @@ static bool describe_rows_and_links(struct config_sources *sources, const struct
     if (!describe_rows(sources, image, resource, ends.count, result))
         return false;
     for (size_t i = 0; i < ends.count; i++) {
-        if (!config_entry_of_link(sources, image, &ends.at[i], &result->configs[result->configs_count++]))
+        if (!config_entry_of_link(sources, image, &ends.at[i], asks_relay,
+                                  &result->configs[result->configs_count++]))
             return false;
     }
     return true;

@@ -11,6 +11,7 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/in_cluster.h"
+#include "broker/core/replication/copy_notes.h"
 #include "broker/core/request/change_log.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/service/missing_services.h"
@@ -91,8 +92,8 @@ static bool is_always_written(const struct extra_changes *changes, const struct 
 }
 
 /* AlterConfigs resets all that it does not name. A tool that knows only Kafka's settings would thus let
- * retention delete waiting records, make them due at once, take a topic out of its queue, or open a copy to
- * producers. */
+ * retention delete waiting records, make them due at once, stop a filtered topic, take a topic out of its
+ * queue, or open a copy to producers. */
 static void keep_unnamed_delivery(struct extra_change *change, const struct str *before)
 {
     static const enum extra_config kept[] = {EXTRA_TOPIC_DELIVER_TO, EXTRA_TOPIC_DELIVER_DELAY_MS,
@@ -106,13 +107,14 @@ static void keep_unnamed_delivery(struct extra_change *change, const struct str 
     }
 }
 
-static void keep_unnamed_queue(struct extra_change *change, const struct str *before)
+static void keep_unnamed_pair(struct extra_change *change, const struct str *before, enum extra_config first,
+                              enum extra_config dependent)
 {
-    if (before[EXTRA_TOPIC_QUEUE].length == 0 || !str_is_null(change->values[EXTRA_TOPIC_QUEUE]))
+    if (before[first].length == 0 || !str_is_null(change->values[first]))
         return;
-    change->values[EXTRA_TOPIC_QUEUE] = before[EXTRA_TOPIC_QUEUE];
-    if (str_is_null(change->values[EXTRA_TOPIC_DEAD_LETTERS_ENABLE]))
-        change->values[EXTRA_TOPIC_DEAD_LETTERS_ENABLE] = before[EXTRA_TOPIC_DEAD_LETTERS_ENABLE];
+    change->values[first] = before[first];
+    if (str_is_null(change->values[dependent]))
+        change->values[dependent] = before[dependent];
 }
 
 static struct str stored_with_resource(const struct extra_changes *changes,
@@ -184,7 +186,8 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
     }
     if (resource->replace) {
         keep_unnamed_delivery(change, before);
-        keep_unnamed_queue(change, before);
+        keep_unnamed_pair(change, before, EXTRA_TOPIC_COPY_OF, EXTRA_TOPIC_COPY_FILTER);
+        keep_unnamed_pair(change, before, EXTRA_TOPIC_QUEUE, EXTRA_TOPIC_DEAD_LETTERS_ENABLE);
         if (str_is_null(change->values[EXTRA_TOPIC_MIRROR]))
             change->values[EXTRA_TOPIC_MIRROR] = before[EXTRA_TOPIC_MIRROR];
     }
@@ -786,6 +789,31 @@ static bool list_setting_writes(const struct extra_changes *changes, const struc
     return fits;
 }
 
+static bool gets_other_value(const struct extra_changes *changes, const struct extra_change *change,
+                             enum extra_config which)
+{
+    return change->is_changed[which] &&
+           !str_equal(change->values[which],
+                      extra_config_stored(changes->image, which, change->resource->name));
+}
+
+/* The relay needs the old filter to find the records that it has withheld, if the broker crashes now. */
+static bool list_filter_change(const struct extra_changes *changes, const struct extra_change *change,
+                               struct extra_writes *writes)
+{
+    const struct call *call = changes->call;
+    enum pst_status status = PST_NOT_FOUND;
+
+    if (gets_other_value(changes, change, EXTRA_TOPIC_COPY_FILTER) ||
+        gets_other_value(changes, change, EXTRA_TOPIC_COPY_OF))
+        status =
+            filter_change_build(changes->image, call->env->partition_table, &change->topic_id,
+                                clock_wall_ms(call->env->clock), call->arena, &writes->at[writes->count]);
+    if (status == PST_OK)
+        writes->count++;
+    return status != PST_NOMEM;
+}
+
 /* Returns false if out of memory. */
 static bool list_extra_writes(const struct extra_changes *changes, struct extra_writes *writes)
 {
@@ -794,6 +822,8 @@ static bool list_extra_writes(const struct extra_changes *changes, struct extra_
             if (change->is_changed[i] && !list_setting_writes(changes, change, (enum extra_config)i, writes))
                 return false;
         }
+        if (change->resource->error == KAFKA_NONE && !list_filter_change(changes, change, writes))
+            return false;
     }
     return true;
 }
@@ -810,7 +840,7 @@ void extra_changes_store(struct extra_changes *changes)
         return;
     }
     changes->op.done = end_extra_store;
-    writes.at = arena_array(changes->call->arena, count * (1 + EXTRA_NOTE_COUNT), sizeof *writes.at);
+    writes.at = arena_array(changes->call->arena, count * (2 + EXTRA_NOTE_COUNT), sizeof *writes.at);
     if (writes.at != NULL && list_extra_writes(changes, &writes)) {
         metadata_store_extra_configs(changes->call->env->metadata, writes.at, writes.count,
                                      changes->call->arena, &changes->op);

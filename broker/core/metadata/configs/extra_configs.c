@@ -323,6 +323,14 @@ bool extra_key_parse(struct str key, struct extra_entry *ret)
     return parse_extra_key(key, ret) || parse_extra_key(without_note_suffix(key), ret);
 }
 
+static bool parse_copy_note_key(struct str key, struct uuid *ret_topic_id)
+{
+    return str_take_prefix(&key, TOPIC_PREFIX) && key.length > UUID_TEXT_LENGTH &&
+           str_starts_with(str_of_bytes(key.at + UUID_TEXT_LENGTH, key.length - UUID_TEXT_LENGTH),
+                           COPY_NOTE_INFIX) &&
+           uuid_parse(str_of_bytes(key.at, UUID_TEXT_LENGTH), ret_topic_id);
+}
+
 /* A key is written after its topic, in the same log. So an image with the key and without the topic has seen
  * the deletion. */
 static bool is_stale_extra_key(const struct metadata_image *image, struct str key)
@@ -330,7 +338,8 @@ static bool is_stale_extra_key(const struct metadata_image *image, struct str ke
     struct extra_entry entry;
 
     if (!parse_extra_key(without_note_suffix(key), &entry))
-        return false;
+        return parse_copy_note_key(key, &entry.topic_id) &&
+               metadata_topic_find_by_id(image, &entry.topic_id) == NULL;
     if (str_is_null(entry.group) && metadata_topic_find_by_id(image, &entry.topic_id) == NULL)
         return true;
     return entry.key.length < key.length &&

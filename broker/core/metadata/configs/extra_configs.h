@@ -111,6 +111,10 @@ enum extra_note {
     EXTRA_NOTE_COUNT
 };
 
+/* In the keys of a filtered topic's notes (replication/copy_notes.h), this follows extra_topic_prefix. These
+ * notes stay until the topic is deleted. */
+#define COPY_NOTE_INFIX ".examined."
+
 /* `key` is that of the extra setting, and may be in `room` already. */
 struct str extra_note_key(struct str key, enum extra_note note, char room[EXTRA_KEY_BYTES_MAX]);
 /* Returns a null string if there is no such note. */

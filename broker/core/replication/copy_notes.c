@@ -1,0 +1,168 @@
+#include "broker/core/replication/copy_notes.h"
+
+#include "broker/core/partition/partition_table.h"
+#include "common/minmax.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define NOTE_OF_CHANGE   (-1) /* in the place of a partition */
+#define NOTED_ENDS_MAX   1000 /* keeps the note below the 32 KiB of a setting */
+#define NOTED_NUMBER_MAX (INT64_MAX / 2)
+
+static struct str copy_note_key(const struct uuid *topic_id, int32_t partition,
+                                char room[EXTRA_KEY_BYTES_MAX])
+{
+    size_t length = extra_topic_prefix(topic_id, room).length;
+
+    if (partition == NOTE_OF_CHANGE)
+        snprintf(room + length, EXTRA_KEY_BYTES_MAX - length, COPY_NOTE_INFIX "filter");
+    else
+        snprintf(room + length, EXTRA_KEY_BYTES_MAX - length, COPY_NOTE_INFIX "%" PRId32, partition);
+    return str_of(room);
+}
+
+/* ---- reading ---- */
+
+static struct str stored_copy_note(const struct metadata_image *image, const struct uuid *topic_id,
+                                   int32_t partition)
+{
+    char key[EXTRA_KEY_BYTES_MAX];
+
+    return metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL("")),
+                               copy_note_key(topic_id, partition, key));
+}
+
+static bool take_noted_source(struct str *value, const struct copy_source *source)
+{
+    struct str word;
+    struct uuid id;
+
+    return str_next_part(value, ' ', &word) && uuid_parse(word, &id) && uuid_equal(&id, &source->topic_id);
+}
+
+static bool take_noted_number(struct str *value, int64_t *ret)
+{
+    struct str word;
+
+    return str_next_part(value, ' ', &word) && str_parse_i64(word, ret) && *ret >= -1 &&
+           *ret <= NOTED_NUMBER_MAX;
+}
+
+static bool take_noted_position(struct str *value, struct copy_position *ret)
+{
+    int64_t epoch;
+
+    if (!take_noted_number(value, &epoch) || epoch > INT32_MAX)
+        return false;
+    ret->leader_epoch = (int32_t)epoch;
+    return take_noted_number(value, &ret->offset);
+}
+
+bool filter_change_parse(struct str value, const struct copy_source *source, struct filter_change *ret)
+{
+    struct filter_change change = {.end_offset = -1};
+    int64_t count, end_offset;
+
+    *ret = (struct filter_change){0};
+    if (!take_noted_source(&value, source) || !take_noted_number(&value, &change.number) ||
+        !take_noted_number(&value, &count) || source->partition >= count)
+        return false;
+    for (int64_t i = 0; i < min_i64(count, NOTED_ENDS_MAX); i++) {
+        if (!take_noted_number(&value, &end_offset))
+            return false;
+        if (i == source->partition)
+            change.end_offset = end_offset;
+    }
+    change.old_filter = value;
+    *ret = change;
+    return true;
+}
+
+bool position_note_parse(struct str value, const struct copy_source *source, struct position_note *ret)
+{
+    bool is_valid = take_noted_source(&value, source) && take_noted_number(&value, &ret->change_number) &&
+                    take_noted_position(&value, &ret->copied) && take_noted_position(&value, &ret->examined);
+
+    ret->is_stopped = str_equal_text(value, "stopped");
+    if (!is_valid)
+        *ret = (struct position_note){0};
+    return is_valid;
+}
+
+bool filter_change_read(const struct metadata_image *image, const struct uuid *topic_id,
+                        const struct copy_source *source, struct filter_change *ret)
+{
+    return filter_change_parse(stored_copy_note(image, topic_id, NOTE_OF_CHANGE), source, ret);
+}
+
+bool position_note_read(const struct metadata_image *image, const struct uuid *topic_id,
+                        const struct copy_source *source, struct position_note *ret)
+{
+    return position_note_parse(stored_copy_note(image, topic_id, source->partition), source, ret);
+}
+
+/* ---- building ---- */
+
+/* Returns -1 if another broker leads the partition. */
+static int64_t stable_end_if_led(struct partition_table *partitions, const struct uuid *topic_id,
+                                 int32_t index)
+{
+    struct partition *partition;
+    struct log_offsets offsets;
+    enum pst_status status = partition_table_find_by_id(partitions, topic_id, index, &partition);
+
+    if (status != PST_OK)
+        return -1;
+    status = partition_leader_offsets(partition, &offsets);
+    partition_unref(partition);
+    return status == PST_OK ? offsets.last_stable : -1;
+}
+
+enum pst_status filter_change_build(const struct metadata_image *image, struct partition_table *partitions,
+                                    const struct uuid *topic_id, int64_t now_ms, struct arena *arena,
+                                    struct metadata_config *ret)
+{
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id), *source;
+    char key[EXTRA_KEY_BYTES_MAX], id[UUID_TEXT_LENGTH + 1];
+    struct filter_change last;
+    struct str filter;
+    struct buf value;
+
+    if (topic == NULL)
+        return PST_NOT_FOUND;
+    source =
+        metadata_topic_find(image, extra_config_text(image, EXTRA_TOPIC_COPY_OF, metadata_topic_name(topic)));
+    filter = extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, metadata_topic_name(topic));
+    if (source == NULL || filter.length == 0)
+        return PST_NOT_FOUND;
+    if (extra_value_has_reference(filter)) /* the change must rid the metadata of that text */
+        filter = STR_LITERAL("");
+    filter_change_read(image, topic_id, &(struct copy_source){source->id, 0}, &last);
+    uuid_format(&source->id, id);
+    buf_init(&value, INT16_MAX);
+    /* In a cluster the image may lack the last change, so counting alone could repeat a number. */
+    buf_printf(&value, "%s %" PRId64 " %" PRId32 " ", id, max_i64(now_ms, last.number + 1),
+               source->partition_count);
+    for (int32_t i = 0; i < min_i64(source->partition_count, NOTED_ENDS_MAX); i++)
+        buf_printf(&value, "%" PRId64 " ", stable_end_if_led(partitions, &source->id, i));
+    buf_append_str(&value, filter);
+    ret->name = str_of(arena_str_dup(arena, copy_note_key(topic_id, NOTE_OF_CHANGE, key)));
+    ret->value =
+        str_of_bytes(value.status == PST_OK ? arena_str_dup(arena, buf_view(&value)) : NULL, value.length);
+    buf_free(&value);
+    return str_is_null(ret->name) || str_is_null(ret->value) ? PST_NOMEM : PST_OK;
+}
+
+struct metadata_config position_note_build(const struct uuid *topic_id, const struct copy_source *source,
+                                           const struct position_note *note, char key[EXTRA_KEY_BYTES_MAX],
+                                           char value[POSITION_NOTE_BYTES])
+{
+    char id[UUID_TEXT_LENGTH + 1];
+
+    uuid_format(&source->topic_id, id);
+    snprintf(value, POSITION_NOTE_BYTES, "%s %" PRId64 " %" PRId32 " %" PRId64 " %" PRId32 " %" PRId64 " %s",
+             id, note->change_number, note->copied.leader_epoch, note->copied.offset,
+             note->examined.leader_epoch, note->examined.offset, note->is_stopped ? "stopped" : "running");
+    return (struct metadata_config){copy_note_key(topic_id, source->partition, key), str_of(value)};
+}

@@ -1,0 +1,50 @@
+/* What the metadata records about a filtered topic. Its batches tell only the last record that was copied
+ * (copy_position.h), and not how many later ones the filter has withheld. broker/services/relay/README.md has
+ * the formats. Thread: any. */
+#ifndef PENSTOCK_BROKER_CORE_REPLICATION_COPY_NOTES_H
+#define PENSTOCK_BROKER_CORE_REPLICATION_COPY_NOTES_H
+
+#include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/replication/copy_position.h"
+#include "common/arena.h"
+
+#define POSITION_NOTE_BYTES 128
+
+struct partition_table;
+
+/* The last change of a topic's filter or link, as it concerns one partition of the source. */
+struct filter_change {
+    int64_t number;        /* differs from that of the change before; 0: there was none */
+    int64_t end_offset;    /* the source's last stable offset at the change; -1: unknown */
+    struct str old_filter; /* borrowed */
+};
+
+/* How far the records of one source partition were examined. */
+struct position_note {
+    int64_t change_number;         /* of the filter that applies after `examined` */
+    bool is_stopped;               /* no later record has been examined */
+    struct copy_position copied;   /* the note is out of date once there is a later copy */
+    struct copy_position examined; /* its epoch is that in which the source was read */
+};
+
+/* Builds the note that must be stored together with a change of the topic's filter or link, from the image
+ * before that change. The strings are in the arena. Returns PST_NOT_FOUND if no filter was in effect, or
+ * PST_NOMEM. */
+MUST_CHECK enum pst_status filter_change_build(const struct metadata_image *image,
+                                               struct partition_table *partitions,
+                                               const struct uuid *topic_id, int64_t now_ms,
+                                               struct arena *arena, struct metadata_config *ret);
+/* Returns the broker setting for a note. Its strings are in the two buffers. */
+struct metadata_config position_note_build(const struct uuid *topic_id, const struct copy_source *source,
+                                           const struct position_note *note, char key[EXTRA_KEY_BYTES_MAX],
+                                           char value[POSITION_NOTE_BYTES]);
+
+/* These four return false and zero *ret if the note is missing, malformed or about another source. */
+bool filter_change_parse(struct str value, const struct copy_source *source, struct filter_change *ret);
+bool position_note_parse(struct str value, const struct copy_source *source, struct position_note *ret);
+bool filter_change_read(const struct metadata_image *image, const struct uuid *topic_id,
+                        const struct copy_source *source, struct filter_change *ret);
+bool position_note_read(const struct metadata_image *image, const struct uuid *topic_id,
+                        const struct copy_source *source, struct position_note *ret);
+
+#endif

@@ -1,0 +1,41 @@
+/* Keeps track of the records that a filtered partition has examined after its last copy, so that a changed
+ * filter does not see them again, and their deletion is not taken for a loss (README.md). In all functions,
+ * `at` is the place of the last record that the task has passed. Thread: relay. */
+#ifndef PENSTOCK_BROKER_SERVICES_RELAY_EXAMINED_H
+#define PENSTOCK_BROKER_SERVICES_RELAY_EXAMINED_H
+
+#include "broker/core/replication/copy_notes.h"
+#include "broker/services/relay/task.h"
+
+/* It starts zeroed. */
+struct examined {
+    bool is_exact;            /* no earlier task has got further than this one */
+    bool has_passed_withheld; /* since the last change, it has met a record that the old filter does not
+                                 withhold */
+    bool has_wrong_note; /* the source or the filtered partition has lost records that the note relies on */
+
+    /* private */
+    int64_t change_number;  /* of the last change that the task has seen */
+    int64_t change_end;     /* the old filter applies at most up to this offset */
+    int64_t waits_since_us; /* for the note of that change; 0: it does not */
+    int64_t next_write_us;  /* when to repeat a note that has not arrived */
+};
+
+/* Moves *last from the last copy to the noted position, if that is later. Fails as copy_position_read does.
+ */
+MUST_CHECK enum pst_status examined_load(struct examined *examined, struct relay_task *task,
+                                         struct copy_position *last);
+/* Call it before each batch, with the source's last stable offset. Returns the milliseconds for which the
+ * task must wait, or TASK_NOW. If ret->end_offset is then above 0, the task may only pass the records below
+ * it that the old filter withholds. */
+int64_t examined_follow_filter(struct examined *examined, struct relay_task *task,
+                               const struct metadata_image *image, struct copy_position at,
+                               int64_t last_stable, struct filter_change *ret);
+/* Notes that the copying stays here until a user acts. May wait for the disk. */
+void examined_note_stop(struct examined *examined, struct relay_task *task, struct copy_position at);
+/* Reports a loss if the source's records up to `end_offset` are gone and were not examined. Call it in a
+ * step. */
+void examined_skip_gone(const struct examined *examined, struct relay_task *task, struct copy_position at,
+                        int64_t end_offset);
+
+#endif

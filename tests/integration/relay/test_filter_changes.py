@@ -1,0 +1,178 @@
+"""A changed filter never sees the records that the old one has withheld, and the status knows of stops and losses."""
+import contextlib
+import glob
+import json
+import os
+import subprocess
+
+from tests.harness.admin import TOPIC, alter, create, own_settings, replace
+from tests.harness.batches import Sent
+from tests.harness.client import Closed
+from tests.harness.messages import ask
+from tests.harness.penstock import BUILD, run, wait_for
+from tests.harness.relaying import HOUR, RelayBroker, now_ms, read_until, send, values
+
+COPY_OF, FILTER = "penstock.copy.of", "penstock.copy.filter"
+
+
+def put(source: str, *texts: bytes, **more: object) -> None:
+    """The first letter of a value is its tag."""
+    send(broker.client(120), source, [Sent(text, [("tag", text[:1])]) for text in texts], **more)
+
+
+def change(source: str, settings: dict[str, str | None]) -> None:
+    assert alter(broker.client(120), TOPIC, source + ".copy", settings)[0] == 0
+
+
+def copies(source: str, last: bytes) -> list[bytes]:
+    return values(read_until(broker.client(120), source + ".copy", last))
+
+
+def withhold_a_record(source: str) -> None:
+    create(broker.client(120), source)
+    put(source, b"a1", b"b withheld")
+    create(broker.client(120), source + ".copy", {COPY_OF: source, FILTER: "tag:a", "max.message.bytes": "1000"})
+    broker.await_status(source + ".copy", "copy", lag=0, copied=1)
+
+
+def delete_all(topic: str) -> None:
+    ask(broker.client(120), "DeleteRecords", 2, {"timeoutMs": 60000, "topics": [{"name": topic, "partitions": [{"partitionIndex": 0, "offset": -1}]}]})
+
+
+def cluster(*words: str) -> subprocess.CompletedProcess:
+    return subprocess.run([os.path.join(BUILD, "penstock"), "cluster", *words, "-b", "127.0.0.1:%d" % broker.port], capture_output=True, text=True, timeout=120)
+
+
+def has_loss(source: str) -> bool:
+    return any('"%s.copy"' % source in entry and "not_copied" in entry for entry in cluster("losses", "-J").stdout.split("}"))
+
+
+def withheld_records_stay_so_through_changes_and_restarts() -> None:
+    withhold_a_record("twice")
+    change("twice", {FILTER: "tag:b"})
+    put("twice", b"c withheld")
+    broker.await_status("twice.copy", "copy", lag=0)
+    change("twice", {FILTER: None})
+    broker.stop()
+    broker.start()
+    put("twice", b"d1")
+    assert copies("twice", b"d1") == [b"a1", b"d1"]
+    broker.restart()
+    put("twice", b"d2")
+    assert copies("twice", b"d2") == [b"a1", b"d1", b"d2"]
+
+
+def a_kill_before_the_position_is_stored_reveals_and_skips_nothing() -> None:
+    withhold_a_record("killed")
+    broker.fail("pwritev", "/twice.copy-0/*.log", "HOLD")
+    put("twice", b"holds the relay's thread")
+    change("killed", {FILTER: "tag:b"})
+    put("killed", b"b1", b"a2", b"b2")
+    broker.kill()
+    broker.work()
+    broker.start()
+    assert copies("killed", b"b2") == [b"a1", b"b1", b"b2"]
+
+
+def a_change_on_a_full_disk_applies_from_the_record_that_waits() -> None:
+    withhold_a_record("full")
+    broker.fail("pwritev", "/full.copy-0/*.log", "ENOSPC")
+    put("full", b"b withheld too", b"a2")
+    broker.await_status("full.copy", "copy", problem="disk is full")
+    change("full", {FILTER: "tag:a|b"})
+    broker.work()
+    assert copies("full", b"a2") == [b"a1", b"a2"]
+
+
+def an_io_error_before_the_note_reveals_nothing() -> None:
+    withhold_a_record("failed")
+    broker.fail("fdatasync", "/failed.copy-0/*.log", "EIO")
+    with contextlib.suppress(Closed):  # the broker may exit before it responds
+        change("failed", {FILTER: "tag:b"})
+    assert broker.process.wait(60) == 1 and "every log directory has failed" in broker.text()
+    broker.work()
+    broker.start()
+    put("failed", b"b1")
+    assert copies("failed", b"b1") == [b"a1", b"b1"]
+
+
+def the_old_alter_request_keeps_the_link_and_its_filter() -> None:
+    withhold_a_record("old")
+    replace(broker.client(120), TOPIC, "old.copy", {"segment.ms": "99999999"})
+    assert own_settings(broker.client(120), TOPIC, "old.copy") == {COPY_OF: "old", FILTER: "tag:a", "segment.ms": "99999999"}
+    replace(broker.client(120), TOPIC, "old.copy", {COPY_OF: ""})
+    assert not any(own_settings(broker.client(120), TOPIC, "old.copy").values())
+
+
+def deleting_examined_records_is_no_loss() -> None:
+    withhold_a_record("quiet")
+    delete_all("quiet")
+    broker.restart()
+    put("quiet", b"a2")
+    assert copies("quiet", b"a2") == [b"a1", b"a2"] and not has_loss("quiet")
+
+
+def a_stop_is_a_warning_and_what_it_misses_is_a_loss() -> None:
+    withhold_a_record("large")
+    put("large", b"a" * 2000, b"a lost")
+    create(broker.client(120), "target")
+    create(broker.client(120), "later", {"penstock.deliver.to": "target"})
+    assert broker.client(120).delete_topic("target") == 0
+    wait_for(lambda: "delivery_blocked" in str(broker.get("/overview")["health"]), "the warning", 60)
+    assert "the filtered topic large.copy waits: a record is too large" in (status := cluster("status")).stdout and status.returncode == 0
+    assert "stopped: a record is too large" in broker.cli("topics", "describe", "large.copy")
+    assert "does not exist" in json.loads(broker.cli("topics", "describe", "later", "-J"))["links"][0]["problem"]
+    delete_all("large")
+    change("large", {"max.message.bytes": "9000"})
+    put("large", b"a2")
+    assert copies("large", b"a2") == [b"a1", b"a2"] and has_loss("large") and cluster("status").returncode != 0
+    wait_for(lambda: "topic=large.copy partition=0 source_partition=0 first_offset=2 end_offset=4" in broker.text(), "the offsets", 60)
+    wait_for(lambda: "the delay topic later waits" in cluster("status").stdout, "the other warning", 60)
+
+
+def a_link_that_returns_after_a_restart_reports_what_it_has_missed() -> None:
+    for source in ("paused", "missed"):
+        withhold_a_record(source)
+        change(source, {COPY_OF: None})
+        wait_for(lambda source=source: broker.get("/topics/%s.copy" % source)["copy"] is None, "the end of the task", 60)
+    put("missed", b"a lost")
+    broker.stop()
+    broker.start()
+    for source in ("paused", "missed"):
+        delete_all(source)
+        put(source, b"b1")
+        change(source, {COPY_OF: source, FILTER: "tag:b"})
+        assert copies(source, b"b1") == [b"a1", b"b1"] and has_loss(source) == (source == "missed")
+
+
+def records_past_their_ttl_are_a_loss() -> None:
+    create(broker.client(120), "ttl", {"penstock.ttl.ms": str(HOUR)})
+    create(broker.client(120), "ttl.copy", {COPY_OF: "ttl"})
+    broker.await_status("ttl.copy", "copy", lag=0)
+    put("ttl", b"expired", timestamp=now_ms() - 2 * HOUR)
+    put("ttl", b"young")
+    assert copies("ttl", b"young") == [b"young"] and has_loss("ttl")
+
+
+def lost_copies_from_before_a_change_are_reported_and_not_made_by_the_new_filter() -> None:
+    withhold_a_record("torn")
+    (segment,) = glob.glob(broker.dir + "/torn.copy-0/*.log")
+    size = os.path.getsize(segment)
+    put("torn", b"a lost")
+    copies("torn", b"a lost")
+    change("torn", {FILTER: "tag:b"})
+    put("torn", b"b1")
+    copies("torn", b"b1")
+    broker.kill()
+    os.truncate(segment, size)
+    broker.start()
+    assert copies("torn", b"b1") == [b"a1", b"b1"] and has_loss("torn")
+
+
+broker = RelayBroker("data").start()
+run(withheld_records_stay_so_through_changes_and_restarts, a_kill_before_the_position_is_stored_reveals_and_skips_nothing,
+    a_change_on_a_full_disk_applies_from_the_record_that_waits, an_io_error_before_the_note_reveals_nothing,
+    the_old_alter_request_keeps_the_link_and_its_filter, deleting_examined_records_is_no_loss, a_stop_is_a_warning_and_what_it_misses_is_a_loss,
+    a_link_that_returns_after_a_restart_reports_what_it_has_missed, records_past_their_ttl_are_a_loss,
+    lost_copies_from_before_a_change_are_reported_and_not_made_by_the_new_filter)
+broker.stop()
