@@ -29,6 +29,7 @@ static const char usage[] =
     "       penstock queues redrive QUEUE [POSITION]...\n"
     "       penstock queues discard QUEUE (POSITION... | --all)\n"
     "\n"
+    "Experimental.\n"
     "A queue gives each job to one worker, and retries it if it fails.  A job that keeps failing becomes a\n"
     "dead letter, which redrive sends back.  create is safe to repeat.  Without a BODY, send takes each\n"
     "line of standard input as a job.  cancel removes jobs that are still delayed.\n"
@@ -42,7 +43,7 @@ static const char examples[] = "  penstock queues create mail --max-attempts 3 -
                                "  penstock queues send mail 'remind ann' --id remind-ann --delay 1d\n"
                                "  penstock queues cancel mail remind-ann\n"
                                "  penstock queues receive mail -c 1\n"
-                               "  penstock queues receive mail -e -j 4 --exec 'cat >> sent.txt'\n"
+                               "  penstock queues receive mail -e -j 4 -D '\\n' --exec 'cat >> sent.txt'\n"
                                "  penstock queues discard mail --all\n"
                                "  penstock queues describe mail\n";
 
@@ -94,11 +95,10 @@ static const struct cli_flag flags[] = {
     {0, "ack", "HOW", CLI_TEXT(struct queues_command, ack), "receive",
      "accept (default), release or reject each job once the reader of the output has taken it"},
     {0, "exec", "COMMAND", CLI_TEXT(struct queues_command, exec), "receive",
-     "run this shell command for each job, with the body on its standard input and the rest in "
-     "$PENSTOCK_RECORD_KEY, "
-     "_ATTEMPT and so on. The lock is extended while it runs. Any exit status but 0 causes a retry, and the "
-     "last output "
-     "becomes the dead letter's reason"},
+     "Experimental. Run this shell command for each job. Its standard input has the body, as a line with -D "
+     "'\\n' or as the exact bytes with -D ''. The rest is in $PENSTOCK_RECORD_KEY, _ATTEMPT and so on. The "
+     "lock is extended while it runs. Any exit status but 0 causes a retry, and the last output becomes the "
+     "dead letter's reason"},
     {'j', "jobs", "N", CLI_NUMBER(struct queues_command, jobs, 1, EXEC_JOBS_MAX), "receive",
      "with --exec: run up to N commands at a time (default: 1)"},
     {'f', "format", "FORMAT", CLI_TEXT(struct queues_command, printer.format), "receive",
@@ -106,7 +106,7 @@ static const struct cli_flag flags[] = {
     {'K', "key-delimiter", "S", CLI_TEXT(struct queues_command, printer.key_delimiter), "receive",
      "print the key and S before the body"},
     {'D', "delimiter", "S", CLI_TEXT(struct queues_command, printer.delimiter), "receive",
-     "print S after each job (default: newline, or nothing with --exec)"},
+     "print S after each job (default: newline, except with --exec)"},
     {'s', "decode", "FORMAT", CLI_CALL(take_job_deserializer), "receive",
      "decode keys and bodies as consume -s does, such as value=avro"},
     {0, "registry", "URL", CLI_TEXT(struct queues_command, deserializers.registry), "receive",
