@@ -208,6 +208,13 @@ void jobs_begin_purge(void)
     jobs->purge_began_us = now_us();
 }
 
+/* If the disk refuses the end of a lock, the broker loads the queue's state again. The lock then begins
+ * again, as after a restart. */
+static bool may_have_reloaded_lock(const struct job *job)
+{
+    return job->attempts_min < job->last_attempt && disk_has_refused(job->lock_owner, job->running_until_us);
+}
+
 void jobs_end_purge(bool has_succeeded)
 {
     int64_t time_us = now_us();
@@ -221,7 +228,7 @@ void jobs_end_purge(bool has_succeeded)
             continue;
         job->may_be_gone = true;
         if (has_succeeded && job->purged_us == 0 && was_before(job->stored_us, jobs->purge_began_us) &&
-            job->running_until_us < jobs->purge_began_us)
+            job->running_until_us < jobs->purge_began_us && !may_have_reloaded_lock(job))
             job->purged_us = time_us;
     }
 }
