@@ -62,9 +62,11 @@ struct partition {
     _Atomic uint8_t faults;           /* enum partition_fault */
     _Atomic bool is_withdrawn;        /* the controller will not elect it; written by the control thread */
     _Atomic bool lacks_room;          /* the last records from the leader did not fit on the disk */
-    bool has_left_isr;                /* as in struct replica_condition; control thread only */
-    bool needs_election;              /* it has just become electable again; control thread only */
-    uint8_t verdict;                  /* enum replica_verdict; control thread only */
+    _Atomic bool
+        takes_dead_letters; /* which may use the margin of a full disk; written by the control thread */
+    bool has_left_isr;      /* as in struct replica_condition; control thread only */
+    bool needs_election;    /* it has just become electable again; control thread only */
+    uint8_t verdict;        /* enum replica_verdict; control thread only */
     /* The election of a partition without a leader. Each of these is a leader epoch, or -1. */
     _Atomic int32_t waiting_epoch;     /* the replica is marked and waits; written by the control thread */
     _Atomic int32_t forced_epoch;      /* an operator has asked not to wait for absent replicas */

@@ -192,7 +192,7 @@ static enum follow_outcome append_leader_records(struct partition *partition, st
     struct log_replicated append = {.bytes = response->records,
                                     .size_bytes = response->records_length,
                                     .leader_epoch = response->leader_epoch,
-                                    .is_internal = partition->internal};
+                                    .is_internal = partition->internal || partition->takes_dead_letters};
 
     if (response->records_length == 0)
         return FOLLOW_CONTINUE;

@@ -161,9 +161,11 @@ static void note_throttled(const struct replica_manager *replicas, const struct 
     atomic_store_explicit(&partition->throttled, (uint8_t)sides, memory_order_relaxed);
 }
 
-static void note_append_check(const struct api_env *env, const struct metadata_image *image,
+static void note_append_rules(const struct api_env *env, const struct metadata_image *image,
                               struct partition *partition)
 {
+    partition->takes_dead_letters =
+        extra_config_number(image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, partition_topic(partition)) != 0;
     partition->has_append_check = env->hooks.wants_append_check != NULL &&
                                   env->hooks.wants_append_check(env, image, partition_topic(partition));
 }
@@ -275,7 +277,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
         partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);
-    note_append_check(replicas->env, image, partition);
+    note_append_rules(replicas->env, image, partition);
     note_eligibility(replicas, partition, topic->partitions[index]);
     if (partition_table_add(replicas->env->partition_table, partition) == PST_OK)
         return;
@@ -750,7 +752,7 @@ static void reconfigure_partition(struct partition *partition, void *arg)
         note_eligibility(r->replicas, partition, topic->partitions[partition->index]);
     }
     note_throttled(r->replicas, r->image, partition);
-    note_append_check(r->replicas->env, r->image, partition);
+    note_append_rules(r->replicas->env, r->image, partition);
     if (partition_log(partition) != NULL)
         log_set_config(partition_log(partition), &config);
 }

@@ -94,6 +94,27 @@ def a_full_cluster_commits_offsets_and_transactions() -> None:
     assert routes.to(routes.leader("large", 0)).read_all("large")
 
 
+def create_queue_with_a_job() -> None:
+    """The dead letters get another leader than the jobs, so they travel as Produce requests."""
+    command("queues", "create", "mail", "-p", "1", "-r", "3")
+    command("queues", "send", "mail", "finished")
+    command("queues", "receive", "mail", "-c", "1")
+    command("queues", "send", "mail", "failing")
+
+    def is_led_by(topic: str, replicas: list[int]) -> bool:
+        routes.ask_any("AlterPartitionReassignments", 0, {"topics": [{"name": topic, "partitions": [{"partitionIndex": 0, "replicas": replicas}]}]})
+        routes.ask_any("ElectLeaders", 1, {"electionType": 0, "timeoutMs": 5000, "topicPartitions": [{"topic": topic, "partitions": [0]}]})
+        return routes.leader(topic, 0) == replicas[0] and in_sync(topic) == set(replicas)
+
+    eventually(lambda: is_led_by("mail", [1]) and is_led_by("mail.dead", [3, 2]), SECONDS, "different leaders")
+
+
+def a_full_cluster_stores_dead_letters() -> None:
+    command("queues", "receive", "mail", "-c", "1", "--ack", "reject")
+    eventually(lambda: b"failing" in routes.to(routes.leader("mail.dead", 0)).fetch("mail.dead", 0)[2], SECONDS, "the dead letter")
+    assert all(map(is_full, cluster.brokers.values()))
+
+
 def a_lower_retention_makes_room() -> None:
     command("configs", "set", "-t", "large", "retention.ms=1")
     eventually(lambda: all(free_bytes(disk) > 6 << 20 for disk in disks.values()), SECONDS, "room on all disks")
@@ -159,11 +180,12 @@ with cluster:
     producer = Producer(routes, "writer")
     producer.commit_offset("readers", "large", 1)
     producer.send("small", 0, [b"in a transaction"])
+    create_queue_with_a_job()
     wait_for_whole_quorum(routes, cluster.brokers.values())
     identities = [directory_id(member.dir) for member in cluster.brokers.values()]
     # The leader goes on appending, and allocates ahead, until the controllers have shrunk the ISR. Its disk must not be full by then.
     for number, free_megabytes in {1: 8, 2: 16, 3: 48}.items():
         leave_free(disks[number], free_megabytes)
-    penstock.run(a_full_follower_leaves_the_isr_and_stays_out, a_full_cluster_commits_offsets_and_transactions, a_lower_retention_makes_room,
-                 deleting_a_topic_makes_room, controllers_restart_on_disks_that_another_program_has_filled, a_controller_without_any_room_waits,
-                 a_shortened_log_ends_the_identity)
+    penstock.run(a_full_follower_leaves_the_isr_and_stays_out, a_full_cluster_commits_offsets_and_transactions, a_full_cluster_stores_dead_letters,
+                 a_lower_retention_makes_room, deleting_a_topic_makes_room, controllers_restart_on_disks_that_another_program_has_filled,
+                 a_controller_without_any_room_waits, a_shortened_log_ends_the_identity)

@@ -16,7 +16,9 @@
 #include "broker/core/api/data/produce_outcome.h"
 #include "broker/core/api/data/produce_txn.h"
 #include "broker/core/partition/partition_log.h"
+#include "broker/core/replication/internal_producer.h"
 #include "broker/core/request/call.h"
+#include "broker/core/request/call_access.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/session.h"
 #include "broker/core/request/user_memory.h"
@@ -353,6 +355,16 @@ static enum kafka_error find_produced_partition(const struct call *call,
     return error;
 }
 
+/* Whether the batch comes from another broker's internal_produce. */
+static bool is_batch_of_a_broker(const struct call *call, const struct log_append *append)
+{
+    struct record_batch_info info;
+
+    return record_batch_read_header(append->bytes, append->size_bytes, &info) == PST_OK &&
+           info.leader_epoch == INTERNAL_PRODUCE_EPOCH &&
+           call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
+
 static void append_partition(struct produce *produce, const struct produce_request_topic_produce_data *topic,
                              const struct produce_request_partition_produce_data *data,
                              partition_produce_response *response)
@@ -386,6 +398,8 @@ static void append_partition(struct produce *produce, const struct produce_reque
         error = check_partition(call, partition, produce->acks);
     if (error == KAFKA_NONE && has_key && !call_may_send_key(call))
         error = KAFKA_THROTTLING_QUOTA_EXCEEDED;
+    if (error == KAFKA_NONE && partition->takes_dead_letters)
+        append.is_progress = is_batch_of_a_broker(call, &append);
     if (error == KAFKA_NONE)
         error = produce_check_txn(call, partition, &append, &needs_verification);
     if (error != KAFKA_NONE) {
