@@ -7,6 +7,7 @@ from tests.harness.penstock import TMP
 CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 1 << 18
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LOOP_SIZE_LIMIT_AT = 0x4C04, 0x4C05, 232, 32
 SYS_CACHESTAT = 451
+FS_IOC_SHUTDOWN, SHUTDOWN_WITHOUT_FLUSH = 0x8004587D, 2
 MKFS_OPTIONS = {"ext4": ["-F", "-m", "0", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0"]}
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -92,6 +93,14 @@ class Disk:
 
     def unmount(self):
         command("umount", self.path)
+
+    def cut_power(self):
+        """Drops all that was not synced, and mounts the file system again. No file may be open."""
+        root = os.open(self.path, os.O_RDONLY)
+        fcntl.ioctl(root, FS_IOC_SHUTDOWN, struct.pack("I", SHUTDOWN_WITHOUT_FLUSH))
+        os.close(root)
+        self.unmount()
+        self.mount()
 
     def sync(self):
         command("sync", "--file-system", self.path)

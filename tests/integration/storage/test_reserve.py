@@ -16,6 +16,7 @@ from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_n
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
+from tests.harness.transactions import Producer
 
 EARLIEST, RECORDS = -2, 60
 DATA = batch([bytes(100000)], keys=[b"same"])
@@ -198,6 +199,45 @@ def deletions_that_free_nothing_leave_room_for_those_that_do():
     broker.kill()
 
 
+def compaction_and_starts_leave_the_held_files_alone():
+    disk = Disk("held", 32)
+    broker = start_on(disk, "penstock.log.append.mode=write")
+    client = broker.client()
+    create(client, "compacted", {"cleanup.policy": "compact"})
+    assert client.produce("compacted", DATA)[0] == 0
+    disk.fill()
+    broker.wait_for_event(" log.compaction.failed ")
+    for _ in range(3):
+        broker.kill()
+        disk.fill()
+        broker.start()
+    assert "reserved space is released" not in broker.text()
+    broker.kill()
+
+
+def a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic():
+    for kind in "ext4", "xfs":
+        try:
+            disk = Disk("empty-" + kind, 300 if kind == "xfs" else 128, kind)
+        except Unavailable as why:
+            return left_out(str(why))
+        broker = start_on(disk, "transaction.state.log.num.partitions=1", "penstock.log.append.mode=write")
+        client = broker.client()
+        create(client, "probe")
+        create(client, "large")
+        producer = Producer(client, "app")
+        assert producer.send("large", [b"aborted"])[0] == 0 and producer.end(False) == 0
+        assert all(client.produce("large", DATA)[0] == 0 for _ in range(RECORDS))
+        broker.kill()
+        os.truncate(broker.dir + "/.reserve", 0)
+        disk.sync()
+        disk.fill()
+        fill_until_freed(broker.start(), disk, lambda client: client.delete_topic("large"))
+        broker.kill()
+    return None
+
+
 run(space_is_freed_on_ext4_and_xfs, commits_use_all_free_space_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some,
     a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log, deleted_records_stay_deleted_after_a_kill,
-    deletions_that_free_nothing_leave_room_for_those_that_do)
+    deletions_that_free_nothing_leave_room_for_those_that_do, compaction_and_starts_leave_the_held_files_alone,
+    a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic)

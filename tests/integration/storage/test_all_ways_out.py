@@ -1,0 +1,25 @@
+"""Every full disk has a way out: all cases of harness/full_disks.py. Needs root.
+
+    python3 -m tests.integration.storage.test_all_ways_out --release 0.7.0 'xfs-queue-*'"""
+import argparse
+import fnmatch
+import sys
+
+from tests.harness.file_systems import Unavailable, enter_mount_namespace
+from tests.harness.full_disks import CASES, failing_cases
+from tests.harness.releases import build_commit
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("pattern", nargs="?", default="*")
+parser.add_argument("--release", help="run the daemon of this release")
+parser.add_argument("--seconds", type=int, default=60, help="the limit of each wait")
+options = parser.parse_args()
+names = fnmatch.filter(CASES, options.pattern)
+try:
+    enter_mount_namespace()
+    failed = failing_cases(names, build_commit(options.release) + "/penstockd" if options.release else "penstockd", options.seconds)
+except Unavailable as why:
+    print(why)
+    sys.exit(77)
+print("%d of %d cases passed" % (len(names) - len(failed), len(names)))
+assert names and not failed, failed
