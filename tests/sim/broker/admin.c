@@ -202,7 +202,7 @@ bool delete_records(struct client *client)
         state->may_delete_below = before;
     if (!succeeded("DeleteRecords", response.topics->partitions->error_code))
         return false;
-    state->deleted_below = state->start_min = partition.offset;
+    state->deleted_below = partition.offset;
     state->deleted_us = now_us();
     return true;
 }

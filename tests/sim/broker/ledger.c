@@ -187,11 +187,6 @@ static bool is_txn_state_taken(const struct sent_txn *txn, enum txn_state state)
 
 void ledger_end_life(enum ending ending)
 {
-    for (struct topic_state *topic = ledger->topics; topic < ledger->topics + TOPICS; topic++) {
-        if ((ending != ENDING_STOP || disk_was_full_since(NEVER)) && may_lack_checkpoint(topic->deleted_us) &&
-            disk_was_full_since(run->unsynced_since_us))
-            topic->deleted_below = topic->start_min = 0;
-    }
     if (ending != ENDING_POWER_CUT)
         return;
     for (unsigned i = 0; i < ledger->record_count; i++)
@@ -200,8 +195,6 @@ void ledger_end_life(enum ending ending)
         const struct stored_log *log = stored_log_of(topic_names[topic]);
 
         ledger_tear_txns(log, txn_of_record);
-        if (!topic_is_synced(topic))
-            ledger->topics[topic].start_min = min_i64(ledger->topics[topic].start_min, log->kept_end);
     }
     for (struct sent_txn *txn = ledger->txns; txn < ledger->txns + ledger->txn_count; txn++) {
         if (is_txn_state_taken(txn, TXN_PREPARE_COMMIT))

@@ -46,7 +46,6 @@ struct topic_state {
     int64_t end; /* the highest that a client has seen, since the broker's start */
     int64_t may_delete_below;
     int64_t deleted_below, deleted_us; /* of the last confirmed DeleteRecords */
-    int64_t start_min; /* deleted_below, unless a power cut has since ended the log below it */
 };
 
 extern struct ledger {

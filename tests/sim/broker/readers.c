@@ -64,8 +64,9 @@ static void check_response(unsigned topic, const struct fetched *fetched)
     struct topic_state *state = &ledger->topics[topic];
     bool is_present[LEDGER_RECORDS_MAX] = {false};
 
-    if (state->deleted_us < fetched->began_us && fetched->start < state->start_min)
-        finding("deletion undone", "%s starts below offset %" PRId64, topic_names[topic], state->start_min);
+    if (state->deleted_us < fetched->began_us && fetched->start < state->deleted_below)
+        finding("deletion undone", "%s starts below offset %" PRId64, topic_names[topic],
+                state->deleted_below);
     if (state->deleted_us < fetched->began_us && fetched->count > 0 &&
         fetched->records->offset < state->deleted_below)
         finding("deletion undone", "%s serves a record below offset %" PRId64, topic_names[topic],
