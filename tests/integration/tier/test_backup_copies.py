@@ -1,7 +1,7 @@
 """The copies of compacted logs in a backup."""
 import os
 
-from tests.harness.admin import TOPIC, alter, create
+from tests.harness.admin import BROKER, TOPIC, alter, create
 from tests.harness.batches import batch, parse_batches
 from tests.harness.copying import COMPACTED, NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.penstock import run, wait_for
@@ -138,7 +138,8 @@ def test_the_cleanup_policy_changes():
     wait_for(lambda: value_at(0) not in broker.packed(), "objects to replace the copy")
     broker.stop_completely()
     comes_back_unchanged(broker.start())
-    assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "compact"})[0] == 0
+    assert alter(broker.client(), BROKER, "", {"log.cleanup.policy": "compact"})[0] == 0  # the restored topic itself refuses it
+    assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": None})[0] == 0
     broker.update(6)
     broker.wait_for_round()
     comes_back_unchanged(broker)
