@@ -290,7 +290,7 @@ struct log_replicated {
     size_t size_bytes;
     /* of the fetch request; a batch with a later epoch is ignored, as are all after it */
     int32_t leader_epoch;
-    bool is_internal; /* the topic of a coordinator, which may use the directory's reserve */
+    bool is_internal; /* the topic of a coordinator or of dead letters, which may use the margin */
     /* This broker fills a closed log or a copy as the leader in leader_epoch. Otherwise the outcome is
      * APPEND_STALE_LEADER. */
     bool is_own;
