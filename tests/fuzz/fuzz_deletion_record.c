@@ -1,5 +1,5 @@
 /* The input is the entries of a deletion record. Those that can be read must encode to the same bytes. */
-#include "broker/core/coordinator/deletion_entry.h"
+#include "broker/core/metadata/files/deletion_entry.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

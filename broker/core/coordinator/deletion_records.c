@@ -1,8 +1,8 @@
 #include "broker/core/coordinator/deletion_records.h"
 
-#include "broker/core/coordinator/deletion_entry.h"
 #include "broker/core/coordinator/shard.h"
 #include "broker/core/log/files/text_file.h"
+#include "broker/core/metadata/files/deletion_entry.h"
 #include "broker/core/metadata/metadata.h"
 #include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"

@@ -1,6 +1,6 @@
 #include "broker/core/share/state_kind.h"
 
-#include "broker/core/coordinator/deletion_entry.h"
+#include "broker/core/metadata/files/deletion_entry.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"

@@ -1,6 +1,6 @@
 #include "broker/core/txn/kind.h"
 
-#include "broker/core/coordinator/deletion_entry.h"
+#include "broker/core/metadata/files/deletion_entry.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/txn/markers.h"

@@ -4,7 +4,7 @@
  *   CLUSTER/packs/RUN-NUMBER                 parts of any logs, with nothing between them
  *   CLUSTER/dropped/TOPIC_ID                 empty; the sweep is deleting this topic's objects
  *   CLUSTER/erased/TOPIC_ID                  empty; manifests may name this topic, but its records are gone
- *   CLUSTER/topics/NAME/ID/deletion-RUN      a deletion record (core/coordinator/deletion_entry.h)
+ *   CLUSTER/topics/NAME/ID/deletion-RUN      a deletion record (core/metadata/files/deletion_entry.h)
  *
  * A stored manifest is a format number, a zstd frame and a CRC-32C. A full manifest is its own base. The
  * others are compressed with the content of their base as the dictionary. Any thread; needs no broker. */

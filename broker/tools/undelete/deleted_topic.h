@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_TOOLS_UNDELETE_DELETED_TOPIC_H
 #define PENSTOCK_BROKER_TOOLS_UNDELETE_DELETED_TOPIC_H
 
-#include "broker/core/coordinator/deletion_entry.h"
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "broker/core/metadata/files/deletion_entry.h"
 #include "broker/tools/backup/decided_txns.h"
 
 #define ROUND_PAUSE_US   250000 /* between two looks at the bucket */

@@ -1,9 +1,9 @@
 /* Deletes committed offsets: on a client's request, when their topic is deleted, and when they expire. */
 #include "broker/core/group/core/offset_requests.h"
 
-#include "broker/core/coordinator/deletion_entry.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/txn_offsets.h"
+#include "broker/core/metadata/files/deletion_entry.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
 #include "broker/core/security/audit.h"

@@ -1,4 +1,4 @@
-#include "broker/core/coordinator/deletion_entry.h"
+#include "broker/core/metadata/files/deletion_entry.h"
 
 #include "common/crc32c.h"
 

@@ -1,8 +1,8 @@
 /* The bytes of a deletion record, which says what one broker's coordinators knew of a topic at its deletion.
  * A record is a list of entries. Each has all fields, and those that its kind does not use are zero. A reader
  * skips the kinds that it does not know. Any thread. */
-#ifndef PENSTOCK_BROKER_CORE_COORDINATOR_DELETION_ENTRY_H
-#define PENSTOCK_BROKER_CORE_COORDINATOR_DELETION_ENTRY_H
+#ifndef PENSTOCK_BROKER_CORE_METADATA_FILES_DELETION_ENTRY_H
+#define PENSTOCK_BROKER_CORE_METADATA_FILES_DELETION_ENTRY_H
 
 #include "common/buf.h"
 #include "protocol/wire.h"
