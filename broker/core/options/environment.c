@@ -418,11 +418,6 @@ enum pst_status environment_complete(struct environment *environment)
     return environment->status;
 }
 
-bool environment_is_container(void)
-{
-    return getenv("PENSTOCK_IMAGE_ROOT") != NULL;
-}
-
 void environment_announce(void)
 {
     const char *text = getenv("PENSTOCK_READY_TEXT");

@@ -6,6 +6,7 @@
 #ifndef PENSTOCK_BROKER_CORE_OPTIONS_ENVIRONMENT_H
 #define PENSTOCK_BROKER_CORE_OPTIONS_ENVIRONMENT_H
 
+#include "broker/core/options/container.h"
 #include "broker/core/options/options.h"
 
 /* Takes options->unused_volume and log.dirs. */
@@ -33,8 +34,6 @@ MUST_CHECK enum pst_status environment_read(struct environment *environment);
  * and certificates. */
 MUST_CHECK enum pst_status environment_complete(struct environment *environment);
 
-/* Returns true if the process runs in Penstock's container image. */
-bool environment_is_container(void);
 /* Prints the value of PENSTOCK_READY_TEXT, if it is set: Testcontainers waits for a line of Kafka's log. */
 void environment_announce(void);
 

@@ -1,6 +1,6 @@
 #include "broker/core/options/secret_files.h"
 
-#include "broker/core/options/environment.h"
+#include "broker/core/options/container.h"
 #include "broker/core/options/options.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
