@@ -164,7 +164,7 @@ def kafkas_brokers_are_compared_and_cordoned_too() -> None:
 
 
 with Cluster() as cluster:
-    cluster.add(1, ["log.retention.hours=2160", "replica.fetch.max.bytes=65536", *AUTHORIZER]).start()
+    cluster.add(1, ["log.retention.hours=2160", "replica.fetch.max.bytes=65536", "penstock.http.listener=127.0.0.1:0", *AUTHORIZER]).start()
     base_settings = list(cluster.add(2).settings)
     run(a_broker_with_other_settings_gets_nothing, a_default_that_the_broker_has_taken_over_counts, a_drained_broker_gets_no_new_partitions,
         the_drain_can_be_undone, a_move_onto_the_drained_broker_ends_the_drain, a_rebalance_fills_the_drained_broker_again,

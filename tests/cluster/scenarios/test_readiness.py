@@ -26,6 +26,7 @@ def a_node_is_not_ready_before_its_controller_has_caught_up() -> None:
     os.kill(pid, signal.SIGSTOP)
     node.wait_until_ready()
     eventually(lambda: scrape(node).get(BEHIND) == 1, START_SECONDS)
+    eventually(lambda: "controller_down" in [finding["check"] for finding in node.get("/overview")["health"]], START_SECONDS)
     status, text = node.readiness()
     assert status == 503 and "controller" in text, text
     os.kill(pid, signal.SIGCONT)

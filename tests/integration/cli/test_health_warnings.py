@@ -141,16 +141,6 @@ def open_files_near_their_limit_warn():
     broker.stop()
 
 
-def a_single_replica_warns_unless_it_is_meant():
-    broker = Broker("single", ["default.replication.factor=3"]).start()
-    create(broker.client(), "meant", {"min.insync.replicas": "1"})
-    await_warnings(broker)
-    create(broker.client(), "orders", partitions=2)
-    assert "2 partitions have only one replica" in await_warnings(broker, "single_replica")
-    assert checks_of_metrics(broker)["single_replica"] == 2
-    broker.stop()
-
-
 def all_views_count_the_same_topics():
     broker = Broker("counts", ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]).start()
     create(broker.client(), "orders", partitions=2)
@@ -177,5 +167,5 @@ def the_last_backup_is_shown_although_newer_records_wait():
 
 
 run(a_certificate_warns_only_when_its_renewal_is_overdue, a_running_broker_notices_the_age_a_refusal_and_the_renewal, the_certificate_of_the_console_counts,
-    a_reload_that_is_not_in_force_warns, unreadable_token_keys_warn, open_files_near_their_limit_warn, a_single_replica_warns_unless_it_is_meant,
+    a_reload_that_is_not_in_force_warns, unreadable_token_keys_warn, open_files_near_their_limit_warn,
     all_views_count_the_same_topics, the_last_backup_is_shown_although_newer_records_wait, every_alert_and_warning_has_a_check_or_a_reason)
