@@ -54,9 +54,11 @@ def the_default_replication_factor_of_the_broker_applies() -> None:
     assert len(eventually(lambda: partition("single"))["replicaNodes"]) == 1
     eventually(lambda: "\nwarning: 2 partitions have only one replica" in (text := cli("cluster", "status")[1]) and "\nworking, with a" in text)
     assert '{"state":"single_replica","partitions":2}' in cli("cluster", "status", "-J")[1]
+    eventually(lambda: 'penstock_health_problems{check="single_replica"} 2' in get(cluster.brokers[1], "/metrics")[1])
     for topic in "single", "wanted":
         assert cli("configs", "set", "-t", topic, "min.insync.replicas=1")[0] == 0
     eventually(lambda: "only one replica" not in cli("cluster", "status")[1])
+    eventually(lambda: 'penstock_health_problems{check="single_replica"} 0' in get(cluster.brokers[1], "/metrics")[1])
 
 
 def an_overridden_minimum_is_reported_with_a_command_that_works() -> None:
