@@ -150,17 +150,20 @@ static enum pst_status publish_cut(struct backup_round *round)
     return status;
 }
 
+static bool awaits_deleted_topics(const struct backup_writer *writer)
+{
+    return deleted_topics_are_in_use(writer) || tier_uploads_deleted_topic(writer->settings->tier);
+}
+
 enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
 {
     struct backup_round round = {writer, writer->settings, is_final,
                                  .packer = {&writer->publisher, &writer->error, writer->uploaders}};
     struct tier *tier = writer->settings->tier;
-    enum pst_status status = deleted_topics_are_in_use(writer) ? PST_AGAIN : backup_cut(&round);
+    enum pst_status status = awaits_deleted_topics(writer) ? PST_AGAIN : backup_cut(&round);
 
     /* A topic may have been deleted just before the cut, or during it. */
-    if (status == PST_OK && deleted_topics_are_in_use(writer))
-        status = PST_AGAIN;
-    if (status == PST_OK && tier_uploads_deleted_topic(tier))
+    if (status == PST_OK && awaits_deleted_topics(writer))
         status = PST_AGAIN;
     /* After the first manifest, a restart would no longer see that the data directory is an old copy. */
     if (status == PST_OK && tier_is_pause_pending(tier))

@@ -140,8 +140,9 @@ def restored_and_then_compacted(name):
 def compaction_is_refused_while_records_are_only_in_the_bucket():
     broker, values = restored_in_part("refused")
     for policy in "compact", "delete,compact":
-        error, text = alter(broker.client(), TOPIC, "t", {"cleanup.policy": policy})[:2]
-        assert error == 40 and "penstock restore --download" in text
+        assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": policy})[0] == 40
+    refusal = broker.offline("configs", "set", "-b", "127.0.0.1:%d" % broker.port, "-t", "t", "cleanup.policy=compact", code=1).stderr
+    assert "penstock restore --download." in refusal
     assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": "delete", "retention.ms": "-1"})[0] == 0
     broker.stop()
     broker.come_back("--download")

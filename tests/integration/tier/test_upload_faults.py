@@ -89,7 +89,7 @@ def a_backlog_does_not_hold_up_another_partition():
 
 
 def an_upload_that_outlives_its_topic_is_deleted():
-    mock, broker = with_mock("late")
+    mock, broker = with_mock("late", ["penstock.tier.request.timeout.ms=2000"])  # the rounds wait until the request has failed
     mock.fail(HELD, "PUT", "/topics/t/")
     broker.fill("t", 5)
     wait_for_fault(mock)

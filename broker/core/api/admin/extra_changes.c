@@ -542,10 +542,8 @@ static bool can_begin_compaction(const struct extra_changes *changes,
         return refuse_extras(resource, KAFKA_TOPIC_AUTHORIZATION_FAILED, "Topic authorization failed.");
     return refuse_extras(
         resource, KAFKA_INVALID_CONFIG,
-        "The oldest records of this topic are only in the bucket, and cannot be compacted there. "
-        "Copy the records to a new compacted topic, or wait until those have expired. A single node "
-        "with a complete backup can instead be stopped, and restored into a new directory with penstock "
-        "restore --download.");
+        "The topic's oldest records are only in the bucket, and cannot be compacted. Copy the records to a "
+        "new compacted topic, or stop the broker cleanly and run penstock restore --download.");
 }
 
 static bool spares_queue(const struct extra_changes *changes, struct metadata_altered_resource *resource)
