@@ -108,6 +108,7 @@ void channel_close_socket(struct channel *channel)
     channel->sasl_in_progress = false;
     channel->reauthenticate_at_us = INT64_MAX;
     channel->throttled_until_us = 0;
+    channel->allows_full_window = false;
     channel->staged = 0;
     frame_ref_drop(channel->frame);
     channel->frame = NULL;
@@ -375,6 +376,8 @@ static void encode_waiting(struct channel *channel)
             exchange_fail(exchange, code_of(status), pst_status_text(status));
             continue;
         }
+        if (exchange->api_key == API_PRODUCE && !channel->allows_full_window)
+            channel_allow_full_window(channel);
         channel->env->stats.requests++;
         exchange->sent_us = reactor_now_us(channel->env->reactor);
         exchange->response_by_us =

@@ -53,6 +53,7 @@ struct channel {
     int64_t last_used_us;
     int64_t throttled_until_us; /* 0 unless requests are held back */
     bool has_responded;         /* the broker has responded to a request after the setup */
+    bool allows_full_window;    /* see channel_allow_full_window */
 
     struct sasl_client *sasl; /* authentication in progress */
     struct sasl_link sasl_link;
@@ -91,6 +92,9 @@ void channel_connected(struct channel *channel);
 void channel_connect_expired(struct channel *channel);
 /* Re-authenticates, because the session will expire soon. */
 void channel_reauthenticate(struct channel *channel);
+/* A live broker may read no records for minutes, for example because of a quota.  TCP_USER_TIMEOUT would end
+ * that connection too, so this turns it off.  Keepalive and the requests' timeouts still apply. */
+void channel_allow_full_window(struct channel *channel);
 void channel_drop_addresses(struct channel *channel);
 
 #endif

@@ -21,6 +21,7 @@
 /* A request such as JoinGroup may wait for days, so only TCP can notice that the peer has died meanwhile. */
 #define KEEPALIVE_IDLE_S     60
 #define KEEPALIVE_INTERVAL_S 15
+#define KEEPALIVE_PROBES     8
 #define DEAD_PEER_MS         180000 /* without an acknowledgement of a probe or of data */
 
 void channel_drop_addresses(struct channel *channel)
@@ -269,11 +270,18 @@ static void set_socket_options(const struct channel *channel, int fd)
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){KEEPALIVE_IDLE_S}, sizeof(int));
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){KEEPALIVE_INTERVAL_S}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){KEEPALIVE_PROBES}, sizeof(int));
     setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(int){DEAD_PEER_MS}, sizeof(int));
     if (send_bytes > 0)
         setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &send_bytes, sizeof send_bytes);
     if (receive_bytes > 0)
         setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &receive_bytes, sizeof receive_bytes);
+}
+
+void channel_allow_full_window(struct channel *channel)
+{
+    setsockopt(channel->watch.fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(int){0}, sizeof(int));
+    channel->allows_full_window = true;
 }
 
 static void take_socket(struct channel *channel, int fd)

@@ -23,7 +23,7 @@
 /* The buffering transport returns this much per read, so a response needs more reads than one turn allows. */
 #define PIECE_BYTES 10
 
-/* ---- a broker that supports two APIs ---- */
+/* ---- a broker that supports three APIs ---- */
 
 struct broker {
     int listening;
@@ -34,12 +34,13 @@ struct broker {
 static void put_versions(int16_t version, struct buf *out)
 {
     struct api_versions_response_api_version apis[] = {{.api_key = API_API_VERSIONS, .max_version = 4},
+                                                       {.api_key = API_PRODUCE, .max_version = 3},
                                                        {.api_key = API_METADATA, .max_version = 3}};
     struct api_versions_response response;
 
     message_init(&api_versions_response_schema, &response);
     response.api_keys = apis;
-    response.api_keys_count = 2;
+    response.api_keys_count = 3;
     BUG_ON(message_encode(&api_versions_response_schema, version, &response, out) != PST_OK);
 }
 
@@ -212,11 +213,11 @@ static void submit(void *arg)
     channel_submit(request->channel, &request->exchange);
 }
 
-static void send_request(struct reactor *reactor, struct channel *channel, int16_t version_min,
-                         struct test_request *request)
+static void send_request(struct reactor *reactor, struct channel *channel, int16_t api_key,
+                         int16_t version_min, struct test_request *request)
 {
     *request = (struct test_request){.channel = channel,
-                                     .exchange = {.api_key = API_METADATA,
+                                     .exchange = {.api_key = api_key,
                                                   .version_min = version_min,
                                                   .version_max = 12,
                                                   .deadline_us = reactor_now_us(reactor) + TIMEOUT_US,
@@ -255,6 +256,14 @@ static void assert_unpaced(int fd)
     assert_int_not_equal(strncmp(name, "bbr", 3), 0);
 }
 
+static int tcp_option(int name)
+{
+    int value;
+
+    assert_int_equal(getsockopt(socket_fd, IPPROTO_TCP, name, &value, &(socklen_t){sizeof value}), 0);
+    return value;
+}
+
 static void converse(struct transport (*transport)(struct channel_env *env, int fd))
 {
     struct reactor reactor = {.clock = &real_clock, .thread_name = "test-link", .epoll_fd = -1};
@@ -277,7 +286,7 @@ static void converse(struct transport (*transport)(struct channel_env *env, int 
     channel = channel_new(&env, "127.0.0.1", broker.port);
     assert_non_null(channel);
 
-    send_request(&reactor, channel, 0, &request);
+    send_request(&reactor, channel, API_METADATA, 0, &request);
     assert_int_equal(request.code, LINK_ERR_NONE);
     assert_int_equal(request.version, 3); /* the highest common version */
     assert_int_equal(wire_left(&request.body), BODY_BYTES);
@@ -285,8 +294,15 @@ static void converse(struct transport (*transport)(struct channel_env *env, int 
         assert_int_equal(request.body.at[i], i & 0xff);
     frame_ref_drop(request.frame);
     assert_unpaced(socket_fd);
+    assert_int_equal(tcp_option(TCP_USER_TIMEOUT), 180000);
 
-    send_request(&reactor, channel, 4, &request);
+    /* That timeout would also drop the records that a live broker is slow to read. */
+    send_request(&reactor, channel, API_PRODUCE, 3, &request);
+    frame_ref_drop(request.frame);
+    assert_int_equal(tcp_option(TCP_USER_TIMEOUT), 0);
+    assert_int_equal(tcp_option(TCP_KEEPIDLE) + tcp_option(TCP_KEEPCNT) * tcp_option(TCP_KEEPINTVL), 180);
+
+    send_request(&reactor, channel, API_METADATA, 4, &request);
     assert_int_equal(request.code, LINK_ERR_UNSUPPORTED);
 
     reactor_stop(&reactor);
