@@ -7,20 +7,31 @@
 /* A rebalance waits this long for a running command: a week.  The session of a dead member still expires. */
 #define EXEC_POLL_INTERVAL_MS "604800000"
 
-/* Scripts that were written for 0.7.0 give no -D, and rely on the search for `while read`. */
+/* A format ignores the delimiter, so -D '\n' gives no line there. */
+static bool is_input_ending_chosen(const struct printer *printer)
+{
+    const struct format_piece *last =
+        printer->parsed.count > 0 ? &printer->parsed.pieces[printer->parsed.count - 1] : NULL;
+
+    return printer->json || (last != NULL && last->code == 0 && str_ends_with(last->text, "\n")) ||
+           (printer->delimiter != NULL && (printer->format == NULL || printer->delimiter[0] == '\0'));
+}
+
+/* Scripts that were written for 0.7.0 give no -D, and rely on the search for `while read`.  If that misses a
+ * loop, the notice is the only sign of the skipped records, so -q does not hide it. */
 static void choose_input_ending(struct consume *consume)
 {
     struct printer *printer = &consume->printer;
 
-    if (printer->delimiter != NULL || printer->json)
+    if (is_input_ending_chosen(printer))
         return;
     printer->after_value.length = 0;
     consume->pool->ends_lines = shell_reads_lines(consume->exec, true);
-    if (printer->format == NULL)
-        cli_error(&consume->cli,
-                  "the command gets %s; choose with -D '\\n' for a line, or -D '' for the exact bytes",
+    if (printer->format == NULL || consume->pool->ends_lines)
+        cli_error(&consume->cli, "the command gets %s; %s",
                   consume->pool->ends_lines ? "each text value as a line, because it seems to use `read`"
-                                            : "each value without a newline, which `while read` would skip");
+                                            : "each value without a newline, which `while read` would skip",
+                  exec_input_advice(printer));
 }
 
 /* The name may have a directory and a version, as /usr/bin/python3.12 does. */

@@ -41,6 +41,7 @@ static int run_checking_shell(const struct cli *cli, const char *options, const 
 static bool check_first_program(const struct cli *cli, const char *command)
 {
     struct str program = exec_first_program(command);
+    bool may_fall_back = strstr(command, "||") != NULL;
     struct buf script;
     int status = -1;
 
@@ -57,10 +58,10 @@ static bool check_first_program(const struct cli *cli, const char *command)
     else
         cli_error(cli, "out of memory");
     if (status > 0)
-        cli_error(cli, "--exec: %.*s is missing or not executable; check its path and its permissions",
-                  STR_FORMAT(program));
+        cli_error(cli, "%s--exec: %.*s is missing or not executable; check its path and its permissions",
+                  may_fall_back ? "warning: " : "", STR_FORMAT(program));
     buf_free(&script);
-    return status == 0;
+    return status == 0 || (status > 0 && may_fall_back);
 }
 
 bool exec_check_command(const struct cli *cli, const char *command)

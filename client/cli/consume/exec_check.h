@@ -6,7 +6,8 @@
 #include "client/cli/core/cli.h"
 
 /* Returns false after printing an error if there is no shell, the syntax is wrong, or the first program is
- * missing or not executable.  It runs no part of the command.  SIGCHLD must not be ignored. */
+ * missing or not executable.  A command with || may work without that program, and gets only a warning.
+ * The check runs no part of the command.  SIGCHLD must not be ignored. */
 bool exec_check_command(const struct cli *cli, const char *command);
 /* Returns the first word after any assignments, as a view of `command`.  Returns a null string if only the
  * shell could tell the program, as with quotes, variables or a function's definition.  Any thread. */

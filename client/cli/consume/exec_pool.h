@@ -39,7 +39,8 @@ struct exec_job {
     uint64_t key_hash; /* 0: no key */
     uint64_t value_hash;
     struct buf input, variables;
-    bool has_exited, has_lost_output, is_undecoded;
+    bool has_exited, has_lost_output;
+    enum { EXEC_INPUT_READY, EXEC_INPUT_UNDECODED, EXEC_INPUT_NOT_TEXT } input_state;
     int status; /* of waitpid */
     struct exec_stream streams[2];
 };
@@ -48,7 +49,7 @@ struct exec_pool {
     struct list jobs; /* oldest first */
     size_t count, running;
     struct list finished; /* see exec_pool_remember; oldest first */
-    bool ends_lines;      /* a text without a final newline gets one */
+    bool ends_lines;      /* without a final newline, a text gets one, and another record fails */
     bool is_broken;       /* further commands would fail too; an error was printed */
 
     /* private */
@@ -64,6 +65,8 @@ struct exec_pool {
 /* With `captures`, the commands' output passes through this process, so that exec_job_reason can quote it.
  * Returns NULL after printing an error, also if the command fails exec_check_command. */
 struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool captures);
+/* Returns a static text that tells the user how to choose between a line and the exact bytes. */
+const char *exec_input_advice(const struct printer *printer);
 /* No command may be running.  Accepts NULL. */
 void exec_pool_free(struct exec_pool *pool);
 /* Returns the job of a delivered record.  If the record has one, even a finished one, that job adopts the

@@ -25,7 +25,8 @@ bool printer_open(struct printer *printer, const struct cli *cli)
     }
     if (printer->json && (printer->format != NULL || has_delimiter || printer->show_null))
         cli_error(cli, "-f, -K, -D and -Z have no effect with -J");
-    else if (printer->format != NULL && has_delimiter)
+    else if (printer->format != NULL &&
+             (printer->key_delimiter != NULL || str_of(printer->delimiter).length > 0))
         cli_error(cli, "-K and -D have no effect with -f; put the delimiters into the format");
     if (!printer->json && !str_is_null(printer->parsed.unknown))
         cli_error(

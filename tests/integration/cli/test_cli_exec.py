@@ -247,7 +247,8 @@ def the_check_accepts_what_the_shell_can_run():
     write_executable(os.path.join(TMP, "tool-0"), "#!/bin/sh\necho ran\n")
     scripts = ("./tool-$PENSTOCK_RECORD_PARTITION", "PATH=. tool-0", "HOME=.\n~/tool-0", "f () { ./tool-0; }; f", "2>&1 ./tool-0", "cd .&& ./tool-0",
                "if true; then ./tool-0; fi", "A='b c' ./tool-0", "A=b; ./tool-0", "# note\n./tool-0", "./tool-?")
-    queue("checked", len(scripts), "-p 1")
+    queue("checked", len(scripts) + 1, "-p 1")
+    assert penstock("queues receive checked -c 1" + executing("missing 2> /dev/null || ./tool-0"), says="warning") == b"ran\n"
     for script in scripts:
         assert penstock("queues receive checked -c 1" + executing(script)) == b"ran\n", script
 
@@ -335,19 +336,29 @@ def a_read_loop_gets_a_whole_line():
     assert penstock(line + executing("wc -c | " + loop, ""), says="without a newline") == b"1\n"
     assert penstock(line + executing("wc -c | " + loop)) == b"1\n"
     assert penstock(line + executing("cat", "-K = -D .")) == b"=4."
-    assert penstock(line + executing(loop, "-f '%o:%s'")) == b"5:5\n"
+    assert penstock(line + executing(loop, "-f '%o:%s'"), says="end -f with") == b"5:5\n"
     assert penstock(line + " -s value=B") == b"54\n"
 
 
 def only_the_user_adds_a_newline_to_a_binary_value():
     script, value = "cat; while read -r line; do :; done", b"\1\2\0\xff"
-    queue("binary", 0, "-p 1")
-    assert broker.client().produce("binary", batch([value] * 4))[0] == 0
+    broker.cli("queues", "create", "binary", "-p", "1", "--max-attempts", "1")
+    assert broker.client().produce("binary", batch([value] * 5))[0] == 0
     line = "queues receive binary -c 1"
-    assert penstock(line + executing(script, ""), says="offset 0: the value is not text") == value
-    assert penstock(line + executing("cat", ""), says=r"-D '\n' for a line, or -D '' for the exact bytes") == value
-    assert penstock(line + executing(script)) == value
+    assert penstock("queues receive binary -e" + executing(script, ""), status=1, says="exact bytes; stopping") == b""
+    assert penstock(line + executing("cat", "-q"), says=r"-D '\n' for a line, or -D '' for the exact bytes") == value
+    assert penstock(line + executing(script)) == penstock(line + executing(script, "-f %s -D ''")) == value
     assert penstock(line + executing(script, r"-D '\n'")) == value + b"\n"
+
+
+def a_read_loop_finishes_no_job_unhandled():
+    loop, texts = 'while read -r job; do printf "%s\\n" "$job"; done', [b"caf\xe9", b"\x1b[31mred\x1b[m\x0f", b"a\x1fb"]
+    for number, form in enumerate(("", "-f %s", r"-f %s -D '\n'")):
+        name = "unhandled-%d" % number
+        broker.cli("queues", "create", name, "-p", "1", "--max-attempts", "1")
+        assert broker.client().produce(name, batch(texts + [b"\x08\x01"] + texts))[0] == 0
+        assert penstock("queues receive -e " + name + executing(loop, form), status=1, says="offset 3").splitlines() == texts * 2
+        assert "not text" in dead_letters(name, 1)["\x08\x01"]
 
 
 def a_read_loop_is_found_through_other_scripts():
@@ -520,7 +531,7 @@ def mistakes_are_explained():
 try:
     run(the_check_accepts_what_the_shell_can_run, a_job_that_was_not_handed_over_keeps_its_attempts, any_process_of_a_command_can_stop_the_worker,
         an_idle_connection_is_probed_within_a_minute, only_the_user_adds_a_newline_to_a_binary_value, only_the_parts_of_the_input_are_decoded,
-        each_record_runs_once, the_file_of_an_application_does_not_prevent_commits,
+        a_read_loop_finishes_no_job_unhandled, each_record_runs_once, the_file_of_an_application_does_not_prevent_commits,
         a_failure_stops_a_group_at_its_record, the_record_is_on_standard_input_and_in_the_environment,
         a_command_need_not_read_its_input, a_slow_command_holds_up_no_other, a_signal_lets_the_running_commands_finish,
         a_killed_worker_ends_its_command_and_loses_nothing, a_rebalance_waits_for_the_running_commands, a_long_command_keeps_its_partition,
