@@ -55,10 +55,11 @@ def a_node_that_hears_nobody_is_not_ready() -> None:
 
 
 def the_last_node_stays_ready_and_reports_the_lost_quorum() -> None:
+    last = cluster.brokers[3]
+    earlier = last.text().count(" cluster.no_quorum ")  # the election after the previous case may have caused one
     cluster.brokers[1].kill()
     cluster.brokers[2].kill()
-    last = cluster.brokers[3]
-    last.wait_for_event(" cluster.no_quorum ")
+    eventually(lambda: last.text().count(" cluster.no_quorum ") > earlier, START_SECONDS)
     assert scrape(last)["penstock_controller_silence_seconds"] > 5
     assert last.readiness() == (200, "ok\n")
 
