@@ -5,7 +5,6 @@
 #include "common/os/conditions.h"
 #include "common/os/congestion.h"
 #include "common/os/logger.h"
-#include "protocol/health_report.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -165,7 +164,7 @@ static void note_connection_limit(const char *limit)
     static struct condition at_limit;
 
     condition_recur(
-        &at_limit, clock_monotonic_us(&real_clock), CHECK_CONNECTIONS_REFUSED,
+        &at_limit, clock_monotonic_us(&real_clock), LISTENER_AT_LIMIT,
         "new connections keep reaching a limit (%s): raise it, or find the clients that open too many",
         limit);
 }

@@ -11,6 +11,10 @@
 #include "broker/core/net/handshakes.h"
 #include "broker/core/net/listen_sockets.h"
 
+/* The kind of the condition (conditions.h) that holds while new connections keep reaching a limit. This
+ * folder knows no health checks, whose numbers are the other kinds. */
+#define LISTENER_AT_LIMIT (-1)
+
 struct listener;
 struct tls_context;
 

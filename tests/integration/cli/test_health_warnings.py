@@ -59,7 +59,8 @@ def issue_crl(age, left):
 
 
 def start_with_tls(name, *settings):
-    return Broker(name, ["listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "ssl.keystore.type=PEM", "ssl.keystore.location=%s/store.pem" % TMP, *settings]).start()
+    return Broker(name, ["listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "ssl.keystore.type=PEM",
+                         "ssl.keystore.location=%s/store.pem" % TMP, *settings]).start()
 
 
 def every_alert_and_warning_has_a_check_or_a_reason():
@@ -74,7 +75,8 @@ def every_alert_and_warning_has_a_check_or_a_reason():
 
 
 def a_certificate_warns_only_when_its_renewal_is_overdue():
-    for age, left, warns in (729 * DAY, DAY, True), (700 * DAY, 15 * DAY, False), (17 * HOUR, 7 * HOUR, False), (19 * HOUR, 5 * HOUR, True), (DAY, -1, True):
+    for age, left, warns in [(729 * DAY, DAY, True), (700 * DAY, 15 * DAY, False),
+                             (17 * HOUR, 7 * HOUR, False), (19 * HOUR, 5 * HOUR, True), (DAY, -1, True)]:
         issue_certificate(age, left)
         broker = start_with_tls("ages")
         text = await_warnings(broker, *["certificate_expiring"] * warns)
@@ -85,7 +87,8 @@ def a_certificate_warns_only_when_its_renewal_is_overdue():
 
 def a_running_broker_notices_the_age_a_refusal_and_the_renewal():
     store = issue_certificate(700 * DAY, 14 * DAY + 2).read_text()
-    broker = start_with_tls("renewal", "ssl.truststore.type=PEM", "ssl.truststore.location=%s/ca.pem" % CERTS, "ssl.crl.location=%s" % issue_crl(DAY, HOUR))
+    broker = start_with_tls("renewal", "ssl.truststore.type=PEM", "ssl.truststore.location=%s/ca.pem" % CERTS,
+                            "ssl.crl.location=%s" % issue_crl(DAY, HOUR))
     await_warnings(broker, "certificate_expiring", "crl_expiring")
     for text in "no key", store, "no key":
         publish("store.pem", text)
@@ -98,7 +101,8 @@ def a_running_broker_notices_the_age_a_refusal_and_the_renewal():
 
 
 def the_certificate_of_the_console_counts():
-    broker = Broker("https", ["penstock.http.listener=https://127.0.0.1:0", "ssl.keystore.type=PEM", "ssl.keystore.location=%s" % issue_certificate(89 * DAY, DAY)])
+    broker = Broker("https", ["penstock.http.listener=https://127.0.0.1:0", "ssl.keystore.type=PEM",
+                              "ssl.keystore.location=%s" % issue_certificate(89 * DAY, DAY)])
     assert "a certificate of the listener HTTPS expires" in broker.start().cli("cluster", "status")
     broker.stop()
 
@@ -117,7 +121,8 @@ def a_reload_that_is_not_in_force_warns():
 def unreadable_token_keys_warn():
     keys = json.dumps({"keys": [{"kty": "RSA", "kid": "a", "e": "AQAB", "n": base64.urlsafe_b64encode(b"\xc5" * 258).decode()}]})
     broker = Broker("oauth", ["listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=OAUTHBEARER",
-                              "sasl.oauthbearer.jwks.endpoint.url=" + publish("keys.json", keys).resolve().as_uri(), "sasl.oauthbearer.expected.issuer=issuer",
+                              "sasl.oauthbearer.jwks.endpoint.url=" + publish("keys.json", keys).resolve().as_uri(),
+                              "sasl.oauthbearer.expected.issuer=issuer",
                               "listener.name.sasl_plaintext.oauthbearer.sasl.server.callback.handler.class="
                               "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
                               "sasl.oauthbearer.expected.audience=kafka", "penstock.http.auth.listener=PLAINTEXT"]).start()
@@ -166,6 +171,7 @@ def the_last_backup_is_shown_although_newer_records_wait():
     broker.stop()
 
 
-run(a_certificate_warns_only_when_its_renewal_is_overdue, a_running_broker_notices_the_age_a_refusal_and_the_renewal, the_certificate_of_the_console_counts,
+run(a_certificate_warns_only_when_its_renewal_is_overdue, a_running_broker_notices_the_age_a_refusal_and_the_renewal,
+    the_certificate_of_the_console_counts,
     a_reload_that_is_not_in_force_warns, unreadable_token_keys_warn, open_files_near_their_limit_warn,
     all_views_count_the_same_topics, the_last_backup_is_shown_although_newer_records_wait, every_alert_and_warning_has_a_check_or_a_reason)

@@ -23,7 +23,8 @@ except Unavailable as why:
 
 
 def shell(line):
-    return subprocess.run(line, shell=True, env={**os.environ, "PATH": os.path.abspath(BUILD)}, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
+    return subprocess.run(line, shell=True, env={**os.environ, "PATH": os.path.abspath(BUILD)}, stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, timeout=60)
 
 
 @contextlib.contextmanager
@@ -152,5 +153,6 @@ def the_status_says_when_commits_have_stopped_too():
 
 
 run(the_status_says_when_commits_have_stopped_too,
-    a_compacted_topic_is_deleted, a_tiered_topic_loses_nothing, a_queue_is_purged_only_for_a_backlog, a_plain_topic_gives_up_its_records_and_the_schemas_stay,
+    a_compacted_topic_is_deleted, a_tiered_topic_loses_nothing, a_queue_is_purged_only_for_a_backlog,
+    a_plain_topic_gives_up_its_records_and_the_schemas_stay,
     delayed_jobs_and_dead_letters_go_without_the_other_jobs, a_copy_follows_a_deletion_at_its_source, a_log_that_cannot_be_opened_counts)

@@ -11,6 +11,7 @@
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/net/listener.h"
 #include "broker/core/options/environment.h"
 #include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/request/call.h"
@@ -233,9 +234,10 @@ static void find_troubled_queues(struct shares *shares, struct node_health *heal
             found.queue);
 }
 
-static void add_raised_condition(void *health, int check, const char *text)
+static void add_raised_condition(void *health, int kind, const char *text)
 {
-    node_problem_add(health, (enum health_check)check, "%s", text);
+    node_problem_add(health, kind == LISTENER_AT_LIMIT ? CHECK_CONNECTIONS_REFUSED : (enum health_check)kind,
+                     "%s", text);
 }
 
 void node_health_read(const struct api_env *api, struct node_health *health)
