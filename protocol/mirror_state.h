@@ -33,4 +33,9 @@ enum mirror_refusal {
     "the source is tiered, but the copy keeps all records on the disk; give this cluster a bucket, and run " \
     "`penstock configs set -t %.*s remote.storage.enable=true local.retention.ms=1h`"
 
+/* It takes the names of a filtered topic and of the topic that it reads, as STR_FORMAT gives them. */
+#define RESUME_LINK_FORMAT                                                                                   \
+    "; the topic stays stopped, and this resumes it after the promotion: penstock configs set -t %.*s "      \
+    "penstock.copy.of=%.*s"
+
 #endif

@@ -99,6 +99,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         NeedsReset bool 2+ tag 2 ignorable # a promotion may append the record that makes the log forget its producers
         LacksCopyPosition bool 2+ tag 3 ignorable # records were deleted, and no producer has the position of a filtered topic
         LacksTiering bool 2+ tag 4 ignorable # the source is tiered, and the copy is not
+        MaySkipCopies bool 2+ tag 5 ignorable # a filtered topic would go on at the cut, because its position is unknown
     }
     MirrorRefusedTopics []DescribeLogDirsMirrorRefusedTopic 2+ tag 1024 ignorable { # they match the pattern, but are not copied
         Name string 2+

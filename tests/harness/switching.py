@@ -1,6 +1,7 @@
 """Helps tests of the mirror's group offsets and of `penstock mirror promote`."""
 import contextlib
 import json
+import re
 import subprocess
 import time
 from pathlib import Path
@@ -8,6 +9,7 @@ from pathlib import Path
 from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
+from tests.harness.mirroring import Target
 from tests.harness.penstock import BUILD, Broker, wait_for
 
 FAST_SOURCE = ("metadata.max.age.ms=200",)
@@ -44,6 +46,16 @@ def copy_groups(target: Broker) -> dict:
         report = mirror_report(target, refreshesMirror=True)
         return report if 0 <= report["mirrorGroupsAgeMs"] < waited_ms else None
     return wait_for(fresh_report, "a round of the groups' copy", 60)
+
+
+def resume_commands(warnings: str) -> list[list[str]]:
+    """Returns the arguments of each command that a promotion has printed for a stopped filtered topic."""
+    return [command.split() for command in sorted(set(re.findall(r"resumes it after the promotion: penstock (.*)", warnings)))]
+
+
+def promote_by_force_and_resume(node: Broker) -> None:
+    for command in resume_commands(Target.mirror(node, "promote", "--force", "--execute").stderr):
+        node.cli(*command)
 
 
 class Promotion:

@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/replication/mirrored_position.h"
 #include "broker/core/request/call.h"
 #include "broker/services/mirror/access.h"
 #include "broker/services/mirror/ends.h"
@@ -55,6 +56,22 @@ static bool lacks_copy_position(struct partition *partition, const struct log_pr
     return partition_offsets(partition, &offsets) && offsets.start > 0;
 }
 
+static bool may_skip_copies(const struct metadata_image *image, const struct metadata_topic *topic,
+                            struct partition *partition)
+{
+    struct str link = source_settings_link(image, metadata_topic_name(topic));
+    const struct metadata_topic *source = link.length == 0 ? NULL : metadata_topic_find(image, link);
+    struct mirrored_position position;
+
+    for (int32_t i = partition->index; source != NULL && i < source->partition_count;
+         i += topic->partition_count)
+        if (mirrored_position_read(image, partition, &(struct copy_source){source->id, i}, &position) !=
+                PST_OK ||
+            position.is_unknown)
+            return true;
+    return false;
+}
+
 /* A partition whose producers cannot be listed gets an unknown end, so that no promotion passes over them. */
 static void list_open_transactions(struct mirror_description *description, partition_row *row)
 {
@@ -72,6 +89,7 @@ static void list_open_transactions(struct mirror_description *description, parti
         row->end_offset = -1;
     } else if (description->request->wants_settings && topic != NULL) {
         row->lacks_copy_position = lacks_copy_position(partition, producers, count);
+        row->may_skip_copies = may_skip_copies(description->image, topic, partition);
         row->needs_reset = partition_may_need_reset(
             partition, mirror_shared_producers(description->mirror, description->image, &topic->id,
                                                row->partition_index));

@@ -49,7 +49,7 @@ struct copied_group {
 };
 
 /* Where the copy of a partition stands, according to its leader. */
-struct copy_position {
+struct copy_ends {
     bool is_copying;
     int64_t high_watermark;
     int64_t source_high_watermark;
@@ -59,7 +59,7 @@ struct copy_position {
 struct round_copy {
     /* The topic was no copy at this time of the wall clock; 0 if it has been one since the broker's start. */
     int64_t since_ms;
-    struct copy_position positions[]; /* one for each partition in the round's image */
+    struct copy_ends positions[]; /* one for each partition in the round's image */
 };
 
 struct group_round {

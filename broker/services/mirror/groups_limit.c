@@ -23,7 +23,7 @@ static void take_copy_positions(struct group_round *round, int64_t asked_us,
         struct round_copy *copy = hashmap_get(round->copies, row->topic);
 
         if (copy != NULL && metadata_has_partition(round->image, row->topic, row->partition_index))
-            copy->positions[row->partition_index] = (struct copy_position){
+            copy->positions[row->partition_index] = (struct copy_ends){
                 row->state == MIRROR_PARTITION_COPYING && row->high_watermark >= 0, row->high_watermark,
                 row->source_high_watermark,
                 row->source_age_ms < 0 ? -1 : asked_us - min_i64(row->source_age_ms, INT32_MAX) * 1000};
@@ -74,7 +74,7 @@ void find_copy_positions(struct group_round *round)
 
 /* Some consumers list finished records in the metadata, counted from the offset. Those can be any records
  * that the source had when the commit was read. */
-static bool has_described_records(struct copied_offset *offset, const struct copy_position *position)
+static bool has_described_records(struct copied_offset *offset, const struct copy_ends *position)
 {
     struct offset_history *history = &offset->history;
     uint32_t crc = crc32c(crc32c(0, &offset->source, sizeof offset->source), offset->metadata.at,
@@ -93,7 +93,7 @@ static bool has_described_records(struct copied_offset *offset, const struct cop
 static void limit_copied_offset(const struct group_round *round, struct copied_offset *offset)
 {
     const struct round_copy *copy = hashmap_get(round->copies, offset->topic);
-    const struct copy_position *position;
+    const struct copy_ends *position;
 
     offset->wanted = -1;
     offset->is_behind = true;

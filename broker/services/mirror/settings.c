@@ -2,14 +2,16 @@
 
 #include "broker/core/api/admin/config_entries.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
+#include "broker/core/replication/mirrored_position.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/link_entry.h"
 #include "protocol/message_array.h"
+#include "protocol/mirror_state.h"
 
 #include "msg/describe_log_dirs.h"
 
 #include <stdio.h>
 
-#define SETTINGS_PREFIX    "penstock.config.topic.source."
 #define ALL_SETTINGS       STR_LITERAL("all settings")
 #define OWN_NAMES_NOTE     "own settings"
 #define GROUPS_PER_REQUEST 200
@@ -55,9 +57,9 @@ bool source_setting_parse(struct str key, struct str value, setting_row *ret)
     const char *slash;
 
     *ret = (setting_row){.value = STR_LITERAL(""), .problem = STR_LITERAL("")};
-    if (str_take_prefix(&key, SETTINGS_PREFIX "2/"))
+    if (str_take_prefix(&key, SOURCE_SETTINGS_PREFIX "2/"))
         ret->resource_type = METADATA_RESOURCE_TOPIC;
-    else if (str_take_prefix(&key, SETTINGS_PREFIX "32/"))
+    else if (str_take_prefix(&key, SOURCE_SETTINGS_PREFIX "32/"))
         ret->resource_type = METADATA_RESOURCE_GROUP;
     if (ret->resource_type == 0 || (slash = memrchr(key.at, '/', key.length)) == NULL)
         return false;
@@ -74,13 +76,18 @@ bool source_setting_parse(struct str key, struct str value, setting_row *ret)
 
 bool source_settings_next_stale(const struct metadata_image *image, unsigned *cursor, struct str *ret_key)
 {
-    const struct metadata_config *note = next_setting_note(image, SETTINGS_PREFIX, cursor);
+    const struct metadata_config *note = next_setting_note(image, SOURCE_SETTINGS_PREFIX, cursor);
     bool has_copy = note != NULL && image_has_mirror_copy(image);
     setting_row row;
 
-    for (; note != NULL; note = next_setting_note(image, SETTINGS_PREFIX, cursor)) {
+    for (; note != NULL; note = next_setting_note(image, SOURCE_SETTINGS_PREFIX, cursor)) {
         *ret_key = note->name;
-        if (!has_copy || !source_setting_parse(note->name, note->value, &row) ||
+        if (!source_setting_parse(note->name, note->value, &row))
+            return true;
+        if (str_starts_with(row.name, FILTER_START_NOTE) &&
+            topic_mirror_setting(image, row.resource_name).stage == MIRROR_STAGE_PROMOTED)
+            continue; /* the relay needs it */
+        if (!has_copy ||
             (row.resource_type == METADATA_RESOURCE_TOPIC && !topic_is_mirror_copy(image, row.resource_name)))
             return true;
     }
@@ -107,7 +114,8 @@ static struct str noted_topic_text(const struct metadata_image *image, struct st
     char key[EXTRA_KEY_BYTES_MAX];
     struct str value;
 
-    snprintf(key, sizeof key, SETTINGS_PREFIX "%d/%.*s/%s", METADATA_RESOURCE_TOPIC, STR_FORMAT(topic), name);
+    snprintf(key, sizeof key, SOURCE_SETTINGS_PREFIX "%d/%.*s/%s", METADATA_RESOURCE_TOPIC, STR_FORMAT(topic),
+             name);
     value = metadata_config_get(all_setting_notes(image), str_of(key));
     return value.length > 0 && str_take_prefix(&value, kind) ? value : str_null();
 }
@@ -115,6 +123,11 @@ static struct str noted_topic_text(const struct metadata_image *image, struct st
 struct str source_settings_own_names(const struct metadata_image *image, struct str topic)
 {
     return noted_topic_text(image, topic, OWN_NAMES_NOTE, "~");
+}
+
+struct str source_settings_link(const struct metadata_image *image, struct str topic)
+{
+    return noted_topic_text(image, topic, config_rows[TOPIC_COPY_OF].name, "=");
 }
 
 bool source_settings_lack_tiering(const struct metadata_image *image, struct str topic)
@@ -155,12 +168,12 @@ bool source_settings_describe(const struct metadata_image *image, struct arena *
     const struct metadata_config *note;
     size_t count = 0;
 
-    for (unsigned cursor = 0; next_setting_note(image, SETTINGS_PREFIX, &cursor) != NULL;)
+    for (unsigned cursor = 0; next_setting_note(image, SOURCE_SETTINGS_PREFIX, &cursor) != NULL;)
         count++;
     response->mirror_settings = arena_array(arena, count, sizeof *response->mirror_settings);
     if (response->mirror_settings == NULL)
         return false;
-    for (unsigned cursor = 0; (note = next_setting_note(image, SETTINGS_PREFIX, &cursor)) != NULL;) {
+    for (unsigned cursor = 0; (note = next_setting_note(image, SOURCE_SETTINGS_PREFIX, &cursor)) != NULL;) {
         setting_row *row = &response->mirror_settings[response->mirror_settings_count];
 
         response->mirror_settings_count += source_setting_parse(note->name, note->value, row) &&
@@ -200,7 +213,7 @@ static void keep_setting_note(struct settings_update *update, struct str resourc
 
     if (update->has_failed)
         return;
-    key = arena_printf(update->batch->arena, SETTINGS_PREFIX "%d/%.*s/%.*s", update->type,
+    key = arena_printf(update->batch->arena, SOURCE_SETTINGS_PREFIX "%d/%.*s/%.*s", update->type,
                        STR_FORMAT(resource), STR_FORMAT(name));
     value = str_is_null(text) || text.length > EXTRA_VALUE_BYTES_MAX || extra_value_has_reference(text)
                 ? "!its value is hidden, or cannot be stored"
@@ -219,9 +232,10 @@ static void drop_setting_notes(struct settings_update *update, struct str resour
     const struct metadata_config *note;
 
     if (str_is_null(resource))
-        snprintf(prefix, sizeof prefix, SETTINGS_PREFIX "%d/", update->type);
+        snprintf(prefix, sizeof prefix, SOURCE_SETTINGS_PREFIX "%d/", update->type);
     else
-        snprintf(prefix, sizeof prefix, SETTINGS_PREFIX "%d/%.*s/", update->type, STR_FORMAT(resource));
+        snprintf(prefix, sizeof prefix, SOURCE_SETTINGS_PREFIX "%d/%.*s/", update->type,
+                 STR_FORMAT(resource));
     for (unsigned cursor = 0;
          !update->has_failed && (note = next_setting_note(update->image, prefix, &cursor)) != NULL;) {
         if (hashmap_get(update->kept, note->name) == NULL)
@@ -295,14 +309,15 @@ static struct str target_of_link(struct str resource,
 
 static void add_link_target(struct describe_configs_request *body, struct str topic)
 {
-    static struct str key = {LINK_ENTRY_NAME, sizeof LINK_ENTRY_NAME - 1};
+    static struct str keys[] = {{LINK_ENTRY_NAME, sizeof LINK_ENTRY_NAME - 1},
+                                {FILTER_STARTS_KEY, sizeof FILTER_STARTS_KEY - 1}};
 
     for (int32_t i = 0; i < body->resources_count; i++) {
         if (str_equal(body->resources[i].resource_name, topic))
             return;
     }
     body->resources[body->resources_count++] =
-        (struct describe_configs_request_resource){METADATA_RESOURCE_TOPIC, topic, &key, 1};
+        (struct describe_configs_request_resource){METADATA_RESOURCE_TOPIC, topic, keys, 2};
 }
 
 /* Sets update->links, unless none of the resources has a link. */
@@ -355,20 +370,62 @@ static struct str problem_of_source_link(const struct settings_update *update, s
     return of_hidden_group;
 }
 
+static struct str find_filter_starts(const struct settings_update *update, struct str topic)
+{
+    for (int32_t i = 0; i < update->links->results_count; i++) {
+        const struct describe_configs_response_result *result = &update->links->results[i];
+
+        for (int32_t k = 0; k < result->configs_count && str_equal(result->resource_name, topic); k++) {
+            if (str_equal_text(result->configs[k].name, FILTER_STARTS_KEY))
+                return result->configs[k].value;
+        }
+    }
+    return str_null();
+}
+
+/* Returns NULL, or why it is not known where the topic's present filter begins. */
+static const char *note_filter_starts(struct settings_update *update, struct str topic, struct str source)
+{
+    struct str starts = find_filter_starts(update, topic), start;
+    char name[EXTRA_KEY_BYTES_MAX];
+    bool is_settled;
+
+    if (starts.length == 0)
+        return "the source does not tell where its filter was last changed, as Penstock 0.7.0 and older do "
+               "not, so it "
+               "could get records that an earlier filter has withheld";
+    is_settled = !str_take_prefix(&starts, "?");
+    for (int32_t i = 0; str_next_item(&starts, &start); i++) {
+        snprintf(name, sizeof name, FILTER_START_FORMAT, STR_FORMAT(source), i);
+        if (!str_equal_text(start, "0"))
+            keep_setting_note(update, topic, str_of(name), '~', start);
+    }
+    return is_settled ? NULL
+                      : "the source has not yet stored where its filter was changed, so it may skip records";
+}
+
 /* A link acts here for the user who promotes, so a stopped one would move the records that the source
  * withholds. */
 static void note_source_setting(struct settings_update *update, struct str resource,
                                 const struct describe_configs_response_resource_result *config)
 {
-    struct str problem = problem_of_source_link(update, resource, config);
+    struct str stop = problem_of_source_link(update, resource, config);
+    bool is_filtered =
+        str_equal_text(config->name, config_rows[TOPIC_COPY_OF].name) && topic_name_is_valid(config->value);
+    const char *problem = is_filtered ? note_filter_starts(update, resource, config->value) : NULL;
 
-    if (str_is_null(problem))
+    if (problem == NULL && str_is_null(stop)) {
         keep_setting_note(update, resource, config->name, '=', config->value);
-    else
-        keep_setting_note(
-            update, resource, config->name, '!',
-            str_of(arena_printf(update->batch->arena, "the source has stopped this link with %.*s: %.*s",
-                                STR_FORMAT(config->value), STR_FORMAT(problem))));
+        return;
+    }
+    if (!str_is_null(stop))
+        problem = arena_printf(update->batch->arena, "the source has stopped this link with %.*s: %.*s%s%s",
+                               STR_FORMAT(config->value), STR_FORMAT(stop), problem != NULL ? "; " : "",
+                               problem != NULL ? problem : "");
+    if (problem != NULL && is_filtered)
+        problem = arena_printf(update->batch->arena, "%s" RESUME_LINK_FORMAT, problem, STR_FORMAT(resource),
+                               STR_FORMAT(config->value));
+    keep_setting_note(update, resource, config->name, '!', str_of(problem));
 }
 
 static void note_described_resource(struct settings_update *update,

@@ -26,6 +26,8 @@ bool source_settings_next_stale(const struct metadata_image *image, unsigned *cu
 /* Lists the settings that a copy follows and that the source's topic sets itself. Returns a null string if
  * that is not known. Thread: any. */
 struct str source_settings_own_names(const struct metadata_image *image, struct str topic);
+/* Returns the topic that a filtered topic reads at the source, or a null string. Thread: any. */
+struct str source_settings_link(const struct metadata_image *image, struct str topic);
 /* Whether the source's topic is tiered, and its copy is not. Thread: any. */
 bool source_settings_lack_tiering(const struct metadata_image *image, struct str topic);
 /* Fills in MirrorSettings, whose strings point into the image. Returns false if the arena is full. Thread:

@@ -117,6 +117,7 @@ enum topic_step {
     STEP_CREATE, /* there is no local topic */
     STEP_CLOSE,  /* the local topic is empty, and gets the setting */
     STEP_FOLLOW, /* it is a copy */
+    STEP_NOTE,   /* it is being promoted, and a repeated command needs the source's present settings */
 };
 
 /* One topic of a batch. */
@@ -450,7 +451,7 @@ static bool confirm_described_plans(const struct mirror_topics *topics, struct t
 static bool is_copy_of_listed(const struct mirror_topics *topics, struct mirror_setting setting,
                               const struct listed_topic *listed)
 {
-    return setting.stage == MIRROR_STAGE_COPYING && str_equal(setting.cluster_id, topics->cluster_id) &&
+    return mirror_stage_is_copy(setting.stage) && str_equal(setting.cluster_id, topics->cluster_id) &&
            uuid_equal(&setting.topic_id, &listed->id);
 }
 
@@ -628,6 +629,10 @@ static bool plan_topic(const struct mirror_topics *topics, struct topic_batch *b
     }
     if (plan->problem[0] != '\0')
         return true;
+    if (setting.stage == MIRROR_STAGE_PROMOTING) {
+        plan->step = is_copy_of_listed(topics, setting, plan->listed) ? STEP_NOTE : STEP_NONE;
+        return true;
+    }
     if (local != NULL)
         plan->local_id = local->id;
     if (is_copy_of_listed(topics, setting, plan->listed) && source_hides_records(plan) &&
@@ -926,7 +931,7 @@ static bool note_planned_settings(struct topic_batch *batch, const struct topic_
     unsigned used = 0;
 
     for (unsigned i = 0; i < count; i++) {
-        if (plans[i].step == STEP_FOLLOW)
+        if (plans[i].step == STEP_FOLLOW || plans[i].step == STEP_NOTE)
             names[used++] = plans[i].name;
     }
     return source_settings_note_topics(batch, names, used, mirror_follows_setting);

@@ -3,7 +3,6 @@
 #include "broker/services/relay/copy.h"
 
 #include "broker/core/log/files/log_dir.h"
-#include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/metadata/metadata.h"
@@ -12,6 +11,7 @@
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/work_accounts.h"
+#include "broker/core/replication/mirrored_position.h"
 #include "broker/services/relay/copied_batch.h"
 #include "broker/services/relay/examined.h"
 #include "broker/services/relay/problems.h"
@@ -73,53 +73,17 @@ static struct copy_position last_passed_record(const struct topic_copy *copy)
     return (struct copy_position){copy->last_epoch, copy->offset - 1};
 }
 
-/* Newer copies may name the source by its id in a third cluster. The copies of one source partition may also
- * have been deleted before the mirror began. */
-static bool is_copy_position_unknown(const struct topic_copy *copy, const struct newest_copies *newest)
-{
-    return newest->of_other_topics > newest->of_source ||
-           (newest->of_source < 0 && newest->of_other_partitions >= 0 && copy->task.log.offsets.start > 0);
-}
-
-/* If a mirror has brought both topics from another cluster, the copies from there name the source by its id
- * in that cluster. The filtered topic may have been behind, so the source's cut only replaces a position that
- * is unknown or above it. */
 static enum pst_status skip_mirrored_copies(const struct topic_copy *copy, struct copy_position *last)
 {
     const struct metadata_image *image = metadata_acquire(copy->task.context->env.metadata);
-    struct partition *own = copy->task.own.partition;
     struct copy_source source = source_of_copy(copy);
-    struct mirror_setting origin = topic_mirror_setting(image, str_of(copy->source));
-    int64_t cut = mirror_noted_offset(image, MIRROR_CUT_PREFIX, &source.topic_id, source.partition);
-    bool is_mirrored = origin.stage != MIRROR_STAGE_NONE &&
-                       topic_mirror_setting(image, partition_topic(own)).stage != MIRROR_STAGE_NONE;
-    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &source.topic_id);
-    int32_t partition_count = topic == NULL ? 0 : topic->partition_count;
-    const struct metadata_topic *own_topic = metadata_topic_find(image, partition_topic(own));
-    bool has_one_source = own_topic != NULL && own_topic->partition_count >= partition_count;
-    struct newest_copies newest;
-    struct copy_position theirs;
-    enum pst_status status;
+    struct mirrored_position theirs;
+    enum pst_status status = mirrored_position_read(image, copy->task.own.partition, &source, &theirs);
 
     metadata_release(image);
-    if (!is_mirrored)
-        return PST_OK;
-    status = copy_position_find_newest(own, &source, &origin.topic_id, partition_count, &newest);
-    if (status != PST_OK)
-        return status;
-    source.topic_id = origin.topic_id;
-    status = copy_position_read(own, &source, INT32_MAX, &theirs);
-    if (status != PST_OK)
-        return status;
-    /* A third cluster's copy does not tell its source partition, so its offset counts only if there is one.
-     */
-    if (cut >= 0 && has_one_source && newest.of_other_topics > newest.of_source)
-        theirs.offset = min_i64(max_i64(theirs.offset, newest.offset_in_other_topic), cut - 1);
-    else if (cut >= 0 && (theirs.offset >= cut || is_copy_position_unknown(copy, &newest)))
-        theirs.offset = cut - 1;
-    if (theirs.offset > last->offset)
+    if (status == PST_OK && theirs.offset > last->offset)
         *last = (struct copy_position){-1, theirs.offset};
-    return PST_OK;
+    return status;
 }
 
 /* Continues after the last copy from a leader epoch up to epoch_max. Returns NULL, or the problem. */

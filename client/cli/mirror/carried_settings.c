@@ -1,12 +1,14 @@
 #include "client/cli/mirror/carried_settings.h"
 
 #include "client/cli/mirror/inherited_settings.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/api.h"
 #include "protocol/ops/part_list.h"
 
 #include "msg/incremental_alter_configs.h"
 
 #define SETTINGS_PER_REQUEST 200
+#define NO_FILTER_TEXT       STR_LITERAL("its filter is not carried over; set both in one command")
 #define DEAD_LETTER_SETTINGS "errors.deadletterqueue."
 
 typedef struct describe_log_dirs_response_mirror_setting carried_row;
@@ -15,6 +17,7 @@ struct carrier {
     const struct cli *cli;
     struct mirror_view *view;
     bool only_checks;
+    bool is_current;
     const struct viewed_broker *broker;
     bool must_retry; /* view->problem says why */
 };
@@ -169,25 +172,43 @@ static bool stays_a_copy(const struct mirror_view *view, struct str name)
     return false;
 }
 
-/* Returns why the link could reveal or repeat records here, or a null string. */
-static struct str objection_to_link(const struct mirror_view *view, const carried_row *link,
-                                    const carried_row *filter)
+/* Returns why the link could reveal, repeat or skip records here, or a null string. */
+static struct str objection_to_link(const struct carrier *carrier, const carried_row *link)
 {
-    const struct viewed_topic *topic = mirror_view_find(view, link->resource_name);
+    const struct viewed_topic *topic = mirror_view_find(carrier->view, link->resource_name);
 
     if (link->problem.length > 0)
         return link->problem;
-    if (filter != NULL && filter->problem.length > 0)
-        return STR_LITERAL("its filter is not carried over");
-    for (int32_t i = 0; link->value.length > 0 && i < topic->partition_count; i++)
+    if (link->value.length == 0)
+        return str_null();
+    for (int32_t i = 0; i < topic->partition_count; i++) {
         if (topic->partitions[i].row != NULL && topic->partitions[i].row->lacks_copy_position)
             return STR_LITERAL(
                 "the mirror has missed the deleted records of a partition, so its position is unknown; if "
                 "you set the link, the partition gets those again that are within its retention.ms");
-    if (stays_a_copy(view, link->value))
+        if (topic->partitions[i].row != NULL && topic->partitions[i].row->may_skip_copies)
+            return STR_LITERAL(
+                "its position in a partition of that topic is unknown; if you set the link, it goes on "
+                "at that partition's cut, and skips the earlier records that it lacks");
+    }
+    if (stays_a_copy(carrier->view, link->value))
         return STR_LITERAL("that topic is still a copy; promote both together, or set the link after you "
                            "have promoted that topic");
+    if (!carrier->is_current)
+        return STR_LITERAL(
+            "the source may have stopped the link or changed its filter since the mirror last looked, so "
+            "check the filter, and that its readers may still get the records");
     return str_null();
+}
+
+static void warn_of_stopped_link(const struct carrier *carrier, const carried_row *link, struct str reason)
+{
+    const char *text = !topic_name_is_valid(link->value)
+                           ? NULL
+                           : arena_printf(carrier->view->arena, "%.*s" RESUME_LINK_FORMAT, STR_FORMAT(reason),
+                                          STR_FORMAT(link->resource_name), STR_FORMAT(link->value));
+
+    warn_of_setting(carrier, link, text != NULL ? str_of(text) : reason);
 }
 
 /* Without its filter, a link would reveal all records. So one request sets both, and the filter is also set
@@ -196,9 +217,13 @@ static void carry_link(struct carrier *carrier, const carried_row *link, const c
 {
     struct mirror_setting setting = mirror_view_find(carrier->view, link->resource_name)->setting;
     carried_row rows[] = {*link, *link, filter != NULL ? *filter : *link};
-    struct str refusal = objection_to_link(carrier->view, link, filter);
+    struct str refusal = objection_to_link(carrier, link), unset;
     char room[MIRROR_SETTING_BYTES_MAX];
 
+    if (filter != NULL && filter->problem.length > 0) {
+        warn_of_setting(carrier, link, NO_FILTER_TEXT);
+        return;
+    }
     setting.stage = MIRROR_STAGE_PROMOTED;
     rows[0].name = STR_LITERAL(MIRROR_SETTING);
     rows[0].value = mirror_setting_format(&setting, room);
@@ -206,9 +231,13 @@ static void carry_link(struct carrier *carrier, const carried_row *link, const c
         refusal = send_carried_rows(carrier, rows, filter != NULL ? 3 : 2);
     if (str_is_null(refusal))
         return;
-    warn_of_setting(carrier, link, refusal);
-    if (filter != NULL && filter->problem.length == 0)
-        carry_rows(carrier, filter, 1);
+    unset = filter != NULL ? send_carried_rows(carrier, filter, 1) : str_null();
+    if (str_is_null(unset)) {
+        warn_of_stopped_link(carrier, link, refusal);
+    } else {
+        warn_of_setting(carrier, filter, unset);
+        warn_of_setting(carrier, link, NO_FILTER_TEXT);
+    }
 }
 
 /* The settings of a topic are sorted by name, so its filter comes before its link. */
@@ -231,9 +260,10 @@ static void carry_links(struct carrier *carrier)
     }
 }
 
-static enum view_outcome carry_settings(const struct cli *cli, struct mirror_view *view, bool only_checks)
+static enum view_outcome carry_settings(const struct cli *cli, struct mirror_view *view, bool only_checks,
+                                        bool is_current)
 {
-    struct carrier carrier = {cli, view, only_checks, mirror_view_planner(view), false};
+    struct carrier carrier = {cli, view, only_checks, is_current, mirror_view_planner(view), false};
 
     if (carrier.broker == NULL) {
         snprintf(view->problem, sizeof view->problem, "no broker reports the source's settings");
@@ -247,12 +277,12 @@ static enum view_outcome carry_settings(const struct cli *cli, struct mirror_vie
     return carrier.must_retry ? VIEW_RETRY : VIEW_DONE;
 }
 
-enum view_outcome carried_settings_check(const struct cli *cli, struct mirror_view *view)
+enum view_outcome carried_settings_check(const struct cli *cli, struct mirror_view *view, bool is_current)
 {
-    return carry_settings(cli, view, true);
+    return carry_settings(cli, view, true, is_current);
 }
 
-enum view_outcome carried_settings_apply(const struct cli *cli, struct mirror_view *view)
+enum view_outcome carried_settings_apply(const struct cli *cli, struct mirror_view *view, bool is_current)
 {
-    return carry_settings(cli, view, false);
+    return carry_settings(cli, view, false, is_current);
 }

@@ -16,6 +16,7 @@
 #define TURN_PAUSE_US   200000
 #define WAIT_REPEAT_US  10000000 /* a wait is printed again after this time */
 #define FIRST_LOOK_US   3000000  /* the plan waits this long at most for the source's groups and topics */
+#define SECOND_LOOK_US  30000000 /* likewise, for a run that finishes an interrupted one */
 #define IDLE_DEFAULT_MS 5000
 
 typedef struct describe_log_dirs_response_mirror_partition partition_row;
@@ -30,6 +31,7 @@ struct promotion {
     int64_t began_us;
     int64_t settled_us; /* since when the copies are complete and unchanged; 0: they are not */
     int64_t printed_us[WAIT_CAUSES];
+    bool has_seen_source; /* this run is not forced, and the source has shown its settings since it began */
     bool has_shown_plan;
     bool has_shown_result;
 };
@@ -254,9 +256,11 @@ static void warn_of_reset_records(const struct cli *cli, const struct mirror_vie
 }
 
 /* Lists all that the chosen topics will not have as it is at the source. */
-static enum view_outcome warn_of_differences(const struct cli *cli, struct mirror_view *view)
+static enum view_outcome warn_of_differences(struct promotion *promotion)
 {
-    enum view_outcome outcome = carried_settings_check(cli, view);
+    const struct cli *cli = promotion->cli;
+    struct mirror_view *view = &promotion->view;
+    enum view_outcome outcome = carried_settings_check(cli, view, !promotion->command->force);
 
     if (outcome != VIEW_DONE)
         return outcome;
@@ -371,8 +375,7 @@ static enum view_outcome cut_copies(struct promotion *promotion)
         find_planned_waits(promotion);
     if (promotion->waits.total > 0)
         return VIEW_DONE;
-    outcome =
-        promotion->at_cut.arena == NULL ? warn_of_differences(promotion->cli, &promotion->view) : VIEW_DONE;
+    outcome = promotion->at_cut.arena == NULL ? warn_of_differences(promotion) : VIEW_DONE;
     if (outcome == VIEW_DONE)
         outcome = mirror_view_set_stage(promotion->cli, &promotion->view, MIRROR_STAGE_PROMOTING, false);
     if (outcome == VIEW_DONE && promotion->at_cut.arena == NULL) {
@@ -382,12 +385,24 @@ static enum view_outcome cut_copies(struct promotion *promotion)
     return outcome;
 }
 
+/* An earlier run may have cut the copies by force, so its knowledge of the source does not count. */
+static void await_source_settings(struct promotion *promotion)
+{
+    const struct viewed_broker *planner = mirror_view_planner(&promotion->view);
+
+    if (!promotion->command->force && !promotion->has_seen_source && planner != NULL &&
+        planner->response.mirror_source.length > 0 && planner->response.mirror_source_problem.length == 0 &&
+        cli_now_us() - promotion->began_us < SECOND_LOOK_US)
+        promote_wait_add(&promotion->waits, WAIT_IDLE, "the source has to confirm its settings");
+}
+
 /* Makes the chosen topics writable, once all their leaders have cleared the source's producers. */
 static enum view_outcome open_copies(struct promotion *promotion)
 {
     struct mirror_view *view = &promotion->view;
     bool has_aborted = false;
 
+    await_source_settings(promotion);
     for (size_t i = 0; i < view->topic_count; i++) {
         const struct viewed_topic *topic = &view->topics[i];
 
@@ -408,7 +423,7 @@ static enum view_outcome open_copies(struct promotion *promotion)
     if ((promotion->command->force || has_aborted) && !promotion->has_shown_result)
         print_cuts(promotion, true);
     promotion->has_shown_result = true;
-    if (carried_settings_apply(promotion->cli, view) != VIEW_DONE)
+    if (carried_settings_apply(promotion->cli, view, promotion->has_seen_source) != VIEW_DONE)
         return VIEW_RETRY;
     return mirror_view_set_stage(promotion->cli, view, MIRROR_STAGE_PROMOTED, false);
 }
@@ -443,7 +458,7 @@ static int preview_promotion(struct promotion *promotion)
         }
         print_waits(promotion);
         warn_of_omissions(promotion);
-        if (warn_of_differences(promotion->cli, &promotion->view) != VIEW_DONE)
+        if (warn_of_differences(promotion) != VIEW_DONE)
             cli_error(promotion->cli, "warning: the plan is incomplete: %s", promotion->view.problem);
         if (!promotion->cli->json && !promotion->cli->quiet)
             puts("ACLs, quotas and users are not carried over; penstock mirror status lists the missing ACLs "
@@ -464,6 +479,8 @@ static int take_promotion_turn(struct promotion *promotion)
     if (outcome == VIEW_DONE) {
         if (!check_named_topics(promotion))
             return CLI_FAILED;
+        promotion->has_seen_source |=
+            !promotion->command->force && are_topics_compared(view, promotion->began_us);
         if (choose_stage(view, MIRROR_STAGE_PROMOTING) == 0 && !promotion->has_shown_result &&
             !promotion->has_shown_plan && cli_now_us() - promotion->began_us < FIRST_LOOK_US &&
             is_source_look_pending(view, promotion->began_us))

@@ -2,7 +2,7 @@
 import re
 import time
 
-from tests.harness.switching import copy_groups
+from tests.harness.switching import copy_groups, resume_commands
 from tests.histories.checks import Finding
 from tests.histories.operations.case import Abandoned, Case
 from tests.histories.operations.contents import PASSWORD, QUEUES, TOPICS, USER
@@ -107,6 +107,9 @@ def fail_over(case: Case) -> None:
     copy_groups(standby.node)
     leave_behind(case)
     case.site.node.kill()
+    plan = case.execute(["mirror", "promote", "--force"], standby).text
     case.must("mirror", "promote", "--force", "--execute", site=standby)
+    for command in resume_commands(plan):
+        case.must(*command, site=standby)
     move_applications(case, standby)
     case.standby = None

@@ -5,7 +5,7 @@ from tests.harness.batches import CONTROL, batch, record
 from tests.harness.metrics import scrape
 from tests.harness.mirroring import Target, await_copy, committed_records, end_offsets, mirror_settings, read_log
 from tests.harness.penstock import Broker, run, wait_for
-from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW, groups_of, write
+from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW, groups_of, promote_by_force_and_resume, write
 from tests.harness.transactions import Producer
 
 LEDGER = {"flush.messages": "1", "flush.ms": "3600000", "penstock.index": "key"}
@@ -115,7 +115,7 @@ def a_forced_promotion_has_the_settings_and_needs_no_source():
     b.kill()
     write(a, "orders", 1)
     a.stop()
-    mirror(b.start(), "promote", "--force", "--execute")
+    promote_by_force_and_resume(b.start())
     work(b)
     assert_nothing_is_dropped_or_invented(b)
     await_status(b, 0, "the source cannot be read")

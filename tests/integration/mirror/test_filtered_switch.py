@@ -2,12 +2,14 @@
 """After a promotion, a filtered topic goes on with the first record that it lacks, or the command says why its link stays behind."""
 from tests.harness.admin import GROUP, TOPIC, alter, create, own_settings
 from tests.harness.batches import batch, record
+from tests.harness.messages import ask
 from tests.harness.mirroring import Target, await_copy, committed_records, mirror_settings
 from tests.harness.penstock import Broker, run, wait_for
-from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW
+from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW, promote_by_force_and_resume, resume_commands
 from tests.harness.teams import TeamBroker, grant
 
 COPY_OF, LETTERS_TO = "penstock.copy.of", "errors.deadletterqueue.topic.name"
+RESUME = ["configs", "set", "-t", "view", COPY_OF + "=orders"]
 LARGE = b"x" * 1000  # it waits until the filtered topic's limit is raised
 
 
@@ -19,9 +21,13 @@ def first_node(name: str, partitions: int = 1) -> Broker:
     return node
 
 
+def tagged(value: bytes, tag: bytes) -> bytes:
+    return batch([value], records=record(0, None, value, headers={"tag": tag}))
+
+
 def send(node: Broker, value: bytes, partition: int = 0) -> list[bytes]:
     """Returns the values of the filtered topic, once it has this one."""
-    assert node.client().produce("orders", batch([value]), partition)[0] == 0
+    assert node.client().produce("orders", tagged(value, b"a"), partition)[0] == 0
     return wait_for(lambda: value in (values := [one.value for one in committed_records(node, "view")]) and values, "the copy", 60)
 
 
@@ -45,7 +51,7 @@ def switch(active: Broker, standby: Broker | str, *, is_forced: bool = False) ->
     if is_forced:
         await_settings(node)
         active.stop()
-        Target.mirror(node, "promote", "--force", "--execute")
+        promote_by_force_and_resume(node)
     else:
         Target.mirror(node, "promote", *NOW)
         active.stop()
@@ -82,7 +88,11 @@ def the_copies_of_a_third_cluster_are_not_repeated_from_several_partitions():
     first = first_node("narrow", 2)
     send(first, b"second")
     send(first, b"third", 1)
-    node = switch(switch(first, "narrow-second"), "narrow-third")
+    second = switch(first, "narrow-second")
+    node = standby_of(second, "narrow-third")
+    promote_without_link(node, "its position in a partition", "--idle", "0s")
+    second.stop()
+    node.cli(*RESUME)
     assert send(node, b"last") == [b"first", b"second", b"third", b"last"]
     node.stop()
 
@@ -93,7 +103,7 @@ def a_failover_right_after_an_attach_keeps_the_link():
     old.settings += mirror_settings(old.dir + ".properties", new)
     attach(old.start())
     new.kill()
-    Target.mirror(old, "promote", "--force", "--execute")
+    promote_by_force_and_resume(old)
     assert own_settings(old.client(), TOPIC, "view").get(COPY_OF) == "orders"
     assert send(old, b"last") == [b"first", b"last"]
     old.stop()
@@ -110,6 +120,7 @@ def promote_without_link(node: Target, reason: str, *arguments: str) -> None:
     plan, result = (node.mirror("promote", *arguments, *more).stderr for more in ([], ["--execute"]))
     assert COPY_OF not in own_settings(node.client(), TOPIC, "view")
     assert "of the topic view: " + reason in plan and "of the topic view: " + reason in result
+    assert RESUME in resume_commands(plan)
 
 
 def a_link_that_the_source_has_stopped_stays_behind():
@@ -125,13 +136,13 @@ def a_link_that_the_source_has_stopped_stays_behind():
     grant(admin, "alice", "ALL Topic view")
     source.await_status("view", "copy", problem="may not read its source")
     for value, tag in (b"other", b"b"), (b"withheld", b"a"):
-        assert admin.produce("orders", batch([value], records=record(0, None, value, headers={"tag": tag})))[0] == 0
+        assert admin.produce("orders", tagged(value, tag))[0] == 0
     await_copy(source, node, "orders", "allowed", "dlq.all")
     wait_for(lambda: node.mirror("promote").stderr.count("the source has stopped") == 2, "the warnings", 60)
     source.stop()
     promote_without_link(node, "the source has stopped", "--force")
     assert not committed_records(node, "view") and not own_settings(node.client(), GROUP, "view")
-    assert COPY_OF in own_settings(node.client(), TOPIC, "allowed") and LETTERS_TO in own_settings(node.client(), GROUP, "allowed")
+    assert COPY_OF not in own_settings(node.client(), TOPIC, "allowed") and LETTERS_TO in own_settings(node.client(), GROUP, "allowed")
     assert alter(node.client(), TOPIC, "view", {COPY_OF: "orders"})[0] == 0
     assert [one.value for one in wait_for(lambda: committed_records(node, "view"), "the copy", 60)] == [b"withheld"]
     node.stop()
@@ -171,7 +182,7 @@ def a_link_stays_behind_if_the_mirror_has_missed_the_deleted_copies():
     source.stop()
     promote_without_link(away, "the mirror has missed", "--force")
     present.stop()
-    present.start().mirror("promote", "--force", "--execute")
+    promote_by_force_and_resume(present.start())
     assert send(present, b"last") == [b"last"]
     for node in away, present, late:
         node.stop()
@@ -199,7 +210,42 @@ def a_link_is_carried_over_after_the_topic_that_it_reads():
     node.stop()
 
 
-run(a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated,
+def a_stop_that_the_mirror_has_not_seen_lasts():
+    """In two cases a forced promotion is interrupted after the cut, and finished without --force."""
+    source = first_node("unseen")
+    forced, unreached, reached = nodes = [standby_of(source, "unseen-%d" % index) for index in range(3)]
+    for node in unreached, reached:
+        resource = {"resourceType": TOPIC, "resourceName": "view", "configurationKeys": ["penstock.mirror"]}
+        value = ask(node.client(), "DescribeConfigs", 4, {"resources": [resource]})["results"][0]["configs"][0]["value"]
+        node.mirror("promote", "orders", *NOW)
+        assert alter(node.client(), TOPIC, "view", {"penstock.mirror": value.replace("copying", "promoting")})[0] == 0
+    for node in nodes:
+        node.stop()
+    source.cli("configs", "delete", "-t", "view", COPY_OF)
+    reached.start().mirror("promote", *NOW)
+    source.stop()
+    promote_without_link(forced.start(), "the source may have stopped", "--force")
+    assert RESUME in resume_commands(unreached.start().mirror("promote", *NOW).stderr)
+    for node in nodes:
+        assert COPY_OF not in own_settings(node.client(), TOPIC, "view")
+        node.stop()
+
+
+def no_switch_applies_a_new_filter_to_withheld_records():
+    source = first_node("changed")
+    source.cli("configs", "set", "-t", "view", "penstock.copy.filter=tag:a")
+    # Both records are in one batch, so the copy of the first shows that the second was examined.
+    records = record(0, None, b"second", headers={"tag": b"a"}) + record(1, None, b"withheld", headers={"tag": b"b"})
+    assert source.client().produce("orders", batch([b"second", b"withheld"], records=records))[0] == 0
+    wait_for(lambda: len(committed_records(source, "view")) == 2, "the copy", 60)
+    source.cli("configs", "set", "-t", "view", "penstock.copy.filter=tag:a|b")
+    node = switch(switch(source, "changed-second").restart(), "changed-third", is_forced=True).restart()
+    assert send(node, b"last") == [b"first", b"second", b"last"]
+    node.stop()
+
+
+run(a_stop_that_the_mirror_has_not_seen_lasts, no_switch_applies_a_new_filter_to_withheld_records,
+    a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated,
     a_failover_right_after_an_attach_keeps_the_link, a_link_that_the_source_has_stopped_stays_behind,
     a_hidden_group_with_a_stopped_link_holds_back_no_other,
     a_link_stays_behind_if_the_mirror_has_missed_the_deleted_copies, a_link_stays_behind_while_the_topic_that_it_reads_is_a_copy,

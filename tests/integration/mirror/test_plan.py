@@ -13,7 +13,7 @@ WEEK_MS = "604800000"
 
 
 def settings_of(node: Broker, topic: str) -> dict[str, str]:
-    return {name: value for name, value in own_settings(node.client(), TOPIC, topic).items() if name != "penstock.mirror"}
+    return own_settings(node.client(), TOPIC, topic)
 
 
 def turn_around(standby: Broker, active: Broker) -> None:

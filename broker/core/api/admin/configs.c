@@ -2,6 +2,7 @@
 #include "broker/core/api/admin/broker_loggers.h"
 #include "broker/core/api/admin/config_entries.h"
 #include "broker/core/api/admin/config_resource.h"
+#include "broker/core/replication/mirrored_position.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/request/sliced.h"
@@ -82,8 +83,15 @@ static bool describe_rows_and_links(struct config_sources *sources, const struct
             return false;
         ends = link_ends_of(&sources->links, resource->resource_name);
     }
-    if (!describe_rows(sources, image, resource, ends.count, result))
+    if (!describe_rows(sources, image, resource, ends.count + 1, result))
         return false;
+    if (ends.count > 0 && is_config_wanted(resource, STR_LITERAL(FILTER_STARTS_KEY)))
+        result->configs[result->configs_count++] =
+            (config_entry){.name = STR_LITERAL(FILTER_STARTS_KEY),
+                           .value = filter_starts_list(image, resource->resource_name, sources->call->arena),
+                           .read_only = true,
+                           .config_source = SOURCE_DEFAULT,
+                           .config_type = TYPE_STRING};
     for (size_t i = 0; i < ends.count; i++) {
         if (!config_entry_of_link(sources, image, &ends.at[i], asks_relay,
                                   &result->configs[result->configs_count++]))
