@@ -41,7 +41,8 @@ from confluent_kafka import Producer
 
 producer = Producer(dict(line.strip().split("=", 1) for line in open("shop.kcat")), **{"reconnect.backoff.max.ms": 100})
 for number in itertools.count():
-    producer.produce("sales", "%s-%d" % (sys.argv[1], number), on_delivery=lambda error, record: error or print(record.value().decode(), flush=True))
+    producer.produce("sales", "%s-%d" % (sys.argv[1], number),
+                     on_delivery=lambda error, record: error or print(record.value().decode(), flush=True))
     producer.flush()
 END
 wait_for_writes() { local count=$(wc -l <$acknowledged); until [ $(wc -l <$acknowledged) -gt $((count + 20)) ]; do kill -0 $application; sleep 0.05; done; }

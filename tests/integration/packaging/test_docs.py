@@ -12,6 +12,15 @@ from tests.harness.reader import Reader
 
 CODE_SPAN = re.compile(r"`([^`]+)`")
 INVOCATION = re.compile(r"(?:^|[;&|(]|\bsudo(?: -u \w+)?|\bexec(?: -\w+)* \S+(?: --)?) *(?:\w+=\S* +)*(penstockd?) +([^;&|)<>#\n]*)", re.M)
+# For each experimental part of the README's table: its guides, as a page or a section, and its help, as a command or a flag.
+EXPERIMENTAL = {
+    "job queues": (["broker/docs/queues.md", "broker/docs/http-queue.md", "broker/docs/dead-letters.md"], ["queues"]),
+    "`--exec`": (["client/docs/command-line-reference.md#A command for each record"], ["consume --exec", "queues receive --exec"]),
+    "filtered topics": (["broker/docs/filtered-topics.md", "broker/docs/options.md#penstock.copy.of"], []),
+    "the mirror": (["broker/docs/mirroring.md"], ["mirror"]),
+    "`undelete`": (["broker/docs/bucket-backup.md#Bring back a deleted topic"], ["undelete"]),
+    "`erase`": (["broker/docs/bucket-backup.md#Erase a topic sooner"], ["bucket erase"]),
+}
 
 
 def is_chosen(path):
@@ -102,6 +111,22 @@ def wrong_limits(page):
             yield "%s: %s is given as %s%s, but the code has %s" % (page, name, number, unit, defined)
 
 
+def missing_labels():
+    parts = re.search(r"^\| Experimental \| (.*) \|$", read("README.md"), re.M)[1].split(", ")
+    if parts != list(EXPERIMENTAL):
+        yield "the README's experimental parts are not those of this test: %s" % parts
+    for guides, commands in EXPERIMENTAL.values():
+        for guide in guides:
+            page, _, heading = guide.partition("#")
+            if not re.search(r"%s\n+\W*Experimental\b" % ("# " + re.escape(heading) if heading else r"\A# .*"), read(page)):
+                yield "%s does not begin with the word Experimental" % guide
+        for command in commands:
+            words, _, flag = command.partition(" --")
+            before = r"--%s \S+\s+" % flag if flag else r"\A(.+\n)+\n"
+            if not re.search(before + r"Experimental\b", printed("penstock", *words.split(), "--help")):
+                yield "the help of `penstock %s` does not begin with the word Experimental" % command
+
+
 def page_failures(reader, page):
     if "<!-- setup" in read(page):
         yield "%s: a reader does not see a setup comment, so show its commands in a block" % page
@@ -130,6 +155,9 @@ def all_failures(chosen):
         yield from broken_links(page)
     yield from wrong_limits("broker/core/BUDGETS.md")
     yield from broken_installed_links()
+    yield from missing_labels()
+    if "This is version %s." % printed("penstock", "--version").split()[1] not in read("README.md"):
+        yield "the README does not name this version"
     if chart.CHART.read_text(encoding="utf-8") != chart.svg() or read("README.md") != chart.readme():
         yield "the README's figures differ from those of the benchmark: run python3 -m tests.bench.chart"
 

@@ -20,7 +20,8 @@ def an_unused_registry_has_no_thread_and_no_topic():
 
 def a_url_without_the_root_is_explained():
     for path, body in ("/subjects", None), ("/schemas/ids/1", None), ("/subjects/s/versions?normalize=false", b"{}"):
-        request = urllib.request.Request("http://127.0.0.1:%d%s" % (broker.http_port, path), body, {"Content-Type": "application/vnd.schemaregistry.v1+json"})
+        request = urllib.request.Request("http://127.0.0.1:%d%s" % (broker.http_port, path), body,
+                                         {"Content-Type": "application/vnd.schemaregistry.v1+json"})
         try:
             answer = json.load(urllib.request.urlopen(request))
         except urllib.error.HTTPError as error:
