@@ -34,7 +34,7 @@ def here(line):
     line = line.replace("127.0.0.1:8081", "127.0.0.1:%d" % REGISTRY.getsockname()[1])
     line = line.replace("127.0.0.1:9644", "127.0.0.1:%d" % broker.http_port)
     line = line.replace("drain 4 --undo", "drain 1 --undo")  # the broker must be online
-    line = line.replace(" -e --exec ", " -e -c 50 --exec ")
+    line = line.replace(" -e -D '' --exec ", " -e -c 50 -D '' --exec ")
     own = "http://127.0.0.1:%d/registry" % broker.http_port
     if " -r " not in line:  # only a broker on the default port has a default registry
         line = line.replace("value=avro", "value=avro -r " + own)
