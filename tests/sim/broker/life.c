@@ -129,10 +129,7 @@ static _Noreturn void live(const struct history *history)
     disk_begin(root, crash_if_due);
     crash_disk_load_synced(synced_fd);
     sometimes_plan_crash(&run->chance);
-    if (!server_start(root)) {
-        disk_make_room();
-        end_life(ENDING_KILL);
-    }
+    server_start(root);
     operations_left = steps_left = 0;
     audit_after_start();
     while (progress->next_step < history->count)

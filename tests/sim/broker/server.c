@@ -57,10 +57,8 @@ static void *tick_until_stop(void *arg)
     return arg;
 }
 
-bool server_start(const char *root)
+void server_start(const char *root)
 {
-    bool may_lack_reserve = disk_was_full_since(NEVER) && run->events[EVENT_writes_without_space] > 0;
-
     buf_init(&messages, 1 << 16);
     BUG_ON(options_init(&options) != PST_OK);
     for (size_t i = 0; i < COUNT_OF(fixed_options); i++)
@@ -69,14 +67,10 @@ bool server_start(const char *root)
     set_option("log.flush.interval.messages", run->syncs_everything ? "1" : NULL);
     set_option("log.cleanup.policy", edit_default_policy(&run->chance));
     set_option("penstock.log.append.mode", dice_hit(&run->chance, 8) ? "mmap" : NULL);
-    if (broker_start(&options, &broker, &messages) != PST_OK) {
-        if (!may_lack_reserve)
-            finding("no start", "%.*s", STR_FORMAT(buf_view(&messages)));
-        return false;
-    }
+    if (broker_start(&options, &broker, &messages) != PST_OK)
+        finding("no start", "%.*s", STR_FORMAT(buf_view(&messages)));
     pthread_create(&ticker, NULL, tick_until_stop, NULL);
     clients_connect(broker);
-    return true;
 }
 
 void server_stop(void)
