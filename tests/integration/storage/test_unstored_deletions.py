@@ -39,7 +39,8 @@ def of_an_offset_and_of_a_group():
     request = {"groupId": "g", "topics": [{"name": "t", "partitions": [{"partitionIndex": 0}]}]}
     client = delete_on_full_disk("/__consumer_offsets-0/", lambda client: ask(client, "OffsetDelete", 0, request)["errorCode"])
     assert list(client.committed("g")) == [("t", 1)]
-    client = delete_on_full_disk("/__consumer_offsets-0/", lambda client: ask(client, "DeleteGroups", 2, {"groupsNames": ["g"]})["results"][0]["errorCode"])
+    client = delete_on_full_disk("/__consumer_offsets-0/",
+                                 lambda client: ask(client, "DeleteGroups", 2, {"groupsNames": ["g"]})["results"][0]["errorCode"])
     assert not client.committed("g")
 
 
