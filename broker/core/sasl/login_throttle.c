@@ -18,16 +18,10 @@ struct failing_address {
     uint32_t names[FAILED_NAMES_MAX];
 };
 
-/* A user who has logged in from an address. */
-struct known_login {
-    _Atomic uint64_t name;
-    _Atomic int64_t answered_us; /* until then, a second try must not overtake the first one's answer */
-};
-
 /* In each table, a hash selects the slot, and a new entry replaces the old one. */
 struct login_throttle {
-    struct known_login known[KNOWN_SLOTS];
-    pthread_mutex_t lock; /* guards the rest, and changes of `known`; a leaf lock */
+    _Atomic uint64_t known[KNOWN_SLOTS]; /* users who have logged in from an address without a wait */
+    pthread_mutex_t lock;                /* guards the rest; a leaf lock */
     struct failing_address addresses[ADDRESS_SLOTS];
 };
 
@@ -72,20 +66,18 @@ bool login_throttle_note(struct login_throttle *throttle, struct str host, struc
     uint64_t address = str_hash(host);
     uint64_t name = address * 31 + str_hash(user);
     struct failing_address *failing = &throttle->addresses[address % ADDRESS_SLOTS];
-    struct known_login *known = &throttle->known[name % KNOWN_SLOTS];
+    _Atomic uint64_t *known = &throttle->known[name % KNOWN_SLOTS];
     bool must_wait;
 
-    if (is_right && known->name == name && known->answered_us <= now_us)
+    if (is_right && *known == name)
         return false;
     pthread_mutex_lock(&throttle->lock);
     must_wait = failing->address == address && has_name_failed(failing, name) &&
                 failing->until_us - now_us > (LOGIN_FAILURES_FREE - 1) * FAILURE_US;
-    if (!is_right) {
+    if (!is_right)
         count_failed_login(failing, address, name, now_us);
-    } else if (known->name != name) {
-        known->answered_us = must_wait ? now_us + LOGIN_WAIT_MS * INT64_C(1000) : 0;
-        known->name = name;
-    }
+    else if (!must_wait)
+        *known = name;
     pthread_mutex_unlock(&throttle->lock);
     return must_wait;
 }

@@ -17,7 +17,7 @@ struct login_throttle *login_throttle_new(void);           /* NULL if out of mem
 void login_throttle_free(struct login_throttle *throttle); /* accepts NULL */
 
 /* Records the result of a password's check. Returns whether the answer must wait for LOGIN_WAIT_MS. The right
- * password of a user who has logged in from this host before takes no lock. */
+ * password of a user who has logged in from this host without a wait takes no lock. */
 bool login_throttle_note(struct login_throttle *throttle, struct str host, struct str user, bool is_right,
                          int64_t now_us);
 

@@ -39,12 +39,12 @@ static void the_waits_end_soon_after_the_failures(void **state)
     assert_false(waits(state, "a", "ann", false, 11 * SECOND_US));
 }
 
-static void an_answered_login_exempts_only_its_right_password(void **state)
+static void only_a_login_without_a_wait_exempts_its_password(void **state)
 {
+    assert_false(waits(state, "a", "ann", true, 0));
     fail_often(state, "a", "ann");
     assert_false(waits(state, "a", "bob", false, 0));
-    assert_true(waits(state, "a", "ann", true, 0));
-    assert_true(waits(state, "a", "ann", true, SECOND_US - 1));
+    assert_true(waits(state, "a", "bob", true, 0));
     assert_false(waits(state, "a", "ann", true, SECOND_US));
     assert_true(waits(state, "a", "ann", false, SECOND_US));
     assert_true(waits(state, "a", "bob", true, SECOND_US));
@@ -68,7 +68,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_the_failing_user_and_address_wait, set_up, tear_down),
         cmocka_unit_test_setup_teardown(changing_the_name_gives_no_more_guesses, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_waits_end_soon_after_the_failures, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_answered_login_exempts_only_its_right_password, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_a_login_without_a_wait_exempts_its_password, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
