@@ -1,6 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """/health/ready lets a rolling update go on only when a node's controller has caught up, and tells a cut-off node from a lost quorum."""
 import os
+import re
 import signal
 
 from tests.cluster.combined import START_SECONDS, CombinedCluster, CombinedNode, controller_pid, describe_quorum, signal_node
@@ -56,7 +57,9 @@ def a_node_that_hears_nobody_is_not_ready() -> None:
 
 def the_last_node_stays_ready_and_reports_the_lost_quorum() -> None:
     last = cluster.brokers[3]
-    earlier = last.text().count(" cluster.no_quorum ")  # the election after the previous case may have caused one
+    # A node without a quorum is ready too, so the election after the previous case may still be under way.
+    eventually(lambda: re.findall(r" cluster\.(cut_off|no_quorum|reconnected) ", last.text())[-1:] in ([], ["reconnected"]), START_SECONDS)
+    earlier = last.text().count(" cluster.no_quorum ")
     cluster.brokers[1].kill()
     cluster.brokers[2].kill()
     eventually(lambda: last.text().count(" cluster.no_quorum ") > earlier, START_SECONDS)
