@@ -23,7 +23,7 @@ void suspects_admit(struct share_partition *share, int64_t now_ms)
         share->group->isolation.must_wake_others = true;
     else
         in_flight_admit_suspect(&share->flight);
-    in_flight_defer_suspects(&share->flight, &share->group->isolation, now_ms);
+    in_flight_defer_suspects(&share->flight, now_ms);
 }
 
 void suspects_wake(struct share_partition *share)

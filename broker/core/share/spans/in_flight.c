@@ -411,14 +411,6 @@ static void release_lost_span(struct in_flight *flight, struct span *span, int64
         set_span_cause(flight, span, CAUSE_OF_SUSPECT);
 }
 
-/* Returns 0 to max_ms. */
-static int64_t random_part_ms(struct crash_isolation *isolation, int64_t max_ms, int64_t now_ms)
-{
-    if (isolation->random == 0)
-        isolation->random = (uint64_t)now_ms | 1;
-    return (int64_t)(random_next(&isolation->random) % (uint64_t)(max_ms + 1));
-}
-
 /* Records that return together would be lost together again. So in a queue, this ends only the lock of the
  * span's first record, and makes its back-off a random 0 to 50 % longer. */
 static void end_span_lock(struct in_flight *flight, struct span *span, int64_t now_ms)
@@ -427,7 +419,9 @@ static void end_span_lock(struct in_flight *flight, struct span *span, int64_t n
     int64_t due_ms = backoff_end_ms(flight->rules, span, now_ms);
 
     if (isolation != NULL && due_ms != 0 && span->delivery_count < flight->rules->delivery_count_limit) {
-        due_ms += random_part_ms(isolation, (due_ms - now_ms - 1) / 2, now_ms);
+        if (isolation->random == 0)
+            isolation->random = (uint64_t)now_ms | 1;
+        due_ms += (int64_t)(random_next(&isolation->random) % (uint64_t)((due_ms - now_ms + 1) / 2));
         span = cut_span(flight, span->first, span->first);
     }
     flight->counts->timed_out += (uint64_t)span_size(span);
@@ -453,17 +447,14 @@ void in_flight_admit_suspect(struct in_flight *flight)
         admit_span(flight, cut_span(flight, span->first, span->first));
 }
 
-/* Suspects with the same deadline would run together after all, so each gets its own. */
-void in_flight_defer_suspects(struct in_flight *flight, struct crash_isolation *isolation, int64_t now_ms)
+void in_flight_defer_suspects(struct in_flight *flight, int64_t now_ms)
 {
-    int64_t wait_ms = (int64_t)flight->rules->lock_duration_ms * SUSPECT_WAIT_LOCKS;
     struct span *span;
 
     while ((span = in_flight_next(flight, flight->start, SPAN_NEW_SUSPECT)) != NULL) {
-        span = cut_span(flight, span->first, span->first);
         begin_span_change(flight, span);
         span->awaits_turn = true;
-        span->due_ms = now_ms + wait_ms - random_part_ms(isolation, wait_ms / 2, now_ms);
+        span->due_ms = now_ms + (int64_t)flight->rules->lock_duration_ms * SUSPECT_WAIT_LOCKS;
         end_span_change(flight, span);
     }
 }

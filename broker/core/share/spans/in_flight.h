@@ -33,11 +33,11 @@
  * deliveries, such a record becomes a suspect if only its last delivery is left. A suspect is not ready until
  * it is admitted (../suspects.h). The cause of an unfinished span marks it as a suspect. */
 #define CAUSE_OF_SUSPECT    CAUSE_TIMED_OUT
-#define SUSPECT_WAIT_LOCKS  10 /* the most lock periods that a suspect waits for its turn */
+#define SUSPECT_WAIT_LOCKS  10 /* after so many lock periods, a suspect is admitted out of turn */
 
 /* What the partitions of a queue on one broker share. It starts zeroed. */
 struct crash_isolation {
-    uint64_t random;       /* spreads the waits after lost deliveries */
+    uint64_t random;       /* lengthens the back-offs after lost deliveries */
     bool must_wake_others; /* partitions may be able to admit suspects that have had to wait */
 };
 
@@ -126,9 +126,8 @@ int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last,
                           int64_t now_ms);
 /* Admits the first suspect that waits, if there is one. */
 void in_flight_admit_suspect(struct in_flight *flight);
-/* Gives each new suspect a random time at which it is admitted out of turn, in the second half of
- * SUSPECT_WAIT_LOCKS. */
-void in_flight_defer_suspects(struct in_flight *flight, struct crash_isolation *isolation, int64_t now_ms);
+/* Starts the SUSPECT_WAIT_LOCKS of the waiting suspects for which they have not started yet. */
+void in_flight_defer_suspects(struct in_flight *flight, int64_t now_ms);
 /* Archives the offsets of the range that are available or new, and returns their number. `first` must not be
  * above the end offset. An empty range does nothing. */
 int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last);

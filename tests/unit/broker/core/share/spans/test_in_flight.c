@@ -453,21 +453,20 @@ static void a_queue_spreads_lost_records_and_limits_their_wait_for_the_last_deli
         in_flight_tick(flight, world.now_ms += 251);
         assert_int_equal(flight->delayed, 0);
     }
-    in_flight_defer_suspects(flight, &isolation, world.now_ms);
+    in_flight_defer_suspects(flight, world.now_ms);
     in_flight_settle(flight);
     store(&world);
     restart(&world);
     assert_int_equal(flight->suspects, OFFSETS); /* the wait has not become a back-off */
 
-    deadline_ms = world.now_ms + 5 * 200;
+    deadline_ms = world.now_ms + 10 * 200;
     while (world.now_ms < deadline_ms) {
         in_flight_admit_suspect(flight);
-        in_flight_defer_suspects(flight, &isolation, world.now_ms);
+        in_flight_defer_suspects(flight, world.now_ms);
         assert_int_equal(flight->delayed, 0);
         assert_int_equal(lose_ready_records(&world), 1);
     }
-    for (int period = 5; period <= 10; period++)
-        assert_in_range(lose_ready_records(&world), 0, OFFSETS / 3);
+    assert_int_equal(lose_ready_records(&world), OFFSETS - 10);
     assert_int_equal(flight->start, OFFSETS);
     assert_int_equal(world.counts.delivered, 3 * OFFSETS);
     in_flight_free(flight);
