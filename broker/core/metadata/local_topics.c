@@ -432,27 +432,35 @@ static int32_t *place_replicas(const struct metadata *md, int32_t factor, struct
     return count == factor ? replicas : NULL;
 }
 
+static void add_created_configs(struct local_write *write, enum metadata_resource type, struct str name,
+                                const struct metadata_config *configs, int64_t count)
+{
+    struct config_record record;
+
+    message_init(&config_record_schema, &record);
+    record.resource_type = (int8_t)type;
+    record.resource_name = name;
+    for (int64_t i = 0; i < count; i++) {
+        record.name = configs[i].name;
+        record.value = configs[i].value;
+        local_write_add(write, RECORD_CONFIG, 0, &config_record_schema, &record);
+    }
+}
+
 static void add_topic_records(struct local_write *write, struct metadata_new_topic *topic,
                               struct arena *arena)
 {
     struct topic_record record;
-    struct config_record config;
     int32_t *placed =
         topic->assignment_count > 0 ? NULL : place_replicas(write->md, topic->ret_replication_factor, arena);
 
-    topic->id = uuid_random();
+    topic->id = topic->extra_count > 0 ? topic->chosen_id : uuid_random();
     message_init(&topic_record_schema, &record);
     record.name = topic->name;
     record.topic_id = topic->id;
     local_write_add(write, RECORD_TOPIC, 0, &topic_record_schema, &record);
-    message_init(&config_record_schema, &config);
-    config.resource_type = METADATA_RESOURCE_TOPIC;
-    config.resource_name = topic->name;
-    for (int32_t i = 0; i < topic->config_count; i++) {
-        config.name = topic->configs[i].name;
-        config.value = topic->configs[i].value;
-        local_write_add(write, RECORD_CONFIG, 0, &config_record_schema, &config);
-    }
+    add_created_configs(write, METADATA_RESOURCE_TOPIC, topic->name, topic->configs, topic->config_count);
+    add_created_configs(write, METADATA_RESOURCE_BROKER, STR_LITERAL(""), topic->extras, topic->extra_count);
     if (topic->assignment_count == 0 && placed == NULL) {
         write->status = PST_FULL;
         return;

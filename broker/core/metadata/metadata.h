@@ -207,6 +207,11 @@ struct metadata_new_topic {
     int32_t assignment_count; /* 0: automatic placement */
     const struct metadata_config *configs;
     int32_t config_count;
+    /* Only on a standalone broker: cluster-wide broker settings that are stored in the same write. If there
+     * are any, the topic gets `chosen_id`, which their keys contain. */
+    const struct metadata_config *extras;
+    unsigned extra_count;
+    struct uuid chosen_id;
     /* in and out; if not KAFKA_NONE on entry, the caller has rejected the topic and it is skipped */
     enum kafka_error error;
     const char *error_text; /* static or in the arena; may be NULL */

@@ -69,6 +69,21 @@ def register_absent_broker(node_id: int, own_features: list[str]) -> int:
         "features": [{"name": name, "maxSupportedVersion": 100} for name in kafka + own_features]})["errorCode"]
 
 
+def a_changed_filter_and_a_stop_outlast_a_change_of_leader() -> None:
+    def tagged(*texts: bytes) -> list[Sent]:
+        return [Sent(text, [("tag", text[:1])]) for text in texts]
+
+    place("tags", [[1]], {})
+    place("tags-copy", [[2, 3]], {"penstock.copy.of": "tags", "penstock.copy.filter": "tag:a", "max.message.bytes": "1000"})
+    send("tags", tagged(b"a1", b"b withheld"))
+    arrived("tags-copy", b"a1")
+    assert alter(bed.daemons[3].client(120), TOPIC, "tags-copy", {"penstock.copy.filter": "tag:a|b"})[0] == 0
+    bed.make_leader(3, "tags-copy")
+    send("tags", tagged(b"a2", b"b1", b"a" * 2000))
+    assert arrived("tags-copy", b"b1") == [b"a1", b"a2", b"b1"]
+    bed.wait(lambda: "stopped: a record is too large" in bed.daemons[1].cli("topics", "describe", "tags-copy"), "the leader's problem")
+
+
 def records_move_only_when_all_replicas_are_upgraded() -> None:
     """Broker 9 registers as an earlier release does, and then as this one."""
     def is_held() -> bool:
@@ -415,6 +430,7 @@ if __name__ == "__main__":
                  a_late_request_does_not_reach_a_new_topic_with_the_name_of_its_target,
                  a_batch_whose_response_is_lost_is_not_repeated_to_the_next_leader_of_the_target, a_derived_topic_skips_what_a_remote_source_has_deleted,
                  a_broker_does_not_forward_partitions_that_would_repeat_copies, elections_under_load_lose_and_repeat_nothing,
+                 a_changed_filter_and_a_stop_outlast_a_change_of_leader,
                  records_after_an_unclean_election_are_copied, records_wait_while_the_target_has_no_leader,
                  each_leader_hides_expired_records_and_each_follower_has_them, any_broker_leads_the_groups_command_to_all_waiting_partitions,
                  the_json_api_of_any_broker_sums_all_waiting_partitions, any_broker_lists_and_changes_scheduled_records,

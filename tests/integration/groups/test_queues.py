@@ -176,7 +176,7 @@ def a_creation_is_finished_after_any_failed_write_and_a_kill() -> None:
         create_queue(broker.start(), name)
         assert parts_of(name) == parts_of("sample"), count
     broker.work()
-    assert count >= 8
+    assert count >= 7
 
 
 def weeks_without_a_worker_lose_no_rule_and_no_job_silently() -> None:

@@ -2,15 +2,16 @@
 
 `test_crashes.py 100` kills the broker that many times under load, instead of 5."""
 import base64
+import contextlib
 import glob
 import os
 import random
 import shutil
 import sys
 
-from tests.harness.admin import TOPIC, alter, create
+from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import Sent
-from tests.harness.client import Client
+from tests.harness.client import Client, Closed
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
 from tests.harness.relaying import HOUR, RelayBroker, at, cancel, now_ms, read, read_until, send, values
@@ -208,8 +209,19 @@ def a_position_without_a_leader_epoch_still_counts() -> None:
     broker.stop()
 
 
+def an_interrupted_creation_leaves_no_delay_topic_without_its_target() -> None:
+    broker, client = started("interrupted")
+    broker.fail("pwritev", "__cluster_metadata-0/*.log", "EIO", after=1)
+    with contextlib.suppress(Closed):
+        client.create_topic("new", configs=[("penstock.deliver.to", "target")])
+    broker.kill()
+    broker.work()
+    assert own_settings(broker.start().client(120), TOPIC, "new") == {"penstock.deliver.to": "target"}
+    broker.stop()
+
+
 if __name__ == "__main__":
     run(a_kill_before_each_write_loses_and_repeats_nothing, an_unconfirmed_batch_is_recognized_after_days, kills_under_load_lose_and_repeat_nothing,
         records_wait_while_a_disk_is_full, an_io_error_in_the_target_loses_nothing, an_old_copy_of_the_waiting_topic_repeats_records_but_loses_none,
         new_records_at_the_offsets_of_lost_ones_are_copied, a_position_without_a_leader_epoch_still_counts,
-        partitions_that_were_created_on_a_full_disk_move_records_later)
+        partitions_that_were_created_on_a_full_disk_move_records_later, an_interrupted_creation_leaves_no_delay_topic_without_its_target)

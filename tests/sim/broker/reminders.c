@@ -3,8 +3,8 @@
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/broker/admin.h"
 #include "tests/sim/broker/batches.h"
-#include "tests/sim/broker/known.h"
 #include "tests/sim/broker/life.h"
+#include "tests/sim/broker/run.h"
 #include "tests/sim/broker/scheduler.h"
 #include "tests/sim/broker/stored_logs.h"
 
@@ -49,18 +49,16 @@ static bool create_reminded_topic(struct client *client)
     return create_fixed_topic(client, TARGET_TOPIC, target);
 }
 
-/* An earlier attempt may have created the delay topic without its link. */
-static bool complete_delay_topic(struct client *client)
+/* An earlier attempt may have created the delay topic, which must then have its link. */
+static bool check_delay_topic(struct client *client)
 {
     struct str target;
 
     if (!read_fixed_config(client, DELAY_TOPIC, TARGET_KEY, &target))
         return false;
-    if (str_equal_text(target, TARGET_TOPIC))
-        return true;
-    known_finding("interrupted-creation-lacks-settings");
-    return set_fixed_config(client, DELAY_TOPIC, (struct fixed_config){DELAY_KEY, DELAY_MS}) &&
-           set_fixed_config(client, DELAY_TOPIC, (struct fixed_config){TARGET_KEY, TARGET_TOPIC});
+    if (!str_equal_text(target, TARGET_TOPIC))
+        finding("interrupted-creation-lacks-settings", "the delay topic exists without its target");
+    return true;
 }
 
 static bool create_reminder_topics(struct client *client)
@@ -73,7 +71,7 @@ static bool create_reminder_topics(struct client *client)
     if (reminders->has_topics || !create_reminded_topic(client))
         return reminders->has_topics;
     reminders->is_creation_unconfirmed = true;
-    if (!create_fixed_topic(client, DELAY_TOPIC, delay) || (is_repeated && !complete_delay_topic(client)))
+    if (!create_fixed_topic(client, DELAY_TOPIC, delay) || (is_repeated && !check_delay_topic(client)))
         return false;
     reminders->is_creation_unconfirmed = false;
     reminders->has_topics = true;

@@ -749,6 +749,8 @@ static void end_extra_store(struct metadata_op *op)
     changes->stored(changes);
 }
 
+#define WRITES_PER_SETTING ((size_t)EXTRA_NOTE_COUNT + 2) /* with its value, and a change of the filter */
+
 struct extra_writes {
     struct metadata_config *at;
     unsigned count;
@@ -813,16 +815,38 @@ static bool list_filter_change(const struct extra_changes *changes, const struct
 }
 
 /* Returns false if out of memory. */
+static bool list_resource_writes(const struct extra_changes *changes, const struct extra_change *change,
+                                 struct extra_writes *writes)
+{
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        if (change->is_changed[i] && !list_setting_writes(changes, change, (enum extra_config)i, writes))
+            return false;
+    }
+    return list_filter_change(changes, change, writes);
+}
+
 static bool list_extra_writes(const struct extra_changes *changes, struct extra_writes *writes)
 {
     for (const struct extra_change *change = changes->first; change != NULL; change = change->next) {
-        for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++) {
-            if (change->is_changed[i] && !list_setting_writes(changes, change, (enum extra_config)i, writes))
-                return false;
-        }
-        if (change->resource->error == KAFKA_NONE && !list_filter_change(changes, change, writes))
+        if (change->resource->error == KAFKA_NONE && !list_resource_writes(changes, change, writes))
             return false;
     }
+    return true;
+}
+
+bool extra_changes_attach(struct extra_changes *changes, struct extra_change *change,
+                          struct metadata_new_topic *topic)
+{
+    struct extra_writes writes = {.at = arena_array(changes->call->arena,
+                                                    count_extra_writes(change) * WRITES_PER_SETTING,
+                                                    sizeof *writes.at)};
+
+    changes->are_attached = true;
+    change->topic_id = topic->chosen_id = uuid_random();
+    if (writes.at == NULL || !list_resource_writes(changes, change, &writes))
+        return false;
+    topic->extras = writes.at;
+    topic->extra_count = writes.count;
     return true;
 }
 
@@ -837,8 +861,12 @@ void extra_changes_store(struct extra_changes *changes)
         changes->stored(changes);
         return;
     }
+    if (changes->are_attached) {
+        end_extra_store(&changes->op);
+        return;
+    }
     changes->op.done = end_extra_store;
-    writes.at = arena_array(changes->call->arena, count * (2 + EXTRA_NOTE_COUNT), sizeof *writes.at);
+    writes.at = arena_array(changes->call->arena, count * WRITES_PER_SETTING, sizeof *writes.at);
     if (writes.at != NULL && list_extra_writes(changes, &writes)) {
         metadata_store_extra_configs(changes->call->env->metadata, writes.at, writes.count,
                                      changes->call->arena, &changes->op);

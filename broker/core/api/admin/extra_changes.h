@@ -30,6 +30,7 @@ struct extra_changes { /* begins zeroed, except for `call` and `is_check` */
     /* private */
     const struct metadata_image *image;
     struct relay_links *links;
+    bool are_attached;
     bool knows_read_rights;
     bool may_read_all;                     /* the user may read every topic; valid if knows_read_rights */
     struct extra_reservation *reservation; /* NULL until the request adds a setting */
@@ -42,6 +43,10 @@ struct extra_changes { /* begins zeroed, except for `call` and `is_check` */
  * that the request creates the topic. Returns the change, or NULL if there is none to store. */
 struct extra_change *extra_changes_take(struct extra_changes *changes,
                                         struct metadata_altered_resource *resource, bool is_new);
+/* On a standalone broker: hands a new topic its id and its settings, so that one write stores all. Call it
+ * for each change of the request; extra_changes_store then only logs them. Returns false if out of memory. */
+MUST_CHECK bool extra_changes_attach(struct extra_changes *changes, struct extra_change *change,
+                                     struct metadata_new_topic *topic);
 /* Stores the changes of the resources without an error, all or none, and calls `stored`. A failure becomes
  * the error of these resources. */
 void extra_changes_store(struct extra_changes *changes);

@@ -133,11 +133,13 @@ void extra_creation_begin(struct call *call,
     stepped_begin(call, &creation->checks);
 }
 
-enum kafka_error extra_creation_fault(const struct extra_creation *creation, uint32_t index,
-                                      const char **ret_text)
+bool extra_creation_prepare(struct extra_creation *creation, uint32_t index, struct metadata_new_topic *topic)
 {
-    *ret_text = creation->topics[index].resource.error_text;
-    return creation->topics[index].resource.error;
+    const struct extra_topic *extra = &creation->topics[index];
+
+    topic->error = extra->resource.error;
+    topic->error_text = extra->resource.error_text;
+    return extra->change == NULL || extra_changes_attach(&creation->changes, extra->change, topic);
 }
 
 /* ---- after the topics were created ---- */

@@ -1,5 +1,6 @@
-/* CreateTopics with extra settings. Their keys contain the topic id, so they are stored after the topic was
- * created and before the response. Thread: control, except for extra_creation_is_needed. */
+/* CreateTopics with extra settings. Their keys contain the topic id, so in a cluster they are stored after
+ * the controller has created the topic, and before the response. Thread: control, except for
+ * extra_creation_is_needed. */
 #ifndef PENSTOCK_BROKER_CORE_API_ADMIN_EXTRA_CREATION_H
 #define PENSTOCK_BROKER_CORE_API_ADMIN_EXTRA_CREATION_H
 
@@ -8,6 +9,7 @@
 
 struct create_topics_response;
 struct extra_creation;
+struct metadata_new_topic;
 
 /* Returns true for a CreateTopics request that has an extra setting. */
 bool extra_creation_is_needed(const struct call *call);
@@ -15,9 +17,10 @@ bool extra_creation_is_needed(const struct call *call);
  * `taken`, unless memory has run out and the call has failed. */
 void extra_creation_begin(struct call *call,
                           void (*taken)(struct call *call, struct extra_creation *creation));
-/* Returns KAFKA_NONE, or why the request's topic with this index must not be created. */
-enum kafka_error extra_creation_fault(const struct extra_creation *creation, uint32_t index,
-                                      const char **ret_text);
+/* On a standalone broker: gives the request's topic with this index its extra settings, or the error for
+ * which it must not be created. Returns false if out of memory. */
+MUST_CHECK bool extra_creation_prepare(struct extra_creation *creation, uint32_t index,
+                                       struct metadata_new_topic *topic);
 /* Stores the settings of the topics that `response` reports as created, and responds. `response` lives in the
  * call's arena. */
 void extra_creation_end(struct extra_creation *creation, struct create_topics_response *response);

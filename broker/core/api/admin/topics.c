@@ -202,8 +202,9 @@ static void create_topics_here(struct call *call, struct extra_creation *extras)
 
         if (!prepare_topic(call, operation, &request->topics[i], repeated, &creation->topics[i]))
             goto fail;
-        if (extras != NULL && creation->topics[i].error == KAFKA_NONE)
-            creation->topics[i].error = extra_creation_fault(extras, i, &creation->topics[i].error_text);
+        if (extras != NULL && creation->topics[i].error == KAFKA_NONE &&
+            !extra_creation_prepare(extras, i, &creation->topics[i]))
+            goto fail;
     }
     sliced_begin(call, &creation->sliced);
     return;
