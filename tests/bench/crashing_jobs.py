@@ -14,12 +14,25 @@ from tests.harness.queue_client import create_queue
 
 JOBS, CRASHING = 1000, 20
 WORK = 'console.log(body); await sleep(100); if (body.startsWith("crash")) process.exit(9); await sleep(100);'
+# The time that Node.js needs to start depends on the machine. Here a crash only cuts the worker off, and a new one begins after a fixed time.
+IMITATION = """%s
+function start() {
+  const life = new AbortController();
+  const fetch = (url, options) => life.signal.aborted ? new Promise(() => {}) : globalThis.fetch(url, { ...options, signal: life.signal });
+  const console = { log: globalThis.console.log, error() {} };
+  %s
+  life.signal.onabort = () => setTimeout(start, %d);
+}
+start();"""
 
 
-def measure(broker: Broker, lock_ms: int, seed: int) -> None:
+def measure(broker: Broker, lock_ms: int, seed: int, restart_ms: int | None) -> None:
     program, log = Path(TMP, "worker.mjs"), Path(TMP, "runs")
     source = next(block.text for block in manual.blocks("broker/docs/http-queue.md") if "tested by" in block.notes)
-    program.write_text(source.replace("console.log(body);", WORK))
+    source = source.replace("console.log(body);", WORK)
+    if restart_ms is not None:
+        source = IMITATION % (*source.replace("process.exit(9)", "life.abort()").split("\n", 1), restart_ms)
+    program.write_text(source)
     queue = create_queue(broker, "thumbnails", max_attempts=5, lock_ms=lock_ms, backoff_ms=[100, 1000, 6000, 20000])
     jobs = [{"body": "%s-%d" % ("crash" if index < CRASHING else "healthy", index)} for index in range(JOBS)]
     random.Random(seed).shuffle(jobs)
@@ -45,9 +58,10 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--lock-ms", type=int, default=3000)
     parser.add_argument("--seed", type=int, default=1, help="chooses the places of the crashing jobs")
+    parser.add_argument("--restart-ms", type=int, help="imitates the crashes within one process")
     arguments = parser.parse_args()
     server = Broker("data", http=True).start()
     try:
-        measure(server, arguments.lock_ms, arguments.seed)
+        measure(server, arguments.lock_ms, arguments.seed, arguments.restart_ms)
     finally:
         server.stop()

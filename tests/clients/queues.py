@@ -89,13 +89,18 @@ def kafkas_tools(queues: Queues) -> None:
     assert "tools" not in queues.cli("groups list")
 
 
-def workers_of_the_guide(queues: Queues) -> dict[str, list[str]]:
-    """Returns the command of each worker in the manual."""
+def workers_of_the_guide(queues: Queues, is_slow: bool = False) -> dict[str, list[str]]:
+    """Returns the command of each worker in the manual. A slow one needs a second for each job."""
+    pauses = {"java": ("consumer.acknowledge(", "try { Thread.sleep(1000); } catch (InterruptedException e) { return; } "),
+              "python": ("consumer.acknowledge(", "import time; time.sleep(1); "),
+              "c": ("pst_share_acknowledge(", "unsigned sleep(unsigned); sleep(1); ")}
     names = {"java": "Worker.java", "python": "worker.py", "c": "worker.c"}
     paths = {language: os.path.join(queues.suite.scratch, name) for language, name in names.items()}
     for block in (*manual.blocks("broker/docs/queues.md"), *manual.blocks("broker/docs/queue-reference.md")):
         if block.language in paths:
-            manual.write(paths[block.language], block.text)
+            call, pause = pauses[block.language]
+            assert call in block.text
+            manual.write(paths[block.language], block.text.replace(call, pause + call) if is_slow else block.text)
     compiler = os.environ.get("CC", "cc").split()
     need(compiler[0])
     queues.suite.run([*compiler, "-Wall", "-Wextra", "-Werror", "-I", os.path.join(ROOT, "client/include"), paths["c"], "-o", "worker",
@@ -135,6 +140,19 @@ def share_the_jobs(queues: Queues, commands: dict[str, list[str]], topic: str, g
             worker.wait()
     printed = sorted(int(line) for path in paths for line in manual.read(path).split())
     assert printed == list(range(sent)), "%d sent, %d printed, %d of them distinct" % (sent, len(printed), len(set(printed)))
+
+
+def slow_jobs_run_once(queues: Queues) -> None:
+    """A second stands for the guide's minute."""
+    queues.cli("queues create mail --lock 5s")
+    for language, command in workers_of_the_guide(queues, is_slow=True).items():
+        queues.cli("queues send mail 1 2 3 4 5 6 7 8")
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as worker:
+            try:
+                wait_for(lambda: queues.lag("mail") == 0, "all acknowledgements", SECONDS)
+            finally:
+                worker.kill()
+            assert sorted(worker.stdout.read().split()) == list("12345678"), language
 
 
 def librdkafka_names_jobs(queues: Queues) -> None:
@@ -205,6 +223,7 @@ def java_and_guide(suite: Any) -> None:
     suite.test("Java's share consumer in each of its modes", java_modes, queues)
     suite.test("kafka-console-share-consumer and kafka-share-groups", kafkas_tools, queues)
     suite.test("the guide's Java, Python and C workers share one queue", three_clients)
+    suite.test("the guide's workers run slow jobs once", slow_jobs_run_once, queues)
     suite.test("librdkafka sends, replaces and cancels jobs without keys", librdkafka_names_jobs, queues)
     suite.test("Java's consumer and libpenstock read a delay topic from behind its TTL", consumers_pass_expired_batches, queues, queue)
     suite.test("the daemon stops cleanly, and DumpLogSegments decodes its share state", kafka_decodes_the_state, queues)
