@@ -1,6 +1,7 @@
 #include "broker/core/replication/copy_notes.h"
 
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/replication/mirrored_position.h"
 #include "common/minmax.h"
 
 #include <inttypes.h>
@@ -119,6 +120,23 @@ static int64_t stable_end_if_led(struct partition_table *partitions, const struc
     return status == PST_OK ? offsets.last_stable : -1;
 }
 
+/* Returns the topic from which the present filter has withheld records, or NULL. If a promotion has left the
+ * link unset, the filter has done so in the other cluster. */
+static const struct metadata_topic *find_filtered_source(const struct metadata_image *image,
+                                                         const struct metadata_topic *topic)
+{
+    struct str link = extra_config_text(image, EXTRA_TOPIC_COPY_OF, metadata_topic_name(topic));
+    struct str last = stored_copy_note(image, &topic->id, NOTE_OF_CHANGE);
+    const struct metadata_topic *source;
+
+    if (link.length > 0)
+        return metadata_topic_find(image, link);
+    source = mirrored_filter_source(image, metadata_topic_name(topic));
+    if (source != NULL && last.length > 0 && !take_noted_source(&last, &(struct copy_source){source->id, 0}))
+        return NULL; /* the topic has had another source since */
+    return source;
+}
+
 enum pst_status filter_change_build(const struct metadata_image *image, struct partition_table *partitions,
                                     const struct uuid *topic_id, int64_t now_ms, struct arena *arena,
                                     struct metadata_config *ret)
@@ -131,8 +149,7 @@ enum pst_status filter_change_build(const struct metadata_image *image, struct p
 
     if (topic == NULL)
         return PST_NOT_FOUND;
-    source =
-        metadata_topic_find(image, extra_config_text(image, EXTRA_TOPIC_COPY_OF, metadata_topic_name(topic)));
+    source = find_filtered_source(image, topic);
     filter = extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, metadata_topic_name(topic));
     if (source == NULL || filter.length == 0)
         return PST_NOT_FOUND;

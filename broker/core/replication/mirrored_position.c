@@ -6,7 +6,27 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define FILTER_START_AT_CUT (INT64_MAX / 2) /* above every offset, so the cut limits it */
+/* Returns an empty string if there is no such note. */
+static struct str filter_start_note(const struct metadata_image *image, struct str filtered, const char *name)
+{
+    char key[2 * EXTRA_KEY_BYTES_MAX];
+    struct str value;
+
+    snprintf(key, sizeof key, SOURCE_SETTINGS_PREFIX "%d/%.*s/%s", METADATA_RESOURCE_TOPIC,
+             STR_FORMAT(filtered), name);
+    value = metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL("")),
+                                str_of(key));
+    return value.length > 0 && str_take_prefix(&value, "~") ? value : STR_LITERAL("");
+}
+
+const struct metadata_topic *mirrored_filter_source(const struct metadata_image *image, struct str filtered)
+{
+    if (topic_mirror_setting(image, filtered).stage != MIRROR_STAGE_PROMOTED ||
+        !str_equal(filter_start_note(image, filtered, FILTER_START_TEXT),
+                   extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, filtered)))
+        return NULL;
+    return metadata_topic_find(image, filter_start_note(image, filtered, FILTER_START_TOPIC));
+}
 
 static bool are_both_mirrored(const struct metadata_image *image, struct str filtered,
                               const struct metadata_topic *source)
@@ -20,14 +40,10 @@ static int64_t mirrored_filter_start(const struct metadata_image *image, struct 
                                      const struct metadata_topic *source, int32_t index)
 {
     int64_t cut = mirror_noted_offset(image, MIRROR_CUT_PREFIX, &source->id, index), start;
-    char key[2 * EXTRA_KEY_BYTES_MAX];
-    struct str value;
+    char name[EXTRA_KEY_BYTES_MAX];
 
-    snprintf(key, sizeof key, SOURCE_SETTINGS_PREFIX "%d/%.*s/" FILTER_START_FORMAT, METADATA_RESOURCE_TOPIC,
-             STR_FORMAT(filtered), STR_FORMAT(metadata_topic_name(source)), index);
-    value = metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL("")),
-                                str_of(key));
-    if (value.length == 0 || !str_take_prefix(&value, "~") || !str_parse_i64(value, &start) || start < 0 ||
+    snprintf(name, sizeof name, FILTER_START_FORMAT, STR_FORMAT(metadata_topic_name(source)), index);
+    if (!str_parse_i64(filter_start_note(image, filtered, name), &start) || start < 0 ||
         !are_both_mirrored(image, filtered, source))
         return 0;
     return cut >= 0 ? min_i64(start, cut) : start;

@@ -383,23 +383,43 @@ static struct str find_filter_starts(const struct settings_update *update, struc
     return str_null();
 }
 
+static void note_filter_start(struct settings_update *update, struct str topic, struct str source,
+                              int32_t index, struct str start)
+{
+    char name[EXTRA_KEY_BYTES_MAX];
+
+    snprintf(name, sizeof name, FILTER_START_FORMAT, STR_FORMAT(source), index);
+    if (!str_equal_text(start, "0"))
+        keep_setting_note(update, topic, str_of(name), '~', start);
+}
+
+/* An earlier filter may have withheld any record before the cut. */
+static void note_unknown_filter_starts(struct settings_update *update, struct str topic, struct str source)
+{
+    const struct metadata_topic *copy = metadata_topic_find(update->image, source);
+    char start[sizeof "9223372036854775807"];
+
+    snprintf(start, sizeof start, "%" PRId64, FILTER_START_AT_CUT);
+    for (int32_t i = 0; copy != NULL && i < copy->partition_count; i++)
+        note_filter_start(update, topic, source, i, str_of(start));
+}
+
 /* Returns NULL, or why it is not known where the topic's present filter begins. */
 static const char *note_filter_starts(struct settings_update *update, struct str topic, struct str source)
 {
     struct str starts = find_filter_starts(update, topic), start;
-    char name[EXTRA_KEY_BYTES_MAX];
     bool is_settled;
 
-    if (starts.length == 0)
-        return "the source does not tell where its filter was last changed, as Penstock 0.7.0 and older do "
-               "not, so it "
-               "could get records that an earlier filter has withheld";
-    is_settled = !str_take_prefix(&starts, "?");
-    for (int32_t i = 0; str_next_item(&starts, &start); i++) {
-        snprintf(name, sizeof name, FILTER_START_FORMAT, STR_FORMAT(source), i);
-        if (!str_equal_text(start, "0"))
-            keep_setting_note(update, topic, str_of(name), '~', start);
+    keep_setting_note(update, topic, STR_LITERAL(FILTER_START_TOPIC), '~', source);
+    if (starts.length == 0) {
+        note_unknown_filter_starts(update, topic, source);
+        return "the source does not tell where the filter was last changed, which needs Penstock 0.8.0; if "
+               "you "
+               "set the link, it goes on at the cut, and skips the earlier records that it lacks";
     }
+    is_settled = !str_take_prefix(&starts, "?");
+    for (int32_t i = 0; str_next_item(&starts, &start); i++)
+        note_filter_start(update, topic, source, i, start);
     return is_settled ? NULL
                       : "the source has not yet stored where its filter was changed, so it may skip records";
 }
@@ -414,6 +434,8 @@ static void note_source_setting(struct settings_update *update, struct str resou
         str_equal_text(config->name, config_rows[TOPIC_COPY_OF].name) && topic_name_is_valid(config->value);
     const char *problem = is_filtered ? note_filter_starts(update, resource, config->value) : NULL;
 
+    if (str_equal_text(config->name, config_rows[TOPIC_COPY_FILTER].name))
+        keep_setting_note(update, resource, STR_LITERAL(FILTER_START_TEXT), '~', config->value);
     if (problem == NULL && str_is_null(stop)) {
         keep_setting_note(update, resource, config->name, '=', config->value);
         return;
