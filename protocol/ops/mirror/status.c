@@ -276,6 +276,7 @@ void copy_status_put_json(struct buf *to, const struct copy_status *copy)
     json_put_known(to, "lag_ms", copy->lag_ms);
     json_put_number(to, "unchecked_partitions", copy->unchecked_count);
     json_put_bool(to, "at_risk", copy->is_at_risk);
+    json_put_bool(to, "lacks_tiering", copy->lacks_tiering);
     json_put_text(to, "stop_cause", copy->stop_cause);
     json_put_text(to, "problem", copy->problem);
     json_put_known(to, "problem_partition", copy->problem_partition);

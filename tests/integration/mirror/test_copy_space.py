@@ -1,5 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """A copy needs about its source's space, and frees space with its source, also on a full disk."""
+import json
 import os
 import re
 from pathlib import Path
@@ -85,6 +86,8 @@ def the_status_warns_until_the_copy_of_a_tiered_topic_is_tiered():
     await_copy(source, target.start(), "history", "plain")
     (command,) = re.findall("the source is tiered.*`penstock (.*)`", Target.mirror(target, "status", "--max-lag", "0s").stdout)
     assert command in target.cli("cluster", "status")
+    rows = map(json.loads, target.cli("mirror", "status", "-J").splitlines())
+    assert [row["topic"] for row in rows if row.get("lacks_tiering")] == ["history"]
     target.cli(*command.split())
     wait_for(lambda: "is tiered" not in target.cli("cluster", "status") + target.cli("mirror", "status"), "the end of the warning", 60)
     target.stop()

@@ -44,6 +44,7 @@ function show({ source, source_problem, groups_problem, may_hide_groups, copies,
     ${source_problem && html`<p class="note bad">The source cannot be read: ${source_problem}</p>`}
     ${groups_problem && html`<p class="note bad">The offsets of groups are not copied: ${groups_problem}</p>`}
     ${copies.some((copy) => copy.at_risk) && html`<p class="note bad">A compacted copy is behind by half of delete.retention.ms or more, and stops if it falls behind by the whole time. Raise that setting at the source.</p>`}
+    ${copies.some((copy) => copy.lacks_tiering) && html`<p class="note">The copy of a tiered topic keeps all records on the disk. penstock mirror status prints the command that tiers it.</p>`}
     ${may_hide_groups && html`<p class="note">The source shows no groups. If it has some, give the mirror's user DESCRIBE on them.</p>`}
     ${!complete && html`<p class="note">A broker does not respond, so the state of its partitions is not known.</p>`}
     ${rows.length > 0
