@@ -40,7 +40,8 @@ def delete_all(topic: str) -> None:
 
 
 def cluster(*words: str) -> subprocess.CompletedProcess:
-    return subprocess.run([os.path.join(BUILD, "penstock"), "cluster", *words, "-b", "127.0.0.1:%d" % broker.port], capture_output=True, text=True, timeout=120)
+    return subprocess.run([os.path.join(BUILD, "penstock"), "cluster", *words, "-b", "127.0.0.1:%d" % broker.port],
+                          capture_output=True, text=True, timeout=120)
 
 
 def has_loss(source: str) -> bool:
