@@ -69,11 +69,11 @@ static int64_t observer_now_us(const struct observer *observer)
 /* ---- choosing a controller ---- */
 
 /* A controller that has restarted answers some requests before it has read its log, and then knows no topic.
- * So requests wait until the observer has found a leader again. */
+ * So admin requests wait until the observer has found a leader again. */
 static void aim_observer(struct observer *observer, const char *host, uint16_t port)
 {
     if (observer->is_at_leader)
-        peers_set_controller(observer->settings.peers, -1, NULL, 0);
+        peers_doubt_controller(observer->settings.peers);
     observer->is_at_leader = false;
     if (observer->port == port && strcmp(observer->host, host) == 0)
         return;
@@ -176,9 +176,11 @@ static void skip_unusable_controller(struct observer *observer, const char *why)
         observer->settings.on_fault(observer->settings.arg, why);
         return;
     }
-    if (observer->is_at_leader)
+    if (observer->is_at_leader) { /* requests must not reach the process that now listens at this address */
         LOG_ERROR("metadata.controller.unusable", "address=%s:%u reason=\"%s\"", observer->host,
                   observer->port, why);
+        peers_set_controller(observer->settings.peers, -1, NULL, 0);
+    }
     note_unresponsive_controller(observer, why);
 }
 

@@ -88,7 +88,7 @@ static void note_loaded_controller(const struct peer_request *request, const voi
 {
     struct peers_controller *controller = &request->peers->controller;
 
-    if (!controller->may_be_loading || controller->notice == NULL ||
+    if (!controller->may_be_loading || controller->notice == NULL || controller->is_doubted ||
         request->controller_connection != CONNECTION_HEARTBEATS ||
         message_get_error(api_find(request->api_key)->response, request->version, response) ==
             KAFKA_REQUEST_TIMED_OUT)
@@ -112,6 +112,21 @@ static void controller_call_ended(struct peer_request *request, link_err_t error
         request->on_response(request, error, text, response);
 }
 
+/* A doubted controller may only have paused, and would fence a broker that withholds its heartbeats. If it no
+ * longer leads, it refuses those and the ISR changes. */
+static bool may_send_to_controller(const struct peers_controller *controller,
+                                   const struct peer_request *request)
+{
+    enum controller_connection kind = request->controller_connection;
+
+    if (controller->notice == NULL)
+        return false;
+    if (controller->is_doubted)
+        return kind == CONNECTION_HEARTBEATS || kind == CONNECTION_PARTITIONS;
+    return !controller->may_be_loading || kind != CONNECTION_FORWARDED ||
+           request->api_key == API_API_VERSIONS;
+}
+
 static void submit_to_controller(struct peers *peers, struct peer_request *request)
 {
     struct peer_connection **connection = &peers->controller.connections[request->controller_connection];
@@ -123,9 +138,7 @@ static void submit_to_controller(struct peers *peers, struct peer_request *reque
     if (*connection == NULL && peers->controller.notice != NULL)
         *connection = peer_connection_new(peers, PEER_CONTROLLER, peers->controller.notice->host,
                                           peers->controller.notice->port);
-    if (peers->controller.notice == NULL ||
-        (peers->controller.may_be_loading && request->controller_connection == CONNECTION_FORWARDED &&
-         request->api_key != API_API_VERSIONS))
+    if (!may_send_to_controller(&peers->controller, request))
         wait_for_controller(peers, request, INT64_MAX);
     else if (*connection == NULL)
         wait_for_controller(peers, request, reactor_now_us(&peers->reactor) + RETRY_BACKOFF_US);
@@ -211,6 +224,7 @@ static void deliver_controller(struct mail *mail)
 
     free(controller->notice);
     controller->notice = notice;
+    controller->is_doubted = false;
     if (notice->gone || peers->closed) {
         controller->notice = NULL;
         controller->may_be_loading = true;
@@ -228,6 +242,20 @@ static void deliver_controller(struct mail *mail)
 void peers_set_controller(struct peers *peers, int32_t id, const char *host, uint16_t port)
 {
     peers_note_address(peers, id, host, port, deliver_controller);
+}
+
+static void deliver_controller_doubt(struct mail *mail)
+{
+    struct peer_notice *notice = CONTAINER_OF(mail, struct peer_notice, mail);
+
+    notice->peers->controller.is_doubted = true;
+    notice->peers->controller.may_be_loading = true;
+    free(notice);
+}
+
+void peers_doubt_controller(struct peers *peers)
+{
+    peers_note_address(peers, -1, NULL, 0, deliver_controller_doubt);
 }
 
 /* ---- lifecycle ---- */

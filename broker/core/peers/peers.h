@@ -134,6 +134,8 @@ void peers_send(struct peers *peers, int32_t broker_id, struct peer_request *req
 /* Sets the active controller, which the metadata observer discovers. A NULL host means that it is unknown.
  * Forwarded requests then wait until the next one has answered a heartbeat. */
 void peers_set_controller(struct peers *peers, int32_t id, const char *host, uint16_t port);
+/* Acts like a NULL host, except that heartbeats and ISR changes still go to the last address. */
+void peers_doubt_controller(struct peers *peers);
 /* Sends a request to the active controller. Until the timeout, retries if the controller changes or the
  * connection breaks. The controllers may therefore execute a request twice. */
 void peers_send_to_controller(struct peers *peers, enum controller_connection connection,

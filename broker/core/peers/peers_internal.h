@@ -46,6 +46,7 @@ struct peers_controller {
     struct peer_request versions_request;
     struct api_versions_request versions_body;
     bool is_requesting_versions;
+    bool is_doubted;     /* the controller of `notice` may no longer lead */
     bool may_be_loading; /* a leader was lost, and the next one has not answered a heartbeat yet */
 };
 

@@ -311,17 +311,29 @@ static void a_request_is_retried_when_the_controller_disconnects(void **state)
     assert_int_equal(inquiry.by, 1);
 }
 
+static link_err_t ask_controller_on(struct stage *stage, enum controller_connection connection,
+                                    int timeout_ms)
+{
+    struct inquiry inquiry;
+
+    prepare(&inquiry, timeout_ms);
+    peers_send_to_controller(stage->peers, connection, &inquiry.request);
+    await(&inquiry);
+    return inquiry.error;
+}
+
 static void forwarded_requests_wait_until_a_new_controller_answers_a_heartbeat(void **state)
 {
     struct stage *stage = *state;
     struct inquiry forwarded, heartbeat;
 
-    peers_set_controller(stage->peers, -1, NULL, 0);
     peers_set_controller(stage->peers, 3000, "127.0.0.1", stage->nodes[1].fake.port);
-    prepare(&forwarded, 200);
-    peers_send_to_controller(stage->peers, CONNECTION_FORWARDED, &forwarded.request);
-    await(&forwarded);
-    assert_int_equal(forwarded.error, LINK_ERR_TIMED_OUT);
+    peers_doubt_controller(stage->peers);
+    assert_int_equal(ask_controller_on(stage, CONNECTION_HEARTBEATS, PATIENCE_MS), LINK_ERR_NONE);
+    assert_int_equal(ask_controller_on(stage, CONNECTION_PARTITIONS, PATIENCE_MS), LINK_ERR_NONE);
+    assert_int_equal(ask_controller_on(stage, CONNECTION_FORWARDED, 200), LINK_ERR_TIMED_OUT);
+    peers_set_controller(stage->peers, 3000, "127.0.0.1", stage->nodes[1].fake.port);
+    assert_int_equal(ask_controller_on(stage, CONNECTION_FORWARDED, 200), LINK_ERR_TIMED_OUT);
 
     prepare(&forwarded, PATIENCE_MS);
     prepare(&heartbeat, PATIENCE_MS);
