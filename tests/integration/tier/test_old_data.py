@@ -139,8 +139,8 @@ def restored_and_then_compacted(name):
 
 def compaction_is_refused_while_records_are_only_in_the_bucket():
     broker, values = restored_in_part("refused")
-    for policy in "compact", "delete,compact":
-        assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": policy})[0] == 40
+    for policy, error in ("compact", 40), ("delete,compact", 0), ("compact", 40):
+        assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": policy})[0] == error
     refusal = broker.offline("configs", "set", "-b", "127.0.0.1:%d" % broker.port, "-t", "t", "cleanup.policy=compact", code=1).stderr
     assert "penstock restore --download." in refusal
     assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": "delete", "retention.ms": "-1"})[0] == 0
@@ -152,6 +152,25 @@ def compaction_is_refused_while_records_are_only_in_the_bucket():
     broker.let_rounds_pass()
     untiered = {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true", "cleanup.policy": "compact"}
     assert alter(broker.client(), TOPIC, "witness", untiered)[0] == 0
+    broker.stop()
+
+
+def compaction_beside_retention_begins_when_the_records_in_the_bucket_are_gone():
+    broker, values = restored_in_part("both")
+    assert alter(broker.client(), TOPIC, "t", {"cleanup.policy": "compact,delete"})[0] == 0
+    broker.fill("t", 8)
+    assert broker.client().delete_records("t", 4)[0] == 0
+    wait_for(lambda: values[4] not in broker.batches("t")[0], "the compaction")
+    broker.stop()
+
+
+def a_restored_topic_that_has_the_policy_already_takes_any_change():
+    broker, _ = restored_and_then_compacted("already")
+    for change in {"cleanup.policy": "compact"}, {"segment.ms": "3600000"}, {"cleanup.policy": "compact", "segment.ms": None}:
+        assert alter(broker.client(), TOPIC, "t", change)[0] == 0
+    with open(broker.dir + ".yaml", "w") as file:
+        file.write("topics: [{name: t, partitions: 1, config: {cleanup.policy: compact, segment.ms: 7200000}}]")
+    broker.cli("apply", file.name, "--execute")
     broker.stop()
 
 
@@ -231,6 +250,7 @@ def a_pause_also_holds_back_delete_on_disable():
 run(a_log_without_checkpoint_and_manifest_keeps_its_start, an_emptied_folder_deletes_no_object, a_folder_that_was_given_up_is_reported_and_changes_nothing,
     an_outdated_retention_waits_for_the_operator, a_later_manifest_pauses_retention, a_restored_log_that_is_not_tiered_keeps_its_start,
     a_restored_log_keeps_its_start_under_compaction, a_restored_log_that_cannot_be_compacted_is_reported,
-    compaction_is_refused_while_records_are_only_in_the_bucket,
+    compaction_is_refused_while_records_are_only_in_the_bucket, compaction_beside_retention_begins_when_the_records_in_the_bucket_are_gone,
+    a_restored_topic_that_has_the_policy_already_takes_any_change,
     a_log_that_was_compacted_looks_for_no_start_in_the_bucket, a_tiered_log_keeps_its_start_if_compaction_becomes_the_default,
     a_backup_outlives_the_first_segment_and_the_manifest, a_pause_also_holds_back_delete_on_disable)

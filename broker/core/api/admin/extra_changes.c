@@ -314,28 +314,35 @@ static bool check_topic_link(struct extra_changes *changes, struct extra_change 
     return note_request_link(changes, change, which);
 }
 
+/* Whether cleanup.policy has `word` after the request. `is_listed` says whether it has it now. */
+static bool requests_policy(const struct metadata_altered_resource *resource, const char *word,
+                            bool is_listed)
+{
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        const struct metadata_config_change *change = &resource->changes[i];
+        bool names_it = str_list_has(change->value, str_of(word));
+
+        if (!str_equal_text(change->name, "cleanup.policy"))
+            continue;
+        if (change->op == METADATA_CONFIG_APPEND)
+            is_listed = is_listed || names_it;
+        else if (change->op == METADATA_CONFIG_SUBTRACT)
+            is_listed = is_listed && !names_it;
+        else
+            is_listed = change->op == METADATA_CONFIG_SET && names_it;
+    }
+    return is_listed;
+}
+
 static bool would_be_compacted(const struct extra_changes *changes,
                                const struct metadata_altered_resource *resource)
 {
     const struct metadata_configs *own =
         resource->replace ? NULL : metadata_configs_find(changes->image, resource->type, resource->name);
-    bool compacts =
-        str_list_has(metadata_config_get(own, STR_LITERAL("cleanup.policy")), STR_LITERAL("compact"));
 
-    for (int32_t i = 0; i < resource->change_count; i++) {
-        const struct metadata_config_change *change = &resource->changes[i];
-        bool names_it = str_list_has(change->value, STR_LITERAL("compact"));
-
-        if (!str_equal_text(change->name, "cleanup.policy"))
-            continue;
-        if (change->op == METADATA_CONFIG_APPEND)
-            compacts = compacts || names_it;
-        else if (change->op == METADATA_CONFIG_SUBTRACT)
-            compacts = compacts && !names_it;
-        else
-            compacts = change->op == METADATA_CONFIG_SET && names_it;
-    }
-    return compacts;
+    return requests_policy(
+        resource, "compact",
+        str_list_has(metadata_config_get(own, STR_LITERAL("cleanup.policy")), STR_LITERAL("compact")));
 }
 
 /* `is_on` applies if the request does not name the switch. */
@@ -379,8 +386,10 @@ static bool pin_filtered_source(struct extra_changes *changes, struct extra_chan
                          "broker knows of none. Set penstock.copy.of in the same request.");
 }
 
-/* This sees only the broker's own replicas. The relay and the cleaner report the others. */
-static bool has_records_only_in_store(const struct api_env *env, struct str name)
+/* This sees only the broker's own replicas. The relay and the cleaner report the others. With true,
+ * *ret_config has the settings in effect; ret_config may be NULL. */
+static bool has_records_only_in_store(const struct api_env *env, struct str name,
+                                      struct log_config *ret_config)
 {
     const struct metadata_image *image = metadata_acquire(env->metadata);
     const struct metadata_topic *topic = metadata_topic_find(image, name);
@@ -392,7 +401,8 @@ static bool has_records_only_in_store(const struct api_env *env, struct str name
 
         if (partition_table_find(env->partition_table, name, i, &partition) != PST_OK)
             continue;
-        is_found = partition_offsets(partition, &offsets) && offsets.start < offsets.local_start;
+        is_found = partition_offsets(partition, &offsets) && offsets.start < offsets.local_start &&
+                   (ret_config == NULL || partition_log_config(partition, ret_config));
         partition_unref(partition);
     }
     metadata_release(image);
@@ -421,7 +431,7 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
                              "not wait for the store. Set remote.storage.enable on its target instead.");
     if (is_changed[EXTRA_TOPIC_DELIVER_TO] && change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 &&
         changes->call->env->hooks.remote != NULL &&
-        has_records_only_in_store(changes->call->env, resource->name))
+        has_records_only_in_store(changes->call->env, resource->name, NULL))
         return refuse_extras(resource, KAFKA_INVALID_CONFIG,
                              "Some records of this topic are only in the object store, and cannot be "
                              "delivered from there. Set penstock.deliver.to on a new topic, or delete those "
@@ -531,12 +541,17 @@ static bool can_begin_compaction(const struct extra_changes *changes,
 {
     const struct call *call = changes->call;
     const struct metadata_altered_resource unchanged = {.type = resource->type, .name = resource->name};
+    struct log_config now;
 
     if (resource->type != METADATA_RESOURCE_TOPIC || call->env->hooks.remote == NULL ||
-        !would_be_compacted(changes, resource) || would_be_compacted(changes, &unchanged) ||
+        !would_be_compacted(changes, resource) ||
         would_have_switch(changes, &unchanged, TOPIC_REMOTE_STORAGE_ENABLE) ||
         would_have_switch(changes, resource, TOPIC_REMOTE_LOG_DELETE_ON_DISABLE) ||
-        !has_records_only_in_store(call->env, resource->name))
+        !has_records_only_in_store(call->env, resource->name, &now))
+        return true;
+    /* With "delete" in the policy, those records expire and compaction then begins. A topic that is only
+     * compacted already, perhaps by a default, must go on taking changes. */
+    if (requests_policy(resource, "delete", now.delete_expired) || (now.compact && !now.delete_expired))
         return true;
     if (call_authorize(call, ACL_ALTER_CONFIGS, ACL_TOPIC, resource->name) != KAFKA_NONE)
         return refuse_extras(resource, KAFKA_TOPIC_AUTHORIZATION_FAILED, "Topic authorization failed.");
