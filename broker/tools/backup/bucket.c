@@ -92,9 +92,8 @@ static void print_bucket_summary(const struct bucket_command *command, enum hist
         if (problem_count > 0 || !(command->lacks_first_backup || command->has_backup_ended))
             printf("; %zu have problems", problem_count);
         puts(command->lacks_first_backup ? "; the first backup is unfinished"
-             : command->has_backup_ended
-                 ? "; the backup is off (if you want only tiering, name the tiered topics)"
-                 : "");
+             : command->has_backup_ended ? "; the backup is off, and no topic is tiered"
+                                         : "");
     }
 }
 
@@ -163,6 +162,14 @@ static bool require_first_backups(const struct bucket_contents *bucket)
     return true;
 }
 
+static bool serves_tiering(const struct bucket_contents *bucket)
+{
+    for (size_t i = 0; i < bucket->topic_count; i++)
+        if (bucket->topics[i]->is_in_metadata && bucket_topic_is_tiered(bucket, bucket->topics[i]))
+            return true;
+    return false;
+}
+
 static int verify_bucket(void *arg)
 {
     struct bucket_command *command = arg;
@@ -175,6 +182,8 @@ static int verify_bucket(void *arg)
                                           (!decided_txns_read(bucket, &command->decided) ||
                                            !bucket_report_ended_backups(bucket, &command->has_backup_ended))))
         return CLI_FAILED;
+    /* An operator who has kept only tiering gets the warning, and the result for the tiered topics. */
+    command->has_backup_ended = command->has_backup_ended && !serves_tiering(bucket);
     command->lacks_first_backup = !require_first_backups(bucket);
     return examine_partitions(command, HISTORY_ALL) && command->histories.unfinished_count == 0 &&
                    !command->lacks_first_backup && !command->has_backup_ended

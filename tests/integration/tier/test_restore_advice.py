@@ -56,5 +56,15 @@ def a_start_without_the_backup_does_not_hide_the_earlier_rounds():
     broker.stop()
 
 
+def a_bucket_that_now_serves_only_tiering_still_verifies():
+    broker = started("tiering")
+    broker.create_tiered("tiered")
+    broker.stop()
+    broker.settings.append("penstock.tier.backup=false")
+    broker.start().wait_for_round()
+    broker.stop()
+    assert "for its last backup, use --at" in broker.look("verify").errors
+
+
 run(a_restore_names_the_topics_whose_offsets_begin_again, the_command_of_a_rehearsal_spares_the_real_broker,
-    a_start_without_the_backup_does_not_hide_the_earlier_rounds)
+    a_start_without_the_backup_does_not_hide_the_earlier_rounds, a_bucket_that_now_serves_only_tiering_still_verifies)
