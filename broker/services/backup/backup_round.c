@@ -150,9 +150,12 @@ static enum pst_status publish_cut(struct backup_round *round)
     return status;
 }
 
-static bool awaits_deleted_topics(const struct backup_writer *writer)
+/* A hanging upload can outlast the stop's timeout, and the other topics would then lose their last round. So
+ * that round does not wait, and the stop cancels the upload. */
+static bool awaits_deleted_topics(const struct backup_writer *writer, bool is_final)
 {
-    return deleted_topics_are_in_use(writer) || tier_uploads_deleted_topic(writer->settings->tier);
+    return deleted_topics_are_in_use(writer) ||
+           (!is_final && tier_uploads_deleted_topic(writer->settings->tier));
 }
 
 enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
@@ -160,10 +163,10 @@ enum pst_status backup_run_round(struct backup_writer *writer, bool is_final)
     struct backup_round round = {writer, writer->settings, is_final,
                                  .packer = {&writer->publisher, &writer->error, writer->uploaders}};
     struct tier *tier = writer->settings->tier;
-    enum pst_status status = awaits_deleted_topics(writer) ? PST_AGAIN : backup_cut(&round);
+    enum pst_status status = awaits_deleted_topics(writer, is_final) ? PST_AGAIN : backup_cut(&round);
 
     /* A topic may have been deleted just before the cut, or during it. */
-    if (status == PST_OK && awaits_deleted_topics(writer))
+    if (status == PST_OK && awaits_deleted_topics(writer, is_final))
         status = PST_AGAIN;
     /* After the first manifest, a restart would no longer see that the data directory is an old copy. */
     if (status == PST_OK && tier_is_pause_pending(tier))
