@@ -123,12 +123,22 @@ static bool take_index_folder(struct str *rest, int64_t *ret)
            (text.length == 1 || text.at[0] > '0');
 }
 
-bool backup_split_key(struct str key, struct partition_key *ret)
+static bool take_topic_folders(struct str *key, struct partition_key *ret)
 {
     struct str cluster_id;
 
-    if (!take_key_part(&key, '/', &cluster_id) || !str_take_prefix(&key, "topics/") ||
-        !take_key_part(&key, '/', &ret->topic) || !take_topic_id_folder(&key, &ret->id))
+    return take_key_part(key, '/', &cluster_id) && str_take_prefix(key, "topics/") &&
+           take_key_part(key, '/', &ret->topic) && take_topic_id_folder(key, &ret->id);
+}
+
+bool backup_split_deletion_key(struct str key, struct partition_key *ret)
+{
+    return take_topic_folders(&key, ret) && str_starts_with(key, "deletion-");
+}
+
+bool backup_split_key(struct str key, struct partition_key *ret)
+{
+    if (!take_topic_folders(&key, ret))
         return false;
     ret->is_of_copy = str_take_prefix(&key, "copies/");
     if (!take_index_folder(&key, &ret->index))

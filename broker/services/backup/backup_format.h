@@ -72,6 +72,8 @@ struct partition_key {
 
 /* Returns false for another form, and for an id or an index that a broker would spell differently. */
 bool backup_split_key(struct str key, struct partition_key *ret);
+/* Likewise for CLUSTER/topics/TOPIC/ID/deletion-RUN. Sets only the topic and the id. */
+bool backup_split_deletion_key(struct str key, struct partition_key *ret);
 
 /* ---- contents ----
  * An encoder initializes `to`, whose status shows a failure. A decoder returns PST_CORRUPT, PST_UNSUPPORTED

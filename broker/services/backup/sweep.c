@@ -345,15 +345,6 @@ struct swept_object {
     struct tier_object segment;
 };
 
-/* Parses TOPIC/ID/deletion-RUN. */
-static bool parse_deletion_key(struct str key, struct partition_key *ret)
-{
-    struct str id;
-
-    return str_next_part(&key, '/', &ret->topic) && str_next_part(&key, '/', &id) &&
-           uuid_parse(id, &ret->id) && str_starts_with(key, "deletion-");
-}
-
 static struct swept_object swept_object_of(const struct sweep *sweep, struct str key)
 {
     struct swept_object object = {.key = key};
@@ -361,6 +352,8 @@ static struct swept_object swept_object_of(const struct sweep *sweep, struct str
     if (backup_split_key(key, &object.place)) {
         if (!object.place.is_of_copy && tier_object_parse(object.place.name, &object.segment))
             object.kind = SWEPT_SEGMENT;
+    } else if (backup_split_deletion_key(key, &object.place)) {
+        object.kind = SWEPT_DELETION;
     } else if (str_take_prefix(&key, sweep->index->cluster_id)) {
         if (str_take_prefix(&key, "/" PACKS_FOLDER) && run_id_parse(key, &object.pack))
             object.kind = SWEPT_PACK;
@@ -368,8 +361,6 @@ static struct swept_object swept_object_of(const struct sweep *sweep, struct str
             object.kind = SWEPT_DROPPED;
         else if (str_take_prefix(&key, "/" ERASED_FOLDER) && uuid_parse(key, &object.place.id))
             object.kind = SWEPT_ERASED;
-        else if (str_take_prefix(&key, "/topics/") && parse_deletion_key(key, &object.place))
-            object.kind = SWEPT_DELETION;
     }
     return object;
 }

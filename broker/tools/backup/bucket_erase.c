@@ -1,6 +1,7 @@
 #include "broker/tools/backup/bucket_erase.h"
 
 #include "broker/services/backup/bucket_edits.h"
+#include "broker/tools/backup/bucket_count.h"
 #include "broker/tools/backup/bucket_listing.h"
 #include "broker/tools/backup/bucket_reads.h"
 #include "broker/tools/backup/bucket_rounds.h"
@@ -97,66 +98,24 @@ static bool wait_for_next_rounds(struct erase_command *command, bool needs_one)
 
 /* ---- the plan ---- */
 
-static bool is_to_be_erased(const struct erase_command *command, const struct uuid *id)
+static const char *name_if_to_be_erased(const void *arg, const struct uuid *id)
 {
+    const struct erase_command *command = arg;
     const struct bucket_topic *topic = bucket_find_topic(command->bucket, id);
 
     for (size_t i = 0; i < command->part_count; i++)
         for (size_t k = 0; k < command->parts[i].ids.count; k++)
             if (uuid_equal(&command->parts[i].ids.at[k], id))
-                return topic == NULL || topic->is_deleted;
-    return false;
+                return topic == NULL || topic->is_deleted ? command->parts[i].name : NULL;
+    return NULL;
 }
 
-/* Widens the offsets of the logs in `spans` to those of one manifest. Returns false if that fails. */
-static bool widen_erased_spans(const struct erase_command *command, struct run_id id,
-                               struct bucket_manifest *spans)
-{
-    struct bucket_manifest manifest;
-    struct store_error ignored;
-    bool is_known = manifest_index_get(&command->bucket->index, id, &manifest, &ignored) == PST_OK;
-
-    for (size_t i = 0; i < manifest.log_count && is_known; i++) {
-        const struct manifest_log *log = &manifest.logs[i];
-        struct manifest_log *span = bucket_manifest_find(spans, &log->topic_id, log->partition);
-
-        if (span != NULL) {
-            span->start_offset = min_i64(span->start_offset, log->start_offset);
-            span->end_offset = max_i64(span->end_offset, manifest_log_saved_end(log));
-        } else if (is_to_be_erased(command, &log->topic_id)) {
-            span = bucket_manifest_add_log(spans, &log->topic_id, log->partition);
-            is_known = span != NULL;
-            if (span == NULL)
-                break;
-            span->start_offset = log->start_offset;
-            span->end_offset = max_i64(log->start_offset, manifest_log_saved_end(log));
-            bucket_manifest_sort(spans);
-        }
-    }
-    bucket_manifest_free(&manifest);
-    return is_known;
-}
-
-/* Manifests have only offsets, so the number includes gaps and the markers of transactions. */
 static void report_record_count(const struct erase_command *command)
 {
-    const struct manifest_index *index = &command->bucket->index;
-    struct bucket_manifest spans = {0};
-    bool is_known = true;
-    uint64_t count = 0;
+    uint64_t count;
 
-    for (size_t i = 0; i < index->series_count && is_known; i++) {
-        const struct manifest_series *series = &index->series[i];
-
-        is_known =
-            widen_erased_spans(command, series->first->name.id, &spans) &&
-            (series->last == series->first || widen_erased_spans(command, series->last->name.id, &spans));
-    }
-    for (size_t i = 0; i < spans.log_count; i++)
-        count += (uint64_t)(spans.logs[i].end_offset - spans.logs[i].start_offset);
-    if (is_known && spans.log_count > 0)
+    if (bucket_count_records(&command->bucket->index, name_if_to_be_erased, command, &count))
         cli_error(command->bucket->cli, "up to %" PRIu64 " records of %s would go", count, command->name);
-    bucket_manifest_free(&spans);
 }
 
 /* ---- erasing ---- */

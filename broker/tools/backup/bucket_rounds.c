@@ -476,7 +476,9 @@ static enum pst_status add_listed_topic_id(void *context, const struct store_ent
 {
     struct partition_key key;
 
-    return !backup_split_key(entry->key, &key) || add_topic_id(context, &key.id) ? PST_OK : PST_NOMEM;
+    if (!backup_split_key(entry->key, &key) && !backup_split_deletion_key(entry->key, &key))
+        return PST_OK;
+    return add_topic_id(context, &key.id) ? PST_OK : PST_NOMEM;
 }
 
 bool bucket_find_topic_ids(const struct bucket_contents *bucket, const char *name, const char *owner,

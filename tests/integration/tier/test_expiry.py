@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
-from tests.harness.copying import COMPACTED, SELDOM, WEEK, CopyingBroker
+from tests.harness.copying import COMPACTED, NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
 from tests.harness.stores import HELD, S3Mock, isolate
@@ -124,6 +124,62 @@ def test_no_segment_arrives_after_an_erasure():
     store.stop()
 
 
+def test_a_stop_completes_the_backup_while_a_deleted_topics_upload_hangs():
+    store = S3Mock()
+    store.fail(HELD, "PUT", ".seg")
+    broker = CopyingBroker("hanging", [*store.settings(), WEEK], environment=store.environment()).start()
+    broker.url = store.url
+    broker.create_tiered("t")
+    create(broker.client(), "other")
+    broker.fill("t", 5)
+    wait_for(lambda: store.count("PUT", ".seg"), "the upload")
+    assert broker.client().delete_topic("t") == 0
+    wanted = broker.fill("other", 3)
+    broker.stop_completely()
+    store.release()
+    broker.come_back()
+    assert broker.values("other") == wanted
+    broker.stop()
+    store.stop()
+
+
+def test_an_erasure_finds_a_topic_that_has_left_only_its_groups_positions():
+    broker = CopyingBroker("trace", [WEEK]).start()
+    groups = broker.groups()
+    broker.wait_for_round()
+    away = Path(broker.bucket).rename(broker.bucket + ".away")
+    create(broker.client(), "t")
+    assert groups.commit("billing", {("t", 0): 0}) == 0 and broker.client().delete_topic("t") == 0
+    away.rename(broker.bucket)
+    broker.stop_completely()
+    assert broker.in_bucket("topics/t/*/deletion-*")
+    broker.look("erase", "t", "--execute")
+    assert not broker.in_bucket("topics/t/*/*")
+
+
+def test_the_preview_of_an_erasure_counts_abandoned_records_and_no_gap():
+    broker = CopyingBroker("preview", [WEEK]).start()
+    broker.keeps_gaps = True
+    topics = {"plain": {}, "tiered": TIERED, "table": NEVER_CLEANED}
+
+    def fill_all(count: int) -> str:
+        for topic in topics:
+            broker.fill(topic, count)
+        return broker.wait_for_round()
+
+    for topic, settings in topics.items():
+        create(broker.client(), topic, settings)
+    for _ in range(2):
+        at = fill_all(5)
+        fill_all(2)
+        broker.come_back("--at", at)
+    fill_all(1)
+    assert all(broker.client().delete_topic(topic) == 0 for topic in topics)
+    broker.stop_completely()
+    for topic in topics:
+        assert "up to 15 records" in broker.look("erase", topic).errors, topic
+
+
 def test_an_erasure_takes_a_whole_queue_and_no_namesake():
     broker = CopyingBroker("queue", [WEEK]).start()
     broker.cli("queues", "create", "mail")
@@ -194,5 +250,7 @@ def test_a_second_backup_is_reported_until_the_first_one_goes_on():
 isolate()
 run(test_an_expired_record_leaves_the_pack_of_a_quiet_topic, test_the_segments_from_before_a_compaction_expire,
     test_the_records_that_a_restore_has_abandoned_expire, test_a_deletion_ends_the_upload_of_a_segment, test_no_segment_arrives_after_an_erasure,
+    test_a_stop_completes_the_backup_while_a_deleted_topics_upload_hangs, test_an_erasure_finds_a_topic_that_has_left_only_its_groups_positions,
+    test_the_preview_of_an_erasure_counts_abandoned_records_and_no_gap,
     test_an_erasure_takes_a_whole_queue_and_no_namesake, test_the_warning_about_changing_host_names_has_a_remedy_that_works,
     test_a_restore_asks_whether_another_writer_was_a_copy, test_a_second_backup_is_reported_until_the_first_one_goes_on)
