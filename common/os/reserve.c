@@ -56,6 +56,11 @@ static int64_t withheld_from(enum reserve_use use, int64_t whole)
     return use == RESERVE_FOR_CLEANUP ? 0 : whole / 2;
 }
 
+int64_t reserve_usable_bytes(const struct reserve_space *space, enum reserve_use use)
+{
+    return max_i64(space->held_bytes - withheld_from(use, space->wanted_bytes), 0);
+}
+
 /* ---- bytes ---- */
 
 /* Opens the file of the bytes, and measures under a lock that ends with the descriptor. Returns -1 on
@@ -84,7 +89,7 @@ static int64_t release_reserved_bytes(const struct reserve *reserve, enum reserv
 
     if (fd < 0)
         return 0;
-    bytes = clamp_i64(space.held_bytes - withheld_from(use, space.wanted_bytes), 0, space.step_bytes);
+    bytes = min_i64(reserve_usable_bytes(&space, use), space.step_bytes);
     if (bytes > 0 && (reserve->files->ftruncate(fd, space.held_bytes - bytes) != 0 ||
                       (syncs && reserve->files->fsync(fd) != 0)))
         bytes = 0;

@@ -32,8 +32,8 @@ struct reserve {
 
 enum reserve_use {
     RESERVE_FOR_CLEANUP, /* work that frees space, or that an operator needs for it, may take everything */
-    /* Clients can repeat some writes without limit that free space only later, such as the states of a
-     * queue's jobs. Those writes leave half of the reserve. */
+    /* Some writes repeat without limit, and free space only later or never, such as a compaction or the
+     * states of a queue's jobs. Those writes leave half of the reserve. */
     RESERVE_FOR_PREPARATION,
 };
 
@@ -47,6 +47,8 @@ struct reserve_space {
 };
 
 MUST_CHECK enum pst_status reserve_measure(const struct reserve *reserve, struct reserve_space *ret);
+/* Returns how many of the held bytes this use may still take. */
+int64_t reserve_usable_bytes(const struct reserve_space *space, enum reserve_use use);
 /* Releases one step of the bytes for another process. Returns false if nothing was released. */
 bool reserve_release(const struct reserve *reserve);
 /* Takes what the reserve lacks, but leaves spared_bytes and one step of inodes free. */

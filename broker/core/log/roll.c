@@ -253,8 +253,11 @@ void log_roll_overdue(struct log *log)
     if (!log_may(log, LOG_ROLL))
         return;
     pthread_mutex_lock(&log->append_lock);
-    if (is_overdue(log))
+    if (is_overdue(log)) {
+        reserve_enter(log_dir_reserve(log->dir), RESERVE_FOR_PREPARATION);
         status = log_roll(log);
+        reserve_leave();
+    }
     pthread_mutex_unlock(&log->append_lock);
     if (status == PST_IO)
         log_fail(log, "rolling a segment", status);

@@ -4,6 +4,7 @@ Each case fills the same disk several times, so it also needs the reserve to com
 import contextlib
 import itertools
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -62,12 +63,7 @@ def free_space_in_every_way(kind):
         broker.kill()
         disk.fill()
         broker.start()
-
-    def compact_in_the_margin(client):
-        os.truncate(disk.path + "/ballast", os.path.getsize(disk.path + "/ballast") - (1 << 20))
-        alter(client, TOPIC, "compacted", {"cleanup.policy": "compact"})
-
-    fill_until_freed(broker, disk, compact_in_the_margin)
+    fill_until_freed(broker, disk, lambda client: alter(client, TOPIC, "compacted", {"cleanup.policy": "compact"}))
     fill_until_freed(broker, disk, lambda client: client.delete_records("emptied", -1))
     fill_until_freed(broker, disk, lambda client: client.delete_topic("deleted"))
     wait_for(lambda: Path(broker.dir, ".reserve").stat().st_size == 2 << 20, "the whole reserve", 60)
@@ -199,14 +195,52 @@ def deletions_that_free_nothing_leave_room_for_those_that_do():
     broker.kill()
 
 
-def compaction_and_starts_leave_the_held_files_alone():
+def commits_that_took_the_last_byte_are_compacted():
+    disk = Disk("offsets", 32)
+    broker = start_on(disk, "penstock.log.cleanup.paused=true", "penstock.log.append.mode=write")
+    client = GroupClient(broker.port)
+    create(client, "events")
+    client.find_coordinator("billing")
+    with open(disk.path + "/other", "wb") as other:
+        os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(disk.path).free - (1 << 20))
+
+    def commit(offset):
+        partitions = [{"partitionIndex": 0, "committedOffset": offset, "committedMetadata": "m" * 4000}]
+        request = {"groupId": "billing", "generationIdOrMemberEpoch": -1, "topics": [{"name": "events", "partitions": partitions}]}
+        return ask(client, "OffsetCommit", 7, request)["topics"][0]["partitions"][0]["errorCode"]
+
+    wait_for(lambda: commit(0) == 0, "the coordinator")
+    refused = next(offset for offset in itertools.count(1) if commit(offset) != 0)
+    broker.kill()
+    disk.fill()
+    broker = start_on(disk)
+    client = GroupClient(broker.port)
+    wait_for(lambda: shutil.disk_usage(disk.path).free > 500000 and client.produce("events", batch([b"x"]))[0] == 0, "the compaction")
+    assert client.committed("billing")["events", 0][0] == refused - 1
+    broker.kill()
+
+
+def compactions_that_free_nothing_leave_half_of_the_held_files():
+    disk, count = Disk("useless", 32), 150  # the files of their rolls and rounds are larger than the reserve
+    broker = start_on(disk, "penstock.log.append.mode=write")
+    client = broker.client()
+    create(client, "probe")
+    create(client, "large")
+    create(client, "wide", {"cleanup.policy": "compact"}, partitions=count)
+    assert all(client.produce("wide", batch([bytes(40000)], keys=[b"only"]), index)[0] == 0 for index in range(count))
+    assert all(client.produce("large", DATA)[0] == 0 for _ in range(RECORDS))
+    wait_for(lambda: disk.fill() or broker.has_logged("log.compaction.failed"), "a round without room", 60)
+    assert min(map(int, re.findall(r"left_bytes=(\d+)", broker.text()))) > 300000
+    fill_until_freed(broker, disk, lambda client: alter(client, TOPIC, "large", {"retention.ms": "1"}))
+    broker.kill()
+
+
+def starts_leave_the_held_files_alone():
     disk = Disk("held", 32)
     broker = start_on(disk, "penstock.log.append.mode=write")
     client = broker.client()
-    create(client, "compacted", {"cleanup.policy": "compact"})
-    assert client.produce("compacted", DATA)[0] == 0
-    disk.fill()
-    broker.wait_for_event(" log.compaction.failed ")
+    create(client, "t")
+    assert client.produce("t", DATA)[0] == 0
     for _ in range(3):
         broker.kill()
         disk.fill()
@@ -239,5 +273,6 @@ def a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic():
 
 run(space_is_freed_on_ext4_and_xfs, commits_use_all_free_space_and_the_status_names_the_topics, a_broker_without_inodes_starts_and_frees_some,
     a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log, deleted_records_stay_deleted_after_a_kill,
-    deletions_that_free_nothing_leave_room_for_those_that_do, compaction_and_starts_leave_the_held_files_alone,
+    deletions_that_free_nothing_leave_room_for_those_that_do, commits_that_took_the_last_byte_are_compacted,
+    compactions_that_free_nothing_leave_half_of_the_held_files, starts_leave_the_held_files_alone,
     a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic)

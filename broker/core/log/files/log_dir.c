@@ -457,7 +457,7 @@ int64_t log_dir_spare_bytes(const struct log_dir *dir)
     if (!measure_log_dir(dir, &space) || space.total_bytes == 0)
         return INT64_MAX;
     if (log_dir_is_full(dir))
-        return space.free_bytes / 10 * 9;
+        return space.free_bytes / 10 * 9 + reserve_usable_bytes(&space, RESERVE_FOR_PREPARATION);
     return max_i64((space.free_bytes - dir->reserve_bytes) / 10 * 9, 0);
 }
 

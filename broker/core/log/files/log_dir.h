@@ -76,8 +76,8 @@ bool log_dir_lacks_room(const struct log_dir *dir, int64_t size_bytes);
 int64_t log_dir_room_bytes(const struct log_dir *dir);
 
 /* Measures how many bytes a compaction may write now. It leaves producers the margin and a tenth of the
- * space beyond. Once they are refused anyway, it may take most of the margin, because its result frees
- * space. Returns INT64_MAX if the space is unknown. Blocks. */
+ * space beyond. Once they are refused anyway, it may take most of the margin and half of the held files,
+ * because its result frees space. Returns INT64_MAX if the space is unknown. Blocks. */
 int64_t log_dir_spare_bytes(const struct log_dir *dir);
 
 #define LOG_DIR_FULL_TEXT "the log directory is full: only its reserved space is left"

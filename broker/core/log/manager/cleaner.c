@@ -350,8 +350,11 @@ static bool compact(struct cleaner *cleaner, struct manager_log *entry, const st
         .arg = &cleaning,
     };
     struct compaction_result result;
-    enum pst_status status = log_compact(entry->log, range, &settings, &result);
+    enum pst_status status;
 
+    reserve_enter(log_dir_reserve(log_dir_of(entry->log)), RESERVE_FOR_PREPARATION);
+    status = log_compact(entry->log, range, &settings, &result);
+    reserve_leave();
     switch (status) {
     case PST_OK:
         LOG_INFO("log.compacted",
