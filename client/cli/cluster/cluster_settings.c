@@ -62,7 +62,7 @@ static void find_overrides(void *arg, size_t topic_index, const struct pst_resou
     }
 }
 
-static void warn_of_overrides(const struct cli *cli, const struct pst_resource_changes *resource)
+static void warn_of_overriding_topics(const struct cli *cli, const struct pst_resource_changes *resource)
 {
     struct override_search search = {0};
 
@@ -103,7 +103,7 @@ static int change_cluster_defaults(const struct cli *cli, const struct pst_resou
     for (size_t i = 0; i < resource->change_count; i++)
         print_cluster_default(cli, resource->changes[i].name,
                               topic_settings_find(old, resource->changes[i].name), &resource->changes[i]);
-    warn_of_overrides(cli, resource);
+    warn_of_overriding_topics(cli, resource);
     if (cli_executes(cli, execute))
         cli_print_done(cli, "changed", "cluster", "defaults");
     return CLI_OK;
