@@ -73,6 +73,7 @@ struct group_round {
     size_t capacity;
     struct completion *stopped;         /* ends a wait when the broker stops */
     int64_t waited_us;                  /* for the copies */
+    bool has_waited_in_vain;            /* so the later batches do not wait */
     char problem[GROUPS_PROBLEM_BYTES]; /* the first failure; empty: none */
 };
 

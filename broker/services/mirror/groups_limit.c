@@ -12,7 +12,8 @@
 
 #include "msg/describe_log_dirs.h"
 
-#define METADATA_WAIT_US 1500000 /* in one round; an idle source can need a second to confirm its ends */
+#define METADATA_WAIT_US 1500000  /* for one batch; an idle source can need a second to confirm its ends */
+#define ROUND_WAIT_US    10000000 /* for all batches, so that the offsets stay recent */
 #define METADATA_POLL_US 100000
 
 static void take_copy_positions(struct group_round *round, int64_t asked_us,
@@ -126,10 +127,13 @@ static bool limit_batch_offsets(const struct group_round *round, struct copied_g
 /* A running group has a new commit in each round, whose metadata would never be copied without the wait. */
 void limit_copied_offsets(struct group_round *round, struct copied_group *groups, size_t count)
 {
-    while (limit_batch_offsets(round, groups, count) && round->waited_us < METADATA_WAIT_US) {
+    int64_t limit_us = min_i64(round->waited_us + METADATA_WAIT_US, ROUND_WAIT_US);
+
+    while (limit_batch_offsets(round, groups, count) && !round->has_waited_in_vain) {
         int64_t began_us = clock_monotonic_us(&real_clock);
 
-        if (completion_wait_for(round->stopped, METADATA_POLL_US))
+        round->has_waited_in_vain = round->waited_us >= limit_us;
+        if (round->has_waited_in_vain || completion_wait_for(round->stopped, METADATA_POLL_US))
             return;
         find_copy_positions(round);
         round->waited_us += clock_monotonic_us(&real_clock) - began_us;

@@ -60,6 +60,8 @@ class Connection(socketserver.StreamRequestHandler):
                 api = next(api for api in self.server.versions if int(MESSAGES[api + "Request"].key) == key)
                 tags = b"\0" if version in MESSAGES[api + "Request"].flexible else b""
                 request = decode(api + "Request", version, frame[10 + name_bytes + len(tags):])
+                if api == "Fetch":
+                    time.sleep(self.server.fetch_seconds)
                 with self.server.lock:
                     if generation != self.server.generation:
                         return
@@ -74,6 +76,7 @@ class Connection(socketserver.StreamRequestHandler):
 class Source(socketserver.ThreadingTCPServer):
     """A broker that responds at once. It repeats all partitions of its one fetch session in each response."""
     daemon_threads = True
+    fetch_seconds = 0.0  # how long a fetch is held
     part_seconds = 0.0  # the pause between the parts of a response
 
     def __init__(self, fetch_version: int = 17, **topics: Topic) -> None:
@@ -498,7 +501,18 @@ def the_metadata_of_a_commit_waits_for_the_records_that_it_can_describe():
     copy.stop()
 
 
-run(the_metadata_of_a_commit_waits_for_the_records_that_it_can_describe,
+def many_busy_groups_get_their_metadata():
+    """The source is idle, so each hundred groups wait for two fetches."""
+    source, commits = SourceWithGroups(orders=Topic(at(0, b"a"))), itertools.count()
+    source.offsets, source.read_metadata = {"g%d" % index: 1 for index in range(301)}, lambda: str(next(commits))
+    source.fetch_seconds = 0.4
+    copy = Copy(source, "busy-groups", settings=FAST_GROUPS).start()
+    copy.await_equal("orders")
+    wait_for(lambda: sum(not row["isBehind"] for row in copy_groups(copy)["mirrorGroups"]) == len(source.offsets), "all metadata", 60)
+    copy.stop()
+
+
+run(many_busy_groups_get_their_metadata, the_metadata_of_a_commit_waits_for_the_records_that_it_can_describe,
     the_status_exits_with_3_if_a_copy_is_only_behind,
     a_copy_begins_where_the_source_does_and_follows_its_start, a_source_that_has_lost_records_stops_only_their_copies,
     a_response_may_take_longer_than_the_timeout_while_its_bytes_arrive,
