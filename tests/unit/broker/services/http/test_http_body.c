@@ -22,7 +22,7 @@ static sem_t handled;
 
 static void respond_late(struct http_call *call)
 {
-    http_delay_response(call);
+    http_delay_response(call, 250);
     http_respond(call, 401, "text/plain");
     sem_post(&handled);
 }
