@@ -972,6 +972,36 @@ static void a_segment_stays_while_its_broker_may_still_need_it(void **state)
     }
 }
 
+static void an_unnamed_segment_stays_for_the_period_and_longer_without_evidence(void **state)
+{
+    enum { IS_ABANDONED, HAS_STRAY_FLAG, HAS_UNKNOWN_PARTITION, CASES };
+    struct world_topic *topic = &original->topics[1];
+    char name[TIER_OBJECT_NAME_BYTES];
+
+    (void)state;
+    for (int i = 0; i < CASES; i++) {
+        struct tier_key prefix, key;
+
+        open_model(1, 1); /* its rounds do not claim to have all partitions */
+        original->generation = TIER_FIRST_GENERATION + 1;
+        topic->epoch++;
+        run_for_days(original, 20);
+        prefix =
+            tier_partition_prefix(WORLD_CLUSTER, STR_LITERAL("t"), &topic->id, i == HAS_UNKNOWN_PARTITION);
+        tier_object_format(&(struct tier_object){.next_offset = topic->end, .size_bytes = 40}, name);
+        key = tier_key_of("%s%s", prefix.text, name);
+        memory_store_put(key.text, STR_LITERAL(""));
+        if (i == HAS_STRAY_FLAG)
+            memory_store_put(tier_key_of("%s" TIER_STRAY_PREFIX "%s", prefix.text, name).text,
+                             STR_LITERAL(""));
+        run_for_days(original, 6);
+        assert_int_equal(memory_store_count(key.text), 1);
+        run_for_days(original, 14);
+        assert_int_equal(memory_store_count(key.text), i != IS_ABANDONED);
+        close_model();
+    }
+}
+
 static void the_state_of_a_deleted_topic_stays_as_long_as_its_rounds(void **state)
 {
     (void)state;
@@ -1191,6 +1221,7 @@ int main(void)
         cmocka_unit_test(abandoned_segments_stay_as_long_as_their_rounds),
         cmocka_unit_test(a_segment_stays_if_only_the_middle_of_a_series_names_it),
         cmocka_unit_test(a_segment_stays_while_its_broker_may_still_need_it),
+        cmocka_unit_test(an_unnamed_segment_stays_for_the_period_and_longer_without_evidence),
         cmocka_unit_test(the_state_of_a_deleted_topic_stays_as_long_as_its_rounds),
         cmocka_unit_test(a_segment_that_arrives_after_an_erasure_goes_unless_its_topic_is_back),
         cmocka_unit_test(an_erasure_deletes_the_packs_of_a_killed_round),
