@@ -2,9 +2,7 @@
 
 #include "broker/tools/backup/bucket_report.h"
 #include "broker/tools/backup/coordinator_state.h"
-#include "broker/tools/undelete/old_positions.h"
 #include "client/cli/ops/cli_sender.h"
-#include "common/hashmap.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "protocol/decode/internal_records.h"
@@ -126,7 +124,7 @@ static bool is_read_for_undelete(const void *arg, const struct bucket_topic *top
            (kind == INTERNAL_GROUPS || kind == INTERNAL_SHARE_STATE);
 }
 
-static bool read_deleted_histories(struct deleted_topic *deleted)
+bool deleted_topic_read(struct deleted_topic *deleted)
 {
     const struct bucket_contents *bucket = &deleted->bucket;
     struct bucket_histories *histories = &deleted->histories;
@@ -153,40 +151,8 @@ static bool read_deleted_histories(struct deleted_topic *deleted)
     return true;
 }
 
-static bool read_positions_of_last_round(struct deleted_topic *deleted)
-{
-    struct deleted_topic last = {deleted->flags, deleted->running, deleted->accepts_loss};
-    const struct cli *cli = deleted->bucket.cli;
-    bool is_read;
-
-    cli_error(cli,
-              "warning: the backup lacks some of the positions at the deletion of %s, so they come from the "
-              "last round before it; groups may repeat the records since then",
-              deleted->topic->name);
-    last.flags.ends_before_deletion = true;
-    last.flags.wanted_id = deleted->topic->id;
-    is_read = deleted_topic_find(&last, cli, cli->argv[0], deleted->topic->name) &&
-              read_deleted_histories(&last) && old_positions_replay(deleted, &last);
-    deleted_topic_close(&last);
-    return is_read;
-}
-
-bool deleted_topic_read(struct deleted_topic *deleted)
-{
-    deleted->positions = hashmap_new();
-    deleted->scratch = arena_new(INT32_MAX);
-    if (deleted->positions == NULL || deleted->scratch == NULL)
-        return bucket_lacks_memory(&deleted->bucket);
-    if (!old_positions_find_origin(deleted) || !read_deleted_histories(deleted) ||
-        (deleted->origin == ORIGIN_LAST_ROUND && !read_positions_of_last_round(deleted)))
-        return false;
-    return deleted->origin == ORIGIN_ROUND ? old_positions_replay(deleted, deleted)
-                                           : old_positions_read(deleted);
-}
-
 void deleted_topic_close(struct deleted_topic *deleted)
 {
-    old_positions_free(deleted);
     arena_free(deleted->scratch);
     buf_free(&deleted->record);
     decided_txns_free(&deleted->decided);

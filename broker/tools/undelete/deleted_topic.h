@@ -28,14 +28,14 @@ struct deleted_topic {
     enum position_origin origin;
     struct buf record;         /* the entries of all brokers' deletion records */
     struct arena *scratch;     /* for one record of a coordinator */
-    struct hashmap *positions; /* struct old_position */
+    struct hashmap *positions; /* struct old_position; old_positions_free frees it */
 };
 
 /* Chooses the rounds by the flags. For a deleted topic, it first waits until the running brokers have saved
  * the deletion. Leaves `topic` NULL if the rounds have no such topic. */
 bool deleted_topic_find(struct deleted_topic *deleted, const struct cli *cli, const char *url,
                         const char *name);
-/* Finds the records and the positions. */
+/* Finds the topic's records, and those of the coordinators if `origin` needs them. */
 bool deleted_topic_read(struct deleted_topic *deleted);
 void deleted_topic_close(struct deleted_topic *deleted); /* leaves the first five fields */
 

@@ -1,13 +1,11 @@
 #include "broker/tools/undelete/topic_import.h"
 #include "client/admin/admin_configs.h"
 #include "client/cli/ops/cli_sender.h"
-#include "client/core/call.h"
 #include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/ops/queue/queue_types.h"
 
 #include "msg/delete_topics.h"
-#include "msg/describe_configs.h"
 
 #include <inttypes.h>
 
@@ -75,15 +73,10 @@ static bool keep_setting(const struct topic_import *import, struct str value, co
 static bool describe_live_settings(const struct topic_import *import, const char *name, const char **own,
                                    const char **defaults)
 {
-    const struct cli *cli = import->cli;
-    struct reply reply = {0};
     struct str keys[CONFIG_COUNT];
-    struct describe_configs_request_resource resource = {
-        .resource_type = PST_RESOURCE_TOPIC, .resource_name = str_of(name), .configuration_keys = keys};
-    struct describe_configs_request request = {
-        .resources = &resource, .resources_count = 1, .include_synonyms = true};
-    struct client_call call = describe_configs_call(&request, call_deadline_us(cli->client, CLI_TIMEOUT_MS));
-    const struct describe_configs_response *response;
+    struct config_query query = {&(struct pst_resource){PST_RESOURCE_TOPIC, name}, 1, -1, keys,
+                                 .with_synonyms = true};
+    const struct pst_configs *found = NULL;
     struct pst_outcome outcome = {0};
     struct pst_error error;
     pst_err_t code;
@@ -91,24 +84,23 @@ static bool describe_live_settings(const struct topic_import *import, const char
 
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++)
         if (row->resource == METADATA_RESOURCE_TOPIC)
-            keys[resource.configuration_keys_count++] = str_of(row->name);
-    code = call_send(cli->client, &call, &reply, &error);
-    response = code == 0 ? reply.message : NULL;
-    if (response != NULL && response->results_count > 0 &&
-        response->results->error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
-        outcome_set(&outcome, response->results->error_code, response->results->error_message);
-    is_read = check_live_call(cli, name, code, &error, &outcome) && response != NULL;
-    for (int32_t i = 0; is_read && response->results_count > 0 && i < response->results->configs_count; i++) {
-        const struct describe_configs_response_resource_result *setting = &response->results->configs[i];
-        const struct config_row *row = config_row_find(METADATA_RESOURCE_TOPIC, setting->name);
-        bool is_own = setting->config_source == PST_SOURCE_TOPIC;
-        struct str inherited = setting->synonyms_count > 1 ? setting->synonyms[1].value : str_null();
+            keys[query.key_count++] = str_of(row->name);
+    code = admin_query_configs(import->cli->client, &query, CLI_TIMEOUT_MS, &found, &error);
+    if (code == 0 && found->resources->code != PST_KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        outcome_set(&outcome, found->resources->code, str_of(found->resources->text));
+    is_read = check_live_call(import->cli, name, code, &error, &outcome);
+    for (size_t i = 0; is_read && i < found->resources->value_count; i++) {
+        const struct pst_config_value *setting = &found->resources->values[i];
+        const struct config_row *row = config_row_find(METADATA_RESOURCE_TOPIC, str_of(setting->name));
+        bool is_own = setting->source == PST_SOURCE_TOPIC;
+        const char *inherited = setting->synonym_count > 1 ? setting->synonyms[1].value : NULL;
 
-        is_read = row == NULL ||
-                  (keep_setting(import, is_own ? setting->value : str_null(), &own[row - config_rows]) &&
-                   keep_setting(import, is_own ? inherited : setting->value, &defaults[row - config_rows]));
+        is_read =
+            row == NULL ||
+            (keep_setting(import, str_of(is_own ? setting->value : NULL), &own[row - config_rows]) &&
+             keep_setting(import, str_of(is_own ? inherited : setting->value), &defaults[row - config_rows]));
     }
-    reply_free(&reply);
+    pst_result_free(found);
     return is_read;
 }
 

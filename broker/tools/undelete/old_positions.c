@@ -109,7 +109,7 @@ static bool download_deletion_record(struct deleted_topic *deleted, uint64_t run
 }
 
 /* Only the runs of the chosen rounds count, because another history may have deleted the same topic. */
-bool old_positions_find_origin(struct deleted_topic *deleted)
+static bool find_position_origin(struct deleted_topic *deleted)
 {
     const struct bucket_contents *bucket = &deleted->bucket;
     bool is_whole = false, has_old_broker = false;
@@ -242,7 +242,7 @@ enum pst_status position_replay_record(void *arg, const struct record *record, s
     return is_of_groups ? replay_commit(replay, record) : replay_share_state(replay, record);
 }
 
-bool old_positions_replay(struct deleted_topic *deleted, const struct deleted_topic *from)
+static bool replay_unrecorded_shards(struct deleted_topic *deleted, const struct deleted_topic *from)
 {
     struct store_error error;
 
@@ -256,4 +256,35 @@ bool old_positions_replay(struct deleted_topic *deleted, const struct deleted_to
             return bucket_fail(&from->bucket, &error);
     }
     return true;
+}
+
+static bool read_positions_of_last_round(struct deleted_topic *deleted)
+{
+    struct deleted_topic last = {deleted->flags, deleted->running, deleted->accepts_loss};
+    const struct cli *cli = deleted->bucket.cli;
+    bool is_read;
+
+    cli_error(cli,
+              "warning: the backup lacks some of the positions at the deletion of %s, so they come from the "
+              "last round before it; groups may repeat the records since then",
+              deleted->topic->name);
+    last.flags.ends_before_deletion = true;
+    last.flags.wanted_id = deleted->topic->id;
+    is_read = deleted_topic_find(&last, cli, cli->argv[0], deleted->topic->name) &&
+              deleted_topic_read(&last) && replay_unrecorded_shards(deleted, &last);
+    deleted_topic_close(&last);
+    return is_read;
+}
+
+bool old_positions_gather(struct deleted_topic *deleted)
+{
+    deleted->positions = hashmap_new();
+    deleted->scratch = arena_new(INT32_MAX);
+    if (deleted->positions == NULL || deleted->scratch == NULL)
+        return bucket_lacks_memory(&deleted->bucket);
+    if (!find_position_origin(deleted) || !deleted_topic_read(deleted) ||
+        (deleted->origin == ORIGIN_LAST_ROUND && !read_positions_of_last_round(deleted)))
+        return false;
+    return deleted->origin == ORIGIN_ROUND ? replay_unrecorded_shards(deleted, deleted)
+                                           : old_positions_read(deleted);
 }

@@ -48,10 +48,8 @@ struct position_replay {
 /* A history_record_reader for a struct position_replay. It clears deleted->scratch. */
 enum pst_status position_replay_record(void *replay, const struct record *record, struct store_error *error);
 
-/* Downloads deleted->record, and decides on deleted->origin. */
-bool old_positions_find_origin(struct deleted_topic *deleted);
-/* Reads the positions of the shards that the record lacks from the coordinators' topics in `from`. */
-bool old_positions_replay(struct deleted_topic *deleted, const struct deleted_topic *from);
+/* Decides on deleted->origin, calls deleted_topic_read, and reads the positions. */
+bool old_positions_gather(struct deleted_topic *deleted);
 /* Reads the record, or infers the positions. Call it again when more transactions have their outcomes. */
 bool old_positions_read(struct deleted_topic *deleted);
 void old_positions_free(struct deleted_topic *deleted);

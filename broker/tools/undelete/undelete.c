@@ -136,7 +136,7 @@ static bool read_first_source(struct undelete *command, struct topic_import *imp
     mark->at_ms = command->flags.at != NULL ? command->flags.at_ms : 0;
     import->is_in_old_cluster =
         str_equal_text(str_of(command->cluster->cluster_id), first->bucket.cluster_id);
-    return deleted_topic_read(first);
+    return old_positions_gather(first);
 }
 
 static bool read_later_sources(struct undelete *command, struct topic_import *import)
@@ -147,7 +147,7 @@ static bool read_later_sources(struct undelete *command, struct topic_import *im
         *source = later_source_of(command);
         source->flags.deleted_topic = import->name;
         source->flags.wanted_id = import->mark.ids[i];
-        if (!find_source(command, source, import->name) || !deleted_topic_read(source) ||
+        if (!find_source(command, source, import->name) || !old_positions_gather(source) ||
             !txn_outcomes_find(source, !command->cli.dry_run))
             return false;
     }
@@ -438,8 +438,8 @@ static bool fill_topics(struct undelete *command, bool *ret_has_positions)
             !await_later_outcomes(import) || !topic_import_send(import) || !topic_import_raise_epochs(import))
             return false;
         *ret_has_positions &= imported_positions_commit(import);
-        plan_report_withheld_settings(
-            import); /* before the mark, because a repeated command skips the topic */
+        /* A repeated command skips a finished topic, so this comes before the mark. */
+        plan_report_withheld_settings(import);
         if ((import == first && import_is_of_queue(first) && !live_queue_configure(first, true)) ||
             !live_topic_mark(import, IMPORT_DONE))
             return false;
@@ -513,8 +513,11 @@ int cli_undelete(int argc, char **argv)
 
     if (code == CLI_OK)
         code = run_undelete(&command);
-    for (size_t i = 0; i < command.import_count * IMPORT_SOURCES_MAX; i++)
-        deleted_topic_close(&command.imports[i / IMPORT_SOURCES_MAX].sources[i % IMPORT_SOURCES_MAX]);
+    for (size_t i = 0; i < command.import_count; i++)
+        for (size_t k = 0; k < IMPORT_SOURCES_MAX; k++) {
+            old_positions_free(&command.imports[i].sources[k]);
+            deleted_topic_close(&command.imports[i].sources[k]);
+        }
     free(command.imports);
     pst_result_free(command.cluster);
     arena_free(command.arena);
