@@ -307,7 +307,23 @@ def a_deleted_topic_survives_a_power_cut_and_leaves_a_full_disk():
     store.stop()
 
 
+def an_undelete_survives_with_its_positions() -> None:
+    """The broker has no backup by then, because a round would save the positions too."""
+    broker, values = with_backup("undelete")
+    create(broker.start().client(), "other")
+    assert broker.groups().commit("billing", {("t", 0): 5}) == broker.client().delete_topic("t") == 0
+    broker.stop()
+    broker.settings.append("penstock.tier.backup=false")
+    assert broker.start().groups().commit("first", {("other", 0): 0}) == 0  # the first write to a block would go with the journal
+    DATA.sync()
+    broker.undelete("t")
+    broker.kill()
+    DATA.disk.cut_power()
+    assert broker.start().positions("billing") == {("t", 0): 5} and read_committed(broker.client(), "t") == values
+    broker.kill()
+
+
 run(no_synced_or_uploaded_record_is_lost, a_backup_and_its_restore_survive_too, a_restore_survives_in_its_middle_and_at_its_end,
-    a_repair_survives_at_each_step, a_deleted_topic_survives_a_power_cut_and_leaves_a_full_disk)
+    a_repair_survives_at_each_step, a_deleted_topic_survives_a_power_cut_and_leaves_a_full_disk, an_undelete_survives_with_its_positions)
 for each in DATA, STORE:
     each.close(keep=False)

@@ -3,6 +3,7 @@
 #include "broker/core/coordinator/marker.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/txn_offsets.h"
+#include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
@@ -248,6 +249,10 @@ static bool write_commits(struct shard *shard, const struct shard_request *reque
         struct offset_topic now = find_offset_topic(shard, topic->name, topic->topic_id);
         bool overrides_mirror = commit_overrides_mirror(shard, topic->name, is_mirrored);
 
+        /* When penstock undelete sets a position, the group has no earlier one to fall back on after a power
+         * cut. */
+        shard->wants_sync |=
+            commit->member_id.length == 0 && extra_topic_is_being_filled(shard->image, topic->name);
         to->name = topic->name;
         to->topic_id = now.id;
         if (!MESSAGE_ARRAY(request->arena, to->partitions, topic->partitions_count))
