@@ -33,6 +33,7 @@ struct deletion_records {
     int expected_count;
     uint64_t version; /* rises with each change */
     uint64_t tried_version;
+    uint64_t late_version; /* a thread has waited for it in vain, so no other waits until it is saved */
 };
 
 /* Returns NULL if out of memory. */
@@ -126,8 +127,11 @@ void deletion_records_await_file(struct deletion_records *records)
     pthread_mutex_lock(&records->lock);
     version = records->version;
     request_deletion_file(records);
-    while (records->tried_version < version && clock_monotonic_us(&real_clock) < deadline_us)
+    while (records->tried_version < version && records->late_version <= records->tried_version) {
         monotonic_cond_wait(&records->has_saved, &records->lock, deadline_us);
+        if (clock_monotonic_us(&real_clock) >= deadline_us && records->late_version < version)
+            records->late_version = version;
+    }
     pthread_mutex_unlock(&records->lock);
 }
 

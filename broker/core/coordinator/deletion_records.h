@@ -2,7 +2,8 @@
  *
  * The backup opens a record for the topic, and each shard adds its entries (deletion_entry.h) just before it
  * drops them. All records are in memory, and in DELETION_RECORDS_FILE if the disk takes it. A thread waits
- * for that file for a second at most, so neither a full nor a stalled disk stops a deletion.
+ * for that file for a second at most, and none waits again while that write lasts. So neither a full nor a
+ * stalled disk stops a deletion.
  *
  * Threads: any. All functions accept NULL, which stands for a broker without a backup. */
 #ifndef PENSTOCK_BROKER_CORE_COORDINATOR_DELETION_RECORDS_H
