@@ -1,5 +1,6 @@
 /* Releases up to 0.7.0 wrote no deletion record. For a topic that one of them has deleted, this file infers
  * the state at the deletion from the coordinators' topics in the following round. Nothing else uses it. */
+#include "broker/core/log/lost_end.h"
 #include "broker/tools/backup/coordinator_state.h"
 #include "broker/tools/backup/history_records.h"
 #include "broker/tools/undelete/old_positions.h"
@@ -276,4 +277,17 @@ bool inferred_txn_is_earlier(const struct deleted_topic *deleted, const struct u
         return state->transaction_last_update_timestamp_ms < alive_ms;
     return floor_offset >= 0 ? floor_offset <= txn->marker_offset
                              : state->transaction_last_update_timestamp_ms <= txn->marker_ms;
+}
+
+/* ---- an interrupted undelete ---- */
+
+/* If such a release lost the end of a log that was being filled, it continued at a round offset. The records
+ * below that offset may never have been sent, and a closed topic cannot be read to find that out. */
+bool inferred_gap_ends_at(const struct deleted_topic *deleted, int64_t offset)
+{
+    bool is_of_earlier_release = deleted->bucket.round_count == 0;
+
+    for (size_t i = 0; i < deleted->bucket.round_count; i++)
+        is_of_earlier_release |= !deleted->bucket.rounds[i].header.records_deletions;
+    return is_of_earlier_release && offset % LOG_GAP_MIN_OFFSETS == 0;
 }

@@ -121,6 +121,8 @@ bool live_topic_describe(const struct cli *cli, const char *name, struct live_to
         outcome_set(&outcome, found->topics->code, str_null());
         memcpy(&live->id, found->topics->topic_id, sizeof live->id);
         live->partition_count = (int32_t)found->topics->partition_count;
+        live->replica_count =
+            live->partition_count > 0 ? (int32_t)found->topics->partitions->replica_count : 0;
         live->leader_epoch = INT32_MAX;
         for (int32_t i = 0; i < live->partition_count; i++)
             live->leader_epoch =
@@ -212,21 +214,30 @@ static int16_t old_replica_count(const struct deleted_topic *old)
         ->replica_count;
 }
 
-/* A user may lack the permission to ask. */
-static void find_free_space(struct topic_import *import)
+/* A user may lack the permission to ask. A queue leaves out its finished jobs, so its objects do not tell its
+ * size. An empty topic keeps its own number of replicas. */
+static bool find_free_space(struct topic_import *import)
 {
     const struct deleted_topic *old = import->sources;
+    struct plan_facts *facts = &import->facts;
     const struct pst_log_dirs *dirs;
     struct pst_error error;
 
-    if (pst_describe_log_dirs(import->cli->client, -1, CLI_TIMEOUT_MS, &dirs, &error) != 0)
-        return;
-    for (size_t i = 0; i < dirs->count; i++)
-        import->facts.free_bytes += dirs->dirs[i].usable_bytes;
-    import->facts.needed_bytes = live_bytes_only_in_bucket(dirs, import->name);
-    pst_result_free(dirs);
     for (int32_t i = 0; i < old->topic->partition_count; i++)
-        import->facts.needed_bytes += old->partitions[i].object_bytes + old->partitions[i].copy_bytes;
+        if (!facts->is_of_queue)
+            facts->needed_bytes += old->partitions[i].object_bytes + old->partitions[i].copy_bytes;
+        else if (!topic_import_measure(import, i, &facts->needed_bytes))
+            return false;
+    facts->needed_bytes *= import->live.partition_count > 0 && !import->live.has_records
+                               ? import->live.replica_count
+                               : min_i64(old_replica_count(old), (int64_t)old->running->broker_count);
+    if (pst_describe_log_dirs(import->cli->client, -1, CLI_TIMEOUT_MS, &dirs, &error) != 0)
+        return true;
+    for (size_t i = 0; i < dirs->count; i++)
+        facts->free_bytes += dirs->dirs[i].usable_bytes;
+    facts->needed_bytes += facts->is_of_queue ? 0 : live_bytes_only_in_bucket(dirs, import->name);
+    pst_result_free(dirs);
+    return true;
 }
 
 /* If an earlier attempt has closed the topic, the next step finds its records, and can open it again. */
@@ -253,8 +264,9 @@ bool live_topic_gather(struct topic_import *import)
     import->facts.old_partition_count = import->sources->topic->partition_count;
     if (live->partition_count == 0)
         find_broker_defaults(import);
-    find_free_space(import);
-    return find_filtered_topic(import);
+    /* An earlier attempt with the same source has passed these two checks. */
+    return uuid_equal(live->mark.ids, import->mark.ids) ||
+           (find_free_space(import) && find_filtered_topic(import));
 }
 
 /* ---- changing ---- */

@@ -54,7 +54,7 @@ bool old_positions_gather(struct deleted_topic *deleted);
 bool old_positions_read(struct deleted_topic *deleted);
 void old_positions_free(struct deleted_topic *deleted);
 
-/* ---- inferred_state.c: only for ORIGIN_INFERRED ---- */
+/* ---- inferred_state.c: only for the topics of releases up to 0.7.0 ---- */
 
 bool inferred_positions_read(struct deleted_topic *deleted);
 /* Adds to decided.unfinished the open transactions that commit a group's position in the topic. */
@@ -62,5 +62,7 @@ bool inferred_open_commits_find(struct deleted_topic *deleted);
 /* Whether the coordinator's record is of an earlier transaction, which has its marker in the partition. */
 bool inferred_txn_is_earlier(const struct deleted_topic *deleted, const struct unfinished_txn *txn,
                              const struct transaction_log_value *state);
+/* Whether a log that is partly filled from this topic may have a gap before that offset. Any thread. */
+bool inferred_gap_ends_at(const struct deleted_topic *deleted, int64_t offset);
 
 #endif

@@ -96,9 +96,7 @@ static enum plan_step choose_plan_step(const struct topic_plan *plan, const stru
         return REFUSE_NEW_RECORDS;
     if (is_first_attempt && facts->filtered_topic != NULL)
         return REFUSE_FILTERED;
-    /* A queue leaves out its finished jobs, so its size is unknown. */
-    if (is_first_attempt && facts->free_bytes > 0 && facts->needed_bytes > facts->free_bytes &&
-        !facts->is_of_queue && !can_segments_leave(facts))
+    if (is_first_attempt && facts->free_bytes > 0 && plan->disk_bytes > facts->free_bytes)
         return REFUSE_NO_SPACE;
     if (live->has_records)
         return STEP_MERGE;
@@ -113,6 +111,7 @@ struct topic_plan plan_topic(const struct import_mark *wanted, const struct live
     struct str policy = config_without_brackets(old_effective_value(facts, TOPIC_CLEANUP_POLICY));
     struct topic_plan plan = {.mark = *wanted, .is_compacted = str_list_has(policy, STR_LITERAL("compact"))};
 
+    plan.disk_bytes = facts->planned_bytes + (can_segments_leave(facts) ? 0 : facts->needed_bytes);
     plan.mark.state = IMPORT_NONE;
     if (live->mark.count > 0 && uuid_equal(live->mark.ids, wanted->ids))
         plan.mark = live->mark;

@@ -21,7 +21,8 @@ struct import_mark {
 struct live_topic {
     struct uuid id;
     int32_t partition_count; /* 0: there is no such topic */
-    int32_t leader_epoch;    /* the lowest of its partitions */
+    int32_t replica_count;
+    int32_t leader_epoch; /* the lowest of its partitions */
     struct import_mark mark;
     bool has_records;
     const char *own[CONFIG_COUNT];
@@ -34,8 +35,9 @@ struct plan_facts {
     const char *old[CONFIG_COUNT];      /* of the first source, and of the group with its name */
     const char *defaults[CONFIG_COUNT]; /* of the brokers */
     const char *filtered_topic;         /* which copies from this name, or NULL */
-    int64_t needed_bytes;
-    int64_t free_bytes; /* 0: unknown */
+    int64_t needed_bytes;               /* of all replicas */
+    int64_t planned_bytes;              /* for the earlier parts of its queue */
+    int64_t free_bytes;                 /* 0: unknown */
 };
 
 enum plan_step {
@@ -65,6 +67,7 @@ struct topic_plan {
     enum plan_step step;
     struct import_mark mark; /* that of an earlier attempt, if there was one */
     bool is_compacted;
+    int64_t disk_bytes;    /* that it takes, together with the earlier parts of its queue */
     const char *repeating; /* the live topic's setting that would deliver, copy or run the records again */
     struct planned_setting settings[CONFIG_COUNT];
 };

@@ -60,7 +60,8 @@ bool plan_report_refusal(const struct topic_import *import)
         cli_error(cli,
                   "%s needs %s, and the disks have %s of free space; make room, or wait until the deleted "
                   "topic's files are gone",
-                  import->name, units_format_size(import->facts.needed_bytes, needed),
+                  import_is_of_queue(import) ? "the queue" : import->name,
+                  units_format_size(import->plan.disk_bytes, needed),
                   units_format_size(import->facts.free_bytes, usable));
     return step < REFUSE_TAKEN_NAME;
 }
@@ -121,10 +122,11 @@ static void print_withheld_setting(const struct topic_import *import, enum confi
     printf("%s %s %s, %s. To put it back:\n", name, import->cli->dry_run ? "would be" : "is",
            value != NULL ? value : "left out",
            value != NULL ? "so that no old record expires yet" : "because it would repeat records");
-    if (old == NULL)
-        cli_printf(stdout, "  penstock configs delete -t %s %s\n", import->name, name);
-    else
-        cli_printf(stdout, "  penstock configs set -t %s '%s=%s'\n", import->name, name, old);
+    cli_printf(stdout, "  penstock configs %s -t %s %s%s", old != NULL ? "set" : "delete", import->name, name,
+               old != NULL ? "=" : "");
+    if (old != NULL)
+        cli_print_shell_word(old, stdout);
+    putchar('\n');
 }
 
 /* The broker accepts a local retention or a maximum lag only once the limit that it is tied to is back. */

@@ -41,6 +41,7 @@ struct partition_sender {
     bool has_final_marker;
     int64_t first_offset; /* the records before it are left out */
     int64_t record_count;
+    int64_t *measured_bytes; /* unless it is NULL, the batches are only counted there */
     struct record_batch_builder *builder;
     enum compress_codec codec;
     int64_t built_end; /* of the builder's records; -1: it has none */
@@ -194,7 +195,9 @@ static enum pst_status add_imported_batch(struct partition_sender *sender, struc
     struct record_batch_info batch;
     enum pst_status status = record_batch_read_header(bytes.at, bytes.length, &batch);
 
-    if (status != PST_OK)
+    if (sender->measured_bytes != NULL)
+        *sender->measured_bytes += (int64_t)bytes.length;
+    if (status != PST_OK || sender->measured_bytes != NULL)
         return status;
     if ((batch.attributes & RECORD_BATCH_CONTROL) == 0)
         sender->record_count += batch.record_count;
@@ -318,14 +321,19 @@ static enum pst_status send_imported_partition(void *senders, size_t index, stru
     const struct partition_history *history = &sender->source->partitions[index];
     enum pst_status status;
     uint8_t marker[TXN_MARKER_BYTES];
+    int64_t end;
 
     buf_init(&sender->batches, INT32_MAX);
     sender->builder = record_batch_builder_new();
     status = sender->builder == NULL ? PST_NOMEM : flush_imported_batches(sender, error); /* finds the end */
-    if (status == PST_OK && sender->request.install.known_end_offset >
-                                topic_import_shift(sender->import, sender->import->mark.count, sender->index))
+    end = sender->request.install.known_end_offset;
+    if (status == PST_OK &&
+        (end > topic_import_shift(sender->import, sender->import->mark.count, sender->index) ||
+         (end > sender->shift + sender->first_offset && end < sender->shift + history->end &&
+          inferred_gap_ends_at(sender->import->sources, end))))
         status = store_fail(error, PST_INVALID, "delete the topic, and run the command again",
-                            "%s-%d ends after its backup", sender->import->name, sender->index);
+                            "%s-%d may have lost or gained records since an earlier attempt",
+                            sender->import->name, sender->index);
     if (status == PST_OK && sender->merges_delays)
         status = merged_delays_read(sender->import, (size_t)(sender->source - sender->import->sources),
                                     sender->index, &sender->delays, error);
@@ -373,6 +381,22 @@ static struct partition_sender partition_sender_of(const struct topic_import *im
     if (source == 0 && !has_jobs)
         sender.request.install.start_offset = sender.first_offset;
     return sender;
+}
+
+bool topic_import_measure(const struct topic_import *import, int32_t partition, int64_t *bytes)
+{
+    struct partition_sender sender = partition_sender_of(import, 0, partition);
+    struct store_error error;
+    enum pst_status status;
+
+    sender.measured_bytes = bytes;
+    sender.builder = record_batch_builder_new();
+    status = sender.builder == NULL
+                 ? manifests_lack_memory(&error)
+                 : history_read_batches(&sender.source->partitions[partition], sender.first_offset,
+                                        &sender.source->decided, import_batch, &sender, &error);
+    record_batch_builder_free(sender.builder);
+    return status == PST_OK || bucket_fail(&sender.source->bucket, &error);
 }
 
 static void print_imported_partition(const struct partition_sender *sender)

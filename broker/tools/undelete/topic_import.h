@@ -39,7 +39,7 @@ static inline bool import_has_part(const struct topic_import *import, enum part_
 /* ---- live_topic.c ---- */
 
 struct import_mark import_mark_parse(struct str value);
-/* Sets the id, the number of partitions and the leader epoch, and leaves the rest of *live. */
+/* Sets the id, the numbers of partitions and replicas and the leader epoch, and leaves the rest of *live. */
 bool live_topic_describe(const struct cli *cli, const char *name, struct live_topic *live);
 /* Reads live.own and facts.defaults, which needs DescribeConfigs. */
 bool live_topic_read_settings(struct topic_import *import);
@@ -60,6 +60,8 @@ bool live_queue_configure(const struct topic_import *jobs, bool is_ready);
 bool topic_import_probe(const struct topic_import *import, int32_t partition, int64_t *ret_end);
 /* Returns how far the offsets of a source's partition move up. */
 int64_t topic_import_shift(const struct topic_import *import, size_t source, int32_t partition);
+/* Reads a partition of the first source, and adds the size of what would come back to *bytes. */
+bool topic_import_measure(const struct topic_import *import, int32_t partition, int64_t *bytes);
 /* Sends what the topic lacks of all sources, and prints their partitions. */
 bool topic_import_send(struct topic_import *import);
 /* Takes the leader epochs above those of the sources, and sets needs_restarts if the brokers cannot. */

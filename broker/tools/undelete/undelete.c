@@ -366,6 +366,7 @@ static bool plan_further_part(struct undelete *command, enum part_id part)
                           : uuid_equal(&id, &import->live.id))
         return true; /* this part has outlived the queue's own topic */
     import->queue = jobs->queue;
+    import->facts.planned_bytes = import[-1].plan.disk_bytes;
     command->import_count++;
     return read_first_source(command, import, name, &id) && check_import(command, import);
 }

@@ -1,15 +1,17 @@
 """The coordinators record what they drop with a topic. Without that record, undelete takes the last round with the topic, and says so."""
 import os
 import shutil
+import time
 from pathlib import Path
 
 from tests.harness.admin import create
-from tests.harness.batches import parse_batches
+from tests.harness.batches import batch, parse_batches
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
 from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
+from tests.harness.tiering import EARLIEST_LOCAL, LATEST
 from tests.harness.transactions import Producer, patient, read_committed
 
 FILE = "penstock-deletions"
@@ -93,6 +95,18 @@ def test_a_deletion_waits_for_no_disk() -> None:
         broker.kill()
 
 
+def test_a_stalled_file_delays_only_the_first_deletion() -> None:
+    """A second for each would exceed the limit."""
+    broker = during_an_outage("stalled")
+    client, topics = broker.client(), ["t%d" % index for index in range(20)]
+    for topic in topics:
+        create(client, topic)
+    broker.fail("rename", FILE, "HOLD")
+    started = time.monotonic()
+    assert all(client.delete_topic(topic) == 0 for topic in topics) and time.monotonic() - started < len(topics) - 1
+    broker.kill()
+
+
 def test_a_damaged_file_stops_no_start() -> None:
     broker = during_an_outage("damaged")
     delete(broker)
@@ -166,6 +180,37 @@ def test_the_state_is_inferred_for_a_deletion_by_release_0_7() -> None:
     broker.kill()
 
 
-run(test_the_record_outlasts_a_kill_and_goes_with_an_erasure, test_a_coordinator_that_was_killed_first_records_after_its_load,
+@needs_earlier_release
+def test_a_gap_that_release_0_7_has_left_is_not_taken_for_records() -> None:
+    """The restore takes the topic's end beyond the gap that the half-filled log gets."""
+    broker = BackedUpBroker("half", FREQUENT)
+    broker.program, broker.keeps_gaps = os.path.join(build_commit("0.7.0", PROGRAMS), "penstockd"), True
+    broker.start().create_tiered("t", {"internal.segment.bytes": "3000000"})
+    wanted = [bytes([index]) * 900000 for index in range(7)]
+    assert all(broker.client().produce("t", batch([value]))[0] == 0 for value in wanted)
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 6)
+    broker.stop()
+    broker.come_back("--at", "now")
+    wanted += broker.fill("t", 1)
+    end = broker.offset("t", LATEST)
+    assert broker.client().delete_topic("t") == 0
+    broker.undelete("t", "--dry-run")
+    with changed(broker.objects("t")[1], flipped(7)):
+        broker.undelete("t", code=1)
+    broker.stop()
+    Path(broker.dir, "t-0", ".unknown-end.deleted").touch()
+    broker.start()
+    wait_for(lambda: 7 < broker.offset("t", LATEST) < end, "the gap")
+    broker.stop()
+    broker.program = "penstockd"
+    assert "delete the topic, and run the command again" in broker.start().undelete("t", code=1).errors
+    assert broker.client().delete_topic("t") == 0
+    broker.undelete("t")
+    assert read_committed(broker.client(), "t") == wanted
+    broker.kill()
+
+
+run(test_a_stalled_file_delays_only_the_first_deletion, test_a_gap_that_release_0_7_has_left_is_not_taken_for_records,
+    test_the_record_outlasts_a_kill_and_goes_with_an_erasure, test_a_coordinator_that_was_killed_first_records_after_its_load,
     test_a_deletion_waits_for_no_disk, test_a_damaged_file_stops_no_start, test_the_record_of_another_history_does_not_count,
     test_a_queue_that_a_restore_has_left_out_keeps_its_job_states, test_the_state_is_inferred_for_a_deletion_by_release_0_7)

@@ -26,10 +26,14 @@ def install(client: Client, topic: str, batches: bytes, **more: int) -> tuple[in
     return part["errorCode"], part["baseOffset"]
 
 
+def leader_epoch(topic: str) -> int:
+    return ask(admin, "Metadata", 9, {"topics": [{"name": topic}]})["topics"][0]["partitions"][0]["leaderEpoch"]
+
+
 def only_a_closed_topic_takes_them() -> None:
     create(admin, "t")
     first, far = batch([b"a", b"b"], base_offset=5), batch([b"c"], base_offset=1 << 33)
-    assert install(admin, "t", first)[0] == NOT_LEADER
+    assert install(admin, "t", first)[0] == install(admin, "t", b"", leaderEpoch=7)[0] == NOT_LEADER and leader_epoch("t") == 0
     assert alter(admin, TOPIC, "t", CLOSED)[0] == 0
     assert install(admin, "t", first, knownEndOffset=1)[0] == OUT_OF_RANGE
     assert install(admin, "t", first, startOffset=6) == install(admin, "t", first) == (0, 7)
@@ -60,7 +64,8 @@ def it_takes_two_permissions() -> None:
     create(admin, "guarded", CLOSED)
     for rights, error in (["WRITE"], NOT_AUTHORIZED), (["ALTER_CONFIGS"], NOT_AUTHORIZED), (["WRITE", "ALTER_CONFIGS"], 0):
         grant(admin, "alice", *(right + " Topic guarded" for right in rights))
-        assert install(broker.client_of("alice"), "guarded", batch([b"a"]))[0] == error
+        assert install(broker.client_of("alice"), "guarded", batch([b"a"]), leaderEpoch=7)[0] == error
+        assert (leader_epoch("guarded") >= 7) == (error == 0)
 
 
 def an_internal_topic_cannot_be_closed() -> None:

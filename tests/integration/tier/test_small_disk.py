@@ -25,6 +25,11 @@ create(broker.client(), "plain")
 assert all(broker.client().produce(topic, BATCH)[0] == 0 for topic in ["events", "plain"] * COUNT)
 broker.wait_for_offset("events", EARLIEST_LOCAL, COUNT - 3)
 assert broker.client().delete_topic("plain") == 0
+broker.cli("queues", "create", "mail")
+assert all(broker.client().produce(topic, BATCH)[0] == 0 for topic in ["mail", "mail.dead"] * 10 + ["mail"] * (COUNT - 25))
+WITH_BACKLOG = broker.wait_for_round()
+broker.cli("queues", "receive", "mail", "-c", str(COUNT - 16), "-f", "%o")
+broker.cli("queues", "delete", "mail")
 broker.stop()
 broker = BackedUpBroker("disk/data", [*FREQUENT, "penstock.tier.chunk.bytes=1000000", "log.segment.delete.delay.ms=60000",
                                       "remote.log.manager.task.interval.ms=300"], bucket=broker.bucket, http=True)
@@ -55,6 +60,11 @@ def test_a_topic_that_must_stay_on_the_disk_is_refused():
     assert "free space" in broker.undelete("plain", code=1).errors and "plain" not in broker.cli("topics", "list")
 
 
+def test_a_queue_needs_room_for_its_unfinished_and_dead_jobs() -> None:
+    assert "free space" in broker.undelete("mail", "--at", WITH_BACKLOG, code=1).errors and "mail" not in broker.cli("topics", "list")
+    assert {line["topic"]: line["records"] for line in broker.undelete("mail").of("undeleted") if line["records"]} == {"mail": 1, "mail.dead": 10}
+
+
 def test_a_tiered_topic_whose_uploads_were_stopped_is_refused():
     broker.cli("configs", "set", "-t", "events", "remote.log.copy.disable=true", "local.retention.ms=-2", "local.retention.bytes=-2")
     broker.wait_for_round()
@@ -74,5 +84,5 @@ def test_a_merge_needs_room_for_the_new_records_in_the_bucket():
 
 run(test_a_merge_needs_room_for_the_new_records_in_the_bucket,
     test_recover_leaves_the_objects_in_the_bucket, test_undelete_waits_for_the_uploads, test_a_topic_that_must_stay_on_the_disk_is_refused,
-    test_a_tiered_topic_whose_uploads_were_stopped_is_refused)
+    test_a_tiered_topic_whose_uploads_were_stopped_is_refused, test_a_queue_needs_room_for_its_unfinished_and_dead_jobs)
 broker.kill()

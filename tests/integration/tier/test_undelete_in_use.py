@@ -158,9 +158,12 @@ def test_an_interrupted_merge_of_a_queue_goes_on():
     damaged = wait_for(lambda: broker.objects("halves"), "an upload")[0]
     broker.wait_for_offset("halves", EARLIEST_PENDING, 4)
     broker.wait_for_round()
+    old_id = topic_id(broker.client(), "halves")
     broker.cli("queues", "delete", "halves")
     use_queue("halves", "new")
     with changed(damaged, flipped(100)):
+        assert "stays closed" not in broker.undelete("halves", "--merge", code=1).errors  # the plan has read the jobs
+        broker.cli("configs", "set", "-t", "halves", "penstock.undelete=checking," + old_id)  # as if the damage had come later
         assert "halves stays closed" in broker.undelete("halves", "--merge", code=1).errors
     broker.undelete("halves")
     assert broker.cli("queues", "receive", "halves", "-c", "5").encode().splitlines() == old

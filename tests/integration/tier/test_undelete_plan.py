@@ -74,6 +74,15 @@ def test_a_rescued_copy_keeps_its_records_until_the_printed_commands() -> None:
         wait_for(lambda: count(topic + "-copy") < 12, "the cleanup of the copy")
 
 
+def test_a_printed_command_keeps_a_quote_in_a_setting() -> None:
+    settings = {"penstock.copy.of": "people", "penstock.copy.filter": "tag:o'neill"}
+    create(broker.client(), "people")
+    create(broker.client(), "chosen", settings)
+    delete("chosen")
+    run_printed_commands(broker.cli("undelete", broker.url, "chosen"))
+    assert own_settings(broker.client(), TOPIC, "chosen") == settings
+
+
 def test_both_retentions_of_a_topic_without_uploads_are_lifted() -> None:
     settings = {"remote.storage.enable": "true", "remote.log.copy.disable": "true", "retention.ms": "9000000000", "local.retention.ms": "9000000000"}
     create(broker.client(), "stopped", settings)
@@ -146,7 +155,7 @@ def test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap() -> Non
 try:
     run(test_the_leader_epoch_continues_above_the_old_one, test_a_rescued_copy_keeps_its_records_until_the_printed_commands,
         test_both_retentions_of_a_topic_without_uploads_are_lifted, test_settings_that_the_broker_refuses_change_nothing,
-        test_a_merge_says_what_each_group_repeats_or_skips, test_no_user_can_use_up_the_epochs,
+        test_a_merge_says_what_each_group_repeats_or_skips, test_no_user_can_use_up_the_epochs, test_a_printed_command_keeps_a_quote_in_a_setting,
         test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap)
 finally:
     broker.stop()
