@@ -132,24 +132,27 @@ def test_a_merge_says_what_each_group_repeats_or_skips() -> None:
 
 
 def test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap() -> None:
-    """The first attempt has sent one request. The original then loses its records, and the copy a part of its file."""
+    """The first attempt has sent one request. The original then loses its records, and a second copy a part of its file."""
     broker.create_tiered("long", {"internal.segment.bytes": "3000000"})
     wanted = [bytes([index]) * 900000 for index in range(7)]
     assert all(broker.client().produce("long", batch([value]))[0] == 0 for value in wanted)
     broker.wait_for_offset("long", EARLIEST_LOCAL, 6)
-    broker.wait_for_round()
+    whole = broker.wait_for_round()
     with changed(broker.objects("long")[1], flipped(7)):
         broker.undelete("long", "--at", "now", "--as", "half", code=1)
     assert broker.offset("half", LATEST) == 3 and broker.client().delete_records("long", 7)[0] == 0
     broker.wait_for_round()
-    for reaches_bucket in True, False:
-        broker.stop()
-        if not reaches_bucket:  # otherwise the backup would supply the end
-            os.truncate(max(Path(broker.dir, "half-0").glob("*.log")), 1000000)
-        broker.settings.append("penstock.tier.backup=false")
-        broker.start()
     broker.undelete("long", "--at", "now", "--as", "half")
-    assert read_committed(broker.client(), "half") == wanted and (broker.offset("half", EARLIEST), broker.offset("half", LATEST)) == (0, 7)
+    broker.stop()
+    broker.settings.append("penstock.tier.backup=false")  # otherwise the bucket would supply the end
+    with changed(broker.objects("long")[1], flipped(7)):
+        broker.start().undelete("long", "--at", whole, "--as", "cut", code=1)
+    broker.stop()
+    os.truncate(max(Path(broker.dir, "cut-0").glob("*.log")), 1000000)
+    broker.start().undelete("long", "--at", whole, "--as", "cut")
+    assert "backup.repaired" not in broker.text()
+    for copy in "half", "cut":
+        assert read_committed(broker.client(), copy) == wanted and (broker.offset(copy, EARLIEST), broker.offset(copy, LATEST)) == (0, 7)
 
 
 try:
