@@ -60,7 +60,7 @@ static bool check_live_call(const struct cli *cli, const char *name, pst_err_t c
 
 /* ---- reading ---- */
 
-static bool keep_setting(const struct topic_import *import, struct str value, const char **ret)
+static bool copy_fact_text(const struct topic_import *import, struct str value, const char **ret)
 {
     *ret = arena_str_dup(import->arena, value);
     if (*ret == NULL && !str_is_null(value))
@@ -95,10 +95,10 @@ static bool describe_live_settings(const struct topic_import *import, const char
         bool is_own = setting->source == PST_SOURCE_TOPIC;
         const char *inherited = setting->synonym_count > 1 ? setting->synonyms[1].value : NULL;
 
-        is_read =
-            row == NULL ||
-            (keep_setting(import, str_of(is_own ? setting->value : NULL), &own[row - config_rows]) &&
-             keep_setting(import, str_of(is_own ? inherited : setting->value), &defaults[row - config_rows]));
+        is_read = row == NULL ||
+                  (copy_fact_text(import, str_of(is_own ? setting->value : NULL), &own[row - config_rows]) &&
+                   copy_fact_text(import, str_of(is_own ? inherited : setting->value),
+                                  &defaults[row - config_rows]));
     }
     pst_result_free(found);
     return is_read;
@@ -169,7 +169,7 @@ static bool check_filtered_topic(void *arg, const struct metadata_topic *topic)
                        import->name))
         search->is_read = describe_live_settings(import, topic->name, own, defaults);
     if (str_equal_text(str_of(own[TOPIC_COPY_OF]), import->name))
-        search->is_read &= keep_setting(import, metadata_topic_name(topic), &import->facts.filtered_topic);
+        search->is_read &= copy_fact_text(import, metadata_topic_name(topic), &import->facts.filtered_topic);
     return search->is_read;
 }
 
@@ -258,7 +258,7 @@ bool live_topic_gather(struct topic_import *import)
         live->has_records = end > 0;
     }
     for (enum config_id id = 0; id < CONFIG_COUNT; id++)
-        if (!keep_setting(import, deleted_topic_setting(import->sources, id), &import->facts.old[id]))
+        if (!copy_fact_text(import, deleted_topic_setting(import->sources, id), &import->facts.old[id]))
             return false;
     import->facts.is_of_queue = import_is_of_queue(import);
     import->facts.old_partition_count = import->sources->topic->partition_count;

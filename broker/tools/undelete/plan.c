@@ -52,8 +52,9 @@ static bool is_repeating_setting(enum config_id id)
     return id == TOPIC_COPY_OF || id == TOPIC_COPY_FILTER || id == TOPIC_DELIVER_TO || id == TOPIC_QUEUE;
 }
 
-static struct planned_setting plan_setting(const struct plan_facts *facts, const struct live_topic *live,
-                                           const struct topic_plan *plan, enum config_id id)
+static struct planned_setting plan_topic_setting(const struct plan_facts *facts,
+                                                 const struct live_topic *live, const struct topic_plan *plan,
+                                                 enum config_id id)
 {
     const struct config_row *row = &config_rows[id];
     const char *old = facts->old[id], *own = live->own[id],
@@ -124,7 +125,7 @@ struct topic_plan plan_topic(const struct import_mark *wanted, const struct live
         !(facts->is_of_queue && wanted->at_ms == plan.mark.at_ms))
         plan.step = REFUSE_TAKEN_NAME;
     for (enum config_id id = 0; id < CONFIG_COUNT && plan.step < STEP_NOTHING; id++)
-        plan.settings[id] = plan_setting(facts, live, &plan, id);
+        plan.settings[id] = plan_topic_setting(facts, live, &plan, id);
     return plan;
 }
 
