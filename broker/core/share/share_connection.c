@@ -18,6 +18,7 @@ static void share_connection_closed(struct mail *mail)
         struct share_session *session = CONTAINER_OF(connection->sessions.next, struct share_session, link);
 
         share_request_unpark(session);
+        session->is_lost = true;
         share_session_close(session);
     }
     free(connection);

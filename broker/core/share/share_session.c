@@ -155,7 +155,10 @@ void share_session_close(struct share_session *session)
            hashmap_next(group->partitions, &cursor, NULL, &value)) {
         struct share_partition *share = value;
 
-        in_flight_release_all(&share->flight, session->owner);
+        if (session->is_lost && group->is_queue)
+            in_flight_lose_all(&share->flight, session->owner, shares_time_ms(group->shares));
+        else
+            in_flight_release_all(&share->flight, session->owner);
         share_partition_wake(share);
     }
     hashmap_remove(group->sessions, session->member_id);

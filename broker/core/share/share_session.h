@@ -19,6 +19,7 @@ struct share_session {
     uint64_t owner;               /* unique in this process, and never 0 */
     int32_t epoch;                /* that of the next request */
     uint32_t fetch_count;
+    bool is_lost;     /* its connection has ended, so a queue's jobs get a back-off when it closes */
     struct list link; /* in the list of its connection */
     struct share_request *parked;
     struct share_timer expiry;        /* runs only for HTTP workers, whose session may have no connection */

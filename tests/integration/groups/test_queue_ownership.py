@@ -11,7 +11,7 @@ from tests.harness.penstock import BUILD, TMP, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue, tear_off
 from tests.harness.queue_status import await_counts
 from tests.harness.relaying import HOUR, RelayBroker
-from tests.harness.share_client import SETTINGS, topic_id
+from tests.harness.share_client import SETTINGS, Member, topic_id
 
 POLICY_VIOLATION = 44
 DAY = 24 * HOUR
@@ -264,6 +264,29 @@ def every_lost_attempt_counts_and_one_attempt_gets_a_warning() -> None:
     assert command("queues set twice --max-attempts 2").stderr == ""
 
 
+def consumer_of(name: str) -> Member:
+    return Member(broker.client(120), name, [(topic_id(broker.client(), name), 0)])
+
+
+def an_ended_connection_gives_a_backoff_and_a_proper_close_none() -> None:
+    create_queue(broker, "cut", backoff_ms=[HOUR], lock_ms=HOUR, partitions=1).put(*[{"body": "job"}] * 3)
+    assert len((consumer := consumer_of("cut")).take()) == 3
+    consumer.close()
+    assert len((consumer := consumer_of("cut")).take()) == 3
+    consumer.client.close()
+    await_counts(broker, "cut", [0, 0, 3, 0])
+
+
+def an_attempt_that_a_restart_interrupts_counts() -> None:
+    create_queue(broker, "interrupted", max_attempts=2, lock_ms=HOUR, partitions=1).put({"body": "job"})
+    for attempt in (1, 2):
+        consumer = consumer_of("interrupted")
+        assert [job.count for job in consumer.take()] == [attempt]
+        broker.kill()
+        broker.start()
+    await_counts(broker, "interrupted", [0, 0, 0, 1])
+
+
 def a_long_lock_is_stored_before_its_job_leaves() -> None:
     worker = create_queue(broker, "long", lock_ms=HOUR)
     worker.put({"body": "job"})
@@ -330,6 +353,7 @@ run(general_commands_name_the_command_to_use, a_reset_repeats_or_skips_jobs_with
     a_size_limit_and_a_restart_delete_no_waiting_job, finished_jobs_go_sooner_unless_the_queue_is_older, the_status_names_a_queue_that_holds_up_jobs,
     the_jobs_of_a_lost_worker_take_their_last_attempts_in_turns,
     every_lost_attempt_counts_and_one_attempt_gets_a_warning, the_status_names_a_delayed_job_that_is_too_large,
+    an_ended_connection_gives_a_backoff_and_a_proper_close_none, an_attempt_that_a_restart_interrupts_counts,
     a_long_lock_is_stored_before_its_job_leaves, attempts_reach_beyond_kafkas_limits,
     a_duration_without_a_unit_is_spelled_out, a_terminal_gets_no_escape_sequence_of_a_job, groups_that_have_lost_their_state_go_on_and_say_so)
 broker.stop()

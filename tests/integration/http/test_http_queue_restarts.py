@@ -84,7 +84,7 @@ def a_stop_waits_for_the_kafka_consumers_of_a_queue() -> None:
     broker.stop()
     assert broker.has_logged("coordinator.share.interrupted")
     broker.start()
-    assert counts(HttpWorker(broker, "mixed", "mixed").take(1)) == [(last + 1, 1)]
+    assert counts(HttpWorker(broker, "mixed", "mixed").take(1)) == [(last + 1, 2)], "the interrupted attempt counts"
 
 
 def long_locks_and_retry_times_outlast_a_crash() -> None:

@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+#define STORED_SESSION_OWNER   INT64_MAX /* stands for any session in a stored lock */
+
 /* While dead letters cannot be written, their reasons add up. Beyond these sizes, new ones are left out. */
 #define ALL_REASONS_BYTES_MAX  (4 << 20)
 #define REASON_BYTES_PER_ENTRY 256 /* of entries_max */
@@ -284,6 +286,26 @@ static bool makes_suspect(const struct delivery_rules *rules, int16_t lost_deliv
            lost_delivery == rules->delivery_count_limit - 1;
 }
 
+/* A session's lock does not outlast its leader. A queue stores it anyway, so that its delivery counts. */
+static bool is_lock_stored(const struct delivery_rules *rules, uint64_t owner)
+{
+    return is_receipt_owner(owner) || rules->isolation != NULL;
+}
+
+/* A session held the loaded span under an earlier leader. If that was its last delivery, the span gets a lock
+ * that has already ended, so that the next tick gives it up. */
+static void count_interrupted_delivery(const struct delivery_rules *rules, struct span *span)
+{
+    span->delivery_count++;
+    span->cause = makes_suspect(rules, span->delivery_count) ? CAUSE_OF_SUSPECT : CAUSE_UNKNOWN;
+    span->due_ms = 0;
+    if (span->delivery_count < rules->delivery_count_limit)
+        return;
+    span->state = RECORD_ACQUIRED;
+    span->owner = STORED_SESSION_OWNER;
+    span->due_ms = 1;
+}
+
 /* The span borrows the reason. */
 static struct span span_of_stored(const struct delivery_rules *rules, const struct state_batch *batch,
                                   int64_t limit)
@@ -306,6 +328,8 @@ static struct span span_of_stored(const struct delivery_rules *rules, const stru
         if ((batch->cause == CAUSE_OF_SUSPECT || batch->cause == CAUSE_EXHAUSTED) &&
             makes_suspect(rules, span.delivery_count))
             span.cause = CAUSE_OF_SUSPECT;
+        if (batch->lock_owner == STORED_SESSION_OWNER && span.delivery_count < INT16_MAX)
+            count_interrupted_delivery(rules, &span);
     }
     if (span.due_ms != 0 && is_receipt_owner((uint64_t)batch->lock_owner) &&
         span.delivery_count < INT16_MAX) {
@@ -412,8 +436,9 @@ static void release_lost_span(struct in_flight *flight, struct span *span, int64
 }
 
 /* Records that return together would be lost together again. So in a queue, this ends only the lock of the
- * span's first record, and makes its back-off a random 0 to 50 % longer. */
-static void end_span_lock(struct in_flight *flight, struct span *span, int64_t now_ms)
+ * span's first record, and makes its back-off a random 0 to 50 % longer. Returns the span that it has
+ * released. */
+static struct span *back_off_lost_span(struct in_flight *flight, struct span *span, int64_t now_ms)
 {
     struct crash_isolation *isolation = flight->rules->isolation;
     int64_t due_ms = backoff_end_ms(flight->rules, span, now_ms);
@@ -424,8 +449,14 @@ static void end_span_lock(struct in_flight *flight, struct span *span, int64_t n
         due_ms += (int64_t)(random_next(&isolation->random) % (uint64_t)((due_ms - now_ms + 1) / 2));
         span = cut_span(flight, span->first, span->first);
     }
-    flight->counts->timed_out += (uint64_t)span_size(span);
     release_lost_span(flight, span, due_ms);
+    return span;
+}
+
+static void end_span_lock(struct in_flight *flight, struct span *span, int64_t now_ms)
+{
+    span = back_off_lost_span(flight, span, now_ms);
+    flight->counts->timed_out += (uint64_t)span_size(span);
     if (span->state == RECORD_ARCHIVING)
         span->cause = CAUSE_TIMED_OUT;
 }
@@ -481,17 +512,18 @@ int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last,
                           int64_t now_ms)
 {
     int64_t due_ms = now_ms + flight->rules->lock_duration_ms;
+    bool is_stored = is_lock_stored(flight->rules, owner);
     struct span *span;
 
     flight->counts->delivered += (uint64_t)(last - first + 1);
-    flight->has_new_locks |= is_receipt_owner(owner);
+    flight->has_new_locks |= is_stored;
     if (first == flight->end) {
         append_span(flight, (struct span){.last = last,
                                           .due_ms = due_ms,
                                           .owner = owner,
                                           .delivery_count = 1,
                                           .state = RECORD_ACQUIRED,
-                                          .is_dirty = is_receipt_owner(owner)});
+                                          .is_dirty = is_stored});
         return 1;
     }
     span = cut_span(flight, first, last);
@@ -500,7 +532,7 @@ int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last,
     begin_span_change(flight, span);
     span->state = RECORD_ACQUIRED;
     span->owner = owner;
-    span->is_dirty |= is_receipt_owner(owner);
+    span->is_dirty |= is_stored;
     span->due_ms = due_ms;
     if (span->delivery_count < INT16_MAX)
         span->delivery_count++;
@@ -568,6 +600,17 @@ void in_flight_release_all(struct in_flight *flight, uint64_t owner)
             continue;
         flight->counts->released += (uint64_t)span_size(span);
         release_lost_span(flight, span, 0);
+    }
+}
+
+void in_flight_lose_all(struct in_flight *flight, uint64_t owner, int64_t now_ms)
+{
+    for (struct span *span = flight->spans.head; (span = span_tree_marked(span, SPAN_ACQUIRED)) != NULL;
+         span = span->next) {
+        if (span->owner != owner)
+            continue;
+        span = back_off_lost_span(flight, span, now_ms);
+        flight->counts->released += (uint64_t)span_size(span);
     }
 }
 
@@ -739,7 +782,7 @@ bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t owner, const 
 
 /* ---- storing ---- */
 
-static struct state_batch stored_form_of(const struct span *span)
+static struct state_batch stored_form_of(const struct delivery_rules *rules, const struct span *span)
 {
     struct state_batch batch = {.first_offset = span->first,
                                 .last_offset = span->last,
@@ -753,10 +796,12 @@ static struct state_batch stored_form_of(const struct span *span)
         return batch;
     batch.delivery_state = RECORD_AVAILABLE;
     batch.delivery_count--;
-    if (is_receipt_owner(span->owner))
+    if (is_receipt_owner(span->owner)) {
         batch.lock_owner = (int64_t)span->owner;
-    else
+    } else {
+        batch.lock_owner = is_lock_stored(rules, span->owner) ? STORED_SESSION_OWNER : 0;
         batch.due_ms = 0;
+    }
     return batch;
 }
 
@@ -774,7 +819,7 @@ struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *r
     flight->is_broken |= count > 0 && batches == NULL;
     for (struct span *span = first; span != NULL && batches != NULL;
          span = span_tree_marked(span->next, SPAN_DIRTY)) {
-        batches[(*ret_count)++] = stored_form_of(span);
+        batches[(*ret_count)++] = stored_form_of(flight->rules, span);
         set_span_dirty(flight, span, false);
     }
     return batches;

@@ -16,8 +16,8 @@
 #define LOCK_MS_MIN         1000
 #define DUE_MS_MAX          604800000 /* the longest lock or back-off: seven days */
 #define REASON_BYTES_MAX    1000
-/* The owner of a session never has this bit. Only locks with it are stored, because a session does not
- * outlast its leader. */
+/* The owner of a session never has this bit. Only locks with it go on after a load, because a session does
+ * not outlast its leader. */
 #define RECEIPT_OWNER_BIT   (UINT64_C(1) << 63)
 
 /* The bounds of the state, in entries. Each unfinished record is an entry, and so is each finished span. No
@@ -172,6 +172,8 @@ MUST_CHECK bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t ow
 bool in_flight_has_session_locks(struct in_flight *flight);
 /* Releases all records of a session that has ended, without a back-off. */
 void in_flight_release_all(struct in_flight *flight, uint64_t owner);
+/* Releases all records of a session whose worker has vanished, with the back-off of an ended lock. */
+void in_flight_lose_all(struct in_flight *flight, uint64_t owner, int64_t now_ms);
 /* Ends the locks, the back-offs and the waits of suspects that are due. */
 void in_flight_tick(struct in_flight *flight, int64_t now_ms);
 /* Archives the records of the range that were waiting for their dead letter, and returns their number. */

@@ -429,6 +429,34 @@ static int64_t lose_ready_records(struct world *world)
     return count;
 }
 
+static void a_queue_spreads_the_records_of_a_lost_session_and_counts_an_interrupted_delivery(void **state)
+{
+    struct crash_isolation isolation = {0};
+    struct world world = {.now_ms = 1,
+                          .rules = {.lock_duration_ms = 200,
+                                    .delivery_count_limit = 3,
+                                    .isolation = &isolation,
+                                    .backoff_count = 1,
+                                    .backoff_ms = {1000}}};
+    struct in_flight *flight = &world.flight;
+
+    (void)state;
+    restart(&world);
+    in_flight_acquire(flight, 0, OFFSETS - 1, 1, world.now_ms);
+    in_flight_lose_all(flight, 1, world.now_ms);
+    in_flight_tick(flight, world.now_ms += 1250);
+    assert_in_range(flight->delayed, OFFSETS / 3, 2 * OFFSETS / 3);
+    in_flight_tick(flight, world.now_ms += 251);
+    assert_int_equal(in_flight_acquire(flight, 0, 0, 2, world.now_ms), 2);
+    in_flight_settle(flight);
+    store(&world);
+    restart(&world);
+    assert_int_equal(flight->suspects, 1);
+    assert_int_equal(flight->ready, OFFSETS - 1);
+    in_flight_free(flight);
+    free(world.stored.at);
+}
+
 static void a_queue_spreads_lost_records_and_limits_their_wait_for_the_last_delivery(void **state)
 {
     struct crash_isolation isolation = {0};
@@ -477,6 +505,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_spans_agree_with_an_array),
+        cmocka_unit_test(a_queue_spreads_the_records_of_a_lost_session_and_counts_an_interrupted_delivery),
         cmocka_unit_test(a_queue_spreads_lost_records_and_limits_their_wait_for_the_last_delivery),
         cmocka_unit_test(batches_in_any_order_merge_by_kafkas_rule),
         cmocka_unit_test(a_long_list_is_changed_in_place_with_the_same_result),
