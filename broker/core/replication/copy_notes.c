@@ -7,31 +7,31 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define NOTE_OF_CHANGE   (-1) /* in the place of a partition */
+#define CHANGE_SLOTS     4    /* for the changes that a partition has not followed yet */
 #define NOTED_ENDS_MAX   1000 /* keeps the note below the 32 KiB of a setting */
 #define NOTED_NUMBER_MAX (INT64_MAX / 2)
 
-static struct str copy_note_key(const struct uuid *topic_id, int32_t partition,
-                                char room[EXTRA_KEY_BYTES_MAX])
+/* `kind` is "filter" with a slot as the index, or "position" with a partition of the source. */
+static struct str copy_note_key(const struct uuid *topic_id, const struct uuid *source_id, const char *kind,
+                                int32_t index, char room[EXTRA_KEY_BYTES_MAX])
 {
     size_t length = extra_topic_prefix(topic_id, room).length;
+    char id[UUID_TEXT_LENGTH + 1];
 
-    if (partition == NOTE_OF_CHANGE)
-        snprintf(room + length, EXTRA_KEY_BYTES_MAX - length, COPY_NOTE_INFIX "filter");
-    else
-        snprintf(room + length, EXTRA_KEY_BYTES_MAX - length, COPY_NOTE_INFIX "%" PRId32, partition);
+    uuid_format(source_id, id);
+    snprintf(room + length, EXTRA_KEY_BYTES_MAX - length, COPY_NOTE_INFIX "%s.%s.%" PRId32, id, kind, index);
     return str_of(room);
 }
 
 /* ---- reading ---- */
 
 static struct str stored_copy_note(const struct metadata_image *image, const struct uuid *topic_id,
-                                   int32_t partition)
+                                   const struct uuid *source_id, const char *kind, int32_t index)
 {
     char key[EXTRA_KEY_BYTES_MAX];
 
     return metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL("")),
-                               copy_note_key(topic_id, partition, key));
+                               copy_note_key(topic_id, source_id, kind, index, key));
 }
 
 static bool take_noted_source(struct str *value, const struct copy_source *source)
@@ -91,16 +91,43 @@ bool position_note_parse(struct str value, const struct copy_source *source, str
     return is_valid;
 }
 
+static bool read_change_slot(const struct metadata_image *image, const struct uuid *topic_id,
+                             const struct copy_source *source, int32_t slot, struct filter_change *ret)
+{
+    return filter_change_parse(stored_copy_note(image, topic_id, &source->topic_id, "filter", slot), source,
+                               ret);
+}
+
+bool filter_change_next(const struct metadata_image *image, const struct uuid *topic_id,
+                        const struct copy_source *source, int64_t number, struct filter_change *ret)
+{
+    struct filter_change change;
+
+    *ret = (struct filter_change){0};
+    for (int32_t slot = 0; slot < CHANGE_SLOTS; slot++) {
+        if (read_change_slot(image, topic_id, source, slot, &change) && change.number > number &&
+            (ret->number == 0 || change.number < ret->number))
+            *ret = change;
+    }
+    return ret->number != 0;
+}
+
 bool filter_change_read(const struct metadata_image *image, const struct uuid *topic_id,
                         const struct copy_source *source, struct filter_change *ret)
 {
-    return filter_change_parse(stored_copy_note(image, topic_id, NOTE_OF_CHANGE), source, ret);
+    struct filter_change later;
+
+    *ret = (struct filter_change){0};
+    while (filter_change_next(image, topic_id, source, ret->number, &later))
+        *ret = later;
+    return ret->number != 0;
 }
 
 bool position_note_read(const struct metadata_image *image, const struct uuid *topic_id,
                         const struct copy_source *source, struct position_note *ret)
 {
-    return position_note_parse(stored_copy_note(image, topic_id, source->partition), source, ret);
+    return position_note_parse(
+        stored_copy_note(image, topic_id, &source->topic_id, "position", source->partition), source, ret);
 }
 
 /* ---- building ---- */
@@ -126,15 +153,49 @@ static const struct metadata_topic *find_filtered_source(const struct metadata_i
                                                          const struct metadata_topic *topic)
 {
     struct str link = extra_config_text(image, EXTRA_TOPIC_COPY_OF, metadata_topic_name(topic));
-    struct str last = stored_copy_note(image, &topic->id, NOTE_OF_CHANGE);
-    const struct metadata_topic *source;
 
-    if (link.length > 0)
-        return metadata_topic_find(image, link);
-    source = mirrored_filter_source(image, metadata_topic_name(topic));
-    if (source != NULL && last.length > 0 && !take_noted_source(&last, &(struct copy_source){source->id, 0}))
-        return NULL; /* the topic has had another source since */
-    return source;
+    return link.length > 0 ? metadata_topic_find(image, link)
+                           : mirrored_filter_source(image, metadata_topic_name(topic));
+}
+
+/* A partition uses a new filter only once it has noted the change. So only the first change that it has not
+ * noted can have an old filter that has withheld its records. */
+static bool is_change_awaited(const struct metadata_image *image, const struct uuid *topic_id,
+                              const struct metadata_topic *source, int64_t number)
+{
+    for (struct copy_source from = {source->id, 0}; from.partition < source->partition_count;
+         from.partition++) {
+        struct position_note note;
+        struct filter_change next;
+
+        position_note_read(image, topic_id, &from, &note);
+        if (note.change_number < number &&
+            filter_change_next(image, topic_id, &from, note.change_number, &next) && next.number == number)
+            return true;
+    }
+    return false;
+}
+
+/* Returns -1 if each slot has a change that some partition must follow next. */
+static int32_t find_free_change_slot(const struct metadata_image *image, const struct uuid *topic_id,
+                                     const struct metadata_topic *source)
+{
+    struct filter_change change;
+
+    for (int32_t slot = 0; slot < CHANGE_SLOTS; slot++) {
+        if (!read_change_slot(image, topic_id, &(struct copy_source){source->id, 0}, slot, &change) ||
+            !is_change_awaited(image, topic_id, source, change.number))
+            return slot;
+    }
+    return -1;
+}
+
+bool filter_change_has_room(const struct metadata_image *image, struct str name)
+{
+    const struct metadata_topic *topic = metadata_topic_find(image, name);
+    const struct metadata_topic *source = topic == NULL ? NULL : find_filtered_source(image, topic);
+
+    return source == NULL || find_free_change_slot(image, &topic->id, source) >= 0;
 }
 
 enum pst_status filter_change_build(const struct metadata_image *image, struct partition_table *partitions,
@@ -146,6 +207,7 @@ enum pst_status filter_change_build(const struct metadata_image *image, struct p
     struct filter_change last;
     struct str filter;
     struct buf value;
+    int32_t slot;
 
     if (topic == NULL)
         return PST_NOT_FOUND;
@@ -153,6 +215,9 @@ enum pst_status filter_change_build(const struct metadata_image *image, struct p
     filter = extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, metadata_topic_name(topic));
     if (source == NULL || filter.length == 0)
         return PST_NOT_FOUND;
+    slot = find_free_change_slot(image, topic_id, source);
+    if (slot < 0)
+        return PST_BUSY;
     if (extra_value_has_reference(filter)) /* the change must rid the metadata of that text */
         filter = STR_LITERAL("");
     filter_change_read(image, topic_id, &(struct copy_source){source->id, 0}, &last);
@@ -164,7 +229,7 @@ enum pst_status filter_change_build(const struct metadata_image *image, struct p
     for (int32_t i = 0; i < min_i64(source->partition_count, NOTED_ENDS_MAX); i++)
         buf_printf(&value, "%" PRId64 " ", stable_end_if_led(partitions, &source->id, i));
     buf_append_str(&value, filter);
-    ret->name = str_of(arena_str_dup(arena, copy_note_key(topic_id, NOTE_OF_CHANGE, key)));
+    ret->name = str_of(arena_str_dup(arena, copy_note_key(topic_id, &source->id, "filter", slot, key)));
     ret->value =
         str_of_bytes(value.status == PST_OK ? arena_str_dup(arena, buf_view(&value)) : NULL, value.length);
     buf_free(&value);
@@ -181,5 +246,6 @@ struct metadata_config position_note_build(const struct uuid *topic_id, const st
     snprintf(value, POSITION_NOTE_BYTES, "%s %" PRId64 " %" PRId32 " %" PRId64 " %" PRId32 " %" PRId64 " %s",
              id, note->change_number, note->copied.leader_epoch, note->copied.offset,
              note->examined.leader_epoch, note->examined.offset, note->is_stopped ? "stopped" : "running");
-    return (struct metadata_config){copy_note_key(topic_id, source->partition, key), str_of(value)};
+    return (struct metadata_config){
+        copy_note_key(topic_id, &source->topic_id, "position", source->partition, key), str_of(value)};
 }

@@ -12,9 +12,9 @@
 
 struct partition_table;
 
-/* The last change of a topic's filter or link, as it concerns one partition of the source. */
+/* A change of a topic's filter or link, as it concerns one partition of the source. */
 struct filter_change {
-    int64_t number;        /* differs from that of the change before; 0: there was none */
+    int64_t number;        /* is above that of the change before; 0: there was none */
     int64_t end_offset;    /* the source's last stable offset at the change; -1: unknown */
     struct str old_filter; /* borrowed */
 };
@@ -27,9 +27,11 @@ struct position_note {
     struct copy_position examined; /* its epoch is that in which the source was read */
 };
 
+/* Returns false if the topic's partitions still need so many earlier changes that no other can be noted. */
+bool filter_change_has_room(const struct metadata_image *image, struct str name);
 /* Builds the note that must be stored together with a change of the topic's filter or link, from the image
- * before that change. The strings are in the arena. Returns PST_NOT_FOUND if no filter was in effect, or
- * PST_NOMEM. */
+ * before that change. The strings are in the arena. Returns PST_NOT_FOUND if no filter was in effect,
+ * PST_BUSY if there is no room, or PST_NOMEM. */
 MUST_CHECK enum pst_status filter_change_build(const struct metadata_image *image,
                                                struct partition_table *partitions,
                                                const struct uuid *topic_id, int64_t now_ms,
@@ -39,9 +41,13 @@ struct metadata_config position_note_build(const struct uuid *topic_id, const st
                                            const struct position_note *note, char key[EXTRA_KEY_BYTES_MAX],
                                            char value[POSITION_NOTE_BYTES]);
 
-/* These four return false and zero *ret if the note is missing, malformed or about another source. */
+/* These five return false and zero *ret if the note is missing, malformed or about another source. */
 bool filter_change_parse(struct str value, const struct copy_source *source, struct filter_change *ret);
 bool position_note_parse(struct str value, const struct copy_source *source, struct position_note *ret);
+/* Reads the first change after the one with this number. */
+bool filter_change_next(const struct metadata_image *image, const struct uuid *topic_id,
+                        const struct copy_source *source, int64_t number, struct filter_change *ret);
+/* Reads the last change. */
 bool filter_change_read(const struct metadata_image *image, const struct uuid *topic_id,
                         const struct copy_source *source, struct filter_change *ret);
 bool position_note_read(const struct metadata_image *image, const struct uuid *topic_id,

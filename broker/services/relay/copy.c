@@ -489,7 +489,8 @@ static int64_t step_topic_copy(struct relay_task *task)
     return wait_ms == TASK_NEVER ? 1 : wait_ms; /* the source may have grown since the slice was read */
 }
 
-/* If the link is removed or its user has lost a permission, no other task takes over. */
+/* If the link is removed, names another source, or its user has lost a permission, no other task takes over.
+ */
 static void finish_topic_copy(struct relay_task *task)
 {
     struct topic_copy *copy = CONTAINER_OF(task, struct topic_copy, task);
@@ -497,7 +498,7 @@ static void finish_topic_copy(struct relay_task *task)
     struct str own = partition_topic(task->own.partition);
     bool is_stopped =
         metadata_topic_find_by_id(image, &task->own.partition->topic_id) != NULL &&
-        (extra_config_text(image, EXTRA_TOPIC_COPY_OF, own).length == 0 ||
+        (!str_equal_text(extra_config_text(image, EXTRA_TOPIC_COPY_OF, own), copy->source) ||
          topic_link_state(image, task->context->authorizer, EXTRA_TOPIC_COPY_OF, own) != LINK_ALLOWED);
 
     metadata_release(image);

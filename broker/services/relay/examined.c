@@ -119,8 +119,7 @@ int64_t examined_follow_filter(struct examined *examined, struct relay_task *tas
     struct filter_change change;
     struct position_note note;
     bool has_note = position_note_read(image, topic_id, &source, &note);
-    bool is_changed =
-        filter_change_read(image, topic_id, &source, &change) && change.number != note.change_number;
+    bool is_changed = filter_change_next(image, topic_id, &source, note.change_number, &change);
     bool has_moved =
         has_note && (examined->has_wrong_note || (note.is_stopped && note.examined.offset != at.offset));
     int64_t now_us;
@@ -140,8 +139,10 @@ int64_t examined_follow_filter(struct examined *examined, struct relay_task *tas
     }
     now_us = clock_monotonic_us(task->context->env.clock);
     if (now_us >= examined->next_write_us)
-        submit_position_note(examined, task,
-                             (struct position_note){.change_number = change.number, .examined = at});
+        submit_position_note(
+            examined, task,
+            (struct position_note){.change_number = is_changed ? change.number : note.change_number,
+                                   .examined = at});
     if (!is_changed)
         return TASK_NOW;
     if (examined->waits_since_us == 0)

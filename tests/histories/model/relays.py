@@ -143,8 +143,6 @@ class Copy:
         condition = self.target.topic.settings.get("penstock.copy.filter")
         self.owed, self.refused = [], set()
         self.links.add((is_linked, condition))
-        if not is_linked and self.target.topic.settings.get("penstock.copy.of"):  # the notes of another source replace those of this one
-            self.withheld.clear()
         unexpired, removable = self.source.unexpired_start(), self.source.removable()
         for record in self.source.records(True, self.next) if is_linked else []:
             if not passes(record, condition) or record.offset in self.withheld:

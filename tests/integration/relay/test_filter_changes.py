@@ -3,7 +3,9 @@ import contextlib
 import glob
 import json
 import os
+import re
 import subprocess
+from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create, own_settings, replace
 from tests.harness.batches import Sent
@@ -73,6 +75,43 @@ def a_kill_before_the_position_is_stored_reveals_and_skips_nothing() -> None:
     broker.work()
     broker.start()
     assert copies("killed", b"b2") == [b"a1", b"b1", b"b2"]
+
+
+def many_changes_before_the_position_is_stored_reveal_nothing() -> None:
+    withhold_a_record("many")
+    broker.fail("pwritev", "/twice.copy-0/*.log", "HOLD")
+    put("twice", b"holds the relay's thread")
+    for other in "cdefgh":
+        change("many", {FILTER: "tag:b|" + other})
+    put("many", b"b1")
+    broker.kill()
+    broker.work()
+    broker.start()
+    assert copies("many", b"b1") == [b"a1", b"b1"]
+
+
+def a_change_is_refused_if_it_would_replace_one_that_a_partition_needs() -> None:
+    """Each new partition of the source has the next change as its first."""
+    withhold_a_record("behind")
+    broker.fail("pwritev", "/twice.copy-0/*.log", "HOLD")
+    put("twice", b"holds the relay's thread")
+    for count in range(2, 6):
+        change("behind", {FILTER: "tag:b|%d" % count})
+        ask(broker.client(120), "CreatePartitions", 2, {"timeoutMs": 60000, "topics": [{"name": "behind", "count": count, "assignments": None}]})
+    assert "four earlier changes" in str(alter(broker.client(120), TOPIC, "behind.copy", {FILTER: "tag:b"}))
+    broker.work()
+    wait_for(lambda: alter(broker.client(120), TOPIC, "behind.copy", {FILTER: "tag:b"})[0] == 0, "room for the change", 60)
+
+
+def a_switch_to_another_source_and_back_reveals_nothing() -> None:
+    withhold_a_record("first")
+    create(broker.client(120), "second")
+    change("first", {COPY_OF: "second", FILTER: "tag:b"})
+    put("second", b"b1")
+    copies("first", b"b1")
+    put("first", b"b2")
+    change("first", {COPY_OF: "first"})
+    assert copies("first", b"b2") == [b"a1", b"b1", b"b2"]
 
 
 def a_change_on_a_full_disk_applies_from_the_record_that_waits() -> None:
@@ -170,8 +209,30 @@ def lost_copies_from_before_a_change_are_reported_and_not_made_by_the_new_filter
     assert copies("torn", b"b1") == [b"a1", b"b1"] and has_loss("torn")
 
 
+def the_notes_go_with_either_topic() -> None:
+    def kept_notes() -> int:
+        """In a record of the metadata log, a zero byte after the key stands for a null value."""
+        log = b"".join(path.read_bytes() for path in sorted(Path(broker.dir).glob("__cluster_metadata-0/*.log")))
+        return sum(first != b"\0" for first in dict(re.findall(rb"(?s)(.{22}\.examined\..{22}\.\w+\.\d)(.)", log)).values())
+
+    before = kept_notes()
+    for source in ("one", "other"):
+        withhold_a_record(source)
+        change(source, {FILTER: "tag:b"})
+    wait_for(lambda: kept_notes() == before + 4, "the notes", 60)
+    assert broker.client(120).delete_topic("one.copy") == 0
+    wait_for(lambda: kept_notes() == before + 2, "the removal of the filtered topic's notes", 60)
+    assert broker.client(120).delete_topic("other") == 0
+    broker.restart()
+    wait_for(lambda: kept_notes() == before, "the removal of the source's notes", 60)
+    assert broker.client(120).delete_topic("other.copy") == 0
+
+
 broker = RelayBroker("data").start()
-run(withheld_records_stay_so_through_changes_and_restarts, a_kill_before_the_position_is_stored_reveals_and_skips_nothing,
+run(the_notes_go_with_either_topic,
+    withheld_records_stay_so_through_changes_and_restarts, a_kill_before_the_position_is_stored_reveals_and_skips_nothing,
+    many_changes_before_the_position_is_stored_reveal_nothing, a_change_is_refused_if_it_would_replace_one_that_a_partition_needs,
+    a_switch_to_another_source_and_back_reveals_nothing,
     a_change_on_a_full_disk_applies_from_the_record_that_waits, an_io_error_before_the_note_reveals_nothing,
     the_old_alter_request_keeps_the_link_and_its_filter, deleting_examined_records_is_no_loss, a_stop_is_a_warning_and_what_it_misses_is_a_loss,
     a_link_that_returns_after_a_restart_reports_what_it_has_missed, records_past_their_ttl_are_a_loss,

@@ -409,6 +409,20 @@ static bool has_records_only_in_store(const struct api_env *env, struct str name
     return is_found;
 }
 
+static bool gets_other_value(const struct extra_changes *changes, const struct extra_change *change,
+                             enum extra_config which)
+{
+    return change->is_changed[which] &&
+           !str_equal(change->values[which],
+                      extra_config_stored(changes->image, which, change->resource->name));
+}
+
+static bool gets_other_selection(const struct extra_changes *changes, const struct extra_change *change)
+{
+    return gets_other_value(changes, change, EXTRA_TOPIC_COPY_FILTER) ||
+           gets_other_value(changes, change, EXTRA_TOPIC_COPY_OF);
+}
+
 static bool check_extra_topic(struct extra_changes *changes, struct extra_change *change)
 {
     const bool *is_changed = change->is_changed;
@@ -438,6 +452,11 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
                              "records first.");
     if (is_changed[EXTRA_TOPIC_DELIVER_TO] && !check_topic_link(changes, change, EXTRA_TOPIC_DELIVER_TO))
         return false;
+    if (gets_other_selection(changes, change) && !filter_change_has_room(changes->image, resource->name))
+        return refuse_extras(
+            resource, KAFKA_POLICY_VIOLATION,
+            "The partitions of this filtered topic have not yet followed four earlier changes. "
+            "Try again once they are copying; penstock topics describe shows what stops them.");
     if (is_changed[EXTRA_TOPIC_COPY_FILTER] && !is_changed[EXTRA_TOPIC_COPY_OF] &&
         !pin_filtered_source(changes, change))
         return false;
@@ -804,14 +823,6 @@ static bool list_setting_writes(const struct extra_changes *changes, const struc
     return fits;
 }
 
-static bool gets_other_value(const struct extra_changes *changes, const struct extra_change *change,
-                             enum extra_config which)
-{
-    return change->is_changed[which] &&
-           !str_equal(change->values[which],
-                      extra_config_stored(changes->image, which, change->resource->name));
-}
-
 /* The relay needs the old filter to find the records that it has withheld, if the broker crashes now. */
 static bool list_filter_change(const struct extra_changes *changes, const struct extra_change *change,
                                struct extra_writes *writes)
@@ -819,14 +830,13 @@ static bool list_filter_change(const struct extra_changes *changes, const struct
     const struct call *call = changes->call;
     enum pst_status status = PST_NOT_FOUND;
 
-    if (gets_other_value(changes, change, EXTRA_TOPIC_COPY_FILTER) ||
-        gets_other_value(changes, change, EXTRA_TOPIC_COPY_OF))
+    if (gets_other_selection(changes, change))
         status =
             filter_change_build(changes->image, call->env->partition_table, &change->topic_id,
                                 clock_wall_ms(call->env->clock), call->arena, &writes->at[writes->count]);
     if (status == PST_OK)
         writes->count++;
-    return status != PST_NOMEM;
+    return status == PST_OK || status == PST_NOT_FOUND;
 }
 
 /* Returns false if out of memory. */

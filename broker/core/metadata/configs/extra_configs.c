@@ -323,12 +323,22 @@ bool extra_key_parse(struct str key, struct extra_entry *ret)
     return parse_extra_key(key, ret) || parse_extra_key(without_note_suffix(key), ret);
 }
 
-static bool parse_copy_note_key(struct str key, struct uuid *ret_topic_id)
+static bool take_key_topic_id(struct str *key, struct uuid *ret)
 {
-    return str_take_prefix(&key, TOPIC_PREFIX) && key.length > UUID_TEXT_LENGTH &&
-           str_starts_with(str_of_bytes(key.at + UUID_TEXT_LENGTH, key.length - UUID_TEXT_LENGTH),
-                           COPY_NOTE_INFIX) &&
-           uuid_parse(str_of_bytes(key.at, UUID_TEXT_LENGTH), ret_topic_id);
+    if (key->length < UUID_TEXT_LENGTH || !uuid_parse(str_of_bytes(key->at, UUID_TEXT_LENGTH), ret))
+        return false;
+    *key = str_of_bytes(key->at + UUID_TEXT_LENGTH, key->length - UUID_TEXT_LENGTH);
+    return true;
+}
+
+static bool is_stale_copy_note(const struct metadata_image *image, struct str key)
+{
+    struct uuid filtered, source;
+
+    return str_take_prefix(&key, TOPIC_PREFIX) && take_key_topic_id(&key, &filtered) &&
+           str_take_prefix(&key, COPY_NOTE_INFIX) && take_key_topic_id(&key, &source) &&
+           (metadata_topic_find_by_id(image, &filtered) == NULL ||
+            metadata_topic_find_by_id(image, &source) == NULL);
 }
 
 /* A key is written after its topic, in the same log. So an image with the key and without the topic has seen
@@ -338,8 +348,7 @@ static bool is_stale_extra_key(const struct metadata_image *image, struct str ke
     struct extra_entry entry;
 
     if (!parse_extra_key(without_note_suffix(key), &entry))
-        return parse_copy_note_key(key, &entry.topic_id) &&
-               metadata_topic_find_by_id(image, &entry.topic_id) == NULL;
+        return is_stale_copy_note(image, key);
     if (str_is_null(entry.group) && metadata_topic_find_by_id(image, &entry.topic_id) == NULL)
         return true;
     return entry.key.length < key.length &&
