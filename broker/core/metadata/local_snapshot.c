@@ -303,7 +303,7 @@ void local_check_files(struct local_metadata *local)
     enum pst_status status = local_log_is_offline(local->log) ? PST_OFFLINE : local_restore_files(local);
 
     if (status == PST_OK && !local_log_has_copy(local->log)) {
-        status = store_local_image(local, local_log_put_copy);
+        status = store_local_image(local, local->is_open ? local_log_put_copy : local_log_put_copy_at_start);
         if (status == PST_OK && local->is_open)
             log_rewritten_metadata(local, METADATA_COPY_FILE);
     }

@@ -249,6 +249,16 @@ def starts_leave_the_held_files_alone():
     broker.kill()
 
 
+def a_start_writes_the_copy_of_the_metadata_again():
+    disk = Disk("copy", 32)
+    broker = start_on(disk)
+    broker.kill()
+    os.remove(broker.dir + "/metadata.copy")
+    disk.fill()
+    assert not broker.start().has_logged("metadata.unprotected") and Path(broker.dir, "metadata.copy").exists()
+    broker.kill()
+
+
 def a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic():
     for kind in "ext4", "xfs":
         try:
@@ -275,4 +285,4 @@ run(space_is_freed_on_ext4_and_xfs, commits_use_all_free_space_and_the_status_na
     a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log, deleted_records_stay_deleted_after_a_kill,
     deletions_that_free_nothing_leave_room_for_those_that_do, commits_that_took_the_last_byte_are_compacted,
     compactions_that_free_nothing_leave_half_of_the_held_files, starts_leave_the_held_files_alone,
-    a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic)
+    a_start_writes_the_copy_of_the_metadata_again, a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic)

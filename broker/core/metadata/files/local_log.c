@@ -336,6 +336,16 @@ enum pst_status local_log_put_copy(struct local_log *log, struct str content)
     return status;
 }
 
+enum pst_status local_log_put_copy_at_start(struct local_log *log, struct str content)
+{
+    enum pst_status status;
+
+    reserve_enter(&log->reserve, RESERVE_FOR_PREPARATION);
+    status = local_log_put_copy(log, content);
+    reserve_leave();
+    return status;
+}
+
 static enum pst_status write_snapshot_files(struct local_log *log, struct str content, bool is_repair)
 {
     struct snapshot_id id = {log->end_offset, log->epoch};

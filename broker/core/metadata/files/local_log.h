@@ -46,6 +46,9 @@ MUST_CHECK enum pst_status local_log_append(struct local_log *log, struct str ba
 MUST_CHECK enum pst_status local_log_put_snapshot(struct local_log *log, struct str content);
 /* Replaces only the second copy by such a snapshot. */
 MUST_CHECK enum pst_status local_log_put_copy(struct local_log *log, struct str content);
+/* Does the same with the help of the reserve. The broker can run without the copy, so half of the reserve
+ * stays. */
+MUST_CHECK enum pst_status local_log_put_copy_at_start(struct local_log *log, struct str content);
 
 /* Both return false if a file is missing, or another program has changed it. They read no content. */
 bool local_log_is_intact(const struct local_log *log);
