@@ -578,6 +578,8 @@ static void delete_dropped_log(const struct dropped_partition *dropped)
     else if (dropped->is_topic_deleted)
         status = log_manager_delete_unopened(env->logs, partition_topic(partition), partition->index,
                                              &partition->topic_id);
+    else if (!dropped->is_copied_again)
+        log_manager_rename_unopened(env->logs, partition_topic(partition), partition->index);
     if (status == PST_OK)
         LOG_INFO("partition.deleted", "topic=%s partition=%d", partition->topic, partition->index);
     else if (dropped->log != NULL || status != PST_NOT_FOUND)

@@ -237,6 +237,20 @@ def a_coordinator_loads_the_repaired_offsets() -> None:
     assert eventually(lambda: committed_offset(routes, "g", "both"), 90) == 7
 
 
+def a_replica_that_cannot_be_opened_may_leave_and_return() -> None:
+    healthy, node = filled("unopened", [1, 2]), cluster.brokers[2]
+    node.stop()
+    with open(node.dir + "/unopened-0/partition.metadata", "w") as f:
+        f.write("damaged")
+    routes.forget()
+    node.start()
+    for replicas in [1, 3], [1, 2]:
+        routes.ask_any("AlterPartitionReassignments", 0, {"timeoutMs": 30000, "topics": [
+            {"name": "unopened", "partitions": [{"partitionIndex": 0, "replicas": replicas}]}]})
+        eventually(lambda replicas=replicas: in_sync("unopened") == set(replicas) and glob.glob(node.dir + "/unopened-0.*-stray/*.log"))
+    assert stored(2, "unopened") == healthy
+
+
 def a_tiered_topic_gets_no_log() -> None:
     create("tiered", [1], {"remote.storage.enable": "true"})
     eventually(lambda: logged(1, "topic.tiered", "tiered"))
@@ -263,4 +277,4 @@ with cluster:
         a_kill_before_the_repair_truncates_nothing, the_scrub_repairs_a_follower_that_nobody_reads,
         replicas_that_lost_different_segments_repair_each_other, a_segment_lost_with_the_manifest_is_repaired,
         compaction_continues_after_a_repair, a_coordinator_loads_the_repaired_offsets, a_tiered_topic_gets_no_log,
-        apache_kafka_supplies_the_batches)
+        a_replica_that_cannot_be_opened_may_leave_and_return, apache_kafka_supplies_the_batches)

@@ -169,6 +169,24 @@ static bool has_partition(const struct log_manager *manager, unsigned dir, struc
     return stat(folder_path(manager, dir, topic, partition, path), &info) == 0 && S_ISDIR(info.st_mode);
 }
 
+void log_manager_rename_unopened(struct log_manager *manager, struct str topic, int32_t partition)
+{
+    char path[PATH_MAX];
+
+    if (log_manager_find(manager, topic, partition) != NULL)
+        return;
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        struct log_dir *dir = manager->dirs[i].dir;
+
+        if (log_dir_is_offline(dir) || manager_dir_hangs(&manager->dirs[i]) ||
+            !has_partition(manager, i, topic, partition))
+            continue;
+        rename_to_stray(manager, dir, folder_path(manager, i, topic, partition, path),
+                        "it could not be opened, and its replica has moved to another broker");
+        log_manager_note_deletion(manager, i, topic);
+    }
+}
+
 static struct uuid manager_dir_id(const struct log_manager *manager, unsigned dir)
 {
     return log_dir_id(manager->dirs[dir].dir);

@@ -175,6 +175,10 @@ MUST_CHECK enum pst_status log_manager_delete(struct log_manager *manager, struc
  * opens logs. Blocks. */
 MUST_CHECK enum pst_status log_manager_delete_unopened(struct log_manager *manager, struct str topic,
                                                        int32_t partition, const struct uuid *topic_id);
+/* A replica whose log is not open has moved to another broker. Its folder may have records that the other
+ * replicas lack, so this renames it to a stray, as the next start would. Thread: the one that opens logs.
+ * Blocks. */
+void log_manager_rename_unopened(struct log_manager *manager, struct str topic, int32_t partition);
 /* Whether the log's disk hangs while the broker has other directories. The caller should then call
  * log_manager_delete later. Does not block. */
 bool log_manager_deletion_would_hang(const struct log_manager *manager, const struct log *log);
