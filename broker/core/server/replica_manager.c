@@ -577,7 +577,8 @@ static void delete_dropped_log(const struct dropped_partition *dropped)
         status = log_manager_delete(env->logs, dropped->log);
     else if (dropped->is_topic_deleted)
         status = log_manager_delete_unopened(env->logs, partition_topic(partition), partition->index,
-                                             &partition->topic_id);
+                                             &partition->topic_id,
+                                             env->hooks.remote != NULL && env->options->tier_backup);
     else if (!dropped->is_copied_again)
         log_manager_rename_unopened(env->logs, partition_topic(partition), partition->index);
     if (status == PST_OK)

@@ -259,6 +259,25 @@ def a_start_writes_the_copy_of_the_metadata_again():
     broker.kill()
 
 
+def an_unopened_log_that_the_backup_lacks_goes_only_if_the_disk_is_full():
+    disk = Disk("unsaved", 32)
+    os.mkdir(disk.path + ".bucket")
+    broker = start_on(disk, "penstock.tier.url=file://%s.bucket" % disk.path, "penstock.tier.backup=true")
+    for topic in "kept", "removed":
+        create(broker.client(), topic)
+        assert broker.client().produce(topic, batch([b"the only copy"]))[0] == 0
+    broker.kill()
+    for topic in "kept", "removed":
+        Path(broker.dir, topic + "-0/partition.metadata").write_text("damaged")
+    assert broker.start().client().delete_topic("kept") == 0
+    broker.wait_for_event(" partition.deleted topic=kept ")
+    disk.fill()
+    assert broker.wait_for_event(" log.dir.full ").client().delete_topic("removed") == 0
+    wait_for(lambda: not list(Path(broker.dir).glob("removed-*")), "the folder to go")
+    assert [b"the only copy" in path.read_bytes() for path in Path(broker.dir).glob("kept-0.*-stray/*.log")] == [True]
+    broker.kill()
+
+
 def a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic():
     for kind in "ext4", "xfs":
         try:
@@ -285,4 +304,5 @@ run(space_is_freed_on_ext4_and_xfs, commits_use_all_free_space_and_the_status_na
     a_log_that_has_lost_its_end_frees_space, a_group_may_fill_the_last_block_of_its_log, deleted_records_stay_deleted_after_a_kill,
     deletions_that_free_nothing_leave_room_for_those_that_do, commits_that_took_the_last_byte_are_compacted,
     compactions_that_free_nothing_leave_half_of_the_held_files, starts_leave_the_held_files_alone,
-    a_start_writes_the_copy_of_the_metadata_again, a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic)
+    a_start_writes_the_copy_of_the_metadata_again, a_broker_whose_held_files_are_empty_starts_and_deletes_a_topic,
+    an_unopened_log_that_the_backup_lacks_goes_only_if_the_disk_is_full)

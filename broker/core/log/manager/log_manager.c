@@ -441,22 +441,27 @@ static bool is_folder_of_topic(const char *path, const struct uuid *topic_id)
                                        partition_metadata_may_name(&id, topic_id));
 }
 
+/* The backup promises a deleted topic's last records, but could not read this log. So the folder stays as a
+ * stray, unless the disk needs its space. */
 static enum pst_status delete_unopened_folder(struct log_manager *manager, struct log_dir *dir,
-                                              const char *path)
+                                              const char *path, bool has_backup)
 {
-    char *to = log_dir_unique_path(path, DELETED_DIR_SUFFIX);
-    enum pst_status status;
+    bool stays = has_backup && !log_dir_is_full(dir);
+    char *to = log_dir_unique_path(path, stays ? "-stray" : DELETED_DIR_SUFFIX);
+    enum pst_status status = PST_OK;
 
     if (to == NULL)
         return PST_NOMEM;
-    status = set_aside_rename(manager->env.files, path, to) == 0 ? trash_add(manager->env.trash, dir, to, 0)
-                                                                 : pst_status_of_errno(errno);
+    if (set_aside_rename(manager->env.files, path, to) != 0)
+        status = pst_status_of_errno(errno);
+    else if (!stays)
+        status = trash_add(manager->env.trash, dir, to, 0);
     free(to);
     return status == PST_NOSPACE ? remove_unrenamed_folder(manager, path) : status;
 }
 
 enum pst_status log_manager_delete_unopened(struct log_manager *manager, struct str topic, int32_t partition,
-                                            const struct uuid *topic_id)
+                                            const struct uuid *topic_id, bool has_backup)
 {
     struct log *log = log_manager_find(manager, topic, partition);
     char name[LOG_NAME_BYTES_MAX], path[PATH_MAX];
@@ -474,7 +479,7 @@ enum pst_status log_manager_delete_unopened(struct log_manager *manager, struct 
         log_manager_note_deletion(manager, i, topic); /* a checkpoint may also list a lost folder */
         if (!log_dir_is_offline(dir) && !(manager->dir_count > 1 && manager_dir_hangs(&manager->dirs[i])) &&
             is_folder_of_topic(path, topic_id))
-            status = delete_unopened_folder(manager, dir, path);
+            status = delete_unopened_folder(manager, dir, path, has_backup);
     }
     return status;
 }

@@ -170,11 +170,12 @@ void log_manager_mark_deleted(struct log_manager *manager, const struct log *log
  * another broker. Waits for the log's retention and flush jobs. The files are removed after
  * file.delete.delay.ms. Blocks. */
 MUST_CHECK enum pst_status log_manager_delete(struct log_manager *manager, struct log *log);
-/* Deletes the folder of a deleted topic's partition whose log is not open. Returns PST_NOT_FOUND if no
- * directory that responds has that folder; a later start then renames it to a stray. Thread: the one that
- * opens logs. Blocks. */
+/* Deletes the folder of a deleted topic's partition whose log is not open. With has_backup, the folder
+ * becomes a stray instead, unless its disk is full. Returns PST_NOT_FOUND if no directory that responds has
+ * that folder; a later start then renames it to a stray. Thread: the one that opens logs. Blocks. */
 MUST_CHECK enum pst_status log_manager_delete_unopened(struct log_manager *manager, struct str topic,
-                                                       int32_t partition, const struct uuid *topic_id);
+                                                       int32_t partition, const struct uuid *topic_id,
+                                                       bool has_backup);
 /* A replica whose log is not open has moved to another broker. Its folder may have records that the other
  * replicas lack, so this renames it to a stray, as the next start would. Thread: the one that opens logs.
  * Blocks. */
