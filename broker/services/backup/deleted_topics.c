@@ -96,7 +96,7 @@ static void mark_deleted_topic(const struct backup_writer *writer, const struct 
         is_open = partition_summarize_log(partition, &summary);
         if (!is_open)
             report_unsaved(tier_key_of("%s-%d", topic->name, i).text, "its log is not open",
-                           "the folder is deleted");
+                           "the folder is renamed to *-stray, or deleted if its disk is full");
         if (!is_open || (summary.offsets.end == 0 && !(is_of_queue && i == 0))) {
             partition_unref(partition);
             continue;

@@ -60,9 +60,12 @@ static void print_largest_in_dir(const struct cli *cli, const struct pst_broker_
     if (topic_bytes < used_bytes / 2)
         printf("  the topics here have only %.1f of the %.1f MB in use, so look for other files first\n",
                (double)topic_bytes / 1e6, (double)used_bytes / 1e6);
-    for (size_t i = 0; i < count; i++)
-        if (print_space_advice(cli, health, sizes[i].topic))
-            break;
+    for (size_t i = 0; i < count && !print_space_advice(cli, health, sizes[i].topic); i++)
+        if (i == 0)
+            cli_printf(stdout,
+                       "  do not delete %s: the broker compacts such topics by itself, so wait a minute "
+                       "before you give up other records\n",
+                       sizes[i].topic);
     free(sizes);
 }
 

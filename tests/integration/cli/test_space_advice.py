@@ -58,6 +58,7 @@ def follow_advice(broker, flags=None, source=None):
     text = shell("penstock cluster status " + flags).stdout
     (command, where), = re.findall(r"(?m)^  to .*, run `(.*)`( at the source)?$", text)
     assert "look for other files first" in text and bool(where) == bool(source) == (flags not in command)
+    assert ("do not delete _schemas: " in text) == ("largest topics: _schemas " in text)
     done = shell(command + (" -b 127.0.0.1:%d" % source.port if source else ""))
     assert done.returncode == 0, done
     await_disk(broker, False, "space after " + command)
