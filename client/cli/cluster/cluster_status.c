@@ -472,6 +472,7 @@ static void print_node_problem(const struct cli *cli, int32_t node, enum health_
 static void print_problem_detail(const struct cli *cli, int32_t node, const char *label,
                                  const struct pst_store_problem *problem)
 {
+    enum health_check check = health_check_named(str_of(problem->check));
     struct buf *json;
 
     if (!cli->json) {
@@ -480,7 +481,7 @@ static void print_problem_detail(const struct cli *cli, int32_t node, const char
     }
     json = json_line_begin();
     json_put_number(json, "node", node);
-    json_put_text(json, "state", str_of(problem->check));
+    json_put_text(json, "state", str_of(check == CHECK_PASSED ? problem->check : health_check_name(check)));
     json_put_text(json, "detail", str_of(problem->detail));
     json_line_end(stdout);
 }
