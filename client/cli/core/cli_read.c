@@ -270,6 +270,14 @@ static bool note_cluster_flag(struct cli *cli, const struct cli_flag *flag, cons
 
 void cli_print_cluster_flags(const struct cli *cli, FILE *out)
 {
+    const char *variable = cli->cluster_word_count == 0 ? profile_overriding_variable() : NULL;
+    const char *value = variable == NULL ? NULL : getenv(variable);
+
+    /* The variable may have been set for this one command, so the next would reach another cluster. */
+    if (value != NULL) {
+        fputs(strcmp(variable, "PENSTOCK_BROKER") == 0 ? " -b " : " --profile ", out);
+        cli_print_shell_word(value, out);
+    }
     for (size_t i = 0; i < cli->cluster_word_count; i++) {
         fputc(' ', out);
         cli_print_shell_word(cli->cluster_words[i], out);

@@ -23,8 +23,8 @@ except Unavailable as why:
 
 
 def shell(line):
-    return subprocess.run(line, shell=True, env={**os.environ, "PATH": os.path.abspath(BUILD)}, stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, timeout=60)
+    return subprocess.run(line, shell=True, env={**os.environ, "PATH": os.path.abspath(BUILD), "XDG_CONFIG_HOME": os.path.abspath(TMP)},
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
 
 
 @contextlib.contextmanager
@@ -48,14 +48,14 @@ def await_disk(broker, is_full, what):
     wait_for(lambda: (broker.text().rfind(" log.dir.full ") > broker.text().rfind(" log.dir.space ")) == is_full, what)
 
 
-def follow_advice(broker, flags=None, source=None):
-    """Fills the disk up to the margin, runs the advised command, and returns it without the flags."""
+def follow_advice(broker, flags=None, source=None, status=None):
+    """Fills the disk up to the margin, runs the command that `status` advises, and returns it without the flags."""
     flags = flags or "-b 127.0.0.1:%d" % broker.port
     space = os.statvfs(broker.dir)
     with open(broker.disk.path + "/other", "wb") as other:
         os.posix_fallocate(other.fileno(), 0, space.f_bavail * space.f_frsize - 500000)
     await_disk(broker, True, "a full disk")
-    text = shell("penstock cluster status " + flags).stdout
+    text = shell(status or "penstock cluster status " + flags).stdout
     (command, where), = re.findall(r"(?m)^  to .*, run `(.*)`( at the source)?$", text)
     assert "look for other files first" in text and bool(where) == bool(source) == (flags not in command)
     assert ("do not delete _schemas: " in text) == ("largest topics: _schemas " in text)
@@ -74,6 +74,19 @@ def a_plain_topic_gives_up_its_records_and_the_schemas_stay():
         write(broker, "-events", 1)
         Path(TMP, "my settings").write_text("bootstrap.servers=127.0.0.1:%d\n" % broker.port)
         assert follow_advice(broker, "-F '%s/my settings'" % TMP) == "penstock records delete -p all -o all -- -events"
+
+
+def the_command_names_the_cluster_of_a_variable_and_no_password():
+    with on_small_disk(Broker("variables")) as broker:
+        create(broker.client(), "orders")
+        address = "127.0.0.1:%d" % broker.port
+        Path(TMP, "penstock").mkdir(0o700)
+        Path(TMP, "penstock/far.properties").touch(0o600)
+        Path(TMP, "penstock/far.properties").write_text("bootstrap.servers=%s\n" % address)
+        for variable, flags in ("PENSTOCK_BROKER=" + address, "-b " + address), ("PENSTOCK_PROFILE=far", "--profile far"):
+            write(broker, "orders")
+            status = variable + " penstock cluster status -X security.protocol=PLAINTEXT -X sasl.password=secret"
+            assert follow_advice(broker, flags, status=status) == "penstock records delete orders -p all -o all"
 
 
 def a_compacted_topic_is_deleted():
@@ -123,6 +136,39 @@ def a_copy_follows_a_deletion_at_its_source():
     source.kill()
 
 
+def a_stopped_or_compacted_copy_is_deleted_here():
+    for policy in "delete", "compact":
+        source = Broker("source-" + policy).start()
+        create(source.client(), "orders", {"cleanup.policy": policy})
+        write(source, "orders")
+        with on_small_disk(Target(source, "copy-" + policy)) as broker:
+            await_copy(source, broker, "orders")
+            if policy == "delete":
+                source.cli("topics", "delete", "orders")
+                create(source.client(), "orders")
+                broker.wait_for_event(" mirror.stopped ")
+            assert follow_advice(broker) == "penstock topics delete orders"
+        source.kill()
+
+
+def an_offline_queue_is_deleted():
+    with on_small_disk(Broker("offline-queue")) as broker:
+        broker.cli("queues", "create", "mail")
+        write(broker, "mail")
+        broker.stop()
+        Path(broker.dir, "mail-0/partition.metadata").write_text("garbage")
+        assert follow_advice(broker.start()) == "penstock queues delete mail"
+
+
+def a_topic_whose_store_fails_gives_up_its_records():
+    with on_small_disk(TieredBroker("outage", ["penstock.tier.request.timeout.ms=100"])) as broker:
+        broker.create_tiered("history", {"internal.segment.bytes": "100000"})
+        os.rename(broker.bucket, broker.bucket + ".away")
+        write(broker, "history")
+        wait_for(lambda: "store_failing" in shell("penstock cluster status -J -b 127.0.0.1:%d" % broker.port).stdout, "the outage")
+        assert follow_advice(broker) == "penstock records delete history -p all -o all"
+
+
 def a_log_that_cannot_be_opened_counts():
     with on_small_disk(Broker("offline")) as broker:
         for topic, count in ("broken", 20), ("small", 1):
@@ -153,7 +199,8 @@ def the_status_says_when_commits_have_stopped_too():
         wait_for(lambda: "all is well" in shell(status).stdout, "the end of the warning")
 
 
-run(the_status_says_when_commits_have_stopped_too,
+run(the_status_says_when_commits_have_stopped_too, the_command_names_the_cluster_of_a_variable_and_no_password,
+    a_stopped_or_compacted_copy_is_deleted_here, an_offline_queue_is_deleted, a_topic_whose_store_fails_gives_up_its_records,
     a_compacted_topic_is_deleted, a_tiered_topic_loses_nothing, a_queue_is_purged_only_for_a_backlog,
     a_plain_topic_gives_up_its_records_and_the_schemas_stay,
     delayed_jobs_and_dead_letters_go_without_the_other_jobs, a_copy_follows_a_deletion_at_its_source, a_log_that_cannot_be_opened_counts)
