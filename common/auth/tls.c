@@ -7,6 +7,7 @@
 
 #include <openssl/err.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -195,6 +196,30 @@ int64_t tls_overdue_s(const ASN1_TIME *start, const ASN1_TIME *end, int64_t noti
     return end_s - min_i64(notice_s, max_i64(end_s - tls_time_s(start), 0) / 4);
 }
 
+/* No service renews the certificates of penstock certs, so a person needs the whole notice. The chart's CA
+ * for cert-manager has the same prefix, but a name instead of the digits. */
+static bool is_renewed_by_hand(const X509 *certificate)
+{
+    const X509_NAME *issuer = X509_get_issuer_name(certificate);
+    int at = X509_NAME_get_index_by_NID(issuer, NID_commonName, -1);
+    unsigned char *text = NULL;
+    const char *name;
+    bool is_own;
+
+    if (at < 0 || ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(issuer, at))) < 0 ||
+        text == NULL)
+        return false;
+    name = (const char *)text;
+    if (text_starts_with(name, TLS_OWN_CA_PREFIX)) {
+        name += strlen(TLS_OWN_CA_PREFIX);
+        is_own = strspn(name, "0123456789abcdef") == 8 && name[8] == '\0';
+    } else {
+        is_own = strcmp(name, TLS_INTERNAL_CA_NAME) == 0;
+    }
+    OPENSSL_free(text);
+    return is_own;
+}
+
 static void note_expiry_of_keys(const struct tls_items *keys, struct tls_expiry *expiry)
 {
     const int64_t notice_s = INT64_C(14) * 86400;
@@ -203,11 +228,12 @@ static void note_expiry_of_keys(const struct tls_items *keys, struct tls_expiry 
         for (int i = 0; i < sk_X509_num(keys->certificates); i++) {
             const X509 *certificate = sk_X509_value(keys->certificates, i);
             const ASN1_TIME *end = X509_get0_notAfter(certificate);
+            int64_t overdue_s = is_renewed_by_hand(certificate)
+                                    ? tls_time_s(end) - notice_s
+                                    : tls_overdue_s(X509_get0_notBefore(certificate), end, notice_s);
 
             expiry->certificate_s = min_i64(expiry->certificate_s, tls_time_s(end));
-            expiry->certificate_overdue_s =
-                min_i64(expiry->certificate_overdue_s,
-                        tls_overdue_s(X509_get0_notBefore(certificate), end, notice_s));
+            expiry->certificate_overdue_s = min_i64(expiry->certificate_overdue_s, overdue_s);
         }
     }
 }

@@ -13,6 +13,10 @@
 
 #include <stdbool.h>
 
+/* The common names of the CAs that penstock certs creates. Eight hex digits follow the prefix. */
+#define TLS_OWN_CA_PREFIX    "Penstock CA "
+#define TLS_INTERNAL_CA_NAME "Penstock internal CA"
+
 enum tls_client_auth { /* ssl.client.auth */
                        TLS_CLIENT_AUTH_NONE,
                        TLS_CLIENT_AUTH_REQUESTED,
@@ -56,7 +60,8 @@ struct tls_expiry {
     int64_t certificate_s; /* the earliest notAfter in the chains of the context's keys */
     int64_t crl_s;         /* the earliest nextUpdate of the context's CRLs */
     /* The times from which one of them is overdue for its renewal: it is in the last quarter of its life, and
-     * has less than 14 days left, or for a CRL 6 hours. */
+     * has less than 14 days left, or for a CRL 6 hours. A certificate of penstock certs always gets the 14
+     * days. */
     int64_t certificate_overdue_s;
     int64_t crl_overdue_s;
 };

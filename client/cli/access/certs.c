@@ -14,6 +14,7 @@
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/password.h"
 #include "common/auth/scram.h"
+#include "common/auth/tls.h"
 #include "common/str.h"
 #include "common/uuid.h"
 
@@ -377,7 +378,7 @@ static bool create_ca(struct certs *certs)
     bool made;
 
     (void)!getentropy(&random, sizeof random);
-    snprintf(name, sizeof name, "Penstock CA %08x", random); /* distinguishes two such CAs */
+    snprintf(name, sizeof name, TLS_OWN_CA_PREFIX "%08x", random); /* distinguishes two such CAs */
     buf_init(&key, PEM_BYTES_MAX);
     buf_init(&certificate, PEM_BYTES_MAX);
     made = issuer_issue(&spec, NULL, &certs->ca) && issuer_write_key(certs->ca.key, &key) &&
@@ -430,7 +431,7 @@ static bool put_internal_pem(const char *name, bool is_written, struct buf *pem,
 static bool put_internal_identity(const struct certs *certs, struct buf *to)
 {
     const struct identity_spec ca_spec = {
-        .use = IDENTITY_CA, .name = "Penstock internal CA", .days = CA_DAYS, .key = certs->ca.key};
+        .use = IDENTITY_CA, .name = TLS_INTERNAL_CA_NAME, .days = CA_DAYS, .key = certs->ca.key};
     const struct identity_spec spec = {
         .use = IDENTITY_BROKER, .name = NODE_FILES_CN, .hosts = certs->hosts, .days = (int)certs->days};
     struct identity ca = {0}, node = {0};
