@@ -3,6 +3,7 @@
 #include "broker/core/metadata/acls.h"
 #include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/reconfig/option_rules.h"
+#include "common/os/conditions.h"
 #include "common/os/logger.h"
 #include "protocol/health_report.h"
 
@@ -11,6 +12,15 @@
 #include <stdlib.h>
 
 #define MESSAGE_BYTES_MAX 4096
+
+static struct condition unapplied_setting; /* as of the last dynamic_options_apply */
+
+/* The reason may quote a secret value, so only the log has it. */
+static void note_unapplied_setting(const char *key)
+{
+    condition_raise(&unapplied_setting, CHECK_SETTINGS_UNAPPLIED,
+                    "a stored setting is not in force: see options.altered in the log, and correct %s", key);
+}
 
 /* Returns false if the value is invalid. */
 static bool apply_altered_text(struct broker_options *next, const char *key, struct str value)
@@ -22,8 +32,10 @@ static bool apply_altered_text(struct broker_options *next, const char *key, str
     buf_init(&messages, MESSAGE_BYTES_MAX);
     text = str_dup(value);
     applied = text != NULL && options_set(next, key, text, "altered", &messages) == PST_OK;
-    if (!applied)
+    if (!applied) {
+        note_unapplied_setting(key);
         LOG_WARN("options.altered", "text=\"%.*s\"", STR_FORMAT(buf_view(&messages)));
+    }
     free(text);
     buf_free(&messages);
     return applied;
@@ -76,6 +88,7 @@ static void settle_contradictions(struct broker_options *next, const struct brok
         LOG_WARN("options.altered", "text=\"%.*s: both keep their values from the file\"",
                  STR_FORMAT(buf_view(&text)));
         buf_free(&text);
+        note_unapplied_setting(order->lesser);
         copy_row(next, file, options_find(order->lesser));
         copy_row(next, file, options_find(order->greater));
         settled = order;
@@ -120,6 +133,7 @@ void dynamic_options_apply(struct broker_options *live, const struct broker_opti
     snprintf(name, sizeof name, "%d", node_id);
     own = metadata_configs_find(image, METADATA_RESOURCE_BROKER, str_of(name));
     rows = options_rows(&count);
+    condition_clear(&unapplied_setting);
     if (options_init(&next) == PST_OK && options_copy(&next, file) == PST_OK) {
         next.strict_providers = true; /* clients may read only the files that the operator has allowed */
         for (unsigned i = 0; i < count; i++) {

@@ -42,7 +42,7 @@ struct jwks_source {
     int stop_fd;  /* becomes readable to cut a fetch short */
     bool running; /* the ticker has been started */
     struct ticker ticker;
-    struct condition unreadable;
+    struct condition unreadable, empty;
     _Atomic bool has_miss; /* a token has named an unknown key since the last fetch began */
     /* Owned by the thread, or by jwks_source_start before the thread runs. */
     struct buf document; /* the source of `keys` */
@@ -128,11 +128,15 @@ static enum pst_status refresh_keys(struct jwks_source *source, struct buf *reas
     buf_free(&source->document);
     source->document = document;
     set_keys(source, keys);
-    if (jwks_count(keys) == 0)
+    if (jwks_count(keys) == 0) {
+        condition_raise(&source->empty, CHECK_TOKEN_KEYS_FAILING,
+                        "no key for OAuth tokens is usable, so every token is refused: check your provider");
         LOG_WARN("jwks.fetched", "url=%s keys=0 text=\"every token is refused\"", source->url);
-    else
+    } else {
+        condition_clear(&source->empty);
         LOG_INFO("jwks.fetched", "url=%s keys=%zu unusable=%zu", source->url, jwks_count(keys),
                  jwks_count_unusable(keys));
+    }
     return PST_OK;
 }
 
@@ -281,6 +285,7 @@ void jwks_source_free(struct jwks_source *source)
         ticker_stop(&source->ticker);
     }
     condition_clear(&source->unreadable);
+    condition_clear(&source->empty);
     if (source->stop_fd >= 0)
         close(source->stop_fd);
     jwks_unref(source->keys);

@@ -5,6 +5,7 @@
 #include "broker/services/controller/node_query.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "protocol/health_report.h"
 
 #define REASON_BYTES_MAX 4096u
 #define PATIENCE_US      INT64_C(600000000) /* for a controller that is down */
@@ -54,6 +55,7 @@ enum pst_status renewal_open(struct renewal *renewal, const struct broker_option
 void renewal_close(struct renewal *renewal)
 {
     for (unsigned i = 0; i < renewal->count; i++) {
+        condition_clear(&renewal->at[i].refusal);
         listener_tls_free(&renewal->at[i].last_seen);
         tls_context_unref(renewal->at[i].accepted);
         node_certificate_use_free(&renewal->at[i].use);
@@ -145,13 +147,18 @@ static bool poll_renewal_listener(struct renewal_listener *listener, struct brok
     if (status == PST_OK)
         status = accept_renewal(listener, options, reason);
     listener->is_refused = status != PST_OK;
-    if (listener->is_refused)
+    if (listener->is_refused) {
+        condition_raise(&listener->refusal, CHECK_RENEWAL_REFUSED,
+                        "the controller's listener %s keeps its old certificate: %.*s",
+                        listener->address.name, STR_FORMAT(buf_view(reason)));
         LOG_ERROR("tls.renewal.refused",
                   "listener=%s role=controller text=\"the old certificate stays\" reason=\"%.*s\"",
                   listener->address.name, STR_FORMAT(buf_view(reason)));
-    else
+    } else {
+        condition_clear(&listener->refusal);
         LOG_INFO("controller.renewal", "listener=%s text=\"the controller will restart with the new stores\"",
                  listener->address.name);
+    }
     return !listener->is_refused;
 }
 

@@ -5,6 +5,7 @@
 
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/security/node_certificate.h"
+#include "common/os/conditions.h"
 
 #define RENEWAL_TURN_MS   60000 /* from one node's restart to the next one's */
 #define RENEWAL_WINDOW_MS 6000  /* a restart begins only in this first part of a turn */
@@ -15,6 +16,7 @@ struct renewal_listener {
     struct tls_context *accepted;  /* NULL if the stores could not be read at the start */
     struct node_certificate_use use;
     bool is_refused;
+    struct condition refusal;
     int64_t retry_at_s; /* when a refused certificate becomes valid, or 0 */
 };
 

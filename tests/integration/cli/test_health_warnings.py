@@ -11,6 +11,7 @@ from pathlib import Path
 
 from conf.man.log_events import logged_events
 from tests.harness.admin import create
+from tests.harness.batches import batch
 from tests.harness.certificates import make_dated, openssl_date
 from tests.harness.metrics import scrape
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
@@ -19,7 +20,10 @@ from tests.harness.tiering import TieredBroker
 HOUR, DAY = 3600, 86400
 OF_THE_MACHINE = {None, "disk_low", "inodes_low"}
 CERTS = Path(TMP, "tls")
-subprocess.run([BUILD + "/penstock", "certs", "-q", CERTS], check=True)
+CERTS.mkdir()
+# This CA has the name of the chart's CA for cert-manager, which resembles that of penstock certs.
+subprocess.run([*"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout ca-key.pem -out ca.pem -subj".split(),
+                "/CN=Penstock CA penstock"], cwd=CERTS, check=True, capture_output=True)
 
 
 def checks_of_metrics(broker):
@@ -85,6 +89,15 @@ def a_certificate_warns_only_when_its_renewal_is_overdue():
         broker.stop()
 
 
+def a_certificate_that_no_service_renews_gets_the_whole_notice():
+    for days, warns in ("13", True), ("15", False):
+        subprocess.run([BUILD + "/penstock", "certs", "-q", Path(TMP, days), "--days", days], check=True)
+        publish("store.pem", Path(TMP, days, "broker.pem").read_text())
+        broker = start_with_tls("ages")
+        await_warnings(broker, *["certificate_expiring"] * warns)
+        broker.stop()
+
+
 def a_running_broker_notices_the_age_a_refusal_and_the_renewal():
     store = issue_certificate(700 * DAY, 14 * DAY + 2).read_text()
     broker = start_with_tls("renewal", "ssl.truststore.type=PEM", "ssl.truststore.location=%s/ca.pem" % CERTS,
@@ -118,6 +131,17 @@ def a_reload_that_is_not_in_force_warns():
     broker.stop()
 
 
+def a_stored_setting_that_is_not_in_force_warns():
+    broker = Broker("stored").start()
+    broker.cli("configs", "set", "-n", "1", "log.cleaner.min.compaction.lag.ms=5000")
+    broker.settings.append("log.cleaner.max.compaction.lag.ms=1000")
+    broker.restart()
+    assert "log.cleaner.min.compaction.lag.ms" in await_warnings(broker, "settings_unapplied")
+    broker.cli("configs", "set", "-n", "1", "log.cleaner.min.compaction.lag.ms=500")
+    await_warnings(broker)
+    broker.stop()
+
+
 def unreadable_token_keys_warn():
     keys = json.dumps({"keys": [{"kty": "RSA", "kid": "a", "e": "AQAB", "n": base64.urlsafe_b64encode(b"\xc5" * 258).decode()}]})
     broker = Broker("oauth", ["listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=OAUTHBEARER",
@@ -126,10 +150,11 @@ def unreadable_token_keys_warn():
                               "listener.name.sasl_plaintext.oauthbearer.sasl.server.callback.handler.class="
                               "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
                               "sasl.oauthbearer.expected.audience=kafka", "penstock.http.auth.listener=PLAINTEXT"]).start()
-    publish("keys.json", "garbage")
-    await_warnings(broker, "token_keys_failing")
-    publish("keys.json", keys)
-    await_warnings(broker)
+    for text in "garbage", '{"keys": []}':
+        publish("keys.json", text)
+        await_warnings(broker, "token_keys_failing")
+        publish("keys.json", keys)
+        await_warnings(broker)
     broker.stop()
 
 
@@ -171,7 +196,21 @@ def the_last_backup_is_shown_although_newer_records_wait():
     broker.stop()
 
 
+def a_first_backup_of_several_rounds_counts_only_when_it_is_whole():
+    broker = TieredBroker("rounds").start()
+    client, data = broker.client(), batch([os.urandom(1000000)])
+    create(client, "orders", partitions=3)
+    for number in range(30):
+        assert client.produce("orders", data, number % 3)[0] == 0
+    broker.settings += ["penstock.tier.backup=true", "remote.log.manager.copy.max.bytes.per.second=10000000"]
+    broker.restart()
+    wait_for(lambda: broker.get("/overview")["backup"]["time_ms"], "a backup", 60)
+    assert broker.get("/overview")["backup"]["bytes"] >= 30 * len(data)
+    broker.kill()
+
+
 run(a_certificate_warns_only_when_its_renewal_is_overdue, a_running_broker_notices_the_age_a_refusal_and_the_renewal,
-    the_certificate_of_the_console_counts,
+    the_certificate_of_the_console_counts, a_certificate_that_no_service_renews_gets_the_whole_notice, a_stored_setting_that_is_not_in_force_warns,
     a_reload_that_is_not_in_force_warns, unreadable_token_keys_warn, open_files_near_their_limit_warn,
+    a_first_backup_of_several_rounds_counts_only_when_it_is_whole,
     all_views_count_the_same_topics, the_last_backup_is_shown_although_newer_records_wait, every_alert_and_warning_has_a_check_or_a_reason)

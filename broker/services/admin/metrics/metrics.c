@@ -54,7 +54,6 @@ static int64_t resident_bytes(void)
     return pages * sysconf(_SC_PAGESIZE);
 }
 
-/* Returns -1 if the number is unknown. */
 static void write_files(struct buf *to)
 {
     struct descriptor_use open = descriptors_in_use();

@@ -193,7 +193,8 @@ static void put_last_backup(struct buf *to, const struct api_env *env)
     }
     json_open(to, "backup", '{');
     json_put_known(to, "time_ms", store.backup_round_ms > 0 ? store.backup_round_ms : -1);
-    json_put_known(to, "bytes", store.backup_round_ms > 0 ? store.backup_bytes : -1);
+    json_put_known(to, "bytes",
+                   store.backup_round_ms > 0 || store.backup_bytes > 0 ? store.backup_bytes : -1);
     json_put_bool(to, "is_current", store.backup_age_ms == 0);
     json_close(to, '}');
 }
