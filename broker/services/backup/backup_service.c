@@ -147,7 +147,7 @@ static void write_backup_metrics(const struct api_env *api, struct buf *to)
                             "Age of the oldest record that is not in the bucket; 0 if there is none.");
     metric_family(to, "penstock_backup_bytes", "gauge",
                   "Size of this broker's partitions in its newest backup.");
-    if (status.is_on && status.round_ms > 0) {
+    if (status.is_on && (status.round_ms > 0 || status.round_bytes > 0)) {
         metric_name(to, "penstock_backup_bytes");
         metric_value(to, status.round_bytes);
     }
