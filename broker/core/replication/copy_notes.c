@@ -1,7 +1,7 @@
 #include "broker/core/replication/copy_notes.h"
 
 #include "broker/core/partition/partition_table.h"
-#include "broker/core/replication/mirrored_position.h"
+#include "broker/core/replication/mirrored_filter.h"
 #include "common/minmax.h"
 
 #include <inttypes.h>

@@ -5,31 +5,16 @@
 #define PENSTOCK_BROKER_CORE_REPLICATION_MIRRORED_POSITION_H
 
 #include "broker/core/replication/copy_notes.h"
-
-#include <inttypes.h>
+#include "broker/core/replication/mirrored_filter.h"
 
 /* If DescribeConfigs names this key for a filtered topic, the entry lists an offset for each source
  * partition, below which the present filter must not be applied. The list begins with "?" if a change of the
  * filter is not settled, so that an offset may be too high. */
-#define FILTER_STARTS_KEY      "penstock.links.starts"
-
-/* The mirror stores each offset above 0 among its notes of the source's settings (mirror/settings.h). The
- * note's name has the source topic and its partition. */
-#define SOURCE_SETTINGS_PREFIX "penstock.config.topic.source."
-#define FILTER_START_NOTE      "filter start "
-#define FILTER_START_FORMAT    FILTER_START_NOTE "%.*s %" PRId32
-#define FILTER_START_AT_CUT    (INT64_MAX / 2) /* above every offset, so the cut limits it */
-/* Two more notes have the topic that the other cluster has read, and its filter. */
-#define FILTER_START_TOPIC     FILTER_START_NOTE "topic"
-#define FILTER_START_TEXT      FILTER_START_NOTE "text"
+#define FILTER_STARTS_KEY "penstock.links.starts"
 
 /* Returns the value for FILTER_STARTS_KEY in the arena. It is empty if the topic has no source, and null if
  * memory runs out or the list is too long. */
 struct str filter_starts_list(const struct metadata_image *image, struct str topic, struct arena *arena);
-
-/* If a promoted topic still has the other cluster's filter, returns the topic to which that cluster has
- * applied it. Returns NULL otherwise. */
-const struct metadata_topic *mirrored_filter_source(const struct metadata_image *image, struct str filtered);
 
 struct mirrored_position {
     int64_t offset;  /* of the last source record that was passed; -1: none, or the topics are not mirrored */
