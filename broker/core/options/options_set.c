@@ -298,6 +298,14 @@ const struct option_row *options_find_base(const char *key)
     return listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
 }
 
+/* Certificates are hidden from clients, as in Kafka, but they are public. */
+static bool is_secret_option(const char *key)
+{
+    const struct option_row *row = options_find_base(key);
+
+    return row != NULL && (row->flags & SECRET) != 0 && strstr(row->key, ".certificate") == NULL;
+}
+
 static bool repeats_value(const struct broker_options *options, const struct option_row *row, struct str text)
 {
     int64_t number;
@@ -416,7 +424,7 @@ enum pst_status options_set_written(struct broker_options *options, const char *
     }
     if (status == PST_OK && row != NULL)
         secret_files_check_named(&(struct config_providers){get_provider_setting, options}, key, value,
-                                 messages);
+                                 is_secret_option(key), messages);
     return status;
 }
 
@@ -461,7 +469,7 @@ static enum pst_status load_entry(void *arg, const char *key, const char *value,
         loading->failed = true;
         return PST_OK; /* report the other mistakes too */
     }
-    if (options_written(loading->options, key) == NULL)
+    if (is_secret_option(key) && options_written(loading->options, key) == NULL)
         secret_files_check_literal(loading->path, key, value, loading->messages);
     return status;
 }

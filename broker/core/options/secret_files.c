@@ -1,7 +1,6 @@
 #include "broker/core/options/secret_files.h"
 
 #include "broker/core/options/container.h"
-#include "broker/core/options/options.h"
 #include "common/os/file_ops.h"
 #include "common/text/properties.h"
 
@@ -51,21 +50,19 @@ static bool jaas_text_has_secret(const char *text)
            strstr(text, "clientSecret") != NULL;
 }
 
-/* Certificates are hidden from clients, as in Kafka, but they are public. */
-static bool is_secret_option(const char *key)
+static bool is_client_secret(const char *key)
 {
-    const struct option_row *row = options_find_base(key);
-
-    return row != NULL && (row->flags & SECRET) != 0 && strstr(row->key, ".certificate") == NULL;
+    return text_ends_with(key, ".password") || text_ends_with(key, ".secret") ||
+           text_ends_with(key, "ssl.keystore.key") || text_ends_with(key, "ssl.key.pem") ||
+           text_ends_with(key, "sasl.jaas.config") || text_ends_with(key, ".user.info") ||
+           text_ends_with(key, ".token");
 }
 
-/* The key may also be a client's, such as sasl.password. */
 static bool is_literal_secret(const char *key, const char *value)
 {
     if (text_ends_with(key, "sasl.jaas.config"))
         return jaas_text_has_secret(value);
-    return value[0] != '\0' &&
-           (is_secret_option(key) || text_ends_with(key, ".password") || text_ends_with(key, ".secret"));
+    return value[0] != '\0';
 }
 
 static enum pst_status note_literal_secret(void *arg, const char *key, const char *value, unsigned line)
@@ -73,7 +70,8 @@ static enum pst_status note_literal_secret(void *arg, const char *key, const cha
     bool *found = arg;
 
     (void)line;
-    *found = *found || (is_literal_secret(key, value) && strstr(value, "${") == NULL);
+    *found =
+        *found || (is_client_secret(key) && is_literal_secret(key, value) && strstr(value, "${") == NULL);
     return PST_OK;
 }
 
@@ -99,7 +97,7 @@ static bool file_has_secret(const char *path, bool (*has_secret)(const char *tex
 }
 
 void secret_files_check_named(const struct config_providers *providers, const char *key, const char *value,
-                              struct buf *messages)
+                              bool is_secret, struct buf *messages)
 {
     char path[PATH_MAX];
 
@@ -108,13 +106,12 @@ void secret_files_check_named(const struct config_providers *providers, const ch
         (strcmp(key, "penstock.jaas.file") == 0 && file_has_secret(path, jaas_text_has_secret)) ||
         (strcmp(key, "penstock.mirror.source") == 0 && file_has_secret(path, client_properties_have_secret)))
         warn_if_readable(path, key, messages);
-    for (struct str rest = str_of(value);
-         is_secret_option(key) && config_providers_next_file(providers, &rest, path);)
+    for (struct str rest = str_of(value); is_secret && config_providers_next_file(providers, &rest, path);)
         warn_if_readable(path, key, messages);
 }
 
 void secret_files_check_literal(const char *path, const char *key, const char *value, struct buf *messages)
 {
-    if (is_secret_option(key) && is_literal_secret(key, value))
+    if (is_literal_secret(key, value))
         warn_if_readable(path, key, messages);
 }

@@ -7,10 +7,11 @@
 
 #include "broker/core/options/config_providers.h"
 
-/* Checks the files that a setting names or refers to.  `value` is the text as it was written. */
+/* Checks the files that a setting names, and if `is_secret`, those that it refers to.  `value` is the text as
+ * it was written. */
 void secret_files_check_named(const struct config_providers *providers, const char *key, const char *value,
-                              struct buf *messages);
-/* Checks the file `path`, which has the setting's value itself and no reference to it. */
+                              bool is_secret, struct buf *messages);
+/* Checks the file `path`, which has a secret setting's value itself and no reference to it. */
 void secret_files_check_literal(const char *path, const char *key, const char *value, struct buf *messages);
 
 #endif
