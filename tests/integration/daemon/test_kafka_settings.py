@@ -89,7 +89,8 @@ def obeyed_variables_are_known():
 def every_name_has_the_verdict_that_the_manual_gives():
     verdicts = verdicts_of_settings(KAFKA_4)
     obeyed = [key for key in KAFKA_4 if key not in verdicts]
-    parts = {"obeyed": "Penstock supports %d of the %d broker settings of Kafka %s: those among its [options](options.md), and `broker.id`, `log.dir` and `config.providers`.\n"
+    parts = {"obeyed": "Penstock supports %d of the %d broker settings of Kafka %s: those among its [options](options.md), "
+                       "and `broker.id`, `log.dir` and `config.providers`.\n"
                        % (len(obeyed), len(RECORDED), recorded()["release"]),
              "kafka": table(verdicts),
              "others": table(verdicts_of_settings(OTHERS)),
