@@ -2,6 +2,8 @@
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_CONTEXT_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_CONTEXT_H
 
+#include <stdint.h>
+
 struct api_env;
 struct bookmarks;
 struct http_queues;
