@@ -536,7 +536,7 @@ check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the 
 THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture|http_server_start' $(filter-out tests/sim/%,$(UNIT_SRC)))
 # Scripts whose requests pass between many threads of the daemon.
 THREADED_SCRIPTS := http/test_http_queue http/test_http_queue_access relay/test_scheduled security/test_heavy_requests \
-                    tier/test_tiered_logs tier/test_remote_readers tier/test_restore_s3 \
+                    tier/test_tiered_logs tier/test_remote_readers tier/test_restore_s3 cli/test_health_warnings \
                     registry/test_registry_stalls storage/test_stalled_disk daemon/test_stop daemon/test_random_stops
 check-threads: ## run the threaded tests under TSan
 	$(MAKE) CONFIG=tsan build/tsan/penstockd build/tsan/penstockd-faults build/tsan/penstock $(THREADED_SRC:%.c=build/tsan/%)

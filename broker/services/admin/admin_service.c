@@ -1,5 +1,6 @@
 #include "broker/services/admin/admin_service.h"
 
+#include "broker/services/admin/access/api_listeners.h"
 #include "broker/services/admin/routes.h"
 #include "broker/services/admin/search/bookmarks.h"
 #include "broker/services/admin/stats/load_health.h"
@@ -26,6 +27,7 @@ static enum pst_status create_admin_service(const struct service_host *host, voi
     *admin = (struct admin){.api = host->api, .network = host->network, .bookmarks = bookmarks_new()};
     if (admin->bookmarks == NULL)
         return PST_NOMEM;
+    admin->anonymous_listeners = find_anonymous_listeners(host->api->options);
     status = registry_options_open(host->api->options, &admin->schemas, host->messages);
     if (status != PST_OK)
         return status;

@@ -16,6 +16,7 @@ struct admin {
     struct api_env *api;
     struct proto_topics *proto_topics; /* NULL without penstock.protobuf.files */
     struct socket_server *network;
+    unsigned anonymous_listeners; /* see find_anonymous_listeners */
     struct bookmarks *bookmarks;
     struct http_queues *queues;
     struct schema_cache *schemas;      /* NULL without a schema registry */

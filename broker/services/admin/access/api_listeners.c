@@ -29,6 +29,20 @@ static bool read_all_listeners(const struct broker_options *options, struct list
     return done;
 }
 
+unsigned find_anonymous_listeners(const struct broker_options *options)
+{
+    struct listener_addresses all;
+    unsigned bits = 0;
+
+    if (!read_all_listeners(options, &all))
+        return 0;
+    for (unsigned i = 0; i < all.count; i++) {
+        if (all.at[i].name[0] != '\0' && listener_is_anonymous(options, &all.at[i]))
+            bits |= 1u << i;
+    }
+    return bits;
+}
+
 static void put_listener(struct buf *to, const char *name, bool needs_login, bool loopback, bool is_own)
 {
     json_open(to, NULL, '{');
@@ -55,7 +69,7 @@ static void put_open_listener_of_controllers(const struct broker_options *option
         put_listener(to, last->name, false, false, false);
 }
 
-static void put_listeners(const struct broker_options *options, struct buf *to)
+static void put_listeners(const struct broker_options *options, unsigned anonymous, struct buf *to)
 {
     struct listener_addresses all;
 
@@ -66,7 +80,7 @@ static void put_listeners(const struct broker_options *options, struct buf *to)
     json_open(to, "listeners", '[');
     for (const struct listener_address *listener = all.at; listener < all.at + all.count; listener++) {
         if (listener->name[0] != '\0')
-            put_listener(to, listener->name, !listener_is_anonymous(options, listener),
+            put_listener(to, listener->name, (anonymous & (1u << (listener - all.at))) == 0,
                          listener_host_is_loopback(listener->host), true);
     }
     put_open_listener_of_controllers(options, to);
@@ -76,5 +90,5 @@ static void put_listeners(const struct broker_options *options, struct buf *to)
 void api_put_listeners(struct http_call *call)
 {
     json_put_bool(&call->response_body, "http_is_open", http_login_is_open_to_all(call));
-    put_listeners(call->admin->api->options, &call->response_body);
+    put_listeners(call->admin->api->options, call->admin->anonymous_listeners, &call->response_body);
 }
