@@ -34,7 +34,8 @@ AREAS = {
                      """unit/protocol integration/protocol fuzz/fuzz_message.c fuzz/fuzz_record_batch.c fuzz/fuzz_request.c */test_client_fetch.c
                      */test_cli.py */test_derived_topics.py */test_record_search.py */test_replication.c"""),
     "health": Area("protocol/health_report.* protocol/groups protocol/ops/losses.* protocol/ops/broker_comparison.* broker/core/**/node_health.*",
-                   "*/test_*health* */test_cluster_status.py */test_space_advice.py */test_doctor.py */test_*_lag.* */test_metrics.py */test_promtool.py */test_losses.py"),
+                   "*/test_*health* */test_cluster_status.py */test_space_advice.py */test_doctor.py "
+                   "*/test_*_lag.* */test_metrics.py */test_promtool.py */test_losses.py"),
     "link": Area("protocol/link protocol/link_entry.h", "integration/library/*.c unit/broker/core/peers */test_silent_bootstrap.py fuzz/fuzz_client.c"),
     "decode": Area("protocol/decode", """unit/protocol/decode integration/registry */test_record_*coding.py */test_protobuf_records.py
                    */test_record_search.py */test_conditions.py fuzz/fuzz_record_filter.c

@@ -45,7 +45,8 @@ for number in itertools.count():
                      on_delivery=lambda error, record: error or print(record.value().decode(), flush=True))
     producer.flush()
 END
-wait_for_writes() { local count=$(wc -l <$acknowledged); until [ $(wc -l <$acknowledged) -gt $((count + 20)) ]; do kill -0 $application; sleep 0.05; done; }
+wait_for_writes() { local count=$(wc -l <$acknowledged); until [ $(wc -l <$acknowledged) -gt $((count + 20)) ]; do
+    kill -0 $application; sleep 0.05; done; }
 start_application() {
     acknowledged=/tmp/application/$1
     touch $acknowledged
