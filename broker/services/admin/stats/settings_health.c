@@ -51,7 +51,7 @@ static bool describe_through_peers(struct compared_cluster *base, const struct s
     struct describe_configs_request request = {
         .resources = arena == NULL ? NULL : arena_array(arena, query->count, sizeof *request.resources),
         .resources_count = (int32_t)query->count};
-    struct describe_configs_response response;
+    struct describe_configs_response response = {0};
     struct peer_call call = {.broker_id = query->broker,
                              .api_key = API_DESCRIBE_CONFIGS,
                              .version = COMPARISON_VERSION,
