@@ -27,7 +27,7 @@ static void assert_listeners(const char *roles, const char *listeners, const cha
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++)
         assert_int_equal(options_set(&options, settings[i][0], settings[i][1], "test", &messages), PST_OK);
     json_open(&json, NULL, '{');
-    put_listeners(&options, &json);
+    put_listeners(&options, find_anonymous_listeners(&options), &json);
     buf_put_u8(&json, 0);
     assert_string_equal(strchr((const char *)json.at, '['), expected);
     options_free(&options);
