@@ -251,8 +251,8 @@ static bool write_commits(struct shard *shard, const struct shard_request *reque
 
         /* When penstock undelete sets a position, the group has no earlier one to fall back on after a power
          * cut. */
-        shard->wants_sync |=
-            commit->member_id.length == 0 && extra_topic_is_being_filled(shard->image, topic->name);
+        shard->wants_sync |= commit->member_id.length == 0 && shard->image != NULL &&
+                             extra_topic_is_being_filled(shard->image, topic->name);
         to->name = topic->name;
         to->topic_id = now.id;
         if (!MESSAGE_ARRAY(request->arena, to->partitions, topic->partitions_count))
