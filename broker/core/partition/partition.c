@@ -1,4 +1,5 @@
 #include "broker/core/partition/partition_internal.h"
+#include "broker/core/partition/partition_log.h"
 
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/upload/remote_source.h"
@@ -294,6 +295,17 @@ void partition_append_across_move(struct partition *partition, struct log_append
         }
         append_or_await_move(partition, append);
     }
+}
+
+void partition_await_move(struct partition *partition)
+{
+    struct move_wait wait = {.waiter = {.view = VIEW_END, .wake = end_move_wait}};
+
+    completion_init(&wait.woken);
+    partition_wait(partition, &wait.waiter);
+    if (partition_is_moving(partition))
+        completion_wait_for(&wait.woken, MOVE_WAIT_US);
+    partition_wait_end(partition, &wait.waiter);
 }
 
 bool partition_is_moving(struct partition *partition)

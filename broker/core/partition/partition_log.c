@@ -327,18 +327,26 @@ enum pst_status partition_flush(struct partition *partition)
     return status;
 }
 
+/* A deletion that has waited for a move finds the old log, which can store no start any more. */
 enum pst_status partition_raise_start(struct partition *partition, int64_t offset, int64_t *ret_start)
 {
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
     enum pst_status status;
+    bool has_moved;
 
-    if (log == NULL)
-        return PST_OFFLINE;
-    status = log_holds_history(log) ? PST_AGAIN : partition->internal ? log_flush(log) : PST_OK;
-    if (status == PST_OK)
-        status = log_raise_start(log, offset, ret_start);
-    partition_unpin_log(partition, pin);
+    do {
+        unsigned pin;
+        struct log *log = partition_pin_log(partition, &pin);
+
+        if (log == NULL)
+            return PST_OFFLINE;
+        status = log_holds_history(log) ? PST_AGAIN : partition->internal ? log_flush(log) : PST_OK;
+        if (status == PST_OK)
+            status = log_raise_start(log, offset, ret_start);
+        has_moved = status == PST_OFFLINE && log_is_paused(log) && !log_is_offline(log);
+        partition_unpin_log(partition, pin);
+        if (has_moved)
+            partition_await_move(partition);
+    } while (has_moved);
     partition_notify(partition); /* a start that could not be stored has risen too */
     return status;
 }
