@@ -121,38 +121,25 @@ static struct exec_job *find_same_job(struct list *jobs, const struct exec_job *
     return NULL;
 }
 
-/* Text may have any 8-bit encoding, a terminal's codes (BEL to SI, and ESC), and ASCII's four separators. */
-static bool is_shell_text(struct str bytes)
+static bool has_nul_byte(struct str bytes)
 {
-    for (size_t i = 0; i < bytes.length; i++) {
-        unsigned char byte = (unsigned char)bytes.at[i];
-
-        if (byte < '\a' || (byte > 0x0f && byte < 0x1b))
-            return false;
-    }
-    return true;
+    return bytes.length > 0 && memchr(bytes.at, '\0', bytes.length) != NULL;
 }
 
-static void set_input_problem(struct exec_job *job, const char *problem)
-{
-    job->streams[1].tail_bytes = strnlen(problem, EXEC_TAIL_BYTES);
-    memcpy(job->streams[1].tail, problem, job->streams[1].tail_bytes);
-}
-
-/* A newline would damage a binary value, and without one `while read` would skip it, so its job fails.
- * A binary value may have become text by decoding, and a text value may follow a binary key. */
-static void end_input_line(struct exec_job *job, const struct printer *printer,
+/* As in POSIX, a line may have any byte but NUL, which no shell variable can hold.  A binary value may have
+ * become text by decoding, and a text value may follow a binary key. */
+static void end_input_line(const struct exec_pool *pool, struct exec_job *job, const struct printer *printer,
                            const struct pst_message *record)
 {
     if (str_ends_with(buf_view(&job->input), "\n"))
         return;
-    if (is_shell_text(buf_view(&job->input)) ||
-        is_shell_text(str_of_bytes(record->value, record->value_bytes))) {
+    if (has_nul_byte(buf_view(&job->input)) && has_nul_byte(str_of_bytes(record->value, record->value_bytes)))
+        cli_error(pool->cli,
+                  "warning: %s %d offset %lld: the value has a NUL byte, so it gets no newline, and `while "
+                  "read` would skip it; %s",
+                  record->topic, record->partition, (long long)record->offset, exec_input_advice(printer));
+    else
         buf_put_u8(&job->input, '\n');
-        return;
-    }
-    job->input_state = EXEC_INPUT_NOT_TEXT;
-    set_input_problem(job, exec_input_advice(printer));
 }
 
 const char *exec_input_advice(const struct printer *printer)
@@ -172,11 +159,12 @@ static bool write_job_input(const struct exec_pool *pool, struct exec_job *job, 
     buf_init(&job->variables, SIZE_MAX / 4);
     printer_write(printer, record, &job->input);
     if (decoding != NULL && decoding->problem != NULL) {
-        job->input_state = EXEC_INPUT_UNDECODED;
+        job->is_undecoded = true;
         job->is_blameless = decoding->is_registry_problem;
-        set_input_problem(job, decoding->problem);
+        job->streams[1].tail_bytes = strnlen(decoding->problem, EXEC_TAIL_BYTES);
+        memcpy(job->streams[1].tail, decoding->problem, job->streams[1].tail_bytes);
     } else if (pool->ends_lines) {
-        end_input_line(job, printer, record);
+        end_input_line(pool, job, printer, record);
     }
     if (!exec_variables_write(message, &job->variables))
         cli_error(pool->cli,
@@ -318,10 +306,10 @@ bool exec_pool_start(struct exec_pool *pool)
 {
     struct exec_job *job = find_waiting_job(pool);
 
-    if (job == NULL || (job->input_state == EXEC_INPUT_READY && !start_job(pool, job)))
+    if (job == NULL || (!job->is_undecoded && !start_job(pool, job)))
         return false;
     free_job_input(job);
-    job->has_exited = job->input_state != EXEC_INPUT_READY;
+    job->has_exited = job->is_undecoded;
     warn_of_shared_key(pool, job);
     job->state = EXEC_STARTED;
     pool->running++;
@@ -408,9 +396,7 @@ static bool serve_jobs(struct exec_pool *pool, int fd, int timeout_ms)
 
 static int describe_job_end(const struct exec_job *job, char room[EXEC_REASON_BYTES])
 {
-    if (job->input_state == EXEC_INPUT_NOT_TEXT)
-        return snprintf(room, EXEC_REASON_BYTES, "the value is not text, so `read` may skip it");
-    if (job->input_state == EXEC_INPUT_UNDECODED)
+    if (job->is_undecoded)
         return snprintf(room, EXEC_REASON_BYTES, "the record cannot be decoded");
     if (job->has_lost_output)
         return snprintf(room, EXEC_REASON_BYTES, "its output could not be written");
@@ -419,19 +405,18 @@ static int describe_job_end(const struct exec_job *job, char room[EXEC_REASON_BY
                : snprintf(room, EXEC_REASON_BYTES, "exit status %d", WEXITSTATUS(job->status));
 }
 
-/* Until a command has succeeded, status 126 or 127 stops the worker, and so does a value that is not text.  A
- * worker that lacks a tool or -D would otherwise turn a whole queue into dead letters. */
+/* Until a command has succeeded, status 126 or 127 stops the worker.  A worker that lacks a tool would
+ * otherwise turn a whole queue into dead letters. */
 static void report_failed_job(struct exec_pool *pool, struct exec_job *job)
 {
     int code = WIFEXITED(job->status) ? WEXITSTATUS(job->status) : 0;
     bool is_missing = !pool->has_succeeded && (code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND);
-    bool must_stop =
-        is_missing || job->is_blameless || (!pool->has_succeeded && job->input_state == EXEC_INPUT_NOT_TEXT);
+    bool must_stop = is_missing || job->is_blameless;
     const struct pst_message *record = &job->message.record;
     char end[EXEC_REASON_BYTES];
 
     pool->is_broken |= must_stop;
-    if (job->input_state != EXEC_INPUT_READY) {
+    if (job->is_undecoded) {
         struct str reason = exec_job_reason(job, end);
 
         cli_error(pool->cli, "%s %d offset %lld: %.*s%s", record->topic, record->partition,
@@ -472,7 +457,7 @@ struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms)
 bool exec_job_has_succeeded(const struct exec_job *job)
 {
     return WIFEXITED(job->status) && WEXITSTATUS(job->status) == 0 && !job->has_lost_output &&
-           job->input_state == EXEC_INPUT_READY;
+           !job->is_undecoded;
 }
 
 /* The tail may begin within a character. */

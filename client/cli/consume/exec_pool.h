@@ -39,8 +39,7 @@ struct exec_job {
     uint64_t key_hash; /* 0: no key */
     uint64_t value_hash;
     struct buf input, variables;
-    bool has_exited, has_lost_output;
-    enum { EXEC_INPUT_READY, EXEC_INPUT_UNDECODED, EXEC_INPUT_NOT_TEXT } input_state;
+    bool has_exited, has_lost_output, is_undecoded;
     int status; /* of waitpid */
     struct exec_stream streams[2];
 };
@@ -49,7 +48,7 @@ struct exec_pool {
     struct list jobs; /* oldest first */
     size_t count, running;
     struct list finished; /* see exec_pool_remember; oldest first */
-    bool ends_lines;      /* without a final newline, a text gets one, and another record fails */
+    bool ends_lines;      /* a text without a final newline gets one */
     bool is_broken;       /* further commands would fail too; an error was printed */
 
     /* private */

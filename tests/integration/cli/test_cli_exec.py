@@ -345,20 +345,19 @@ def only_the_user_adds_a_newline_to_a_binary_value():
     broker.cli("queues", "create", "binary", "-p", "1", "--max-attempts", "1")
     assert broker.client().produce("binary", batch([value] * 5))[0] == 0
     line = "queues receive binary -c 1"
-    assert penstock("queues receive binary -e" + executing(script, ""), status=1, says="exact bytes; stopping") == b""
+    assert penstock(line + executing(script, "-q"), says="offset 0: the value has a NUL byte") == value
     assert penstock(line + executing("cat", "-q"), says=r"-D '\n' for a line, or -D '' for the exact bytes") == value
     assert penstock(line + executing(script)) == penstock(line + executing(script, "-f %s -D ''")) == value
     assert penstock(line + executing(script, r"-D '\n'")) == value + b"\n"
 
 
 def a_read_loop_finishes_no_job_unhandled():
-    loop, texts = 'while read -r job; do printf "%s\\n" "$job"; done', [b"caf\xe9", b"\x1b[31mred\x1b[m\x0f", b"a\x1fb"]
+    loop, texts = 'while read -r job; do printf "%s\\n" "$job"; done', [b"caf\xe9", b"\x1b[31mred\x1b[m\x0f", b"a\x1fb", b"a\x01b"]
     for number, form in enumerate(("", "-f %s", r"-f %s -D '\n'")):
         name = "unhandled-%d" % number
         broker.cli("queues", "create", name, "-p", "1", "--max-attempts", "1")
-        assert broker.client().produce(name, batch(texts + [b"\x08\x01"] + texts))[0] == 0
-        assert penstock("queues receive -e " + name + executing(loop, form), status=1, says="offset 3").splitlines() == texts * 2
-        assert "not text" in dead_letters(name, 1)["\x08\x01"]
+        assert broker.client().produce(name, batch(texts))[0] == 0
+        assert penstock("queues receive -e " + name + executing(loop, form), says="as a line").splitlines() == texts
 
 
 def a_read_loop_is_found_through_other_scripts():
