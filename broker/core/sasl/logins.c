@@ -240,7 +240,6 @@ struct principal *logins_check_password(struct logins *logins, unsigned listener
     if (user.length == 0 || password.length == 0 || (plain == NULL && scram == 0))
         return NULL;
     is_right = (plain != NULL && sasl_plain_check(plain->sasl, user, password)) ||
-               scram_accounts_is_cached(logins->scram, scram, user, password) ||
                (scram != 0 && scram_accounts_check(logins->scram, scram, user, password));
     *ret_wait_ms = logins_note_password(logins, host, user, is_right);
     return is_right ? principal_of(user, host, ret_refusal) : NULL;
