@@ -666,10 +666,12 @@ ifneq ($(HAS_JARS),)
 endif
 
 # Files that `sudo make install` built are handed to the owner of the tree, so that the next build needs no sudo.
+# Existing settings keep their owner and mode, because a broker may be reading them as another user. make expands this before it installs a file.
+NEW_SETTINGS_DIR = $(if $(wildcard $(SYSCONFDIR)/penstock/penstock.properties),,$(SYSCONFDIR)/penstock)
 install: all ## install below $(DESTDIR)$(PREFIX): programs, library, manuals, completion, unit file
 	@find $(BUILD) -user root -exec chown -h --reference=Makefile {} + 2>/dev/null || true
 	$(Q)$(MAKE) --no-print-directory install-files install-controller
-	$(if $(DESTDIR),,$(Q)conf/installed.sh $(LIBDIR)/libpenstock.so.$(SOVERSION) $(PREFIX)/lib/sysusers.d/penstock.conf $(SYSCONFDIR)/penstock)
+	$(if $(DESTDIR),,$(Q)conf/installed.sh $(LIBDIR)/libpenstock.so.$(SOVERSION) $(PREFIX)/lib/sysusers.d/penstock.conf $(NEW_SETTINGS_DIR))
 
 .PHONY: library install-library install-library-files
 library: ## build only libpenstock, on all CPUs; conf/deps.sh --library installs the packages for it
@@ -725,7 +727,7 @@ install-files: install-library-files
 	sed 's|@PREFIX@|$(PREFIX)|; s|@SYSCONFDIR@|$(SYSCONFDIR)|' conf/penstock.service >$(UNIT)/penstock.service
 	install -m 644 conf/penstock.sysusers $(SYSUSERS)/penstock.conf
 	test -e $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties || \
-	    install -m 600 conf/installed.properties $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties
+	    install -m 644 conf/installed.properties $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties
 
 uninstall: ## undo `make install` with the same PREFIX and DESTDIR; keeps the configuration, the data and the system user
 	rm -f $(BIN)/penstock $(BIN)/penstockd $(SBIN)/penstockd $(LIB)/libpenstock.* $(LIB)/pkgconfig/penstock.pc \

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Updates the linker cache, the users, the settings' owner and systemd after `make install`: installed.sh LIBRARY [SYSUSERS SETTINGS]
+# Updates the linker cache, the users, the settings' owner and systemd after `make install`: installed.sh LIBRARY [SYSUSERS [SETTINGS]]
 #
 # LIBRARY is the full path of the shared library, and SYSUSERS that of the file that defines the daemon's user.
-# SETTINGS is the folder of the settings file. `make install-library` passes only LIBRARY.
+# SETTINGS is the folder of the settings file, if that file is new. `make install-library` passes only LIBRARY.
 library=$1
 sysusers=${2-}
 settings=${3-}
@@ -12,8 +12,7 @@ if [ "$(id -u)" = 0 ] && [ -n "$sysusers" ]; then
     if command -v systemd-sysusers >/dev/null; then systemd-sysusers "$sysusers"; fi
     if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 fi
-# An edited file keeps its owner and mode, because a broker may be reading it as another user.
-if [ -n "$sysusers" ] && [ "$(cat conf/installed.properties)" = "$(cat "$settings/penstock.properties")" ]; then
+if [ -n "$settings" ]; then
     sh conf/protect-settings.sh "$settings" "$settings/penstock.properties" || exit
 fi
 if ! ldconfig -p 2>/dev/null | grep -qF "=> $library"; then

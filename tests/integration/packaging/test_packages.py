@@ -164,7 +164,6 @@ make_install() {
 }
 make_install /usr/local
 chroot --userspec=penstock:penstock $ROOT /usr/local/sbin/penstockd -c /usr/local$FILE --check-config
-echo num.partitions=7 >$ROOT/usr/local$FILE
 inside chgrp daemon /usr/local$FILE
 make_install /usr/local
 make_install /tmp/own setpriv --reuid daemon --regid daemon --clear-groups
