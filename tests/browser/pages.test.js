@@ -174,7 +174,7 @@ test('schemas have colours, and their text stays text', () =>
     assert.deepEqual((await coloured('name')).slice(0, 3), ['"type"', '"name"', '"fields"']);
   }));
 
-// A real forecast takes half an hour; test_health_checks.c tests how the broker makes it.
+// A real forecast takes five minutes; test_health_checks.c tests how the broker makes it.
 test('the Disk page shows the forecast and its cause', () =>
   browser.inPage('disk', async (page) => {
     const disk = { total_bytes: 1e11, free_bytes: 4.32e10, full_in_days: 0.5, used_bytes_per_s: 1e6 };

@@ -31,6 +31,7 @@ struct store_health {
         backup_age_ms; /* of the oldest record that is not in the bucket; 0 without a backup; -1: not known */
     int64_t backup_round_ms; /* the time of the newest backup; 0: there was none since the start */
     int64_t backup_bytes;    /* its size */
+    int64_t backup_whole_ms; /* like backup_round_ms, but a round with unfinished logs does not count */
     int64_t cache_bytes;
     int64_t requests; /* these four count since the start */
     int64_t errors;

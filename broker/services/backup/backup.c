@@ -305,8 +305,9 @@ static enum pst_status publish_round(struct backup *backup, bool is_final)
     backup->saved_offset = last->metadata_offset;
     backup->saved_ms = last->name.time_ms;
     backup->saved_logs = last->log_count;
+    backup->status.round_ms = last->name.time_ms;
     if (backup->writer.unfinished == 0) /* a large first backup takes several rounds */
-        backup->status.round_ms = last->name.time_ms;
+        backup->status.whole_ms = last->name.time_ms;
     backup->status.round_bytes = bucket_manifest_bytes(last);
     backup->gaps = backup->writer.gaps;
     pthread_mutex_unlock(&backup->lock);

@@ -29,7 +29,8 @@ struct backup_status {
      * is none. -1: unknown. */
     int64_t age_ms;
     int64_t unknown_ms;           /* for how long the age has been unknown, or 0 */
-    int64_t round_ms;             /* the cut of this run's last round that finished every log, or 0 */
+    int64_t whole_ms;             /* the cut of this run's last round that finished every log, or 0 */
+    int64_t round_ms;             /* when the newest round since the start was cut; 0: there is none */
     int64_t round_bytes;          /* of the records that this round has of the broker's partitions */
     bool is_on;                   /* the broker backs up; otherwise only the next three fields apply */
     char rival[TIER_ERROR_BYTES]; /* describes the head of another history; or empty */

@@ -124,6 +124,7 @@ static void check_backup_health(const struct api_env *api, struct store_health *
         return;
     health->has_backup = true;
     health->backup_age_ms = backup.age_ms;
+    health->backup_whole_ms = backup.whole_ms;
     health->backup_round_ms = backup.round_ms;
     health->backup_bytes = backup.round_bytes;
     if (backup.error[0] != '\0' && (backup.age_ms < 0 || backup.age_ms > limit_ms))
@@ -147,7 +148,7 @@ static void write_backup_metrics(const struct api_env *api, struct buf *to)
                             "Age of the oldest record that is not in the bucket; 0 if there is none.");
     metric_family(to, "penstock_backup_bytes", "gauge",
                   "Size of this broker's partitions in its newest backup.");
-    if (status.is_on && (status.round_ms > 0 || status.round_bytes > 0)) {
+    if (status.is_on && status.round_ms > 0) {
         metric_name(to, "penstock_backup_bytes");
         metric_value(to, status.round_bytes);
     }

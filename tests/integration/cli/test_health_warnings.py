@@ -204,7 +204,7 @@ def a_first_backup_of_several_rounds_counts_only_when_it_is_whole():
         assert client.produce("orders", data, number % 3)[0] == 0
     broker.settings += ["penstock.tier.backup=true", "remote.log.manager.copy.max.bytes.per.second=10000000"]
     broker.restart()
-    wait_for(lambda: broker.get("/overview")["backup"]["time_ms"], "a backup", 60)
+    wait_for(lambda: "last backup of" in broker.cli("cluster", "status"), "a backup", 60)
     assert broker.get("/overview")["backup"]["bytes"] >= 30 * len(data)
     broker.kill()
 

@@ -266,7 +266,7 @@ static bool fill_store_health(const struct call *call, struct describe_log_dirs_
     store_health_read(call->env, &store);
     response->has_backup = store.has_backup;
     response->backup_age_ms = store.backup_age_ms;
-    response->backup_round_ms = store.backup_round_ms;
+    response->backup_round_ms = store.backup_whole_ms;
     response->store_problems = arena_array(call->arena, STORE_CHECK_COUNT, sizeof *response->store_problems);
     if (response->store_problems == NULL)
         return false;

@@ -28,16 +28,14 @@ const CAUSES = {
   other_files: "Most of the growth is not in the broker's topics. Look for other programs that write to the same disk.",
 };
 
-const NO_FORECAST = 'There is no forecast: the disk has lost little or no free space apart from bursts, or the broker has run for less than half an hour.';
-
 const growth = (perSecond) => `${perSecond < 0 ? '−' : ''}${byteRate(Math.abs(perSecond))}`;
 
 function Forecast({ disk: { full_in_days: days, filled_by, used_bytes_per_s: used, log_bytes_per_s: logged } }) {
-  if (used == null) return html`<p class="intro">Five minutes after the broker's start, this page begins to show how fast the disk fills.</p>`;
+  if (used == null) return html`<p class="intro">Five minutes after the broker's start, this page begins to show when the disk will be full.</p>`;
   return html`<section>
     <h2>Forecast</h2>
     <p class=${days != null && days < 1 ? 'note' : 'intro'}>
-      ${days == null ? NO_FORECAST : `At the steady rate of the last hour, the disk will be full in about ${roughSpan(days * 86400e3)}. ${CAUSES[filled_by]}`}
+      ${days == null ? 'The disk has lost little or no free space in the last hour.' : `At the rate of the last hour, the disk will be full in about ${roughSpan(days * 86400e3)}. ${CAUSES[filled_by]}`}
     </p>
     <dl class="facts">
       <div><dt>Growth of the topics</dt><dd>${growth(logged)}</dd></div>

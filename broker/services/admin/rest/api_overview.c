@@ -111,7 +111,7 @@ static void put_health(struct http_call *call, const struct disk_forecast *forec
         if (report.counts[check] == 0)
             continue;
         health_report_describe(&report, check, text);
-        if (check == CHECK_DISK_FILLING && forecast->full_in_days < 1)
+        if (check == CHECK_DISK_FILLING && forecast->steady_days < 1)
             snprintf(text + strlen(text), sizeof text - strlen(text), ". %s", forecast->filler->advice);
         put_finding(call, health_check_name(check),
                     health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
@@ -193,8 +193,7 @@ static void put_last_backup(struct buf *to, const struct api_env *env)
     }
     json_open(to, "backup", '{');
     json_put_known(to, "time_ms", store.backup_round_ms > 0 ? store.backup_round_ms : -1);
-    json_put_known(to, "bytes",
-                   store.backup_round_ms > 0 || store.backup_bytes > 0 ? store.backup_bytes : -1);
+    json_put_known(to, "bytes", store.backup_round_ms > 0 ? store.backup_bytes : -1);
     json_put_bool(to, "is_current", store.backup_age_ms == 0);
     json_close(to, '}');
 }

@@ -29,6 +29,8 @@ struct health_scan {
     const struct metadata_image *image;
     struct replica_problems problems; /* of all brokers */
     struct health_report report;
+    bool is_own_disk_filling;
+    bool are_own_requests_failing;
     int64_t own_damaged; /* replicas of this broker; -1: unknown */
     bool knows_voters;   /* only a node with a controller follows the quorum */
     int32_t *responding; /* the ids of the brokers that have responded, this one first */
@@ -42,6 +44,8 @@ static void check_own_broker(struct health_scan *scan)
     node_health_read(scan->api, &node);
     for (enum health_check check = 0; check < CHECK_COUNT; check++)
         scan->report.counts[check] += node.details[check] != NULL;
+    scan->is_own_disk_filling = node.details[CHECK_DISK_FILLING] != NULL;
+    scan->are_own_requests_failing = node.details[CHECK_REQUESTS_FAILING] != NULL;
     for (unsigned i = 0; i < log_manager_dir_count(scan->api->logs); i++) {
         struct disk_facts disk = disk_facts_of(log_manager_dir(scan->api->logs, i));
 
@@ -208,7 +212,7 @@ static bool check_topic_health(void *arg, const struct metadata_topic *topic)
     return true;
 }
 
-/* Only `report`, own_damaged and knows_voters of the result are valid. */
+/* The image, the problems and the responding brokers of the result are no longer valid. */
 static struct health_scan scan_health(const struct api_env *api)
 {
     struct health_scan scan = {
@@ -248,6 +252,9 @@ void metrics_write_health(const struct api_env *api, struct buf *to)
 {
     struct health_scan scan = scan_health(api);
 
+    /* Alerts name the instance that reports one of these two checks, so other brokers do not count. */
+    scan.report.counts[CHECK_DISK_FILLING] = scan.is_own_disk_filling;
+    scan.report.counts[CHECK_REQUESTS_FAILING] = scan.are_own_requests_failing;
     metric_family(to, "penstock_health_problems", "gauge",
                   "Log directories, partitions or brokers of the cluster that fail this health check.");
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {

@@ -50,9 +50,9 @@ void load_health_read(struct series *series, struct node_health *health)
     struct disk_forecast forecast = series_disk_forecast(series);
     struct descriptor_use files = descriptors_in_use();
 
-    if (forecast.full_in_days < 1)
+    if (forecast.steady_days < 1)
         node_problem_add(health, CHECK_DISK_FILLING, "the disk will be full in about %.1f hours. %s",
-                         forecast.full_in_days * 24, forecast.filler->advice);
+                         forecast.steady_days * 24, forecast.filler->advice);
     if (are_requests_failing(series))
         node_problem_add(health, CHECK_REQUESTS_FAILING, "%.1f requests a second fail with broker errors",
                          series_latest(series, SERIES_BROKER_ERRORS));

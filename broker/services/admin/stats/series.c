@@ -442,6 +442,13 @@ static double steady_use_rate(const struct series *series, uint64_t first, uint6
     return second;
 }
 
+static double days_until_full(double free_bytes, double bytes_per_s)
+{
+    double days = bytes_per_s > 0 ? free_bytes / bytes_per_s / 86400 : NAN;
+
+    return days < DAYS_MAX ? days : NAN;
+}
+
 /* Compares the first and the last step that have the size of the logs. The caller holds the lock. */
 static struct disk_forecast forecast_disks(const struct series *series)
 {
@@ -452,10 +459,10 @@ static struct disk_forecast forecast_disks(const struct series *series)
                                               "other programs that write to the disk"};
     const double *free_bytes = series->values[SERIES_FREE_BYTES];
     const double *log_bytes = series->values[SERIES_LOG_BYTES];
-    struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
+    struct disk_forecast forecast = {NAN, NAN, NAN, NAN, NULL};
     uint64_t first = series->steps > SERIES_STEPS ? series->steps - SERIES_STEPS : 0;
     uint64_t last = series->steps - 1;
-    double seconds, rate, days;
+    double seconds, rate, free_now;
 
     if (series->steps < STEPS_FOR_RATES)
         return forecast;
@@ -469,22 +476,22 @@ static struct disk_forecast forecast_disks(const struct series *series)
     forecast.used_bytes_per_s =
         (free_bytes[first % SERIES_STEPS] - free_bytes[last % SERIES_STEPS]) / seconds;
     forecast.log_bytes_per_s = (log_bytes[last % SERIES_STEPS] - log_bytes[first % SERIES_STEPS]) / seconds;
+    free_now = free_bytes[(series->steps - 1) % SERIES_STEPS];
+    forecast.full_in_days = days_until_full(free_now, forecast.used_bytes_per_s);
+    if (isnan(forecast.full_in_days))
+        return forecast;
+    forecast.filler = forecast.log_bytes_per_s * 2 >= forecast.used_bytes_per_s ? &topics : &others;
     rate = steady_use_rate(series, first, last);
     if (forecast.used_bytes_per_s < rate)
         rate = forecast.used_bytes_per_s;
-    if (series->steps < STEPS_FOR_FORECAST || rate <= 0)
-        return forecast;
-    days = free_bytes[(series->steps - 1) % SERIES_STEPS] / rate / 86400;
-    if (days < DAYS_MAX) {
-        forecast.full_in_days = days;
-        forecast.filler = forecast.log_bytes_per_s * 2 >= forecast.used_bytes_per_s ? &topics : &others;
-    }
+    if (series->steps >= STEPS_FOR_FORECAST)
+        forecast.steady_days = days_until_full(free_now, rate);
     return forecast;
 }
 
 struct disk_forecast series_disk_forecast(struct series *series)
 {
-    struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
+    struct disk_forecast forecast = {NAN, NAN, NAN, NAN, NULL};
 
     if (series == NULL)
         return forecast;

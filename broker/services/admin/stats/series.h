@@ -59,7 +59,8 @@ int64_t series_started_ms(const struct series *series);
 struct disk_forecast {
     double used_bytes_per_s; /* the loss of free space; negative if space was freed */
     double log_bytes_per_s;  /* the growth of the partitions; likewise */
-    double full_in_days;     /* also NAN unless the disks have filled steadily for half an hour */
+    double full_in_days;     /* at the average rate; also NAN if the disks are not filling */
+    double steady_days;      /* the same without bursts, for the warning; also NAN in the first half hour */
     /* What has taken most of the space. It is NULL if full_in_days is NAN. */
     const struct disk_filler {
         const char *name;   /* for programs */

@@ -136,6 +136,7 @@ static void a_burst_is_not_reported_wherever_it_falls(void **state)
         for (unsigned step = start; step < SERIES_STEPS; step++)
             series->values[SERIES_FREE_BYTES][step] -= 5e7 * (step - start < length ? step - start : length);
         assert_false(fails_with(series, CHECK_DISK_FILLING));
+        assert_true(start > length || series_disk_forecast(series).full_in_days < 1);
     }
 }
 
@@ -195,7 +196,7 @@ static struct disk_forecast forecast_after(unsigned samples, double used, double
 
 static void the_forecast_says_what_fills_the_disk(void **state)
 {
-    static const unsigned samples[] = {STEPS_FOR_FORECAST, SERIES_STEPS + 3};
+    static const unsigned samples[] = {STEPS_FOR_RATES, STEPS_FOR_FORECAST, SERIES_STEPS + 3};
 
     (void)state;
     for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
