@@ -14,6 +14,7 @@ THIS_BUILD, RIGHT = "this build", "the right result"
 OLDER_RELEASE = COMPARED_RELEASES[0]
 ALL_RELEASES = (*COMPARED_RELEASES, THIS_BUILD)
 LAST_RELEASES = ALL_RELEASES[1:]
+RELEASES_SINCE_0_6 = ALL_RELEASES[ALL_RELEASES.index("0.6.0"):]
 LIST = Path(__file__).with_name("differences.toml")
 
 Results = dict[str, dict[str, Any]]  # by the name of the case

@@ -1,6 +1,7 @@
 """The broker and the command line of one release."""
 import json
 import os
+import shlex
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
@@ -30,6 +31,13 @@ def home_of(release: str) -> Path:
     return home
 
 
+def preloading(release: str, minutes: int) -> dict[str, str]:
+    """Compiles preload.c, and returns the variables for a broker whose disk seems to have filled for so many minutes."""
+    library = home_of(release) / "preload.so"
+    subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", Path(__file__).with_name("preload.c"), "-ldl", "-o", library], check=True)
+    return {"LD_PRELOAD": str(library), "SAMPLED_MINUTES": str(minutes), "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+
+
 def parse_output(output: bytes) -> Any:
     """Returns a list of objects if each line is one, and otherwise the bytes."""
     try:
@@ -52,9 +60,9 @@ def without_later_flags(results: dict[str, Results]) -> dict[str, Results]:
 class Installation(Broker):
     """A started broker. Shell commands run in `home`, and find the release's programs and that broker by themselves."""
 
-    def __init__(self, release: str, settings: Iterable[str] = ()) -> None:
+    def __init__(self, release: str, settings: Iterable[str] = (), name: str = "data", environment: dict[str, str] | None = None) -> None:
         self.release, self.home, self.programs = release, home_of(release), programs_of(release)
-        super().__init__(str(self.home / "data"), [*SETTINGS, *settings], http=True)
+        super().__init__(str(self.home / name), [*SETTINGS, *settings], environment, http=True)
         self.program = self.programs + "/penstockd"
         self.start()
 
@@ -79,6 +87,14 @@ class Installation(Broker):
         for own, general in (self.home, "HOME"), (self.variables["PENSTOCK_BROKER"], "BROKER"), ("127.0.0.1:%d" % self.http_port, "HTTP"):
             output = output.replace(str(own).encode(), general.encode())
         return {"status": process.returncode, "output": parse_output(output) if " -J" in line else output}
+
+    def script(self, lines: str, name: str = "") -> dict[str, Any]:
+        """Like `shell`, for several commands."""
+        return self.shell("sh -c " + shlex.quote(lines), name)
+
+    def prepare(self, lines: str, name: str = "") -> None:
+        """Runs commands that must all succeed."""
+        assert self.script("set -e\n" + lines, name)["status"] == 0, (self.release, lines)
 
     def stored(self, topic: str, partitions: int = 1) -> list[dict]:
         """Reads the topic's records without the release's own client."""
