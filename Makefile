@@ -413,8 +413,9 @@ $(BUILD)/tests/sim/broker/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADE
 
 # A daemon with injectable file errors: broker.c is compiled again, with faulty_files and shifted_clock.
 FAULTS_OBJ := $(BUILD)/tests/harness/faults/broker.o $(BUILD)/tests/harness/faults/faulty_files.o $(BUILD)/tests/harness/faults/delays.o \
-              $(BUILD)/tests/harness/faults/shifted_clock.o $(BUILD)/tests/harness/faults/faulty_memory.o
+              $(BUILD)/tests/harness/faults/shifted_clock.o $(BUILD)/tests/harness/faults/faulty_memory.o $(BUILD)/tests/harness/faults/small_backlog.o
 %/penstockd-faults: private ALL_LDFLAGS += $(shell sed -n 's/^MAY_FAIL.\([a-z_]*\),.*/-Wl,--wrap=\1/p' tests/harness/faults/faulty_memory.c)
+%/penstockd-faults: private ALL_LDFLAGS += -Wl,--wrap=log_dir_open
 
 $(BUILD)/tests/harness/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
 	@mkdir -p $(@D)

@@ -26,10 +26,8 @@ static const struct {
                          "no free inodes, so producers are refused at the next segment: shorten retention, "
                          "delete topics, or remove other programs' files"},
     [CHECK_ACLS_SUSPENDED] = {"acls_suspended", HEALTH_LEVEL_BAD, NULL, NULL, ACLS_SUSPENDED_TEXT},
-    [CHECK_NO_CONTROLLER] =
-        {"no_controller", HEALTH_LEVEL_BAD, NULL, NULL,
-         "no controller is active, so no broker can fail over: start a majority of them; if a majority have "
-         "lost their logs, see penstock cluster recover-quorum --help"},
+    [CHECK_NO_CONTROLLER] = {"no_controller", HEALTH_LEVEL_BAD, NULL, NULL,
+                             "no controller is active, so no broker can fail over: " NO_CONTROLLER_HELP},
     [CHECK_NO_LEADER] = {"no_leader", HEALTH_LEVEL_BAD, "partition is", "partitions are",
                          "offline and cannot be read or written"},
     [CHECK_DAMAGED] =

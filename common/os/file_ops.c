@@ -93,6 +93,21 @@ static int posix_sync_range(int fd, off_t offset, off_t length)
     return sync_file_range(fd, offset, length, SYNC_FILE_RANGE_WRITE);
 }
 
+static int posix_write_back(const char *path, off_t offset, off_t length)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int result, error;
+
+    if (fd < 0)
+        return -1;
+    result = sync_file_range(
+        fd, offset, length, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    error = errno;
+    close(fd);
+    errno = error;
+    return result;
+}
+
 const struct file_ops posix_files = {
     .open = posix_open,
     .close = close,
@@ -110,6 +125,7 @@ const struct file_ops posix_files = {
     .unmap = munmap,
     .populate = posix_populate,
     .sync_range = posix_sync_range,
+    .write_back = posix_write_back,
 };
 
 enum pst_status file_write_parts(const struct file_ops *files, int fd, struct iovec *parts, int count,

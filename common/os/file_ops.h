@@ -32,6 +32,9 @@ struct file_ops {
     /* MADV_POPULATE_WRITE, which fails with EFAULT where a store would raise SIGBUS. */
     int (*populate)(void *at, size_t length);
     int (*sync_range)(int fd, off_t offset, off_t length); /* starts writeback; not durable */
+    /* Writes a range to the disk and waits, which is not durable either. It opens the file anew, so that the
+     * next sync of every other descriptor still reports an error of these writes. May be NULL. */
+    int (*write_back)(const char *path, off_t offset, off_t length);
 };
 
 extern const struct file_ops posix_files;

@@ -3,7 +3,7 @@
 
   tests/bench/three_nodes.py cost         start, memory and CPU time; about eight minutes
   tests/bench/three_nodes.py failover     kill -9 and SIGSTOP of each kind of node; about ten minutes
-  tests/bench/three_nodes.py saturated    counts false failovers of Penstock under saturating load, for 30 minutes (--minutes)
+  tests/bench/three_nodes.py saturated    counts false failovers under saturating load, for 30 minutes (--minutes, --servers)
 
 Both clusters have their default timeouts. Records are produced with acks=all to topics of three replicas, min.insync.replicas=2.
 A Penstock node's memory and CPU time include its controller's."""
@@ -15,6 +15,7 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import statistics
 import subprocess
@@ -22,10 +23,11 @@ import sys
 import threading
 import time
 import types
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from tests import ROOT
-from tests.bench.brokers import DELETE_SOON, HERE, RDKAFKA_SETTINGS, Conditions, build, level_ground
+from tests.bench.brokers import DELETE_SOON, HERE, RDKAFKA_SETTINGS, Conditions, Penstock, build, level_ground
 from tests.bench.method import Failed, Meter, Series, add_arguments
 from tests.bench.tables import number, record, spread, table
 from tests.clients import install
@@ -42,6 +44,7 @@ FIRST_START, RESTART = "first start to the first acknowledgement, s", "start of 
 IDLE, LOADED = "resident memory of a node after its start, MB", "the same after the load, MB"
 LARGE, SMALL = "batches of 1 MB, CPU-s/GB of all three", "batches of 16 KB, CPU-s/GB of all three"
 BATCH_BYTES = {LARGE: 1000000, SMALL: 16384}  # the defaults of librdkafka and of Java's producer
+RETAIN_OFTEN = ("log.retention.check.interval.ms=1000",)
 DEATHS = {"%s of %s, s" % (name, "the active controller's node" if active else "another node"): (death, active)
           for active in (False, True) for name, death in (("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP))}
 
@@ -75,14 +78,15 @@ class Ours:
 class Theirs(Ours):
     name = "kafka"
 
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: str, settings: tuple[str, ...] = ()) -> None:
         self.cluster = nodes.Cluster(os.path.join(folder, "kafka"), controllers=0)
         ports = dict(enumerate(nodes.free_ports(3), 1))
         voters = ",".join("%d@127.0.0.1:%d" % pair for pair in ports.items())
         for node_id, port in zip(ports, nodes.free_ports(3)):
             node = self.cluster.apache[node_id] = nodes.Node(os.path.join(self.cluster.folder, str(node_id)), "\n".join([
                 "process.roles=broker,controller", "node.id=%d" % node_id, "controller.quorum.voters=" + voters,
-                "listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d" % (port, ports[node_id]), *SETTINGS, ""]), install.SERVER_JVM)
+                "listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d" % (port, ports[node_id]), *SETTINGS, *settings, ""]),
+                install.SERVER_JVM)
             node.port = port
         self.nodes, self.routes, self.topics = self.cluster.apache, Routes(self.cluster), 0
 
@@ -274,38 +278,84 @@ def saturate(command: list[str], ending: threading.Event) -> tuple[list[dict], i
     return reports, failed
 
 
-def measure_saturated(clusters: list[Ours], series: Series, options: argparse.Namespace, conditions: Conditions) -> str:
-    """Retention keeps 128 MB of each of the 18 replicas, and up to a segment and two seconds of load more."""
-    (three,) = clusters
-    start(three, None)
-    topic = create(three, [1, 2, 3] * 2, {"retention.bytes": str(128 << 20), "segment.bytes": str(64 << 20)})
-    wait_for_replicas(three.routes, topic, 3)
+def watch_disk(folder: str, ending: threading.Event) -> list[tuple[int, float]]:
+    """Twice a second, samples the bytes that the file system has filled since the start, and the seconds of a small sync like a controller's."""
+    samples, used = [], shutil.disk_usage(folder).used
+    with open(os.path.join(folder, "synced"), "wb", buffering=0) as file:
+        while len(samples) < 2 or not ending.wait(0.5):
+            began = time.monotonic()
+            file.write(bytes(100))
+            os.fsync(file.fileno())
+            samples.append((shutil.disk_usage(folder).used - used, time.monotonic() - began))
+    return samples
 
-    def counts() -> list[int]:
-        logs = "".join(node.text() for node in three.nodes.values())
-        return [logs.count(" cluster.fenced "), sum(part["leaderEpoch"] for part in partitions(three, topic)),
-                describe_quorum(three.routes)["leaderEpoch"], logs.count(" controller.ended ")]
+
+def saturated_table(target: list[str], counts: Callable[[], dict[str, int]], series: Series, options: argparse.Namespace,
+                    conditions: Conditions) -> str:
+    """`target` has the producers' options for the servers and the topic. `counts` returns the figures that must not rise."""
     before, ending, began = counts(), threading.Event(), time.monotonic()
-    command = [os.path.join(options.build, "penstock"), "perf", "produce", "-J", "-q", "-b", three.cluster.bootstrap(), "-t", topic,
-               "-n", str(options.records), "-s", str(RECORD_BYTES), "-a", "all"]
-    with ThreadPoolExecutor(3) as pool:
+    command = [os.path.join(options.build, "penstock"), "perf", "produce", "-J", "-q", *target, "-n", str(options.records), "-s", str(RECORD_BYTES),
+               "-a", "all"]
+
+    def risen() -> dict[str, int]:
+        (now,) = nodes.eventually(lambda: [counts()], 120)
+        return {name: count - before[name] for name, count in now.items()}
+    with ThreadPoolExecutor(4) as pool:
+        disk = pool.submit(watch_disk, conditions.folder, ending)
         producers = [pool.submit(saturate, command, ending) for _ in range(3)]
         try:
             while (left := began + options.minutes * 60 - time.monotonic()) > 0:
                 time.sleep(min(left, 60))
-                series.say("fenced brokers, leader epochs, controller epoch, controller restarts: %s, at first %s" % (
-                    nodes.eventually(counts, 120), before))
+                series.say("%.1f GB free, %s" % (shutil.disk_usage(conditions.folder).free / 1e9, risen()))
         finally:
             ending.set()
     seconds, reports = time.monotonic() - began, [report for producer in producers for report in producer.result()[0]]
-    found = [after - earlier for after, earlier in zip(nodes.eventually(counts, 120), before)]
-    found.append(sum(producer.result()[1] for producer in producers))
-    series.failures += any(found) or not reports
-    rows = [["minutes", "MB/s acknowledged", "p99, ms", "fenced brokers", "partition elections", "controller elections", "controller restarts",
-             "failed producers"],
-            [number(seconds / 60), number(len(reports) * options.records * RECORD_BYTES / 1e6 / seconds),
-             number(statistics.median(report["latency_ms"]["p99"] for report in reports)) if reports else "", *map(str, found)]]
-    return "%s\n\n%s. Three producers and all nodes shared the CPUs and one disk." % (table(rows), conditions.describe())
+    faults = {**risen(), "failed producers": sum(producer.result()[1] for producer in producers)}
+    series.failures += any(faults.values()) or not reports
+    used, syncs = zip(*disk.result())
+    cells = {"minutes": number(seconds / 60), "MB/s acknowledged": number(len(reports) * options.records * RECORD_BYTES / 1e6 / seconds),
+             "p99, ms": number(statistics.median(report["latency_ms"]["p99"] for report in reports)) if reports else "",
+             "most GB in use, in each half": "%.1f, %.1f" % (max(used[:len(used) // 2]) / 1e9, max(used[len(used) // 2:]) / 1e9),
+             "a small sync, median and longest, s": "%.2f, %.2f" % (statistics.median(syncs), max(syncs)),
+             **{name: str(count) for name, count in faults.items()}}
+    return "%s\n\n%s. Three producers and all nodes shared the CPUs and one disk." % (table([list(cells), list(cells.values())]), conditions.describe())
+
+
+def saturate_single_node(series: Series, options: argparse.Namespace, conditions: Conditions) -> str:
+    node = Penstock("single", os.path.join(options.build, "penstockd"), conditions, RETAIN_OFTEN)
+    try:
+        node.start()
+        subprocess.run([os.path.join(options.build, "penstock"), "topics", "create", "-b", node.address(), "bench-1", "-p", "6",
+                        *("--config=%s=%s" % pair for pair in retention_of(options).items())], stdout=subprocess.DEVNULL, check=True)
+        return saturated_table(["-b", node.address(), "-t", "bench-1"], dict, series, options, conditions)
+    finally:
+        node.kill()
+
+
+def retention_of(options: argparse.Namespace) -> dict[str, str]:
+    """Retention keeps 128 MB of each replica, and up to a segment and two seconds of load more."""
+    return {"retention.bytes": str(128 << 20), "segment.bytes": str(options.segment_mb << 20)}
+
+
+def measure_saturated(clusters: list[Ours], series: Series, options: argparse.Namespace, conditions: Conditions) -> str:
+    if options.servers == "single":
+        return saturate_single_node(series, options, conditions)
+    is_kafka = options.servers == "kafka"
+    three = Theirs(conditions.folder, RETAIN_OFTEN) if is_kafka else Ours(conditions.folder, options.quick, RETAIN_OFTEN)
+    clusters.append(three)
+    start(three, None)
+    topic = create(three, [1, 2, 3] * 2, retention_of(options))
+    wait_until_whole(three, topic)
+    wait_for_replicas(three.routes, topic, 3)
+
+    def counts() -> dict[str, int]:
+        found = {"partition elections": sum(part["leaderEpoch"] for part in partitions(three, topic)),
+                 "controller elections": describe_quorum(three.routes)["leaderEpoch"]}
+        if is_kafka:
+            return found
+        logs = "".join(node.text() for node in three.nodes.values())
+        return {"fenced brokers": logs.count(" cluster.fenced "), **found, "controller restarts": logs.count(" controller.ended ")}
+    return saturated_table(["-b", three.cluster.bootstrap(), "-t", topic], counts, series, options, conditions)
 
 
 PARTS = {"cost": measure_cost, "failover": measure_failover, "saturated": measure_saturated}
@@ -315,6 +365,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=5)
     parser.add_argument("--records", type=int, default=600000, help="1 KB records per pass; more would exceed the reserve of warm memory")
+    parser.add_argument("--servers", choices=("penstock", "kafka", "single"), default="penstock", help="what `saturated` loads; single is one Penstock node")
+    parser.add_argument("--segment-mb", type=int, default=64, help="the segment size for `saturated`")
     parser.add_argument("part", choices=PARTS)
     options = parser.parse_args()
     penstock.BUILD = options.build = os.path.abspath(options.build)
@@ -326,7 +378,8 @@ def main() -> int:
     series, clusters = Series(options.quick, options.passes, options.minutes), []
     with Conditions(tune=not options.quick) as conditions:
         try:
-            clusters.append(Ours(conditions.folder, options.quick, ("log.retention.check.interval.ms=1000",) if is_saturated else ()))
+            if not is_saturated:
+                clusters.append(Ours(conditions.folder, options.quick))
             if not options.no_kafka and not is_saturated:
                 clusters.append(Theirs(conditions.folder))
             text = PARTS[options.part](clusters, series, options, conditions)

@@ -266,6 +266,7 @@ void append_end(struct log *log, int64_t size_bytes, unsigned batches)
 {
     log_dir_note_appended(log->dir, size_bytes);
     window_note(log, size_bytes, batches);
+    writeback_note_appended(log, size_bytes);
     if (log->role != LOG_STANDALONE)
         producer_checkpoints_note(log, size_bytes);
 }
@@ -275,6 +276,7 @@ static void settle_batch(struct log *log, const struct append_batch *batch)
     struct log_append *append = batch->append;
 
     append->wait_for_flush |= append_publish(log, batch);
+    append->pause_us = log_dir_pause_us(log->dir, DISK_PRODUCER, batch->info.size_bytes);
     append->outcome = APPEND_OK;
     append->base_offset = batch->info.base_offset;
     append->end_offset = batch->info.last_offset + 1;

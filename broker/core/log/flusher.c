@@ -285,6 +285,7 @@ void log_tick(struct log *log)
         return; /* An append is running, so the log is not quiet. The flush can wait for the next tick. */
     flush_ms = log_flush_interval_ms(log);
     window_tick(log);
+    writeback_tick(log);
     pthread_mutex_unlock(&log->append_lock);
     flush_by_time(log, flush_ms);
 }

@@ -94,6 +94,7 @@ static void log_free(struct log *log)
     log_leave_busy_logs(log);
     index_owner_leave(&log->indexes);
     window_close(log->window);
+    writeback_forget(log);
     log_set_has_reports(log, false);
     for (unsigned i = 0; i < log->segment_count; i++)
         segment_unref(log->segments[i]);

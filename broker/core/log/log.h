@@ -253,6 +253,7 @@ struct log_append {
     const char *text;            /* static string; NULL if the outcome says enough */
     bool wait_for_flush;         /* hidden by flush.messages: acknowledge after log_flush_wait() */
     bool wait_for_replicas;      /* set by partition_append: acks=all must wait for the ISR */
+    int32_t pause_us;            /* with APPEND_OK: the disk is behind, so the writer should pause */
 };
 
 /* Checks the batches, assigns their offsets, and patches, writes and publishes them in order. Up to 16

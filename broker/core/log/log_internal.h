@@ -15,6 +15,7 @@
 #include "broker/core/log/sizing/append_rate.h"
 #include "broker/core/log/sizing/zero_credit.h"
 #include "broker/core/log/window.h"
+#include "broker/core/log/writeback.h"
 #include "common/list.h"
 
 #include <pthread.h>
@@ -110,6 +111,7 @@ struct log {
     struct zero_credit zero_credit;  /* used by the window jobs */
     struct append_rate rate;         /* append_lock */
     int64_t rate_end_offset;         /* append_lock; the end offset up to which `rate` has counted */
+    struct writeback writeback;      /* append_lock */
     pthread_mutex_t trim_lock;       /* held while the active segment is trimmed; taken under append_lock */
 
     pthread_mutex_t state_lock;

@@ -18,6 +18,7 @@ struct seal_job {
     struct log *log;
     struct segment *segment;
     struct window *window;
+    int64_t backlog_bytes;
     int64_t snapshot_offset;
     struct buf snapshot;
 };
@@ -72,6 +73,8 @@ static void end_seal(struct seal_job *seal_job)
     if (seal_job->before_gap)
         log_leave(log, LOG_SEALING_GAP);
     segment_unref(seal_job->segment);
+    if (seal_job->backlog_bytes > 0)
+        disk_backlog_add(log_dir_backlog(log->dir), -seal_job->backlog_bytes);
     if (open_files_full())
         log_close_files(log);
     buf_free(&seal_job->snapshot);
@@ -185,6 +188,7 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
                               &segment);
     if (status != PST_OK)
         goto fail;
+    writeback_start(log);
     log->closed_end = -1;
     job->snapshot_offset = base_offset;
     job->before_gap = base_offset > log->end_offset;
@@ -211,6 +215,7 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
                                    .held_while = log_dir_stalled_flag(log->dir)};
     job->log = log;
     job->segment = old;
+    job->backlog_bytes = writeback_count_seal(log, old);
     job->window = window_take(log);
     segment_ref(old);
     pthread_mutex_lock(&log->flush_lock);

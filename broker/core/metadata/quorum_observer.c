@@ -4,6 +4,7 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/health_report.h"
 #include "protocol/link/resolver.h"
 
 #include "msg/describe_quorum.h"
@@ -121,9 +122,7 @@ static const char *no_controller_help(const struct observer *observer, const cha
         return " help=\"check this machine's DNS, and the controllers' names in its settings\"";
     if (!options_run_controller(observer->settings.options))
         return "";
-    return " help=\"start a majority of the controllers; if a majority have lost their logs, see penstock "
-           "cluster "
-           "recover-quorum --help\"";
+    return " help=\"" NO_CONTROLLER_HELP "\"";
 }
 
 static void try_next_controller(struct observer *observer, const char *why)

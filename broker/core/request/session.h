@@ -21,6 +21,7 @@ struct session {
     struct sasl_session *auth; /* see sasl.h; NULL if the listener does not use SASL */
     /* closes the connection's share sessions (broker/core/api/share); NULL until it has sent a ShareFetch */
     struct share_connection *share;
+    int64_t disk_pause_end_us; /* monotonic; see slow_down_producer */
     /* what the client reports about itself, for operators; null until it has done so */
     struct str client_id;
     struct str software;

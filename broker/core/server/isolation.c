@@ -90,8 +90,7 @@ static void log_isolation(enum isolation_verdict verdict)
     else if (verdict == ISOLATION_QUORUM_LOST)
         LOG_ERROR("cluster.no_quorum",
                   "reason=\"no broker has an active controller\" effect=\"the node stays "
-                  "ready, but no partition can fail over\" help=\"start a majority of the controllers; if a "
-                  "majority have lost their logs, see penstock cluster recover-quorum --help\"");
+                  "ready, but no partition can fail over\" help=\"" NO_CONTROLLER_HELP "\"");
     else
         LOG_INFO("cluster.reconnected", "reason=\"a controller responds again\"");
 }

@@ -126,7 +126,7 @@ static bool move_stored_voter(struct voters_record_voter *voter, const struct co
             "controller.addresses",
             "node=%" PRId32 " stored=%s:%u reason=\"the metadata log has this address for a voter, and "
             "nothing responds there\" help=\"if it has moved too, list the controllers as ID@HOST:PORT in "
-            "controller.quorum.voters, or see penstock cluster recover-quorum --help\"",
+            "controller.quorum.voters\"",
             voter->voter_id, old.host, old.port);
         return false;
     }

@@ -124,6 +124,14 @@ static void wait_for_room(struct mirror_task *task)
     task->retry_us += FULL_DISK_STEP_US - task->retry_us % FULL_DISK_STEP_US;
 }
 
+static void wait_for_saturated_disk(struct mirror_task *task, int64_t copied_bytes)
+{
+    int32_t pause_us = log_dir_pause_us(task->dir, DISK_PRODUCER, copied_bytes);
+
+    if (pause_us >= 1000)
+        task->retry_us = reactor_now_us(&task->mirror->reactor) + pause_us;
+}
+
 static void end_waiting(struct mirror_task *task)
 {
     task->failures = 0;
@@ -557,6 +565,7 @@ void mirror_task_end_work(struct mirror_task *task)
         ask_task_settings(task); /* the same records are fetched again after the pause */
     } else {
         end_waiting(task);
+        wait_for_saturated_disk(task, (int64_t)work->copied_bytes);
         if (work->promotes)
             task->promoted_offset = work->end_offset;
     }

@@ -1,10 +1,12 @@
 #include "broker/services/queue/job_outbox.h"
 
+#include "broker/core/log/files/disk_backlog.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/quota/user_workers.h"
 #include "broker/services/queue/produce_attempt.h"
 #include "common/bytes.h"
 #include "common/hashmap.h"
+#include "common/minmax.h"
 #include "protocol/ops/scheduled/headers.h"
 #include "protocol/record_batch_builder.h"
 
@@ -233,8 +235,11 @@ static void submit_producer_step(struct job_producer *producer, int32_t delay_ms
 static void continue_job_producer(struct job_producer *producer)
 {
     struct job_outbox *outbox = producer->outbox;
-    bool is_idle = producer->batch_count == 0 && list_is_empty(&producer->waiting);
+    /* A producer stays during its pause, so that the user's next jobs wait for its end. */
+    int32_t pause_ms = (int32_t)(min_i64(producer->attempt.pause_us, DISK_PAUSE_US_MAX) / 1000);
+    bool is_idle = producer->batch_count == 0 && list_is_empty(&producer->waiting) && pause_ms == 0;
 
+    producer->attempt.pause_us = 0;
     if (is_idle && !producer->is_abandoned)
         retire_job_producer(producer);
     if (is_idle && producer->identity.producer_id != 0 && outbox->spare_count < OUTBOX_SPARE_IDS_MAX)
@@ -242,7 +247,7 @@ static void continue_job_producer(struct job_producer *producer)
     if (producer->batch_count > 0)
         submit_producer_step(producer, OUTBOX_RETRY_MS, attempt_job_request);
     else if (!is_idle)
-        submit_producer_step(producer, 0, produce_waiting_jobs);
+        submit_producer_step(producer, pause_ms, produce_waiting_jobs);
     pthread_mutex_unlock(&outbox->lock);
     if (is_idle)
         free_job_producer(producer);

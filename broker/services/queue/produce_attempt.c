@@ -208,6 +208,7 @@ static enum kafka_error append_as_user(struct local_produce *local, struct log_a
         partition_append_blocking(local->partition, append);
     produce_set_outcome(attempt->arena, local->partition, append, &result);
     take_produce_result(batch, &result);
+    batch->attempt->pause_us += append->pause_us;
     batch->may_be_stored = batch->error == KAFKA_NONE;
     return batch->error;
 }

@@ -39,6 +39,7 @@ struct produce_attempt {
     uint32_t count;
     /* Called once, on any thread, possibly before produce_attempt_begin returns. It must not block. */
     void (*done)(struct produce_attempt *attempt);
+    int64_t pause_us; /* out: a local disk is behind, so the next attempt should wait this long */
 
     /* private */
     struct peer_calls remote;

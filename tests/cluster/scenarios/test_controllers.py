@@ -119,7 +119,7 @@ def a_lost_quorum_shows_in_status_and_metrics() -> None:
     code, text = cli("cluster", "status")
     assert code == 1 and "NONE ACTIVE" in text and "not all is well" in text, text
     eventually(lambda: silence(broker) > 5)
-    assert "DOES NOT RESPOND" not in text and "recover-quorum" in text, text
+    assert "DOES NOT RESPOND" not in text and "start a majority" in text and "recover-quorum" not in text, text
     assert get(broker, "/health/ready")[0] == 200 and leader.client().produce("plain", batch([b"x"]))[0] == 0
 
 

@@ -190,6 +190,11 @@ static int faulty_sync_range(int fd, off_t offset, off_t length)
     return posix_files.sync_range(fd, offset, length);
 }
 
+static int faulty_write_back(const char *path, off_t offset, off_t length)
+{
+    return fault("write_back", path) != 0 ? -1 : posix_files.write_back(path, offset, length);
+}
+
 const struct file_ops faulty_files = {
     .open = faulty_open,
     .close = faulty_close,
@@ -207,4 +212,5 @@ const struct file_ops faulty_files = {
     .unmap = faulty_unmap,
     .populate = faulty_populate,
     .sync_range = faulty_sync_range,
+    .write_back = faulty_write_back,
 };

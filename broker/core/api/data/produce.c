@@ -15,6 +15,7 @@
 #include "broker/core/api/data/produce_install.h"
 #include "broker/core/api/data/produce_outcome.h"
 #include "broker/core/api/data/produce_txn.h"
+#include "broker/core/log/files/disk_backlog.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/replication/internal_producer.h"
 #include "broker/core/request/call.h"
@@ -23,6 +24,7 @@
 #include "broker/core/request/session.h"
 #include "broker/core/request/user_memory.h"
 #include "common/bug.h"
+#include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/idempotency_key.h"
@@ -128,6 +130,7 @@ static void settle_produced(struct produce *produce, struct partition *partition
     wanted.until_readable = !atomic_load_explicit(&partition->has_append_check, memory_order_relaxed);
     produce_set_outcome(produce->call->arena, partition, append, response);
     free(append->bad);
+    produce->pause_us += append->pause_us;
     if (response->error_code == KAFKA_NONE && pending_ack_must_wait(&wanted)) {
         if (add_pending_ack(produce, partition, &wanted, response))
             return;
@@ -469,6 +472,18 @@ static bool has_error(const struct produce_response *response)
     return false;
 }
 
+/* The disk is behind, so the connection is muted as for a quota. The pauses of pipelined requests add up, and
+ * a producer that writes little has served its pause before it sends again. */
+static void slow_down_producer(const struct call *call, int64_t pause_us)
+{
+    struct session *session = call->session;
+    int64_t now_us = clock_monotonic_us(call->env->clock);
+    int64_t left_us = min_i64(max_i64(session->disk_pause_end_us - now_us, 0) + pause_us, DISK_PAUSE_US_MAX);
+
+    session->disk_pause_end_us = now_us + left_us;
+    conn_mute(session->conn, left_us / 1000);
+}
+
 static void finish_produce(struct call *call)
 {
     struct produce *produce = call->state;
@@ -476,6 +491,8 @@ static void finish_produce(struct call *call)
     call->has_no_errors = !has_error(&produce->response);
     if (call->throttle.client != NULL)
         throttle_use(&call->throttle, QUOTA_PRODUCE, (int64_t)call->request_bytes);
+    if (produce->pause_us > 0 && call->session != NULL)
+        slow_down_producer(call, produce->pause_us);
     if (produce->acks != 0) {
         if (!call->has_no_errors)
             produce_name_leaders(call, &produce->response);

@@ -30,6 +30,7 @@ struct produce {
     int64_t queued_bytes; /* counted in user_memory.h for this request and the later ones */
     /* in the read buffer; valid only until the burst ends, unless copied */
     struct str txn_id;
+    int64_t pause_us;   /* the sum of what the appends have asked for */
     int32_t timeout_ms; /* how long to wait for replication */
     int16_t acks;
     bool failed;           /* memory ran out, so the response is incomplete and the call fails */

@@ -6,6 +6,7 @@
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "common/os/memory.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -52,6 +53,7 @@ struct log_dir {
     _Atomic bool has_appends; /* since log_dir_take_appends */
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
+    struct disk_backlog backlog;
     struct set_aside_totals set_aside;
     struct loss_list *losses;
     pthread_mutex_t syncs_lock;
@@ -168,6 +170,7 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     if (dir == NULL)
         return PST_NOMEM;
     dir->files = files;
+    disk_backlog_init(&dir->backlog, memory_size_bytes());
     dir->room_bytes = dir->free_inodes = AMPLE_ROOM;
     dir->lock_fd = -1;
     pthread_mutex_init(&dir->syncs_lock, NULL);
@@ -504,6 +507,17 @@ void log_dir_set_caching(struct log_dir *dir, bool caching)
 bool log_dir_appends_hang(const struct log_dir *dir)
 {
     return log_dir_is_stalled(dir) && !atomic_load(&dir->caching);
+}
+
+struct disk_backlog *log_dir_backlog(struct log_dir *dir)
+{
+    return &dir->backlog;
+}
+
+int32_t log_dir_pause_us(const struct log_dir *dir, enum disk_writer writer, int64_t size_bytes)
+{
+    return dir == NULL || log_dir_is_stalled(dir) ? 0
+                                                  : disk_backlog_pause_us(&dir->backlog, writer, size_bytes);
 }
 
 const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir)

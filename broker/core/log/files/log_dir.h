@@ -5,6 +5,7 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_LOG_DIR_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_LOG_DIR_H
 
+#include "broker/core/log/files/disk_backlog.h"
 #include "broker/core/log/files/loss_list.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "common/meter/histogram.h"
@@ -116,6 +117,10 @@ const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir); /* for work
 /* Appends go on in a stalled directory as long as the watch says that the page cache takes them. */
 void log_dir_set_caching(struct log_dir *dir, bool caching);
 bool log_dir_appends_hang(const struct log_dir *dir);
+
+struct disk_backlog *log_dir_backlog(struct log_dir *dir); /* valid as long as `dir` */
+/* Calls disk_backlog_pause_us. Returns 0 for NULL, and for a stalled directory, which no pause would help. */
+int32_t log_dir_pause_us(const struct log_dir *dir, enum disk_writer writer, int64_t size_bytes);
 
 /* Why records were deleted: retention.ms, retention.bytes, or a request to delete records or a topic. */
 enum log_deletion { LOG_DELETED_BY_TIME, LOG_DELETED_BY_SIZE, LOG_DELETED_ON_REQUEST, LOG_DELETION_COUNT };

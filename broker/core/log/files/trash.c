@@ -113,6 +113,11 @@ void trash_report_stuck(struct trash *trash, struct log_dir *dir, const char *pa
 
 /* ---- folders that the backup needs ---- */
 
+static bool is_kept_for_backup(const struct trash *trash, const struct trash_item *item)
+{
+    return item->is_unsaved && !trash->ignores_unsaved;
+}
+
 void trash_each_unsaved(struct trash *trash, void (*fn)(void *arg, const char *path, struct log_dir *dir),
                         void *arg)
 {
@@ -120,7 +125,7 @@ void trash_each_unsaved(struct trash *trash, void (*fn)(void *arg, const char *p
     LIST_FOR_EACH (link, &trash->items) {
         const struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
 
-        if (item->is_unsaved && !trash->ignores_unsaved)
+        if (is_kept_for_backup(trash, item))
             fn(arg, item->path, item->dir);
     }
     pthread_mutex_unlock(&trash->lock);
@@ -148,6 +153,7 @@ void trash_ignore_unsaved(struct trash *trash)
 
 struct removal {
     const struct file_ops *files;
+    struct log_dir *dir; /* NULL: no backlog counts the freed bytes */
     unsigned unlinks_left;
     bool is_unfinished;  /* the unlinks ran out inside a folder */
     int error;           /* the first errno; 0: none */
@@ -205,13 +211,15 @@ static int remove_folder(struct removal *removal)
 /* Goes on after an error, and follows no symbolic link. PATH_MAX bounds the depth. */
 static void remove_tree(struct removal *removal)
 {
-    struct stat info;
+    struct stat info = {0};
     int error;
 
     if (lstat(removal->path, &info) == 0 && S_ISDIR(info.st_mode))
         error = remove_folder(removal);
     else
         error = removal->files->unlink(removal->path) == 0 ? 0 : errno;
+    if (error == 0 && removal->dir != NULL)
+        disk_backlog_note_removed(log_dir_backlog(removal->dir), info.st_size);
     if (error == 0)
         removal->unlinks_left--;
     else if (!removal->is_unfinished)
@@ -219,10 +227,11 @@ static void remove_tree(struct removal *removal)
 }
 
 /* Returns false if the path is too long. */
-static bool begin_removal(const struct file_ops *files, const char *path, unsigned unlink_max,
-                          struct removal *ret)
+static bool begin_removal(const struct file_ops *files, struct log_dir *dir, const char *path,
+                          unsigned unlink_max, struct removal *ret)
 {
     ret->files = files;
+    ret->dir = dir;
     ret->unlinks_left = unlink_max;
     ret->is_unfinished = false;
     ret->error = 0;
@@ -233,7 +242,7 @@ void trash_remove_now(const struct file_ops *files, const char *path)
 {
     struct removal removal;
 
-    if (begin_removal(files, path, UINT_MAX, &removal))
+    if (begin_removal(files, NULL, path, UINT_MAX, &removal))
         remove_tree(&removal);
 }
 
@@ -262,8 +271,7 @@ static struct trash_item *take_item(struct trash *trash, const char *folder_path
     LIST_FOR_EACH (link, &trash->items) {
         struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
 
-        if (item->is_taken || (item->is_unsaved && !trash->ignores_unsaved) ||
-            !is_item_wanted(item, folder_path, now_us))
+        if (item->is_taken || is_kept_for_backup(trash, item) || !is_item_wanted(item, folder_path, now_us))
             continue;
         item->is_taken = true;
         taken = item;
@@ -302,7 +310,7 @@ static unsigned remove_items(struct trash *trash, const char *folder_path, unsig
     unsigned left = unlink_max;
 
     while (left > 0 && (item = take_item(trash, folder_path)) != NULL) {
-        if (!begin_removal(trash->files, item->path, left, &removal))
+        if (!begin_removal(trash->files, item->dir, item->path, left, &removal))
             note_removal_error(&removal, ENAMETOOLONG);
         else if (item->stuck_error == 0)
             remove_tree(&removal);
@@ -322,6 +330,24 @@ unsigned trash_step(struct trash *trash, unsigned unlink_max)
 unsigned trash_empty_folder(struct trash *trash, const char *folder_path)
 {
     return remove_items(trash, folder_path, UINT_MAX);
+}
+
+bool trash_is_late(struct trash *trash, const struct log_dir *dir)
+{
+    int64_t due_us = due_after(trash, -TRASH_LATE_MS);
+    bool is_late = false;
+
+    pthread_mutex_lock(&trash->lock);
+    LIST_FOR_EACH (link, &trash->items) {
+        const struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
+
+        is_late = item->dir == dir && item->due_us < due_us && item->failure == NULL &&
+                  !is_kept_for_backup(trash, item);
+        if (is_late)
+            break;
+    }
+    pthread_mutex_unlock(&trash->lock);
+    return is_late;
 }
 
 void trash_count_failures(struct trash *trash, struct trash_failures *ret)

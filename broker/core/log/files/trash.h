@@ -15,11 +15,13 @@
 #include "common/os/file_ops.h"
 #include "common/status.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define DELETED_FILE_SUFFIX ".deleted"
 #define DELETED_DIR_SUFFIX  "-delete"
 #define TRASH_RETRY_MS      10000
+#define TRASH_LATE_MS       10000
 #define TRASH_UNSAVED_FILE  ".topic.unsaved" /* in a deleted folder that the backup still needs */
 
 struct log_dir;
@@ -53,6 +55,10 @@ unsigned trash_step(struct trash *trash, unsigned unlink_max);
 
 /* Removes what is listed inside this folder without its delay, and returns the number of files. Blocks. */
 unsigned trash_empty_folder(struct trash *trash, const char *folder_path);
+
+/* Whether a path in this directory has been due for over TRASH_LATE_MS, and waits only for the disk. Never
+ * blocks. */
+bool trash_is_late(struct trash *trash, const struct log_dir *dir);
 
 struct trash_failures {
     unsigned count;        /* of paths whose last removal has failed */

@@ -11,19 +11,22 @@
 #include "broker/core/log/repair/lost_start.h"
 #include "broker/core/log/retention.h"
 #include "common/minmax.h"
+#include "common/os/logger.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
-#define UNLINKS_PER_STEP    64u /* then the pool's other jobs get a turn */
-#define TICK_MS_MAX         1000
-#define SET_ASIDE_MS        3000
-#define SYNC_TIMES_MS       60000
-#define MANIFESTS_MS        5000
-#define FILE_CHECK_MS       60000
-#define FILE_CHECK_TURNS    8u /* see log_manager_hold */
+#define UNLINKS_PER_STEP     64u /* then the pool's other jobs get a turn */
+#define TICK_MS_MAX          1000
+#define SET_ASIDE_MS         3000
+#define SYNC_TIMES_MS        60000
+#define SATURATION_REPORT_MS 60000
+#define MANIFESTS_MS         5000
+#define FILE_CHECK_MS        60000
+#define FILE_CHECK_TURNS     8u /* see log_manager_hold */
 
 /* Caps the reserve on a small file system. */
-#define RESERVE_PERCENT_MAX 1u
+#define RESERVE_PERCENT_MAX  1u
 
 static int64_t now_ms(const struct log_manager *manager)
 {
@@ -208,6 +211,22 @@ static void add_removal_job(struct log_manager *manager)
     workers_submit(manager->env.syncers, &removal->job);
 }
 
+static void watch_backlog(const struct log_manager *manager, struct manager_dir *watched)
+{
+    struct disk_backlog *backlog = log_dir_backlog(watched->dir);
+
+    disk_backlog_set_late_removals(backlog, trash_is_late(manager->env.trash, watched->dir));
+    if (log_dir_pause_us(watched->dir, DISK_PRODUCER, DISK_STEP_BYTES_MIN) == 0 ||
+        now_ms(manager) < watched->next_saturation_report_ms)
+        return;
+    watched->next_saturation_report_ms = now_ms(manager) + SATURATION_REPORT_MS;
+    LOG_INFO("log.dir.saturated",
+             "path=%s unwritten_bytes=%" PRId64 " unfreed_bytes=%" PRId64
+             " effect=\"fast producers are slowed down to the speed of the disk\"",
+             log_dir_path(watched->dir), (int64_t)backlog->unwritten_bytes,
+             max_i64(backlog->unfreed_bytes, 0));
+}
+
 static void run_periodic(struct worker_job *job)
 {
     struct periodic_work *work = CONTAINER_OF(job, struct periodic_work, job);
@@ -217,6 +236,8 @@ static void run_periodic(struct worker_job *job)
     case PERIODIC_TICK:
         manager->tick_count++;
         add_removal_job(manager);
+        for (unsigned i = 0; i < manager->dir_count; i++)
+            watch_backlog(manager, &manager->dirs[i]);
         manager->has_full_dir = watch_free_space(manager);
         for_each_log(manager, work->kind);
         atomic_store(&manager->files.tolerated, 0); /* some files may be synced by now */

@@ -73,8 +73,9 @@ enum periodic {
 
 struct manager_dir {
     struct log_dir *dir;
-    bool clean;           /* the last shutdown was clean */
-    int64_t broker_epoch; /* of the last shutdown if it was clean, or -1 */
+    bool clean;                        /* the last shutdown was clean */
+    int64_t broker_epoch;              /* of the last shutdown if it was clean, or -1 */
+    int64_t next_saturation_report_ms; /* used by the tick */
     unsigned partitions;
     bool has_failed_recovery; /* after a crash, a log could not be opened; the shutdown checks that again */
     bool was_empty; /* it had no partition's folder at the start, like a mount point without its disk */

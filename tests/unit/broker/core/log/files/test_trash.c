@@ -145,9 +145,33 @@ static void one_folder_can_be_emptied_early(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void only_a_path_that_waits_for_the_disk_is_late(void **state)
+{
+    (void)state;
+    make("file,stuck,t-delete/,t-delete/" TRASH_UNSAVED_FILE);
+    stuck_error = EPERM;
+    assert_int_equal(trash_add(trash, dir, path_in(root, "t-delete"), 0), PST_OK);
+    assert_int_equal(trash_add(trash, dir, path_in(root, "stuck"), 0), PST_OK);
+    assert_int_equal(trash_add(trash, dir, path_in(root, "file"), 60000), PST_OK);
+    assert_int_equal(truncate(path_in(root, "file"), 8 << 20), 0);
+    assert_int_equal(trash_step(trash, 9), 0);
+    manual_clock_advance_ms(&test_clock, 60000 + TRASH_LATE_MS);
+    assert_false(trash_is_late(trash, dir));
+    manual_clock_advance_ms(&test_clock, 1);
+    assert_true(trash_is_late(trash, dir));
+    assert_false(trash_is_late(trash, NULL));
+
+    disk_backlog_set_late_removals(log_dir_backlog(dir), true);
+    disk_backlog_note_appended(log_dir_backlog(dir), 8 << 20);
+    assert_int_equal(trash_step(trash, 9), 1);
+    assert_int_equal(log_dir_backlog(dir)->unfreed_bytes, 1 << 20);
+    assert_false(trash_is_late(trash, dir));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(only_a_path_that_waits_for_the_disk_is_late, set_up, tear_down),
         TEST(folders_inside_go_in_bounded_steps_and_links_are_not_followed),
         TEST(a_file_that_stays_is_reported_and_tried_again),
         TEST(a_mount_point_keeps_its_files),

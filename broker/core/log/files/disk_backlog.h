@@ -1,0 +1,46 @@
+/* Counts how far the disk of a log directory is behind its writers, and turns that into pauses for them.
+ * ../LIMITS.md has the rules. Nothing here is stored, and no promise of durability rests on it.
+ *
+ * Threads: any. No function blocks. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_FILES_DISK_BACKLOG_H
+#define PENSTOCK_BROKER_CORE_LOG_FILES_DISK_BACKLOG_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define DISK_STEP_BYTES_MIN (INT64_C(4) << 20)
+#define DISK_STEP_BYTES_MAX (INT64_C(64) << 20)
+#define DISK_PAUSE_US_MAX   2000000 /* far below the timeouts of requests and of the ISR */
+
+struct disk_backlog {
+    int64_t limit_bytes;             /* constant */
+    _Atomic int64_t unwritten_bytes; /* what waits for writeback or for a seal */
+    _Atomic int64_t unfreed_bytes;   /* how far the appends have outrun the removals while those were late */
+    _Atomic int64_t step_bytes;      /* how much one thread hands to the disk at a time */
+    _Atomic bool has_late_removals;
+};
+
+/* memory_bytes is the memory that the process may use, with its page cache. */
+void disk_backlog_init(struct disk_backlog *backlog, uint64_t memory_bytes);
+
+/* Counts appended bytes as unwritten, and as unfreed if removals are late. */
+void disk_backlog_note_appended(struct disk_backlog *backlog, int64_t size_bytes);
+/* Adds other work to the unwritten bytes. A negative size subtracts what is done or no longer needed. */
+void disk_backlog_add(struct disk_backlog *backlog, int64_t size_bytes);
+/* Adapts step_bytes to the time that a write of this size has taken. */
+void disk_backlog_note_step(struct disk_backlog *backlog, int64_t size_bytes, int64_t duration_us);
+/* Whether the backlog is so near its limit that writeback must not wait any longer. */
+bool disk_backlog_is_high(const struct disk_backlog *backlog);
+
+void disk_backlog_set_late_removals(struct disk_backlog *backlog, bool are_late);
+void disk_backlog_note_removed(struct disk_backlog *backlog, int64_t file_bytes);
+
+/* Followers are slowed down later than producers, so that they stay in sync on equal disks. */
+enum disk_writer { DISK_PRODUCER, DISK_FOLLOWER };
+/* Returns the time that a connection should take for a write of this size: 0 up to the limit, and at most
+ * DISK_PAUSE_US_MAX. */
+int32_t disk_backlog_pause_us(const struct disk_backlog *backlog, enum disk_writer writer,
+                              int64_t size_bytes);
+
+#endif

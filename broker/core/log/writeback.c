@@ -1,0 +1,124 @@
+#include "broker/core/log/writeback.h"
+
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/log_internal.h"
+#include "common/minmax.h"
+
+#include <stdlib.h>
+
+/* A burst that fits into the backlog stays in the page cache this long, and so runs at the memory's speed. */
+#define WRITEBACK_DELAY_TICKS 5u
+/* The syncs of a seal count as this much, which limits how many seals can wait. */
+#define SEAL_WORK_BYTES       (INT64_C(16) << 20)
+
+/* The job names its file by path, so it keeps no deleted segment open. After a truncation its range may be
+ * wrong, which only leaves more to the seal. */
+struct writeback_job {
+    struct worker_job job;
+    struct log *log;
+    int64_t base_offset;
+    int64_t end_position;
+    int64_t size_bytes; /* still to be written, below end_position */
+};
+
+static void write_back_step(const struct writeback_job *range, int64_t size_bytes)
+{
+    const struct log *log = range->log;
+    int64_t position = max_i64(range->end_position - range->size_bytes, 0);
+    int64_t began_us = clock_monotonic_us(log->env.clock);
+    char path[PATH_BYTES];
+
+    segment_path_to(path, log->path, range->base_offset, ".log");
+    if (log->env.files->write_back(path, position, size_bytes) == 0)
+        disk_backlog_note_step(log_dir_backlog(log->dir), size_bytes,
+                               clock_monotonic_us(log->env.clock) - began_us);
+}
+
+static void run_writeback(struct worker_job *job)
+{
+    struct writeback_job *range = CONTAINER_OF(job, struct writeback_job, job);
+    struct log *log = range->log;
+    struct disk_backlog *backlog = log_dir_backlog(log->dir);
+
+    while (range->size_bytes > 0) {
+        int64_t size_bytes = min_i64(range->size_bytes, backlog->step_bytes);
+
+        if (log_may(log, LOG_SCAN))
+            write_back_step(range, size_bytes);
+        range->size_bytes -= size_bytes;
+        disk_backlog_add(backlog, -size_bytes);
+    }
+    free(range);
+    log_job_ended(log);
+}
+
+void writeback_forget(struct log *log)
+{
+    if (log->writeback.counted_bytes > 0)
+        disk_backlog_add(log_dir_backlog(log->dir), -log->writeback.counted_bytes);
+    log->writeback = (struct writeback){0};
+}
+
+/* Appends still fill the huge page in which the log ends, so writeback stops below it. */
+static int64_t whole_pages_end(int64_t position)
+{
+    return position - position % HUGE_PAGE_BYTES;
+}
+
+void writeback_start(struct log *log)
+{
+    const struct segment *segment = log_active(log);
+    bool is_needed =
+        log->writeback.counted_bytes > 0 && log->recovery_point < log->end_offset && log_may(log, LOG_SCAN);
+    struct writeback_job *range = is_needed ? malloc(sizeof *range) : NULL;
+
+    if (range == NULL) {
+        writeback_forget(log);
+        return;
+    }
+    *range = (struct writeback_job){.job = {.run = run_writeback,
+                                            .ordering_key = log->ordering_key,
+                                            .held_while = log_dir_stalled_flag(log->dir)},
+                                    .log = log,
+                                    .base_offset = segment->base_offset,
+                                    .end_position = whole_pages_end(segment->size_bytes),
+                                    .size_bytes = log->writeback.counted_bytes};
+    log->writeback = (struct writeback){0};
+    log_job_started(log);
+    workers_submit(log->env.syncers, &range->job);
+}
+
+void writeback_note_appended(struct log *log, int64_t size_bytes)
+{
+    int64_t end = log_active(log)->size_bytes;
+    int64_t filled_bytes = whole_pages_end(end) - whole_pages_end(end - size_bytes);
+    struct disk_backlog *backlog;
+
+    if (filled_bytes == 0 || log->dir == NULL || log->env.files->write_back == NULL)
+        return;
+    backlog = log_dir_backlog(log->dir);
+    disk_backlog_note_appended(backlog, filled_bytes);
+    log->writeback.counted_bytes += filled_bytes;
+    if (log->writeback.counted_bytes >= backlog->step_bytes && disk_backlog_is_high(backlog))
+        writeback_start(log);
+}
+
+void writeback_tick(struct log *log)
+{
+    if (log->writeback.counted_bytes == 0)
+        return;
+    if (++log->writeback.ticks >= WRITEBACK_DELAY_TICKS || disk_backlog_is_high(log_dir_backlog(log->dir)))
+        writeback_start(log);
+}
+
+int64_t writeback_count_seal(struct log *log, const struct segment *segment)
+{
+    int64_t last_page_bytes = segment->size_bytes - whole_pages_end(segment->size_bytes);
+    int64_t work_bytes = min_i64(segment->size_bytes, SEAL_WORK_BYTES);
+
+    if (log->dir == NULL)
+        return 0;
+    disk_backlog_note_appended(log_dir_backlog(log->dir), last_page_bytes);
+    disk_backlog_add(log_dir_backlog(log->dir), work_bytes);
+    return last_page_bytes + work_bytes;
+}

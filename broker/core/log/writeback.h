@@ -1,0 +1,29 @@
+/* Writes a fast log's records to the disk in small steps, and counts them in the directory's backlog until
+ * then. A seal would otherwise hand the disk a whole segment at once, and every sync on that disk would wait
+ * behind it. Writeback makes nothing durable, and leaves its errors to the log's next sync.
+ *
+ * Threads: the caller holds append_lock. The writes run on the syncers. */
+#ifndef PENSTOCK_BROKER_CORE_LOG_WRITEBACK_H
+#define PENSTOCK_BROKER_CORE_LOG_WRITEBACK_H
+
+#include <stdint.h>
+
+struct log;
+struct segment;
+
+/* The whole huge pages at the end of the active segment that are in the backlog, but have no job yet. */
+struct writeback {
+    int64_t counted_bytes;
+    unsigned ticks; /* since there are such bytes */
+};
+
+void writeback_note_appended(struct log *log, int64_t size_bytes);
+void writeback_tick(struct log *log); /* once a second */
+/* Queues the writeback of the counted bytes. It runs before the seal of a later roll. */
+void writeback_start(struct log *log);
+/* Adds the seal of this segment to the backlog, and returns the bytes that its end must subtract. */
+int64_t writeback_count_seal(struct log *log, const struct segment *segment);
+/* Takes the counted bytes out of the backlog, because the log is freed. */
+void writeback_forget(struct log *log);
+
+#endif

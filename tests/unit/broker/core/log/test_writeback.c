@@ -1,0 +1,171 @@
+/* When a log's records are written back, and how the backlog slows writers down. */
+#include "broker/core/log/files/log_dir.h"
+#include "tests/harness/c/log_fixture.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define MB (INT64_C(1) << 20)
+
+static struct log_fixture fixture;
+static struct file_ops files;
+static struct log_dir *dir;
+static struct disk_backlog *backlog;
+static _Atomic int64_t written_end; /* of the steps that have followed each other without a gap */
+static _Atomic bool fails;
+
+static int note_write_back(const char *path, off_t offset, off_t length)
+{
+    if (offset == written_end && length <= DISK_STEP_BYTES_MIN && failing.fdatasync_calls == 0 &&
+        posix_files.write_back(path, offset, length) == 0)
+        written_end += length;
+    errno = EIO;
+    return fails ? -1 : 0;
+}
+
+static int set_up(void **state)
+{
+    struct log_opening opening = {.path = fixture.path, .recovery_point = -1, .log_start_checkpoint = -1};
+    char *text;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    files = failing_files;
+    files.write_back = note_write_back;
+    fixture.env.files = &files;
+    fixture.config.segment_bytes = 11 * MB;
+    assert_int_equal(log_dir_open(&files, fixture.root, &dir, &text), PST_OK);
+    assert_int_equal(log_open(&fixture.env, dir, &opening, &fixture.config, &fixture.log, &text), PST_OK);
+    backlog = log_dir_backlog(dir);
+    written_end = failing.fdatasync_calls = 0;
+    fails = false;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    log_fixture_free(&fixture);
+    assert_int_equal(backlog->unwritten_bytes, 0);
+    log_dir_close(dir);
+    return 0;
+}
+
+static void append_millions(int count)
+{
+    while (count-- > 0) {
+        log_fixture_append(&fixture, &(struct batch_spec){
+                                         .count = 1, .value_bytes = 1000000, .timestamp_ms = FIXTURE_NOW_MS});
+        workers_drain(fixture.workers);
+    }
+}
+
+static void tick(int count)
+{
+    while (count-- > 0) {
+        log_tick(fixture.log);
+        workers_drain(fixture.workers);
+    }
+}
+
+static void a_burst_is_written_after_five_seconds_and_not_counted_as_synced(void **state)
+{
+    (void)state;
+    append_millions(7);
+    tick(4);
+    assert_int_equal(written_end, 0);
+    assert_int_equal(backlog->unwritten_bytes, 6 * MB);
+    tick(1);
+    assert_int_equal(written_end, 6 * MB);
+    assert_int_equal(backlog->unwritten_bytes, 0);
+    assert_true(log_offsets(fixture.log).recovery_point <= 0);
+    append_millions(3); /* closing the log takes these out of the backlog */
+}
+
+static void a_high_backlog_starts_writeback_at_once(void **state)
+{
+    (void)state;
+    disk_backlog_add(backlog, backlog->limit_bytes);
+    append_millions(7);
+    assert_int_equal(written_end, 4 * MB);
+    tick(1);
+    assert_int_equal(written_end, 6 * MB);
+    disk_backlog_add(backlog, -backlog->limit_bytes);
+}
+
+static void a_segment_is_written_in_steps_before_its_seal_syncs_it(void **state)
+{
+    (void)state;
+    fails = true; /* the sync alone decides whether the records are on the disk */
+    append_millions(12);
+    assert_int_equal(written_end, 10 * MB);
+    assert_int_equal(backlog->unwritten_bytes, 0);
+    assert_int_equal(log_offsets(fixture.log).recovery_point, 11);
+}
+
+static void followers_pause_later_and_nobody_for_a_stalled_disk(void **state)
+{
+    (void)state;
+    disk_backlog_add(backlog, backlog->limit_bytes);
+    assert_int_equal(log_dir_pause_us(dir, DISK_PRODUCER, INT32_MAX), 0);
+    disk_backlog_add(backlog, backlog->limit_bytes / 2);
+    assert_int_equal(log_dir_pause_us(dir, DISK_PRODUCER, INT32_MAX), DISK_PAUSE_US_MAX);
+    assert_int_equal(log_dir_pause_us(dir, DISK_FOLLOWER, INT32_MAX), 0);
+    log_dir_set_stalled(dir, true);
+    assert_int_equal(log_dir_pause_us(dir, DISK_PRODUCER, INT32_MAX), 0);
+    log_dir_set_stalled(dir, false);
+    backlog->unwritten_bytes = 0;
+}
+
+static void the_step_follows_the_disk(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 50; i++)
+        disk_backlog_note_step(backlog, backlog->step_bytes, 20); /* clean pages */
+    assert_int_equal(backlog->step_bytes, DISK_STEP_BYTES_MIN);
+    for (int64_t bytes_per_us = 1000; bytes_per_us > 100; bytes_per_us /= 3) {
+        for (int i = 0; i < 50; i++)
+            disk_backlog_note_step(backlog, backlog->step_bytes, backlog->step_bytes / bytes_per_us);
+        assert_in_range(backlog->step_bytes / bytes_per_us, 50000, 100000);
+    }
+}
+
+/* Each connection could send 1 GB/s. The simulation runs in steps of 1 ms. */
+static void the_backlog_settles_for_any_disk_and_number_of_producers(void **state)
+{
+    (void)state;
+    for (int64_t disk_bytes = 50000; disk_bytes < 1000000; disk_bytes *= 4) {
+        for (int64_t producers = 1; producers <= 100; producers *= 10) {
+            struct disk_backlog model;
+
+            disk_backlog_init(&model, UINT64_C(8) << 30);
+            for (int ms = 0; ms < 60000; ms++) {
+                int64_t request_us = 100 + disk_backlog_pause_us(&model, DISK_PRODUCER, 100000);
+
+                disk_backlog_add(&model, producers * 100000 * 1000 / request_us - disk_bytes);
+            }
+            assert_in_range(model.unwritten_bytes, model.limit_bytes, 2 * model.limit_bytes);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_burst_is_written_after_five_seconds_and_not_counted_as_synced,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_high_backlog_starts_writeback_at_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_segment_is_written_in_steps_before_its_seal_syncs_it, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(followers_pause_later_and_nobody_for_a_stalled_disk, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(the_step_follows_the_disk, set_up, tear_down),
+        cmocka_unit_test(the_backlog_settles_for_any_disk_and_number_of_producers),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
