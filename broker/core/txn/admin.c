@@ -1,5 +1,6 @@
 #include "broker/core/txn/admin.h"
 
+#include "broker/core/txn/markers.h"
 #include "protocol/error_codes.h"
 
 #include "msg/describe_transactions.h"
@@ -42,7 +43,7 @@ void txn_list(struct shard *shard, struct shard_request *request)
         return;
     }
     while (hashmap_next(txns, &cursor, NULL, &value)) {
-        const struct txn *txn = value;
+        const struct txn *txn = txn_complete_deferred(shard, value);
 
         if (has_state(list, txn) && has_producer(list, txn) &&
             (list->duration_filter < 0 || now_ms - txn->start_ms > list->duration_filter))
@@ -78,7 +79,7 @@ static bool fill_txn_topics(struct arena *arena, const struct txn *txn,
 void txn_describe(struct shard *shard, struct shard_request *request)
 {
     const struct str *id = request->body;
-    const struct txn *txn = txn_find(shard, *id);
+    const struct txn *txn = txn_complete_deferred(shard, txn_find(shard, *id));
     struct describe_transactions_response_transaction_state response;
 
     message_init(&describe_transactions_response_transaction_state_schema, &response);

@@ -6,6 +6,7 @@
 
 #define RETRY_MS        100 /* delay before a failed marker is retried */
 #define END_TXN_WAIT_MS 500 /* how long EndTxn waits for markers in flight */
+#define DEFERRAL_MS     10  /* how long a completion waits for the producer's next transaction */
 
 void txn_respond_to_waiting(struct shard *shard, struct txn *txn)
 {
@@ -21,14 +22,50 @@ void txn_respond_to_waiting(struct shard *shard, struct txn *txn)
     shard_respond(shard, request, &response);
 }
 
-static void complete_if_marked(struct shard *shard, struct txn *txn)
+static void write_completion(struct shard *shard, struct txn *txn)
 {
-    if (txn->partitions.count > 0)
-        return;
+    txn->defers_completion = false;
     shard_timer_stop(shard, &txn->timer);
     txn_complete(shard, txn);
     txn_respond_to_waiting(shard, txn);
     txn_skip_forgotten_epoch(shard, txn);
+}
+
+struct txn *txn_complete_deferred(struct shard *shard, struct txn *txn)
+{
+    if (txn != NULL && txn->defers_completion) {
+        write_completion(shard, txn);
+        shard_end_operation(shard);
+    }
+    return txn;
+}
+
+static void end_deferral(struct shard *shard, struct shard_timer *timer)
+{
+    write_completion(shard, CONTAINER_OF(timer, struct txn, timer));
+}
+
+/* If every record of the coordinator is synced, the completion can share the sync that begins the producer's
+ * next transaction. A completion that also changes the producer's id or epoch does not wait. */
+static bool may_defer_completion(const struct shard *shard, const struct txn *txn)
+{
+    return txn->waiting != NULL && txn->next_producer_id == -1 && txn->forgotten_epoch < 0 &&
+           txn_topic_is_synced(shard, STR_LITERAL(TXN_TOPIC));
+}
+
+static void complete_if_marked(struct shard *shard, struct txn *txn)
+{
+    if (txn->partitions.count > 0)
+        return;
+    if (!may_defer_completion(shard, txn)) {
+        write_completion(shard, txn);
+        return;
+    }
+    txn->defers_completion = true;
+    txn_respond_to_waiting(shard, txn);
+    shard_timer_stop(shard, &txn->timer);
+    shard_timer_init(&txn->timer, end_deferral);
+    shard_timer_start(shard, &txn->timer, DEFERRAL_MS);
 }
 
 /* Responds to the client now, because the partition may be unavailable for a long time. */

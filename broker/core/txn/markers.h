@@ -24,6 +24,10 @@ struct txn_marked_partition {
 };
 void txn_marked(struct shard *shard, struct shard_request *request);
 
+/* Writes the transaction's completion if that was deferred. A request calls it before it looks at the state.
+ * Returns `txn`, which may be NULL. */
+struct txn *txn_complete_deferred(struct shard *shard, struct txn *txn);
+
 /* Responds to the EndTxn request that waits for the transaction, if there is one. */
 void txn_respond_to_waiting(struct shard *shard, struct txn *txn);
 

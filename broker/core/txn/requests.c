@@ -183,7 +183,7 @@ void txn_init_producer(struct shard *shard, struct shard_request *request)
 {
     const struct init_producer_id_request *init = request->body;
     struct claim claim = {init->producer_id != -1, init->producer_id, init->producer_epoch};
-    struct txn *txn = txn_find(shard, init->transactional_id);
+    struct txn *txn = txn_complete_deferred(shard, txn_find(shard, init->transactional_id));
     struct init_producer_id_response response;
     enum kafka_error error = KAFKA_NONE;
 
@@ -272,7 +272,7 @@ static enum kafka_error add_txn_partitions(struct shard *shard, struct txn *txn,
 void txn_add_partitions(struct shard *shard, struct shard_request *request)
 {
     const struct txn_partitions_wanted *wanted = request->body;
-    struct txn *txn = txn_find(shard, wanted->txn_id);
+    struct txn *txn = txn_complete_deferred(shard, txn_find(shard, wanted->txn_id));
     enum kafka_error error;
 
     if (wanted->txn_id.length == 0)
@@ -363,7 +363,7 @@ static void end_or_sync_txn(struct shard *shard, struct shard_request *request, 
 {
     const struct end_txn_request *end = request->body;
     int16_t version = request->version >= END_VERSION_EPOCHS ? TXN_VERSION_EPOCHS : 0;
-    struct txn *txn = txn_find(shard, end->transactional_id);
+    struct txn *txn = txn_complete_deferred(shard, txn_find(shard, end->transactional_id));
     bool is_over = false;
     enum kafka_error error;
 

@@ -43,6 +43,7 @@ struct txn {
     int16_t version;         /* the client's transaction.version */
     int16_t forgotten_epoch; /* a partition has aborted a forgotten transaction of this epoch; -1 if none */
     bool is_synced;          /* while it is ending: its markers are synced */
+    bool defers_completion;  /* it has all its markers, and its last record is not written yet */
     bool has_failed_sync;
     uint32_t awaited_syncs;        /* of partitions, before the decision to commit */
     struct shard_request *syncing; /* the EndTxn request that waits for them, or NULL */

@@ -13,7 +13,7 @@ static void count_open_txns(void *arg, struct shard *shard)
     while (hashmap_next(txn_table(shard)->txns, &cursor, NULL, &value)) {
         const struct txn *txn = value;
 
-        if (txn->state != TXN_ONGOING && !txn_is_ending(txn))
+        if (txn->defers_completion || (txn->state != TXN_ONGOING && !txn_is_ending(txn)))
             continue;
         open->count++;
         if (now_ms - txn->start_ms > open->oldest_ms)

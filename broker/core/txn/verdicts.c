@@ -1,6 +1,7 @@
 #include "broker/core/txn/verdicts.h"
 
 #include "broker/core/metadata/image/image.h"
+#include "broker/core/txn/markers.h"
 #include "broker/core/txn/requests.h"
 #include "protocol/message_array.h"
 
@@ -96,7 +97,7 @@ void txn_verdicts_add(struct shard *shard, const struct list_transactions_reques
         return;
     response->coordinator_epochs[shard->partition] = shard->leader_epoch;
     while (hashmap_next(txn_table(shard)->txns, &cursor, NULL, &value)) {
-        struct txn *txn = value;
+        struct txn *txn = txn_complete_deferred(shard, value);
 
         for (int32_t i = first_asked_txn(request, txn->producer_id);
              i < request->open_txns_count && request->open_txns[i].producer_id == txn->producer_id; i++) {

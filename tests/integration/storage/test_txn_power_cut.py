@@ -1,7 +1,9 @@
 """log.flush.interval.messages=1 keeps a transaction whole when the power fails in its middle. Needs root."""
+import contextlib
 import sys
 
 from tests.harness.admin import create
+from tests.harness.client import Closed
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.groups import GroupClient
 from tests.harness.penstock import TMP, Broker, run
@@ -40,6 +42,33 @@ def a_synced_broker_commits_all_or_nothing():
             assert found in ((True, [b"debit"], 1), (False, [], 0))
 
 
+def a_commit_survives_the_loss_of_its_completion():
+    """The broker dies in the coordinator's first sync after the decision. That sync may also begin the next transaction."""
+    for epochs in False, True:
+        broker = Broker("completion-%s" % epochs, ["transaction.state.log.num.partitions=1", "log.flush.interval.messages=1"], faults=True)
+        broker.dir = "%s/completion-%s" % (disk.path, epochs)
+        create(broker.start().client(), "ledger")
+        producer = Producer(broker.client(), "app", epochs, 900000)
+        assert producer.send("ledger", [b"committed"])[0] == 0
+        broker.fail("fdatasync", "__transaction_state-0/*.log", "KILL", after=1)
+        is_answered = False
+        with contextlib.suppress(Closed, ConnectionError):
+            is_answered = producer.end() == 0
+            producer.send("ledger", [b"lost"])
+        broker.process.wait(broker.patience)
+        disk.cut_power()
+        broker.lose_power()
+        broker.work()
+        producer.client, producer.added = broker.start().client(), set()
+        assert read_committed(producer.client, "ledger") == [b"committed"]
+        assert is_answered or patient(lambda producer=producer: (producer.end(),), "the commit") == (0,)
+        for value in b"aborted", b"later":
+            assert patient(lambda producer=producer, value=value: producer.send("ledger", [value]), "the coordinator")[0] == 0
+            assert producer.end(value == b"later") == 0
+        assert producer.begin_again() == 0 and read_committed(producer.client, "ledger") == [b"committed", b"later"]
+        broker.kill()
+
+
 def synced_topics_alone_can_commit_a_record_without_its_offsets():
     """This shows that the cut takes something. Another program's sync can save the offsets, so there are several attempts."""
     assert any(commit_across_a_cut("topics-%d" % attempt, False, True, [], {"flush.messages": "1"}) == (True, [b"debit"], 0) for attempt in range(5))
@@ -51,4 +80,4 @@ try:
 except Unavailable as why:
     print(why)
     sys.exit(77)
-run(a_synced_broker_commits_all_or_nothing, synced_topics_alone_can_commit_a_record_without_its_offsets)
+run(a_synced_broker_commits_all_or_nothing, a_commit_survives_the_loss_of_its_completion, synced_topics_alone_can_commit_a_record_without_its_offsets)

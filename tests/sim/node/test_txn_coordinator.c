@@ -570,6 +570,74 @@ static void grouping_by_topic_ignores_what_the_arena_already_holds(void **state)
     assert_true(topics->count == 1 && topics->partitions[0] == 3);
 }
 
+/* Commits with every record of the coordinator synced. Returns the end of its log after the decision. */
+static int64_t commit_synced(int16_t version)
+{
+    const struct txn_call *ending;
+    int64_t decided_end;
+
+    node_set_topic(TXN_TOPIC, "flush.messages", "1");
+    add("t", 2);
+    ending = end(true, version);
+    decided_end = node_offsets(TXN_TOPIC, 1).end;
+    assert_int_equal(ending->error, PENDING);
+    respond(2, KAFKA_NONE);
+    assert_int_equal(ending->error, KAFKA_NONE);
+    assert_int_equal(node_offsets(TXN_TOPIC, 1).end, decided_end);
+    producer.epoch += version >= END_VERSION_EPOCHS;
+    return decided_end;
+}
+
+static void a_synced_completion_waits_for_the_next_transaction_or_its_timer(void **state)
+{
+    (void)state;
+    for (int16_t version = 4; version <= 5; version++) {
+        int64_t decided_end = commit_synced(version);
+
+        add("t", 2);
+        assert_int_equal(node_offsets(TXN_TOPIC, 1).high_watermark, decided_end + 2);
+        node_pass_ms(RETRY_MS);
+        assert_string_equal(state_of("a"), "Ongoing");
+        decided_end = commit_synced(version);
+        node_pass_ms(10);
+        assert_int_equal(node_offsets(TXN_TOPIC, 1).high_watermark, decided_end + 1);
+    }
+}
+
+static void no_request_sees_that_a_completion_was_deferred(void **state)
+{
+    (void)state;
+    commit_synced(4);
+    assert_int_equal(txn_snapshot(router.txns).count, 0);
+    assert_string_equal(state_of("a"), "CompleteCommit");
+    commit_synced(4);
+    assert_int_equal(count_listed("CompleteCommit", -1, -1), 1);
+    commit_synced(4);
+    assert_int_equal(end(true, 4)->error, KAFKA_NONE);
+    commit_synced(4);
+    assert_int_equal(init("a", -1, -1), KAFKA_NONE);
+}
+
+/* The repeated marker must not end the producer's next transaction. */
+static void a_lost_completion_is_repeated_before_the_next_transaction(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        commit_synced((int16_t)(4 + i % 2));
+        if (i < 2) {
+            reload_coordinator();
+        } else {
+            failing.pwritev_errno = ENOSPC;
+            assert_int_equal(add_or_verify("t", 2, false), KAFKA_NOT_COORDINATOR);
+            failing.pwritev_errno = 0;
+            node_pass_ms(1000);
+        }
+        assert_int_equal(add_or_verify("t", 2, false), KAFKA_CONCURRENT_TRANSACTIONS);
+        assert_true(respond(2, KAFKA_NONE)->transaction_result);
+        assert_int_equal(describe("a")->producer_epoch, producer.epoch);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -584,6 +652,9 @@ int main(void)
         TEST(a_producer_whose_epochs_are_used_up_gets_one_new_id),
         TEST(open_transactions_are_listed_and_counted_and_only_idle_ids_expire),
         TEST(every_partition_gets_its_marker_whichever_allocation_fails),
+        TEST(a_synced_completion_waits_for_the_next_transaction_or_its_timer),
+        TEST(no_request_sees_that_a_completion_was_deferred),
+        TEST(a_lost_completion_is_repeated_before_the_next_transaction),
         TEST(fencing_does_not_wrap_the_largest_epoch),
         TEST(a_marker_keeps_its_partition_while_it_waits_for_followers),
         TEST(grouping_by_topic_ignores_what_the_arena_already_holds),
