@@ -32,6 +32,7 @@ static const struct uuid topic_id = {.bytes = {7}};
 static struct follow_position position;
 static bool second_catches_up; /* partition 1, in the tests that have it */
 static const void *owners[2];  /* of both partitions */
+static bool second_is_syncing;
 static int ends_received;
 static int64_t received_start, received_end;
 
@@ -41,6 +42,7 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
     ret->owner = owners[partition->index];
     if (partition->index == 1)
         ret->catches_up = second_catches_up;
+    ret->is_syncing = partition->index == 1 && second_is_syncing;
     return !position.deferred;
 }
 
@@ -427,6 +429,25 @@ static void a_partition_that_catches_up_has_a_connection_of_its_own(void **state
     assert_int_equal(pending_fetch_on(&connections[1])->topics[0].partitions[0].partition, 1);
 }
 
+/* The second connection has appended records when the first one comes to take the partition over. */
+static void no_request_reports_an_end_that_is_not_synced(void **state)
+{
+    struct stage *stage = *state;
+
+    assert_int_equal(partition_table_add(stage->partition_table,
+                                         partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
+                     PST_OK);
+    assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 1), PST_OK);
+    run_jobs(stage);
+    second_is_syncing = true;
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    second_is_syncing = false;
+    assert_int_equal(pending_fetch()->topics_count, 0);
+    manual_clock_advance_ms(&clock_of_test, PAUSE_MAX_MS);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].partition, 1);
+}
+
 /* A response with 1 MB for partition 0. */
 static void send_records(struct stage *stage, int32_t session_id, int64_t high_watermark)
 {
@@ -548,6 +569,8 @@ int main(void)
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_new_partition_is_fetched_at_once, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(a_partition_that_catches_up_has_a_connection_of_its_own, open_stage,
+                                        close_stage),
+        cmocka_unit_test_setup_teardown(no_request_reports_an_end_that_is_not_synced, open_stage,
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_deferred_role_is_checked_again, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(only_a_lagging_replica_is_throttled, open_stage, close_stage),

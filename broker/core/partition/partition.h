@@ -62,6 +62,7 @@ struct partition {
     _Atomic uint8_t faults;           /* enum partition_fault */
     _Atomic bool is_withdrawn;        /* the controller will not elect it; written by the control thread */
     _Atomic bool lacks_room;          /* the last records from the leader did not fit on the disk */
+    _Atomic bool syncs_appends;       /* as in struct follow_position */
     _Atomic bool
         takes_dead_letters; /* which may use the margin of a full disk; written by the control thread */
     bool has_left_isr;      /* as in struct replica_condition; control thread only */
@@ -369,7 +370,9 @@ struct follow_position {
     int64_t offset;     /* the local log end offset */
     int32_t last_epoch; /* the latest epoch in the local log, or -1 */
     int64_t log_start_offset;
-    bool catches_up; /* far behind, so not in the ISR and not delaying any producer */
+    bool catches_up;    /* far behind, so not in the ISR and not delaying any producer */
+    bool syncs_appends; /* the last append of fetched records ended with a sync */
+    bool is_syncing; /* records below `offset` wait for their sync, so the leader must not count them yet */
     /* The fetcher whose responses are accepted; NULL until one has fetched from this leader. */
     const void *owner;
     bool deferred; /* an assignment is deferred: call again soon */

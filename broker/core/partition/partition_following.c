@@ -48,6 +48,8 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
                                     .last_epoch = log_latest_epoch(log),
                                     .log_start_offset = offsets.start,
                                     .catches_up = partition->catches_up,
+                                    .syncs_appends = partition->syncs_appends,
+                                    .is_syncing = offsets.readable_end < offsets.end,
                                     .owner = partition->owner};
     pthread_mutex_unlock(&partition->lock);
     partition_unpin_log(partition, pin);
@@ -198,6 +200,8 @@ static enum follow_outcome append_leader_records(struct partition *partition, st
         return FOLLOW_CONTINUE;
     log_append_replicated(log, &append);
     atomic_store_explicit(&partition->lacks_room, append.outcome == APPEND_NO_SPACE, memory_order_relaxed);
+    atomic_store_explicit(&partition->syncs_appends, log_offsets(log).recovery_point >= append.end_offset,
+                          memory_order_relaxed);
     if (append.outcome == APPEND_OK) /* without progress the leader would resend the same bytes at once */
         return append.end_offset == response->offset ? FOLLOW_BACK_OFF : FOLLOW_CONTINUE;
     if (append.outcome == APPEND_MOVING)

@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/peers.h"
+#include "broker/core/replication/fan_out.h"
 #include "broker/core/replication/followed.h"
 #include "broker/core/replication/limits.h"
 #include "common/minmax.h"
@@ -39,6 +40,8 @@ struct fetched {
     int32_t index;
     int32_t offset_epoch; /* from ListOffsets */
     struct follow_response response;
+    bool is_applied; /* by apply_synced_records, which has set the outcome */
+    enum follow_outcome outcome;
 };
 
 struct fetcher {
@@ -75,7 +78,9 @@ struct fetcher {
     struct frame_ref *frame;
     struct fetched *fetched;
     unsigned fetched_count;
-    bool asks_tiered_end; /* in the ListOffsets request */
+    struct fetched **synced; /* those whose appends will wait for a sync */
+    struct fan_out appends;  /* of `synced` */
+    bool asks_tiered_end;    /* in the ListOffsets request */
     bool has_failed;
     bool has_lost_session; /* the leader has dropped the session, which needs no backoff */
 };
@@ -123,7 +128,7 @@ static bool may_fetch_partition(const struct fetcher *fetcher, const struct foll
 
 /* Gets the partition's fetch position. If the position goes into the next request, also makes this fetcher
  * the partition's owner. Returns false if this fetcher's leader does not lead the partition, the partition
- * is not here, the other fetcher owns it, or its assignment is deferred. */
+ * is not here, the other fetcher owns it, its assignment is deferred, or its end is not synced yet. */
 static bool find_position(const struct fetcher *fetcher, const struct followed *followed, bool claims,
                           struct follow_position *ret, struct str *ret_topic)
 {
@@ -136,6 +141,12 @@ static bool find_position(const struct fetcher *fetcher, const struct followed *
         return false;
     follows = partition_follow_position(partition, ret) && ret->leader == fetcher->leader &&
               may_fetch_partition(fetcher, ret);
+    /* The other fetcher may be in the middle of an append. A fetch offset acknowledges all records below it.
+     */
+    if (follows && ret->is_syncing) {
+        ret->deferred = true;
+        follows = false;
+    }
     if (follows && claims)
         partition_follow_by(partition, fetcher);
     if (follows && ret_topic != NULL)
@@ -487,15 +498,61 @@ static void log_fetch_error(const struct fetcher *fetcher, struct followed *foll
                  fetch_error_help(error));
 }
 
+static void match_with_request(const struct fetcher *fetcher, const struct followed *followed,
+                               struct fetched *fetched)
+{
+    fetched->response.leader_epoch = followed->requested.leader_epoch;
+    fetched->response.offset = followed->requested.offset;
+    fetched->response.owner = fetcher;
+}
+
+/* Runs on the fetcher's worker or on a syncer. */
+static void apply_synced_partition(void *arg, unsigned index)
+{
+    const struct fetcher *fetcher = arg;
+    struct fetched *fetched = fetcher->synced[index];
+    struct partition *partition;
+
+    if (partition_table_find_by_id(fetcher->fetching->partition_table, &fetched->topic_id, fetched->index,
+                                   &partition) != PST_OK)
+        return;
+    fetched->outcome = partition_follow(partition, &fetched->response);
+    fetched->is_applied = true;
+    partition_unref(partition);
+}
+
+/* Appends to the partitions that sync, all at the same time. If memory is short, take_fetched_records appends
+ * to one after the other. */
+static void apply_synced_records(struct fetcher *fetcher)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < fetcher->fetched_count; i++) {
+        struct fetched *fetched = &fetcher->fetched[i];
+        const struct followed *followed =
+            fetched->response.records_length == 0
+                ? NULL
+                : followed_find(&fetcher->set, &fetched->topic_id, fetched->index);
+
+        if (followed == NULL || !followed->in_session || !followed->requested.syncs_appends)
+            continue;
+        if (count == 0)
+            fetcher->synced = arena_array(fetcher->arena, fetcher->fetched_count, sizeof(struct fetched *));
+        if (fetcher->synced == NULL)
+            return;
+        match_with_request(fetcher, followed, fetched);
+        fetcher->synced[count++] = fetched;
+    }
+    fan_out_run(&fetcher->appends, count);
+}
+
 static void take_fetched_records(struct fetcher *fetcher, struct followed *followed,
                                  struct partition *partition, struct fetched *fetched)
 {
     enum follow_outcome outcome;
 
-    fetched->response.leader_epoch = followed->requested.leader_epoch;
-    fetched->response.offset = followed->requested.offset;
-    fetched->response.owner = fetcher;
-    outcome = partition_follow(partition, &fetched->response);
+    match_with_request(fetcher, followed, fetched);
+    outcome = fetched->is_applied ? fetched->outcome : partition_follow(partition, &fetched->response);
     followed->is_moved = fetched->response.error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE &&
                          outcome == FOLLOW_BACK_OFF && partition->remote != NULL &&
                          !tiered_restart_is_running(followed->restart);
@@ -573,6 +630,8 @@ static void apply_fetcher_response(struct fetcher *fetcher)
     }
     if (fetcher->request_kind == RECORDS)
         fetcher->set.forgotten_count = 0; /* the leader has applied the removals */
+    if (fetcher->fetched_count > 1)
+        apply_synced_records(fetcher);
     for (unsigned i = 0; i < fetcher->fetched_count; i++)
         take_fetched(fetcher, &fetcher->fetched[i]);
     if (fetcher->request_kind == ENDS || fetcher->request_kind == BEGINNINGS)
@@ -772,6 +831,7 @@ static struct fetcher *make_fetcher(struct fetcher_env *fetching, int32_t leader
     fetcher->leader = leader;
     pthread_mutex_init(&fetcher->lock, NULL);
     list_init(&fetcher->rechecks);
+    fan_out_init(&fetcher->appends, fetching->syncers, apply_synced_partition, fetcher);
     timer_init(&fetcher->timer, fetcher_due);
     fetcher->wake.deliver = fetcher_woken;
     fetcher->worked.deliver = work_done;
@@ -816,6 +876,7 @@ void fetcher_free(struct fetcher *fetcher)
         list_remove(&recheck->link);
         free(recheck);
     }
+    fan_out_destroy(&fetcher->appends);
     followed_set_free(&fetcher->set);
     frame_ref_drop(fetcher->frame);
     arena_free(fetcher->arena);

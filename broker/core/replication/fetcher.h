@@ -30,6 +30,7 @@ struct fetcher_env {
     struct copy_limits *limits;
     struct partition_table *partition_table;
     struct workers *workers;
+    struct workers *syncers;
     struct metadata *metadata;
     const struct clock *clock;
     const struct broker_options *options;
@@ -42,7 +43,7 @@ struct fetcher_env {
 
 /* The fetcher connects once it has a partition to follow. Returns NULL if out of memory. */
 struct fetcher *fetcher_new(struct fetcher_env *fetching, int32_t leader);
-/* Call it after peers_stop, when no worker is running. Accepts NULL. */
+/* Call it after peers_stop, when no worker or syncer is running. Accepts NULL. */
 void fetcher_free(struct fetcher *fetcher);
 
 /* Reports that the partition's metadata has changed. The fetcher follows the partition from now on if its

@@ -904,6 +904,23 @@ static void a_follower_waits_for_the_sync_of_its_leader(void **state)
     assert_int_equal(log_offsets(log).high_watermark, 1);
 }
 
+static void the_position_of_a_deposed_leader_shows_its_sync(void **state)
+{
+    struct follow_position during, after;
+
+    (void)state;
+    logs[A].config.flush_messages = 1;
+    log_set_config(logs[A].log, &logs[A].config);
+    pthread_mutex_lock(&logs[A].log->sync_lock);
+    put("key", "value");
+    assign(B, true);
+    partition_follow_position(partitions[A], &during);
+    pthread_mutex_unlock(&logs[A].log->sync_lock);
+    workers_drain(logs[A].env.syncers);
+    assert_true(partition_follow_position(partitions[A], &after));
+    assert_true(during.is_syncing && !after.is_syncing);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -933,6 +950,7 @@ int main(void)
         COMPACTED(an_old_commit_bound_does_not),
         COMPACTED(a_commit_bound_beyond_the_log_does_not),
         cmocka_unit_test_setup_teardown(a_follower_waits_for_the_sync_of_its_leader, set_up, tear_down),
+        PLAIN(the_position_of_a_deposed_leader_shows_its_sync),
         COMPACTED(a_slow_copy_gets_the_tombstone),
         COMPACTED(a_copy_that_is_too_slow_begins_again),
         COMPACTED(a_copy_begins_again_with_another_leader),
