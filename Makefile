@@ -728,7 +728,7 @@ install-files: install-library-files
 	sed 's|@PREFIX@|$(PREFIX)|; s|@SYSCONFDIR@|$(SYSCONFDIR)|' conf/penstock.service >$(UNIT)/penstock.service
 	install -m 644 conf/penstock.sysusers $(SYSUSERS)/penstock.conf
 	test -e $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties || \
-	    install -m 644 conf/installed.properties $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties
+	    install -m 600 conf/installed.properties $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties
 
 uninstall: ## undo `make install` with the same PREFIX and DESTDIR; keeps the configuration, the data and the system user
 	rm -f $(BIN)/penstock $(BIN)/penstockd $(SBIN)/penstockd $(LIB)/libpenstock.* $(LIB)/pkgconfig/penstock.pc \

@@ -85,6 +85,7 @@ mv "$tree/usr/share/zsh/site-functions" "$tree/usr/share/zsh/vendor-completions"
 # If an edited conffile also changes in the package, dpkg interrupts the upgrade and offers to replace the file.
 # So the settings are no conffile, and penstock.postinst copies them on the first installation.
 mv "$tree/etc/penstock/penstock.properties" "$tree/usr/share/penstock/"
+chmod 644 "$tree/usr/share/penstock/penstock.properties"
 
 libdir=$(cd "$tree" && echo usr/lib/*-linux-*)
 chmod 644 "$tree/$libdir/libpenstock.so.0"

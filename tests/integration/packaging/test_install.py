@@ -73,7 +73,7 @@ def the_tree_has_every_file_and_no_other():
     install()
     assert files(TREE) == sorted(FILES), set(files(TREE)) ^ set(FILES)
     assert output(PROGRAM, "--version").startswith("penstock ")
-    assert os.stat(TREE + "/etc/penstock/penstock.properties").st_mode & 0o777 == 0o644, "a package's service does not run as the file's owner"
+    assert os.stat(TREE + "/etc/penstock/penstock.properties").st_mode & 0o777 == 0o600, "the settings will hold secrets"
 
 
 def the_library_installs_alone():

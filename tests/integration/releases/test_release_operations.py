@@ -29,7 +29,7 @@ RIGHT = {
     "a planned promotion": {"status": 0, "link": "planned"},
     "a forced promotion": {"status": 0, "link": None},
     "many wrong passwords": {"statuses": [401]},
-    "the staged settings": {"mode": "644"},
+    "the staged settings": {"mode": "600"},
     "a first installation": {"closes the folder": True},
     "an installation over another": {"closes the folder": False},
 }
@@ -134,7 +134,8 @@ def filters(release):
     status = site.shell("penstock cluster status")
     yield "the counts of the status", {"status": status["status"], "topics": int(re.search(rb"(\d+) topics, ", status["output"])[1])}
     for case, settings in ("AlterConfigs without the link", {"retention.ms": "-1"}), ("AlterConfigs with an empty link", {"penstock.copy.of": ""}):
-        yield case, {"error": replace(site.client(), TOPIC, "chosen", settings), "link": own_settings(site.client(), TOPIC, "chosen").get("penstock.copy.of")}
+        error = replace(site.client(), TOPIC, "chosen", settings)
+        yield case, {"error": error, "link": own_settings(site.client(), TOPIC, "chosen").get("penstock.copy.of")}
     site.stop()
 
 
