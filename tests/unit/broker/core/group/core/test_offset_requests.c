@@ -457,6 +457,136 @@ static void a_deleted_group_takes_its_open_transactions_with_it(void **state)
     group_fixture_free(&fixture);
 }
 
+/* ---- repeated commits ---- */
+
+#define PERIOD_MS INT64_C(600000)
+
+static struct group_fixture idle;
+static struct reader idle_member;
+
+/* Returns the number of batches that the member's commit has written. */
+static unsigned member_commits(int64_t offset, const char *metadata)
+{
+    unsigned before = idle.writes;
+
+    assert_int_equal(
+        commit(&idle, (struct commit){"g", "t", 0, offset, metadata, idle_member.epoch, "m", .version = 9}),
+        KAFKA_NONE);
+    return idle.writes - before;
+}
+
+static unsigned stay_idle(int64_t ms)
+{
+    unsigned writes = 0;
+
+    for (; ms > 0; ms -= 5000) {
+        group_fixture_wait(&idle, 5000);
+        assert_int_equal(reader_beat(&idle_member), KAFKA_NONE);
+        writes += member_commits(7, "");
+    }
+    return writes;
+}
+
+/* The member commits at the start of a period. */
+static int start_idle_member(void **state)
+{
+    (void)state;
+    group_fixture_init(&idle);
+    group_fixture_wait(&idle, PERIOD_MS - GROUP_NOW_MS % PERIOD_MS);
+    topic_set(&idle, "t", 1);
+    restart_with_topics(&idle);
+    idle_member = (struct reader){.fixture = &idle, .group = "g", .id = "m", .topics = "t"};
+    readers_settle(&idle_member, 1);
+    return member_commits(7, "") != 1;
+}
+
+static int free_idle_member(void **state)
+{
+    (void)state;
+    reader_free(&idle_member);
+    topics_free(&idle);
+    group_fixture_free(&idle);
+    return 0;
+}
+
+static void an_idle_member_writes_once_in_ten_minutes(void **state)
+{
+    (void)state;
+    assert_int_equal(stay_idle(3 * PERIOD_MS), 3);
+    assert_int_equal(member_commits(8, ""), 1);
+    assert_int_equal(member_commits(8, "note"), 1);
+    assert_int_equal(member_commits(8, "note"), 0);
+    assert_int_equal(commit(&idle, (struct commit){"g", "t", 0, 8, "note", 1, "stranger", .version = 9}),
+                     KAFKA_UNKNOWN_MEMBER_ID);
+    restart_with_topics(&idle);
+    assert_string_equal(committed(&idle, "g", "t", 0), "8/note");
+    assert_int_equal(member_commits(8, "note"), 1); /* the loaded record may not be synced */
+}
+
+static void a_repeated_commit_waits_for_the_first(void **state)
+{
+    struct offset_commit_request_partition partition = {.committed_offset = 9};
+    struct offset_commit_request_topic topic = {
+        .name = STR_LITERAL("t"), .partitions = &partition, .partitions_count = 1};
+    struct offset_commit_request request = {.group_id = STR_LITERAL("g"),
+                                            .generation_id_or_member_epoch = idle_member.epoch,
+                                            .member_id = STR_LITERAL("m"),
+                                            .retention_time_ms = -1,
+                                            .topics = &topic,
+                                            .topics_count = 1};
+    struct fixture_call *calls[2];
+
+    (void)state;
+    idle.replicas_lag = true;
+    for (int i = 0; i < 2; i++) {
+        calls[i] = fixture_run(&idle, offset_commit, &request, 9, &offset_commit_response_schema);
+        assert_false(calls[i]->sent);
+    }
+    group_fixture_commit(&idle, idle.log_end, calls[0]->request.turn);
+    for (int i = 0; i < 2; i++) {
+        assert_true(calls[i]->sent && calls[i]->error == KAFKA_NONE);
+        fixture_call_free(calls[i]);
+    }
+}
+
+static void a_repeated_commit_outlives_the_end_of_a_transaction(void **state)
+{
+    (void)state;
+    assert_int_equal(commit(&idle, (struct commit){"g", "t", 0, 9, "", idle_member.epoch, "m", .version = 5,
+                                                   .producer_id = PRODUCER}),
+                     KAFKA_NONE);
+    member_commits(7, "");
+    end_transaction(&idle, true);
+    assert_string_equal(committed(&idle, "g", "t", 0), "7/");
+}
+
+static void expect_retention_from_last_commit(bool restarts)
+{
+    idle.options.offsets_retention_minutes = 15;
+    assert_int_equal(stay_idle(PERIOD_MS - 5000), 0);
+    assert_int_equal(reader_leave(&idle_member, -1), KAFKA_NONE);
+    if (restarts)
+        restart_with_topics(&idle);
+    group_fixture_wait(&idle, 15 * 60000 - 1);
+    assert_string_equal(committed(&idle, "g", "t", 0), "7/");
+    group_fixture_wait(&idle, PERIOD_MS);
+    assert_string_equal(committed(&idle, "g", "t", 0), "-1/");
+}
+
+static void a_repeated_commit_postpones_the_expiry(void **state)
+{
+    (void)state;
+    expect_retention_from_last_commit(false);
+}
+
+static void a_restart_does_not_advance_the_expiry(void **state)
+{
+    (void)state;
+    expect_retention_from_last_commit(true);
+}
+
+#define IDLE_TEST(test) cmocka_unit_test_setup_teardown(test, start_idle_member, free_idle_member)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -474,6 +604,11 @@ int main(void)
         cmocka_unit_test(the_id_of_a_deleted_topic_does_not_reach_its_successor),
         cmocka_unit_test(an_offset_that_was_stored_without_an_id_is_fetched_by_id),
         cmocka_unit_test(groups_map_to_the_same_partitions_as_in_kafka),
+        IDLE_TEST(an_idle_member_writes_once_in_ten_minutes),
+        IDLE_TEST(a_repeated_commit_waits_for_the_first),
+        IDLE_TEST(a_repeated_commit_outlives_the_end_of_a_transaction),
+        IDLE_TEST(a_repeated_commit_postpones_the_expiry),
+        IDLE_TEST(a_restart_does_not_advance_the_expiry),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
