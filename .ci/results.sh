@@ -3,9 +3,11 @@
 
 RESULTS=.ci/release-check.txt
 PART_SECONDS=1200
+declare -A long_part_seconds
 ROW='%-26s %-7s %7s  %-10s  %-9s  %s\n'
 
 is_part() { [[ " ${parts[*]} " = *" $1 "* ]]; }
+allowed_seconds() { echo "${long_part_seconds[$1]:-$PART_SECONDS}"; }
 reads_manual() { [[ " ${without_manual[*]} " != *" ${1%%-*} "* ]]; }
 
 # Prints a hash of all files that git does not ignore, whether they are committed or not. The arguments exclude more.
@@ -44,7 +46,7 @@ save_result() {
 expected_seconds() {
     local result seconds
     read -r result seconds _ < <(result_of "$1")
-    if [ "$result" = passed ]; then echo "$seconds"; else echo "$PART_SECONDS"; fi
+    if [ "$result" = passed ]; then echo "$seconds"; else allowed_seconds "$1"; fi
 }
 
 # Prints each part's rank, date, name and state. The ranks order the work, and 4 means that the part is finished.
@@ -80,7 +82,8 @@ print_status() {
     local rank name state status=0
     while read -r rank _ name state; do
         is_part "$name" || refuse "$name is a stage of CI, and only the parts of the release check have a status."
-        (($(expected_seconds "$name") <= PART_SECONDS)) || state+="; it took over $((PART_SECONDS / 60)) minutes, so split it in .ci/steps.sh"
+        (($(expected_seconds "$name") <= $(allowed_seconds "$name"))) ||
+            state+="; it took over $(($(allowed_seconds "$name") / 60)) minutes, so split it in .ci/steps.sh"
         printf '%-26s %s\n' "$name" "$state"
         [ "$rank" = 4 ] || status=1
     done < <(states_of "$@")

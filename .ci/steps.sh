@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2317 # .ci/run reads the variables, and calls the functions by name
 # The stages of CI, and the parts of the release check. .ci/run includes this file.
 #
-# A part takes at most 20 minutes on two CPUs. Its name is that of its step, alone or with a hyphen and a suffix.
+# A part takes at most 20 minutes on two CPUs, unless long_part_seconds gives it more. Its name is that of its step, alone or with a hyphen and a suffix.
 
 export PENSTOCK_STRICT_SKIPS=1
 # A checkout in another folder can then use the same cached objects.
@@ -67,7 +67,7 @@ units_under_asan() {
 # ---- the release check: linters, compilers and sanitizers ----
 
 # A change of a Markdown file does not make these steps run again.
-without_manual=(clang tsan debian13 oldest musl combined accidents life operations chaos matrix streams librdkafka histories search)
+without_manual=(clang tsan debian13 oldest musl combined accidents life operations chaos matrix streams librdkafka histories search endurance)
 
 part style lint_style
 part lint lint_code
@@ -170,10 +170,14 @@ part streams-cluster client_suites streams-cluster
 shards streams 10 streams_tests
 shards librdkafka 3 librdkafka_tests
 for name in tests/deploy/test_*.py; do name=$(basename "$name" .py) && part "deploy-${name#test_}" deployed "$name"; done
+part endurance-hour on_packaged_daemon tests/bench/endurance.py
+part endurance-benchmark on_packaged_daemon tests/bench/production.py --quick
+declare -A long_part_seconds=([endurance-hour]=4500)
 part release-files release_files
 part release-install release_installed
 part release-daemon release_daemon
 
+on_packaged_daemon() { packages develop cluster && compile PGO=yes all && run "$@"; }
 in_browser() { packages develop browser && CI=1 check PGO=yes check-browser; }
 
 # Debian 12's Go and Node.js are too old for some clients, and Debian has no micromamba, so a machine may lack them.

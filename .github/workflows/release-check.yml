@@ -34,7 +34,7 @@ jobs:
     container:
       image: debian:12
       options: --privileged --init --volume /tmp
-    timeout-minutes: 45
+    timeout-minutes: ${{ matrix.part == 'endurance-hour' && 100 || 45 }}
     strategy:
       fail-fast: false
       matrix:
