@@ -18,24 +18,31 @@ GROWTH_MAX = 0.1
 NOISE = {"memory, MB": 2, "mappings": 30, "threads": 8, "descriptors": 15, "files": 30, "files, MB": 1, "objects": 30, "objects, MB": 1}
 RATE, COMMIT_MS = 20, 500
 VISIT_SECONDS = 6  # between the starts of two short-lived applications of one client
+DAY_SECONDS = 86400
 QUEUE = PREFIX + "jobs"
 
 
 def short_periods(keep_ms):
-    kept = ["log.retention.ms", "penstock.tier.delete.delay.ms", "transactional.id.expiration.ms", "producer.id.expiration.ms"]
+    kept = ["log.retention.ms", "penstock.tier.delete.delay.ms"]
     repeated = ["log.roll.ms", "log.retention.check.interval.ms", "log.cleaner.backoff.ms", "log.cleaner.delete.retention.ms",
                 "offsets.retention.check.interval.ms", "transaction.remove.expired.transaction.cleanup.interval.ms",
                 "share.coordinator.state.topic.prune.interval.ms", "penstock.tier.backup.interval.ms"]
     internal = ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"]
     return [*("%s=%d" % (name, keep_ms) for name in kept), *("%s=%d" % (name, keep_ms // 5) for name in repeated),
             *(name + ".num.partitions=3" for name in internal), "offsets.retention.minutes=1",
+            *("%s.id.expiration.ms=%d" % (kind, max(keep_ms, 60000)) for kind in ("transactional", "producer")),
             "metadata.log.max.record.bytes.between.snapshots=16384"]
 
 
 # ---- the load ----
 
-def stay(application, broker, name, kind, seconds):
-    application.connect(broker, name, kind, RATE, seconds, COMMIT_MS)
+def age_flags(bucket):
+    """A deleted topic leaves an empty object for a day, which no setting shortens. So the bucket reports those as a day old."""
+    with bucket.lock:
+        bucket.modified.update({key: time.time() - DAY_SECONDS - 60 for key in bucket.objects if "/dropped/" in key})
+
+
+def finish(application):
     application.run()
     application.disconnect()
 
@@ -45,10 +52,12 @@ def come_and_go(application, broker, ended):
     for visit in itertools.count(1):
         began, name = time.monotonic(), "%s%s-%d" % (PREFIX, application.client, visit)
         broker.create_topics(name)
-        stay(application, broker, name, ("commits", "transactions")[visit % 2], 1)
+        application.connect(broker, name, ("commits", "transactions")[visit % 2], RATE, 1, COMMIT_MS)
+        finish(application)
         if visit % 3 == 0:
             broker.admin("groups", "delete", name)
         broker.delete_topics(name)
+        age_flags(broker.bucket)
         socket.create_connection(("127.0.0.1", broker.port)).close()  # as an uptime monitor does
         with broker.server.send("/metrics", login=broker.server.login) as response:
             assert response.status == 200 and response.read(), "the metrics have status %d" % response.status
@@ -111,14 +120,17 @@ def endure(broker, seconds, keep_ms):
         broker.create_topics(PREFIX + client)
     ended, clock = threading.Event(), Clock(broker.process.pid)
     with concurrent.futures.ThreadPoolExecutor(2 * len(CLIENTS) + 1) as pool, contextlib.ExitStack() as cleanup:
-        def start(client, load, *arguments):
+        def start(client):
             application = Application(client, broker.conditions.folder)
             cleanup.callback(application.kill)
-            return pool.submit(load, application, broker, *arguments)
+            return application
 
         cleanup.callback(ended.set)
-        lasting = [*(start(client, stay, PREFIX + client, "transactions", seconds) for client in CLIENTS), start("Java", stay, QUEUE, "queue", seconds)]
-        visiting = [start(client, come_and_go, ended) for client in CLIENTS]
+        staying = {start(client): (PREFIX + client, "transactions") for client in CLIENTS} | {start("Java"): (QUEUE, "queue")}
+        for application, (name, kind) in staying.items():
+            application.connect(broker, name, kind, RATE, seconds, COMMIT_MS)
+        lasting = [pool.submit(finish, application) for application in staying]
+        visiting = [pool.submit(come_and_go, start(client), broker, ended) for client in CLIENTS]
         samples = watch(broker, lasting + visiting, seconds)
         ended.set()
         visits = sum(load.result() or 0 for load in lasting + visiting)

@@ -134,7 +134,7 @@ def compiled_application(client, folder):
         return [program]
     subprocess.run(["javac", "-proc:none", "-cp", install.JAVA_FOLDER + "/libs/*", "-d", folder, os.path.join(HERE, "applications/Application.java")],
                    check=True)
-    return install.java("Application", options=("-XX:+UseSerialGC", "-Xmx256m"), before=folder + ":")
+    return install.java("Application", before=folder + ":")
 
 
 class Application:
