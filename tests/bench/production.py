@@ -22,6 +22,7 @@ BACKUP_SETTINGS = ["penstock.tier.backup.interval.ms=1000"]
 BACKUP_THREADS = re.compile("backup|copier|tier|upload")
 COMPILER_THREADS = re.compile("C[12] Compiler")
 JIT_RATE, JIT_COMMIT_MS, JIT_SECONDS = 1000, 2, 20
+CLIENT_JVM = ("-XX:+UseSerialGC", "-Xmx256m")  # without its optimizing compiler, Java is too slow for the higher rate
 NAMES = (PREFIX + str(number) for number in itertools.count())
 
 
@@ -103,7 +104,7 @@ def measure(options, conditions, cleanup):
     brokers = [ProductionPenstock(name, program, tool, conditions, BACKUP_SETTINGS) for name, program in programs.items()]
     if not options.no_kafka:
         brokers.append(ProductionKafka(tool, conditions))
-    applications = {client: Application(client, conditions.folder) for client in {LOADS[row][0] for row in rows}}
+    applications = {client: Application(client, conditions.folder, CLIENT_JVM) for client in {LOADS[row][0] for row in rows}}
     for each in [*brokers, *applications.values()]:
         cleanup.callback(each.kill)
     for broker in brokers:

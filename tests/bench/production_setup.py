@@ -119,7 +119,7 @@ class ProductionKafka(Secured, Kafka):
 
 
 @functools.cache
-def compiled_application(client, folder):
+def compiled_application(client, folder, jvm):
     """Returns the command that starts it. Kafka 4 refuses the SCRAM login of Debian 12's librdkafka, so the library is confluent-kafka's."""
     try:
         install.INSTALL["java" if client == "Java" else "python"]()
@@ -134,15 +134,16 @@ def compiled_application(client, folder):
         return [program]
     subprocess.run(["javac", "-proc:none", "-cp", install.JAVA_FOLDER + "/libs/*", "-d", folder, os.path.join(HERE, "applications/Application.java")],
                    check=True)
-    return install.java("Application", before=folder + ":")
+    return install.java("Application", options=jvm, before=folder + ":")
 
 
 class Application:
     """A process that runs one load after another, each with new clients, so that a JVM stays warm. Its errors go to standard error."""
 
-    def __init__(self, client, folder):
+    def __init__(self, client, folder, jvm=install.QUICK_JVM):
         self.client = client
-        self.process = subprocess.Popen(compiled_application(client, folder), stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, cwd=folder)
+        self.process = subprocess.Popen(compiled_application(client, folder, jvm), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        bufsize=0, cwd=folder)
 
     def step(self, line, reply, seconds=0):
         self.process.stdin.write(line.encode() + b"\n")
