@@ -17,7 +17,7 @@ shards long 2 note
 """
 # Scripts and habits use these names.
 STEPS = """style gcc clang lint asan core tsan debian13 oldest musl cluster combined chart browser operations life accidents clients streams kafka
-    schemas librdkafka histories search arm64 toolchains release scenarios chaos tiered deploy matrix""".split()
+    schemas librdkafka histories search endurance arm64 toolchains release scenarios chaos tiered deploy matrix""".split()
 
 
 class ToyProject:
