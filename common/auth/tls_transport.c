@@ -24,14 +24,15 @@ struct tls_stream {
     struct tls_context *context;
     SSL *ssl;
     struct tls_side side;
-    char *host;             /* clients only */
-    char *name;             /* the peer's subject; NULL if it presented no certificate */
-    char *error_text;       /* why the connection failed, if errno does not explain it */
-    unsigned late_messages; /* key updates and session tickets since the peer's last application data */
-    int error;              /* the errno of a failure, which is permanent */
-    bool established;       /* the handshake is done */
-    bool ended;             /* the peer has closed its side */
-    bool drained;           /* all bytes read from the socket are consumed, except a partial record */
+    char *host;              /* clients only */
+    char *name;              /* the peer's subject; NULL if it presented no certificate */
+    char *error_text;        /* why the connection failed, if errno does not explain it */
+    unsigned late_messages;  /* key updates and session tickets since the peer's last application data */
+    int error;               /* the errno of a failure, which is permanent */
+    bool established;        /* the handshake is done */
+    bool ended;              /* the peer has closed its side */
+    bool drained;            /* all bytes read from the socket are consumed, except a partial record */
+    bool is_between_records; /* drained, and without a partial record */
     struct tls_socket socket;
 };
 
@@ -233,7 +234,7 @@ static ssize_t decrypt_records(struct tls_stream *stream, uint8_t *to, size_t ro
     enum transport_wait wait;
     size_t done = 0;
 
-    stream->drained = false;
+    stream->drained = stream->is_between_records = false;
     ERR_clear_error();
     while (done < room && !stream->ended) {
         size_t got;
@@ -245,7 +246,7 @@ static ssize_t decrypt_records(struct tls_stream *stream, uint8_t *to, size_t ro
         if (result == 1) {
             stream->late_messages = 0;
             done += got;
-            stream->drained = !has_unread_bytes(stream);
+            stream->drained = stream->is_between_records = !has_unread_bytes(stream);
             if (stream->drained)
                 break;
         } else if (after_failure(stream, result, &wait) < 0) {
@@ -284,6 +285,13 @@ static size_t tls_buffered(const struct transport *transport)
         return 0;
     ready = SSL_pending(stream->ssl);
     return ready > 0 ? (size_t)ready : 1;
+}
+
+static bool tls_holds_input(const struct transport *transport)
+{
+    const struct tls_stream *stream = transport->state;
+
+    return stream == NULL || !stream->is_between_records;
 }
 
 /* ---- sending ---- */
@@ -511,6 +519,7 @@ static const struct transport_kind encrypted = {
     .send_file = tls_send_file,
     .reads_files = tls_reads_files,
     .buffered = tls_buffered,
+    .holds_input = tls_holds_input,
     .close = tls_close,
 };
 

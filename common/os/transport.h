@@ -35,8 +35,9 @@ struct transport_kind {
     ssize_t (*send_file)(struct transport *transport, int file, off_t position, size_t length);
     /* NULL if the transport always tries sendfile. */
     bool (*reads_files)(const struct transport *transport);
-    /* NULL if the transport never buffers input. */
+    /* Both are NULL if the transport never buffers input. */
     size_t (*buffered)(const struct transport *transport);
+    bool (*holds_input)(const struct transport *transport);
     void (*close)(struct transport *transport);
 };
 
@@ -83,6 +84,13 @@ static inline ssize_t transport_receive(struct transport *transport, void *to, s
 static inline size_t transport_buffered(const struct transport *transport)
 {
     return transport->kind->buffered == NULL ? 0 : transport->kind->buffered(transport);
+}
+
+/* Returns false if all further bytes must come from the socket. Unlike transport_buffered, this counts a
+ * part of a TLS record. */
+static inline bool transport_holds_input(const struct transport *transport)
+{
+    return transport->kind->holds_input != NULL && transport->kind->holds_input(transport);
 }
 
 /* `more` means that more bytes follow immediately, so a partial packet may wait for them. After EAGAIN

@@ -3,9 +3,15 @@
  * are only as precise as the kernel's tick. */
 #include "broker/core/net/conn_internal.h"
 #include "broker/core/net/loop_internal.h"
+#include "common/minmax.h"
 
 #include <sys/timerfd.h>
 #include <unistd.h>
+
+#define PIECE_BYTES_MAX (8u * 1024) /* a larger read was worth its wake-up */
+#define REST_BYTES_MIN  (6u * 1024) /* three of librdkafka's pieces, which repay the system calls of a wait  \
+                                     */
+#define REST_BYTES_MAX  (128u * 1024) /* what TLS receives with one system call */
 
 static struct conn *first_coalescing(const struct loop *loop)
 {
@@ -91,6 +97,25 @@ void conn_coalesce(struct conn *conn, unsigned frames, size_t bytes)
     }
     list_remove(&conn->coalescing_link);
     list_push_back(&loop->coalescing, &conn->coalescing_link);
+    if (was_first || first_coalescing(loop) == conn)
+        set_coalescing_timer(loop);
+}
+
+/* The timer is needed here too: a peer with Nagle's algorithm may hold back its last piece until a read has
+ * made the kernel acknowledge the earlier ones. */
+void conn_coalesce_pieces(struct conn *conn, size_t read_bytes, size_t missing_bytes)
+{
+    struct loop *loop = conn->loop;
+    bool was_first = first_coalescing(loop) == conn;
+
+    conn_stop_coalescing(conn);
+    if (read_bytes < PIECE_BYTES_MAX && missing_bytes > read_bytes + REST_BYTES_MIN && conn->reading &&
+        !transport_holds_input(&conn->transport)) {
+        conn->coalescing_bytes = min_size(missing_bytes, REST_BYTES_MAX);
+        conn->coalescing.read_us = conn->active_us;
+        conn_set_low_water(conn, conn->coalescing_bytes);
+        list_push_back(&loop->coalescing, &conn->coalescing_link);
+    }
     if (was_first || first_coalescing(loop) == conn)
         set_coalescing_timer(loop);
 }

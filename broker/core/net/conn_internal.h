@@ -145,6 +145,9 @@ bool conn_set_low_water(struct conn *conn, size_t bytes);
 
 /* Call it after a read that completed `frames` frames (at least one) with `bytes` in total. */
 void conn_coalesce(struct conn *conn, unsigned frames, size_t bytes);
+/* librdkafka writes a request in TLS records of about 2 KB, and each would wake the loop. Call this after a
+ * read from a TLS connection, with the bytes that its next frame still lacks, or 0. */
+void conn_coalesce_pieces(struct conn *conn, size_t read_bytes, size_t missing_bytes);
 /* From now on every byte that arrives wakes the loop. */
 void conn_stop_coalescing(struct conn *conn);
 

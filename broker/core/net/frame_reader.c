@@ -508,10 +508,13 @@ static void receive_input(struct conn *conn)
 void conn_on_readable(evutil_socket_t fd, short what, void *arg)
 {
     struct conn *conn = arg;
+    uint64_t received_before = conn->received_bytes;
 
     (void)fd;
     (void)what;
     receive_input(conn);
+    if (conn->transport.kind->holds_input != NULL && conn->login == NULL && !conn->closing)
+        conn_coalesce_pieces(conn, (size_t)(conn->received_bytes - received_before), missing_bytes(conn));
     want_buffered(conn);
 }
 

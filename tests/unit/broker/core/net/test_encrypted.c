@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -300,6 +301,40 @@ static void frames_are_echoed_when_memory_is_short(void **state)
     stage.frame_memory.bytes_max = 0;
 }
 
+static _Atomic int low_water, highest_low_water;
+
+int setsockopt(int fd, int level, int name, const void *value, socklen_t length)
+{
+    if (level == SOL_SOCKET && name == SO_RCVLOWAT) {
+        low_water = *(const int *)value;
+        if (low_water > highest_low_water)
+            highest_low_water = low_water;
+    }
+    return (int)syscall(SYS_setsockopt, fd, level, name, value, length);
+}
+
+static void the_rest_of_a_frame_in_small_records_is_awaited_briefly(void **state)
+{
+    enum { FRAME = 30000, PIECE = 1000 };
+    struct transport client = client_connect(0);
+    uint8_t *bytes = pattern_of(FRAME), prefix[4];
+
+    (void)state;
+    low_water = highest_low_water = 0;
+    store_be32(prefix, FRAME);
+    send_all(&client, prefix, sizeof prefix);
+    for (int waited_ms = 0; low_water != 1 && waited_ms < PATIENCE_MS; waited_ms++)
+        poll(NULL, 0, 1);
+    assert_int_equal(highest_low_water, FRAME);
+    assert_int_equal(low_water, 1);
+    for (size_t at = 0; at < FRAME; at += PIECE)
+        send_all(&client, bytes + at, PIECE);
+    expect_pattern(&client, FRAME, false);
+    assert_int_equal(low_water, 1);
+    transport_close(&client);
+    free(bytes);
+}
+
 static void request_file(struct transport *client, size_t length)
 {
     uint8_t frame[5] = {'F'};
@@ -351,6 +386,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ENCRYPTED_TEST(frames_are_echoed_unchanged),
         ENCRYPTED_TEST(frames_are_echoed_when_memory_is_short),
+        ENCRYPTED_TEST(the_rest_of_a_frame_in_small_records_is_awaited_briefly),
         ENCRYPTED_TEST(file_ranges_reach_a_slow_reader),
         ENCRYPTED_TEST(a_plaintext_client_is_rejected),
     };
