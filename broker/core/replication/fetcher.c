@@ -1,6 +1,8 @@
 #include "broker/core/replication/fetcher.h"
 
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/peers.h"
 #include "broker/core/replication/fan_out.h"
@@ -73,7 +75,7 @@ struct fetcher {
     int32_t session_id;          /* 0 if there is no session yet */
     int32_t session_epoch;
     int32_t closing_session_id; /* the previous session, which the next request closes; 0 if none */
-    int64_t pause_until_us;     /* backoff after a connection failure */
+    int64_t pause_until_us;     /* after a connection failure, or for a saturated disk */
     int64_t resume_us;          /* when to run again; INT64_MAX if only a metadata change wakes it */
     struct frame_ref *frame;
     struct fetched *fetched;
@@ -458,6 +460,23 @@ static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
     followed->throttled_until_us = fetcher_now_us(fetcher) + wait_us;
 }
 
+/* The local disk may be behind. The whole fetcher then pauses, because a partition that paused alone would
+ * also wait for the end of the other partitions' long poll. */
+static void pause_for_saturated_disk(struct fetcher *fetcher, struct partition *partition, size_t size_bytes)
+{
+    struct log_summary log;
+    int64_t pause_us, now_us;
+
+    if (size_bytes == 0 || !partition_summarize_log(partition, &log))
+        return;
+    pause_us = log_dir_pause_us(log.dir, DISK_FOLLOWER, (int64_t)size_bytes);
+    if (pause_us == 0)
+        return;
+    now_us = fetcher_now_us(fetcher);
+    fetcher->pause_until_us =
+        min_i64(max_i64(fetcher->pause_until_us, now_us) + pause_us, now_us + DISK_PAUSE_US_MAX);
+}
+
 /* These errors are normal for a moment after an election or in a new topic. */
 static bool is_transient_fetch_error(enum kafka_error error)
 {
@@ -563,6 +582,7 @@ static void take_fetched_records(struct fetcher *fetcher, struct followed *follo
     }
     take_outcome(fetcher, followed, outcome);
     hold_throttled(fetcher, partition, fetched);
+    pause_for_saturated_disk(fetcher, partition, fetched->response.records_length);
 }
 
 /* The partition keeps fetching, with pauses, and so notices the end of the restart by itself. */
