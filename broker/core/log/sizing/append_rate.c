@@ -2,35 +2,30 @@
 
 #include "common/minmax.h"
 
-#define SECOND_US                 INT64_C(1000000)
-#define RECENT_SECONDS            24
-#define RESET_SECONDS             300
+#define SECOND_US          INT64_C(1000000)
+#define RECENT_SECONDS     24
+#define RESET_SECONDS      300
 
 /* Writeback writes the zeros of dirty pages ahead of the end, and the same pages again once they hold
  * records.  So the dirty part of a window is this fraction of what is appended between two writebacks. */
-#define DIRTY_DIVISOR             8
-#define WRITEBACK_MS              30000 /* the default of vm.dirty_expire_centisecs */
+#define DIRTY_DIVISOR      8
+#define WRITEBACK_MS       30000 /* the default of vm.dirty_expire_centisecs */
 
 /* A window costs more to open and close than it saves on appends that are further apart than this. */
-#define SPORADIC_US               (30 * SECOND_US)
-#define QUIET_US_MIN              (5 * SECOND_US)
-#define QUIET_US_MAX              (60 * SECOND_US)
-#define QUIET_GAPS                3
+#define SPORADIC_US        (30 * SECOND_US)
+#define QUIET_US_MIN       (5 * SECOND_US)
+#define QUIET_US_MAX       (60 * SECOND_US)
+#define QUIET_GAPS         3
 
 /* Every sync write-protects the page at the end, and the next store takes a page fault. */
-#define FLUSH_MESSAGES_MIN        1000
+#define FLUSH_MESSAGES_MIN 1000
 
 /* This many bytes in one second enlarge the window at once, before the average has caught up. If the load
  * does not last, the window is truncated again within seconds, usually before any writeback. */
-#define BURST_BYTES               (INT64_C(128) << 10)
-#define HUGE_BURST_BYTES          (INT64_C(1) << 20)
+#define BURST_BYTES        (INT64_C(128) << 10)
+#define HUGE_BURST_BYTES   (INT64_C(1) << 20)
 
-/* The sync of a file that has grown also writes its inode or the journal. In allocated space, only the first
- * sync in each block does. That is worth a window if several batches fit a block, and many arrive. */
-#define SYNCED_BATCH_BYTES_MAX    2048
-#define SYNCED_BATCHES_PER_SECOND 100
-
-#define APPENDS_AHEAD             4
+#define APPENDS_AHEAD      4
 
 static int64_t averaged(int64_t average, int64_t value)
 {
@@ -111,13 +106,6 @@ static bool reaches(int64_t bytes, int64_t threshold, bool reached)
     return bytes >= (reached ? threshold / 4 * 3 : threshold);
 }
 
-static bool syncs_many_small_batches(const struct append_rate *rate, const struct window_terms *terms)
-{
-    return terms->flush_messages == 1 && rate->batch_bytes <= SYNCED_BATCH_BYTES_MAX &&
-           reaches(bytes_per_second(rate), SYNCED_BATCHES_PER_SECOND * rate->batch_bytes,
-                   terms->current == WINDOW_ALLOCATED);
-}
-
 struct window_plan append_rate_plan(const struct append_rate *rate, const struct window_terms *terms)
 {
     int64_t most = min_i64(terms->allowed_bytes, WINDOW_BYTES_MAX);
@@ -132,8 +120,7 @@ struct window_plan append_rate_plan(const struct append_rate *rate, const struct
     if (most < WINDOW_BYTES_MIN)
         return (struct window_plan){WINDOW_NONE, 0, 0};
     if (!terms->may_map || !(terms->map_always || mapping_pays(rate, terms))) {
-        if (may_be_large && (reaches(dirty, 2 * HUGE_PAGE_BYTES, terms->current == WINDOW_ALLOCATED) ||
-                             syncs_many_small_batches(rate, terms)))
+        if (may_be_large && reaches(dirty, 2 * HUGE_PAGE_BYTES, terms->current == WINDOW_ALLOCATED))
             return (struct window_plan){WINDOW_ALLOCATED, large, 0};
         return (struct window_plan){WINDOW_NONE, 0, 0};
     }
