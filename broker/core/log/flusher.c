@@ -13,6 +13,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* In unflushed_since_ms: a sync lacked memory or a descriptor, and the next tick repeats it. */
+#define SYNC_IS_OVERDUE (-1)
+
 /* Syncs the segments between the recovery point and `end`. A sync error is final (invariant 6). */
 static enum pst_status sync_segments(struct log *log, int64_t end, bool sync_dir)
 {
@@ -95,7 +98,7 @@ static enum pst_status sync_locked(struct log *log, int64_t end)
         pthread_mutex_lock(&log->flush_lock);
         log->dir_dirty |= sync_dir;
         pthread_mutex_unlock(&log->flush_lock);
-        atomic_store(&log->unflushed_since_ms, 1); /* makes the flush due at the next tick */
+        atomic_store(&log->unflushed_since_ms, SYNC_IS_OVERDUE);
         return status;
     }
     if (status != PST_OK) {
@@ -262,7 +265,8 @@ static void log_flush_soon(struct log *log)
 static void flush_by_time(struct log *log, int64_t flush_ms)
 {
     int64_t since_ms = log->unflushed_since_ms;
-    bool due = since_ms != 0 && clock_monotonic_us(log->env.clock) / 1000 - since_ms >= flush_ms;
+    bool due = since_ms == SYNC_IS_OVERDUE ||
+               (since_ms != 0 && clock_monotonic_us(log->env.clock) / 1000 - since_ms >= flush_ms);
 
     if (due && !log_is_offline(log))
         log_flush_soon(log);

@@ -1,5 +1,6 @@
 /* What a follower keeps when its leader lacks records, and what it does about tombstones and markers that the
  * leader has removed. Two replicas have real logs, and the test carries the Fetch responses between them. */
+#include "broker/core/log/busy_logs.h"
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/trash.h"
@@ -10,6 +11,7 @@
 #include "tests/harness/c/log_fixture.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <limits.h>
 #include <setjmp.h>
@@ -921,6 +923,39 @@ static void the_position_of_a_deposed_leader_shows_its_sync(void **state)
     assert_true(during.is_syncing && !after.is_syncing);
 }
 
+static int open_no_folder(const char *path, int flags, mode_t mode)
+{
+    if ((flags & O_DIRECTORY) == 0)
+        return failing_files.open(path, flags, mode);
+    errno = EMFILE;
+    return -1;
+}
+
+/* A follower does not fetch before its sync, so no further append would repeat that sync. */
+static void a_deposed_leader_repeats_a_sync_that_lacked_a_descriptor(void **state)
+{
+    struct file_ops files = failing_files;
+    struct log *log = logs[A].log;
+    struct follow_position position;
+
+    (void)state;
+    logs[A].config.flush_messages = 1;
+    log_set_config(log, &logs[A].config);
+    workers_drain(logs[A].env.syncers);
+    files.open = open_no_folder;
+    log->env.files = &files;
+    log->dir_dirty = true;
+    put("key", "value");
+    workers_drain(logs[A].env.syncers);
+    log->env.files = &failing_files;
+    assign(B, true);
+    assert_true(partition_follow_position(partitions[A], &position) && position.is_syncing);
+    assert_false(log_is_at_rest(log));
+    log_tick(log);
+    workers_drain(logs[A].env.syncers);
+    assert_true(partition_follow_position(partitions[A], &position) && !position.is_syncing);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -951,6 +986,7 @@ int main(void)
         COMPACTED(a_commit_bound_beyond_the_log_does_not),
         cmocka_unit_test_setup_teardown(a_follower_waits_for_the_sync_of_its_leader, set_up, tear_down),
         PLAIN(the_position_of_a_deposed_leader_shows_its_sync),
+        PLAIN(a_deposed_leader_repeats_a_sync_that_lacked_a_descriptor),
         COMPACTED(a_slow_copy_gets_the_tombstone),
         COMPACTED(a_copy_that_is_too_slow_begins_again),
         COMPACTED(a_copy_begins_again_with_another_leader),
