@@ -1,5 +1,7 @@
 /* Runs a fetcher against a scripted leader, and checks the request that follows each kind of response. */
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_restart.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/peers.h"
@@ -9,6 +11,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "tests/harness/c/manual_clock.h"
+#include "tests/harness/c/temp_dir.h"
 #include "tests/sim/inline_workers.h"
 
 #include "msg/fetch.h"
@@ -33,6 +36,7 @@ static struct follow_position position;
 static bool second_catches_up; /* partition 1, in the tests that have it */
 static const void *owners[2];  /* of both partitions */
 static bool second_is_syncing;
+static struct log_dir *dir_of_logs; /* NULL in most tests */
 static int ends_received;
 static int64_t received_start, received_end;
 
@@ -44,6 +48,13 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
         ret->catches_up = second_catches_up;
     ret->is_syncing = partition->index == 1 && second_is_syncing;
     return !position.deferred;
+}
+
+bool partition_summarize_log(struct partition *partition, struct log_summary *ret)
+{
+    (void)partition;
+    *ret = (struct log_summary){.dir = dir_of_logs};
+    return true;
 }
 
 void partition_follow_by(struct partition *partition, const void *owner)
@@ -509,6 +520,37 @@ static void a_higher_rate_ends_the_hold(void **state)
     assert_int_equal(pending_fetch()->topics_count, 1);
 }
 
+static void expect_pause_after_records(struct stage *stage, int64_t pause_ms)
+{
+    send_records(stage, 40, position.offset);
+    wait_ms(stage, pause_ms - 1);
+    assert_null(connections[0].pending);
+    wait_ms(stage, 1);
+    assert_int_equal(pending_fetch()->session_id, 40);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].fetch_offset, position.offset);
+}
+
+static void a_follower_pauses_while_its_disk_is_far_behind(void **state)
+{
+    char *root = temp_dir_make(), *text;
+    struct disk_backlog *backlog;
+
+    assert_int_equal(log_dir_open(&posix_files, root, &dir_of_logs, &text), PST_OK);
+    backlog = log_dir_backlog(dir_of_logs);
+    backlog->unwritten_bytes = backlog->limit_bytes * 3 / 2;
+    send_records(*state, 40, position.offset);
+    assert_non_null(connections[0].pending);
+    backlog->unwritten_bytes = backlog->limit_bytes * 2;
+    expect_pause_after_records(*state, 525);
+    backlog->unwritten_bytes = backlog->limit_bytes * 100;
+    expect_pause_after_records(*state, DISK_PAUSE_US_MAX / 1000);
+    respond_fetch(*state, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_non_null(connections[0].pending);
+    log_dir_close(dir_of_logs);
+    dir_of_logs = NULL;
+    temp_dir_remove(root);
+}
+
 static void partitions_take_turns_without_a_session(void **state)
 {
     struct stage *stage = *state;
@@ -577,6 +619,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_throttle_holds_for_as_long_as_its_rate_demands, open_stage,
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_higher_rate_ends_the_hold, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(a_follower_pauses_while_its_disk_is_far_behind, open_stage,
+                                        close_stage),
         cmocka_unit_test_setup_teardown(partitions_take_turns_without_a_session, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(an_error_of_a_partition_is_logged_once, open_stage, close_stage),
     };
