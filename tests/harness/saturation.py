@@ -8,7 +8,7 @@ from tests.harness.batches import batch
 SMALL_BACKLOG = {"PENSTOCK_BACKLOG_BYTES": str(4 << 20)}
 MEGABYTE = batch([bytes(1000000)])
 FILL_COUNT = 17  # four times the limit
-VALUE = b"x" * 50000  # after a fill, a producer pauses 0.9 s for this much, and a follower 0.6 s
+VALUE = b"x" * 50000  # after a fill, a producer pauses 0.6 to 0.9 s for this much
 PAUSE_SECONDS = 0.5
 
 

@@ -4,12 +4,15 @@
 #include "broker/core/log/log_internal.h"
 #include "common/minmax.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 /* A burst that fits into the backlog stays in the page cache this long, and so runs at the memory's speed. */
 #define WRITEBACK_DELAY_TICKS 5u
 /* The syncs of a seal count as this much, which limits how many seals can wait. */
 #define SEAL_WORK_BYTES       (INT64_C(16) << 20)
+/* This spreads 64 logs over a huge page, and further logs fall between those. */
+#define LAG_STRIDE_BYTES      33000u
 
 /* The job names its file by path, so it keeps no deleted segment open. After a truncation its range may be
  * wrong, which only leaves more to the seal. */
@@ -21,9 +24,11 @@ struct writeback_job {
     int64_t size_bytes; /* still to be written, below end_position */
 };
 
+/* Once the kernel has reported a write error here, it tells only the descriptors that are open already. So
+ * the log is synced at once, before a crash could lose the error. */
 static void write_back_step(const struct writeback_job *range, int64_t size_bytes)
 {
-    const struct log *log = range->log;
+    struct log *log = range->log;
     int64_t position = max_i64(range->end_position - range->size_bytes, 0);
     int64_t began_us = clock_monotonic_us(log->env.clock);
     char path[PATH_BYTES];
@@ -32,6 +37,8 @@ static void write_back_step(const struct writeback_job *range, int64_t size_byte
     if (log->env.files->write_back(path, position, size_bytes) == 0)
         disk_backlog_note_step(log_dir_backlog(log->dir), size_bytes,
                                clock_monotonic_us(log->env.clock) - began_us);
+    else if (errno == EIO || errno == ENOSPC || errno == EDQUOT)
+        (void)!log_flush(log); /* a failure takes the log offline */
 }
 
 static void run_writeback(struct worker_job *job)
@@ -59,9 +66,13 @@ void writeback_forget(struct log *log)
     log->writeback = (struct writeback){0};
 }
 
-/* Appends still fill the huge page in which the log ends, so writeback stops below it. */
-static int64_t whole_pages_end(int64_t position)
+/* Appends still fill the huge page in which the log ends, so writeback stops below it. Each log lags by a
+ * different amount, because the partitions of a round-robin producer would otherwise all add a page to the
+ * backlog at once. */
+static int64_t whole_pages_end(const struct log *log, int64_t end)
 {
+    int64_t position = max_i64(end - (int64_t)(log->ordering_key * LAG_STRIDE_BYTES % HUGE_PAGE_BYTES), 0);
+
     return position - position % HUGE_PAGE_BYTES;
 }
 
@@ -81,7 +92,7 @@ void writeback_start(struct log *log)
                                             .held_while = log_dir_stalled_flag(log->dir)},
                                     .log = log,
                                     .base_offset = segment->base_offset,
-                                    .end_position = whole_pages_end(segment->size_bytes),
+                                    .end_position = whole_pages_end(log, segment->size_bytes),
                                     .size_bytes = log->writeback.counted_bytes};
     log->writeback = (struct writeback){0};
     log_job_started(log);
@@ -91,7 +102,7 @@ void writeback_start(struct log *log)
 void writeback_note_appended(struct log *log, int64_t size_bytes)
 {
     int64_t end = log_active(log)->size_bytes;
-    int64_t filled_bytes = whole_pages_end(end) - whole_pages_end(end - size_bytes);
+    int64_t filled_bytes = whole_pages_end(log, end) - whole_pages_end(log, end - size_bytes);
     struct disk_backlog *backlog;
 
     if (filled_bytes == 0 || log->dir == NULL || log->env.files->write_back == NULL)
@@ -111,12 +122,21 @@ void writeback_tick(struct log *log)
         writeback_start(log);
 }
 
+/* All partitions of a topic may reach segment.ms at the same moment, which says nothing about the disk. */
+static bool is_seal_counted(const struct log *log, const struct segment *segment)
+{
+    bool is_full = segment->size_bytes >= log->config.segment_bytes / 8 * 7;
+    bool waits_behind_another = log->unsealed_from < segment->base_offset;
+
+    return log->dir != NULL && (is_full || waits_behind_another);
+}
+
 int64_t writeback_count_seal(struct log *log, const struct segment *segment)
 {
-    int64_t last_page_bytes = segment->size_bytes - whole_pages_end(segment->size_bytes);
+    int64_t last_page_bytes = segment->size_bytes - whole_pages_end(log, segment->size_bytes);
     int64_t work_bytes = min_i64(segment->size_bytes, SEAL_WORK_BYTES);
 
-    if (log->dir == NULL)
+    if (!is_seal_counted(log, segment))
         return 0;
     disk_backlog_note_appended(log_dir_backlog(log->dir), last_page_bytes);
     disk_backlog_add(log_dir_backlog(log->dir), work_bytes);

@@ -1,6 +1,6 @@
 /* Writes a fast log's records to the disk in small steps, and counts them in the directory's backlog until
  * then. A seal would otherwise hand the disk a whole segment at once, and every sync on that disk would wait
- * behind it. Writeback makes nothing durable, and leaves its errors to the log's next sync.
+ * behind it. Writeback makes nothing durable, and syncs the log after a write error.
  *
  * Threads: the caller holds append_lock. The writes run on the syncers. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_WRITEBACK_H

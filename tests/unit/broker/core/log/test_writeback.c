@@ -1,5 +1,6 @@
 /* When a log's records are written back, and how the backlog slows writers down. */
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/log_internal.h"
 #include "tests/harness/c/log_fixture.h"
 
 #include <errno.h>
@@ -16,15 +17,15 @@ static struct file_ops files;
 static struct log_dir *dir;
 static struct disk_backlog *backlog;
 static _Atomic int64_t written_end; /* of the steps that have followed each other without a gap */
-static _Atomic bool fails;
+static _Atomic int write_back_errno;
 
 static int note_write_back(const char *path, off_t offset, off_t length)
 {
     if (offset == written_end && length <= DISK_STEP_BYTES_MIN && failing.fdatasync_calls == 0 &&
         posix_files.write_back(path, offset, length) == 0)
         written_end += length;
-    errno = EIO;
-    return fails ? -1 : 0;
+    errno = write_back_errno;
+    return errno != 0 ? -1 : 0;
 }
 
 static int set_up(void **state)
@@ -40,9 +41,10 @@ static int set_up(void **state)
     fixture.config.segment_bytes = 11 * MB;
     assert_int_equal(log_dir_open(&files, fixture.root, &dir, &text), PST_OK);
     assert_int_equal(log_open(&fixture.env, dir, &opening, &fixture.config, &fixture.log, &text), PST_OK);
+    fixture.log->ordering_key = 1; /* decides where the pages are counted */
     backlog = log_dir_backlog(dir);
     written_end = failing.fdatasync_calls = 0;
-    fails = false;
+    write_back_errno = 0;
     return 0;
 }
 
@@ -100,11 +102,78 @@ static void a_high_backlog_starts_writeback_at_once(void **state)
 static void a_segment_is_written_in_steps_before_its_seal_syncs_it(void **state)
 {
     (void)state;
-    fails = true; /* the sync alone decides whether the records are on the disk */
+    write_back_errno = ENOSYS; /* the sync alone decides whether the records are on the disk */
     append_millions(12);
     assert_int_equal(written_end, 10 * MB);
     assert_int_equal(backlog->unwritten_bytes, 0);
     assert_int_equal(log_offsets(fixture.log).recovery_point, 11);
+}
+
+static void a_write_error_is_reported_at_once(void **state)
+{
+    (void)state;
+    append_millions(3);
+    write_back_errno = failing.fdatasync_errno = EIO;
+    tick(5);
+    assert_true(log_is_offline(fixture.log));
+    assert_int_not_equal(log_close(fixture.log), PST_OK);
+    fixture.log = NULL;
+}
+
+static void a_truncation_leaves_nothing_in_the_backlog(void **state)
+{
+    (void)state;
+    append_millions(16);
+    assert_int_equal(log_truncate(fixture.log, 1), PST_OK);
+    tick(5);
+    assert_int_equal(backlog->unwritten_bytes, 0);
+}
+
+static void logs_that_grow_alike_are_not_counted_at_the_same_moment(void **state)
+{
+    struct segment *segment = log_active(fixture.log);
+    const int64_t log_count = 1000, batch_bytes = 16384;
+    int64_t total_bytes = 0;
+
+    (void)state;
+    for (int64_t end = 4 * MB; end < 6 * MB; end += batch_bytes) {
+        int64_t round_bytes = 0;
+
+        segment->size_bytes = end;
+        for (int64_t key = 1; key <= log_count; key++) {
+            fixture.log->ordering_key = (uint64_t)key;
+            writeback_note_appended(fixture.log, batch_bytes);
+            round_bytes += backlog->unwritten_bytes;
+            writeback_forget(fixture.log);
+        }
+        segment->size_bytes = 0;
+        assert_in_range(round_bytes, 0, 2 * log_count * batch_bytes);
+        total_bytes += round_bytes;
+    }
+    assert_int_equal(total_bytes, log_count * 2 * MB);
+}
+
+static int64_t backlog_after_roll(void)
+{
+    log_fixture_append(&fixture, &(struct batch_spec){.count = 1, .timestamp_ms = FIXTURE_NOW_MS});
+    pthread_mutex_lock(&fixture.log->append_lock);
+    assert_int_equal(log_roll(fixture.log), PST_OK);
+    pthread_mutex_unlock(&fixture.log->append_lock);
+    return backlog->unwritten_bytes;
+}
+
+static void a_roll_by_time_counts_only_behind_another_seal(void **state)
+{
+    int64_t first_bytes, second_bytes;
+
+    (void)state;
+    log_dir_set_stalled(dir, true); /* holds the seals */
+    first_bytes = backlog_after_roll();
+    second_bytes = backlog_after_roll();
+    log_dir_set_stalled(dir, false);
+    workers_resume(fixture.workers);
+    assert_int_equal(first_bytes, 0);
+    assert_true(second_bytes > 0);
 }
 
 static void followers_pause_later_and_nobody_for_a_stalled_disk(void **state)
@@ -161,6 +230,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_high_backlog_starts_writeback_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_segment_is_written_in_steps_before_its_seal_syncs_it, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_write_error_is_reported_at_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_truncation_leaves_nothing_in_the_backlog, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(logs_that_grow_alike_are_not_counted_at_the_same_moment, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_roll_by_time_counts_only_behind_another_seal, set_up, tear_down),
         cmocka_unit_test_setup_teardown(followers_pause_later_and_nobody_for_a_stalled_disk, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(the_step_follows_the_disk, set_up, tear_down),
