@@ -2,10 +2,11 @@
 """A disk that is behind slows down those who write much, refuses nothing, and loses nothing."""
 import re
 import time
+from pathlib import Path
 
 from tests.harness.batches import batch
 from tests.harness.mirroring import Target, await_copy
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import TMP, Broker, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.saturation import FILL_COUNT, MEGABYTE, SMALL_BACKLOG, VALUE, fill, is_slowed, producer
 
@@ -73,6 +74,30 @@ def late_removals_slow_down_producers():
     broker.stop()
 
 
+def removals_on_one_disk_do_not_hold_up_those_on_another():
+    """With two background threads there is one job for removals. The other disk's producers would pause until that job ends."""
+    disks = [Path(TMP, name) for name in ("first-disk", "second-disk")]
+    broker = started("disks", settings=["log.dirs=%s,%s" % tuple(disks), "background.threads=2", "log.segment.delete.delay.ms=0",
+                                        "log.retention.check.interval.ms=100", "log.segment.bytes=1048576"])
+    (healthy,) = (disk for disk in disks if (disk / "other-0").exists() and not (disk / "bulk-0").exists())
+    write = producer(broker, "other")
+    for _ in range(2):
+        broker.client().produce("other", batch([bytes(600000)]))
+    broker.fail("rmdir", "/bulk-0.", "HOLD")
+    broker.client().delete_topic("bulk")
+    wait_for(lambda: list(Path(TMP).glob("*-disk/bulk-0.*-delete")), "the deletion")
+    broker.client().delete_records("other", 1)
+    wait_for(lambda: list(healthy.glob("other-0/*.log.deleted")), "the expiry")
+
+    def is_removed():
+        write()
+        time.sleep(0.02)  # bounds the bytes that the test writes
+        return not list(healthy.glob("other-0/00000000000000000000.log*"))
+    wait_for(is_removed, "the removal on the healthy disk", 60)
+    broker.work()
+    broker.stop()
+
+
 def jobs_over_http_are_slowed():
     broker = started("jobs", http=True)
     queue = create_queue(broker, "q")
@@ -104,4 +129,4 @@ def a_mirror_is_slowed():
 
 
 run(unwritten_records_slow_down_only_large_writers, a_producer_without_acks_is_slowed_and_a_kill_loses_nothing, waiting_seals_slow_down_producers,
-    late_removals_slow_down_producers, jobs_over_http_are_slowed, a_mirror_is_slowed)
+    late_removals_slow_down_producers, removals_on_one_disk_do_not_hold_up_those_on_another, jobs_over_http_are_slowed, a_mirror_is_slowed)

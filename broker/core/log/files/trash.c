@@ -261,8 +261,9 @@ static bool is_item_wanted(const struct trash_item *item, const char *folder_pat
     return item->due_us <= now_us || (item->failure == NULL && log_dir_needs_cleanup(item->dir));
 }
 
-/* Takes an item in this folder, or one that is due if folder_path is NULL. Returns NULL if there is none. */
-static struct trash_item *take_item(struct trash *trash, const char *folder_path)
+/* Takes an item in this folder, or one that is due if folder_path is NULL. It must belong to `dir`, unless
+ * that is NULL. Returns NULL if there is none. */
+static struct trash_item *take_item(struct trash *trash, const struct log_dir *dir, const char *folder_path)
 {
     int64_t now_us = clock_monotonic_us(trash->clock);
     struct trash_item *taken = NULL;
@@ -271,7 +272,8 @@ static struct trash_item *take_item(struct trash *trash, const char *folder_path
     LIST_FOR_EACH (link, &trash->items) {
         struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
 
-        if (item->is_taken || is_kept_for_backup(trash, item) || !is_item_wanted(item, folder_path, now_us))
+        if (item->is_taken || (dir != NULL && item->dir != dir) || is_kept_for_backup(trash, item) ||
+            !is_item_wanted(item, folder_path, now_us))
             continue;
         item->is_taken = true;
         taken = item;
@@ -303,13 +305,14 @@ static void return_item(struct trash *trash, struct trash_item *item, const stru
     pthread_mutex_unlock(&trash->lock);
 }
 
-static unsigned remove_items(struct trash *trash, const char *folder_path, unsigned unlink_max)
+static unsigned remove_items(struct trash *trash, const struct log_dir *dir, const char *folder_path,
+                             unsigned unlink_max)
 {
     struct removal removal;
     struct trash_item *item;
     unsigned left = unlink_max;
 
-    while (left > 0 && (item = take_item(trash, folder_path)) != NULL) {
+    while (left > 0 && (item = take_item(trash, dir, folder_path)) != NULL) {
         if (!begin_removal(trash->files, item->dir, item->path, left, &removal))
             note_removal_error(&removal, ENAMETOOLONG);
         else if (item->stuck_error == 0)
@@ -324,12 +327,17 @@ static unsigned remove_items(struct trash *trash, const char *folder_path, unsig
 
 unsigned trash_step(struct trash *trash, unsigned unlink_max)
 {
-    return remove_items(trash, NULL, unlink_max);
+    return trash_step_in(trash, NULL, unlink_max);
+}
+
+unsigned trash_step_in(struct trash *trash, const struct log_dir *dir, unsigned unlink_max)
+{
+    return remove_items(trash, dir, NULL, unlink_max);
 }
 
 unsigned trash_empty_folder(struct trash *trash, const char *folder_path)
 {
-    return remove_items(trash, folder_path, UINT_MAX);
+    return remove_items(trash, NULL, folder_path, UINT_MAX);
 }
 
 bool trash_is_late(struct trash *trash, const struct log_dir *dir)

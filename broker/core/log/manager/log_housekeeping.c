@@ -174,48 +174,61 @@ void log_manager_sweep_set_aside(struct log_manager *manager, bool all)
 struct removal_job {
     struct worker_job job;
     struct log_manager *manager;
+    struct manager_dir *owner; /* NULL: the job works for all directories */
 };
 
 static void run_removal_job(struct worker_job *job)
 {
     struct removal_job *removal = CONTAINER_OF(job, struct removal_job, job);
     struct log_manager *manager = removal->manager;
+    struct manager_dir *owner = removal->owner;
+    const struct log_dir *dir = owner == NULL ? NULL : owner->dir;
 
-    if (trash_step(manager->env.trash, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
+    if (trash_step_in(manager->env.trash, dir, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
         workers_submit(manager->env.syncers, job); /* let other jobs run first */
         return;
     }
     free(removal);
     pthread_mutex_lock(&manager->mutex);
     manager->removal_jobs--;
+    if (owner != NULL)
+        owner->has_removal_job = false;
     pthread_cond_broadcast(&manager->idle);
     pthread_mutex_unlock(&manager->mutex);
 }
 
 /* An unlink can wait behind all writes of a saturated disk, and then one job removes fewer segments than
- * producers fill. So each tick adds a job while the earlier ones are busy. One thread is left for syncs. */
-static void add_removal_job(struct log_manager *manager)
+ * producers fill. So each tick adds a job while the earlier ones are busy. One thread is left for syncs. A
+ * directory can have one more job of its own. */
+static void add_removal_job(struct log_manager *manager, struct manager_dir *owner)
 {
     unsigned thread_count = workers_thread_count(manager->env.syncers);
     struct removal_job *removal = NULL;
 
     pthread_mutex_lock(&manager->mutex);
-    if (manager->removal_jobs == 0 || manager->removal_jobs + 1 < thread_count)
+    if (owner != NULL ? !owner->has_removal_job
+                      : manager->removal_jobs == 0 || manager->removal_jobs + 1 < thread_count)
         removal = malloc(sizeof *removal);
     if (removal != NULL)
         manager->removal_jobs++;
+    if (removal != NULL && owner != NULL)
+        owner->has_removal_job = true;
     pthread_mutex_unlock(&manager->mutex);
     if (removal == NULL)
         return;
-    *removal = (struct removal_job){.job = {.run = run_removal_job}, .manager = manager};
+    *removal = (struct removal_job){
+        .job = {.run = run_removal_job, .may_use_spare = owner != NULL}, .manager = manager, .owner = owner};
     workers_submit(manager->env.syncers, &removal->job);
 }
 
-static void watch_backlog(const struct log_manager *manager, struct manager_dir *watched)
+static void watch_backlog(struct log_manager *manager, struct manager_dir *watched)
 {
     struct disk_backlog *backlog = log_dir_backlog(watched->dir);
 
     disk_backlog_set_late_removals(backlog, trash_is_late(manager->env.trash, watched->dir));
+    /* A large deletion or a stall on another disk can occupy all shared jobs. */
+    if (manager->dir_count > 1 && backlog->unfreed_bytes > 0 && !log_dir_is_stalled(watched->dir))
+        add_removal_job(manager, watched);
     if (log_dir_pause_us(watched->dir, DISK_PRODUCER, DISK_STEP_BYTES_MIN) == 0 ||
         now_ms(manager) < watched->next_saturation_report_ms)
         return;
@@ -235,7 +248,7 @@ static void run_periodic(struct worker_job *job)
     switch (work->kind) {
     case PERIODIC_TICK:
         manager->tick_count++;
-        add_removal_job(manager);
+        add_removal_job(manager, NULL);
         for (unsigned i = 0; i < manager->dir_count; i++)
             watch_backlog(manager, &manager->dirs[i]);
         manager->has_full_dir = watch_free_space(manager);

@@ -76,6 +76,7 @@ struct manager_dir {
     bool clean;                        /* the last shutdown was clean */
     int64_t broker_epoch;              /* of the last shutdown if it was clean, or -1 */
     int64_t next_saturation_report_ms; /* used by the tick */
+    bool has_removal_job;              /* one of its own; mutex */
     unsigned partitions;
     bool has_failed_recovery; /* after a crash, a log could not be opened; the shutdown checks that again */
     bool was_empty; /* it had no partition's folder at the start, like a mount point without its disk */
