@@ -391,6 +391,8 @@ SIM_OBJ := $(call objects,$(filter-out $(UNIT_SRC),$(wildcard tests/sim/*.c)))
 # The model of the bucket needs the real metadata, which another simulation replaces.
 $(SIM_BIN): $(filter-out %/bucket_world.o,$(SIM_OBJ))
 $(BUILD)/tests/sim/test_bucket_model: $(BUILD)/tests/sim/bucket_world.o
+# The fetcher's unit also pulls in the real metadata and peers, which its test replaces in part.
+$(BUILD)/tests/sim/test_fetcher: private ALL_LDFLAGS += -Wl,--allow-multiple-definition
 
 # The simulated node replaces the metadata and the peers, and decides when each thread runs.
 NODE_BIN := $(filter $(BUILD)/tests/sim/node/%,$(UNIT_BIN))

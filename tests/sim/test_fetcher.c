@@ -1,7 +1,6 @@
 /* Runs a fetcher against a scripted leader, and checks the request that follows each kind of response. */
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/metadata/metadata.h"
-#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_restart.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/peers.h"
@@ -10,8 +9,8 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "tests/harness/c/log_fixture.h"
 #include "tests/harness/c/manual_clock.h"
-#include "tests/harness/c/temp_dir.h"
 #include "tests/sim/inline_workers.h"
 
 #include "msg/fetch.h"
@@ -36,7 +35,6 @@ static struct follow_position position;
 static bool second_catches_up; /* partition 1, in the tests that have it */
 static const void *owners[2];  /* of both partitions */
 static bool second_is_syncing;
-static struct log_dir *dir_of_logs; /* NULL in most tests */
 static int ends_received;
 static int64_t received_start, received_end;
 
@@ -48,13 +46,6 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
         ret->catches_up = second_catches_up;
     ret->is_syncing = partition->index == 1 && second_is_syncing;
     return !position.deferred;
-}
-
-bool partition_summarize_log(struct partition *partition, struct log_summary *ret)
-{
-    (void)partition;
-    *ret = (struct log_summary){.dir = dir_of_logs};
-    return true;
 }
 
 void partition_follow_by(struct partition *partition, const void *owner)
@@ -532,23 +523,35 @@ static void expect_pause_after_records(struct stage *stage, int64_t pause_ms)
 
 static void a_follower_pauses_while_its_disk_is_far_behind(void **state)
 {
-    char *root = temp_dir_make(), *text;
+    struct stage *stage = *state;
+    struct log_fixture fixture;
+    struct log_opening opening = {.path = fixture.path, .recovery_point = -1, .log_start_checkpoint = -1};
+    struct partition *partition;
+    struct log_dir *dir;
+    char *text;
     struct disk_backlog *backlog;
 
-    assert_int_equal(log_dir_open(&posix_files, root, &dir_of_logs, &text), PST_OK);
-    backlog = log_dir_backlog(dir_of_logs);
+    log_fixture_init(&fixture);
+    assert_int_equal(log_dir_open(&posix_files, fixture.root, &dir, &text), PST_OK);
+    assert_int_equal(log_open(&fixture.env, dir, &opening, &fixture.config, &fixture.log, &text), PST_OK);
+    assert_int_equal(partition_table_find_by_id(stage->partition_table, &topic_id, 0, &partition), PST_OK);
+    partition->log = fixture.log;
+    backlog = log_dir_backlog(dir);
+
     backlog->unwritten_bytes = backlog->limit_bytes * 3 / 2;
-    send_records(*state, 40, position.offset);
+    send_records(stage, 40, position.offset);
     assert_non_null(connections[0].pending);
     backlog->unwritten_bytes = backlog->limit_bytes * 2;
-    expect_pause_after_records(*state, 525);
+    expect_pause_after_records(stage, 525);
     backlog->unwritten_bytes = backlog->limit_bytes * 100;
-    expect_pause_after_records(*state, DISK_PAUSE_US_MAX / 1000);
-    respond_fetch(*state, KAFKA_NONE, 40, KAFKA_NONE);
+    expect_pause_after_records(stage, DISK_PAUSE_US_MAX / 1000);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
     assert_non_null(connections[0].pending);
-    log_dir_close(dir_of_logs);
-    dir_of_logs = NULL;
-    temp_dir_remove(root);
+
+    partition->log = NULL;
+    partition_unref(partition);
+    log_fixture_free(&fixture);
+    log_dir_close(dir);
 }
 
 static void partitions_take_turns_without_a_session(void **state)
