@@ -236,7 +236,7 @@ static bool is_offset_expired(const struct group *group, const struct committed 
         return false;
     if (committed->expire_ms >= 0) /* an old client has set the expiry time */
         return now_ms >= committed->expire_ms;
-    since_ms = group->protocol->offset_idle_since_ms(group, committed->renewed_ms);
+    since_ms = group->protocol->offset_idle_since_ms(group, committed->commit_ms);
     return since_ms <= now_ms && now_ms - since_ms >= retention_ms;
 }
 

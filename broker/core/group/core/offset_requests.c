@@ -7,7 +7,6 @@
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
-#include "common/minmax.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
 
@@ -17,7 +16,6 @@
 
 #define VALUE_VERSION          4 /* the version that Kafka writes */
 #define VALUE_VERSION_EXPIRING 1 /* the version that has an expiry time */
-#define REWRITE_PERIOD_MS_MAX  INT64_C(600000)
 
 typedef struct offset_commit_request_partition commit_partition;
 
@@ -57,13 +55,6 @@ bool offset_partition_exists(const struct shard *shard, struct str topic, int32_
 
 /* ---- records ---- */
 
-/* Idle consumers of Java and kafka-python commit the same offsets every five seconds. The broker writes those
- * only once in this period, which is no longer than an expiry may be late anyway. */
-static int64_t rewrite_period_ms(const struct shard *shard)
-{
-    return min_i64(shard->env->options->offsets_retention_check_interval_ms, REWRITE_PERIOD_MS_MAX);
-}
-
 static void write_commit(struct shard *shard, struct str group, struct str topic,
                          const struct committed *committed)
 {
@@ -94,7 +85,6 @@ static enum pst_status decode_offset_value(struct shard *shard, struct str bytes
 {
     struct wire_reader reader = wire_reader_of(bytes.at, bytes.length);
     int16_t version = (int16_t)wire_read_u16(&reader);
-    int64_t period_ms = rewrite_period_ms(shard);
     struct offset_commit_value value;
     enum pst_status status =
         message_decode(&offset_commit_value_schema, version, &reader, shard->scratch, &value);
@@ -105,10 +95,6 @@ static enum pst_status decode_offset_value(struct shard *shard, struct str bytes
     ret->leader_epoch = value.leader_epoch;
     ret->metadata = value.metadata;
     ret->commit_ms = value.commit_timestamp;
-    /* The log lacks the repetitions of this commit, so retention counts from the latest possible one. */
-    ret->renewed_ms =
-        max_i64(ret->commit_ms, min_i64(ret->commit_ms, shard_now_ms(shard) - period_ms) + period_ms);
-    ret->is_renewable = false;
     ret->expire_ms = value.overrides_mirror ? value.override_expire_timestamp : value.expire_timestamp;
     ret->topic_id = value.topic_id;
     ret->overrides_mirror = value.overrides_mirror;
@@ -238,7 +224,6 @@ static struct committed committed_of(const struct uuid *topic_id, const commit_p
         expire_ms = INT64_MAX;
     return (struct committed){.offset = partition->committed_offset,
                               .commit_ms = now_ms,
-                              .renewed_ms = now_ms,
                               .expire_ms = expire_ms,
                               .partition = partition->partition_index,
                               .leader_epoch = partition->committed_leader_epoch,
@@ -249,54 +234,10 @@ static struct committed committed_of(const struct uuid *topic_id, const commit_p
                                               : partition->committed_metadata};
 }
 
-/* Returns true if the stored record can stand for the new commit. The periods begin at the same time for all
- * groups, so that the disk rests in between. */
-static bool is_repetition(const struct shard *shard, const struct committed *stored,
-                          const struct committed *next)
-{
-    return stored != NULL && stored->is_renewable && stored->offset == next->offset &&
-           stored->leader_epoch == next->leader_epoch && stored->metadata.length == next->metadata.length &&
-           str_has_prefix(stored->metadata, next->metadata) &&
-           uuid_equal(&stored->topic_id, &next->topic_id) && stored->expire_ms == next->expire_ms &&
-           !stored->overrides_mirror && !next->overrides_mirror &&
-           stored->commit_ms / rewrite_period_ms(shard) == next->commit_ms / rewrite_period_ms(shard);
-}
-
-/* While a transaction has offsets of the group, even a repeated commit matters, because it overrides them. */
-static bool changes_no_offset(const struct shard *shard, const struct group *group,
-                              const struct offset_commit_request *commit, int64_t now_ms)
-{
-    if (group == NULL || commit->member_id.length == 0 || !list_is_empty(&group->txns))
-        return false;
-    for (int32_t i = 0; i < commit->topics_count; i++) {
-        const struct offset_commit_request_topic *topic = &commit->topics[i];
-        struct offset_topic now = find_offset_topic(shard, topic->name, topic->topic_id);
-        bool overrides_mirror = commit_overrides_mirror(shard, topic->name, false);
-
-        for (int32_t k = 0; k < topic->partitions_count; k++) {
-            struct committed next = committed_of(&now.id, &topic->partitions[k], now_ms,
-                                                 commit->retention_time_ms, overrides_mirror);
-
-            if (!is_repetition(shard, offsets_find(&group->offsets, topic->name, next.partition), &next))
-                return false;
-        }
-    }
-    return true;
-}
-
-static void renew_offsets(struct group *group, const struct offset_commit_request *commit, int64_t now_ms)
-{
-    for (int32_t i = 0; i < commit->topics_count; i++)
-        for (int32_t k = 0; k < commit->topics[i].partitions_count; k++)
-            offsets_renew(&group->offsets, commit->topics[i].name,
-                          commit->topics[i].partitions[k].partition_index, now_ms);
-}
-
-/* Writes the records, unless the commit `is_repeated`, and fills the response. Returns false if memory runs
- * out. */
+/* Writes the records and fills the response. Returns false if memory runs out. */
 static bool write_commits(struct shard *shard, const struct shard_request *request,
-                          const struct offset_commit_request *commit, bool is_mirrored, bool is_repeated,
-                          int64_t now_ms, struct offset_commit_response *response)
+                          const struct offset_commit_request *commit, bool is_mirrored, int64_t now_ms,
+                          struct offset_commit_response *response)
 {
     size_t metadata_max = (size_t)OPTION_NOW(shard->env->options, offset_metadata_max_bytes);
 
@@ -327,7 +268,7 @@ static bool write_commits(struct shard *shard, const struct shard_request *reque
                 to->partitions[k].error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
             else if (utf16_length(committed.metadata) > metadata_max)
                 to->partitions[k].error_code = KAFKA_OFFSET_METADATA_TOO_LARGE;
-            else if (!is_repeated)
+            else
                 write_commit(shard, commit->group_id, topic->name, &committed);
         }
     }
@@ -351,7 +292,6 @@ static void apply_commits(struct shard *shard, struct group *group,
             if (response->topics[i].partitions[k].error_code != KAFKA_NONE)
                 continue;
             committed.order = group_table(shard)->commits++;
-            committed.is_renewable = producer_id == -1;
             if ((producer_id == -1 ? offsets_put(&group->offsets, commit->topics[i].name, &committed)
                                    : txn_offsets_put(shard, group, producer_id, commit->topics[i].name,
                                                      &committed)) != PST_OK)
@@ -382,24 +322,19 @@ static void commit_group_offsets(struct shard *shard, struct shard_request *requ
     enum kafka_error error = has_known_partition(shard, commit)
                                  ? find_committing_group(shard, commit, txn != NULL, request->version, &group)
                                  : KAFKA_NONE;
-    bool is_repeated = txn == NULL && changes_no_offset(shard, group, commit, now_ms);
 
     message_init(&offset_commit_response_schema, &response);
     if (error == KAFKA_NONE && group != NULL && !shard_is_writable(shard))
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (error == KAFKA_NONE &&
-        !write_commits(shard, request, commit, is_mirrored, is_repeated, now_ms, &response)) {
+    if (error == KAFKA_NONE && !write_commits(shard, request, commit, is_mirrored, now_ms, &response)) {
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR); /* some records may already be in the outbox */
         error = KAFKA_UNKNOWN_SERVER_ERROR;
     }
     if (error == KAFKA_NONE)
         error = end_commit(shard, txn);
     if (error == KAFKA_NONE) {
-        if (is_repeated)
-            renew_offsets(group, commit, now_ms);
-        else
-            apply_commits(shard, group, commit, is_mirrored, txn == NULL ? -1 : txn->producer_id, now_ms,
-                          &response);
+        apply_commits(shard, group, commit, is_mirrored, txn == NULL ? -1 : txn->producer_id, now_ms,
+                      &response);
         shard_respond(shard, request, &response);
     } else {
         shard_refuse(shard, request, error);

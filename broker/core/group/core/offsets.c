@@ -76,14 +76,6 @@ const struct committed *offsets_find(const struct offsets *offsets, struct str n
     return found ? &topic->partitions[at] : NULL;
 }
 
-void offsets_renew(struct offsets *offsets, struct str name, int32_t partition, int64_t now_ms)
-{
-    struct offsets_topic *topic = offsets_topic_find(offsets, name);
-    bool found;
-
-    topic->partitions[find_partition_position(topic, partition, &found)].renewed_ms = now_ms;
-}
-
 static struct offsets_topic *topic_get(struct offsets *offsets, struct str name)
 {
     bool found;

@@ -14,16 +14,14 @@
 
 struct committed {
     int64_t offset;
-    int64_t commit_ms;  /* as in the record */
-    int64_t renewed_ms; /* of the latest commit, which has no record if it changed nothing */
-    int64_t expire_ms;  /* -1: offsets.retention.minutes applies */
-    int64_t order;      /* sequence number among the shard's commits */
+    int64_t commit_ms;
+    int64_t expire_ms; /* -1: offsets.retention.minutes applies */
+    int64_t order;     /* sequence number among the shard's commits */
     int32_t partition;
     int32_t leader_epoch;  /* -1: none */
     struct uuid topic_id;  /* the topic's id when the record was written; zero: unknown */
     struct str metadata;   /* the client's string; owned by this table */
     bool overrides_mirror; /* a client committed it while the topic was a mirror's copy */
-    bool is_renewable;     /* this shard has written its record, outside a transaction */
 };
 
 struct offsets_topic {
@@ -45,8 +43,6 @@ void offsets_free(struct offsets *offsets);
 struct offsets_topic *offsets_topic_find(const struct offsets *offsets, struct str topic);
 /* Returns NULL if no offset is committed. */
 const struct committed *offsets_find(const struct offsets *offsets, struct str topic, int32_t partition);
-/* Sets renewed_ms of an offset, which must exist. */
-void offsets_renew(struct offsets *offsets, struct str topic, int32_t partition, int64_t now_ms);
 /* Adds or replaces an offset, copying its metadata. On PST_NOMEM, nothing has changed. */
 MUST_CHECK enum pst_status offsets_put(struct offsets *offsets, struct str topic,
                                        const struct committed *committed);
