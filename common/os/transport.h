@@ -33,8 +33,6 @@ struct transport_kind {
     ssize_t (*send)(struct transport *transport, const struct iovec *parts, int count, bool more);
     /* NULL if sendfile cannot be used. */
     ssize_t (*send_file)(struct transport *transport, int file, off_t position, size_t length);
-    /* NULL if the transport always tries sendfile. */
-    bool (*reads_files)(const struct transport *transport);
     /* Both are NULL if the transport never buffers input. */
     size_t (*buffered)(const struct transport *transport);
     bool (*holds_input)(const struct transport *transport);
@@ -99,13 +97,6 @@ static inline ssize_t transport_send(struct transport *transport, const struct i
                                      bool more)
 {
     return transport->kind->send(transport, parts, count, more);
-}
-
-/* Returns true if file ranges must pass through memory, as with TLS outside the kernel. After a partial send,
- * such a transport takes the unsent bytes in pieces of any size. */
-static inline bool transport_reads_files(const struct transport *transport)
-{
-    return transport->kind->reads_files != NULL && transport->kind->reads_files(transport);
 }
 
 /* Sends a range of a file. Returns 0 if the range starts at or after the end of the file. If sendfile

@@ -4,7 +4,6 @@
  * slices. They share one read. That read comes after the last of them has got its slices, so it cannot
  * return bytes from before a truncation, and nothing is kept for later responses. */
 #include "broker/core/net/conn_internal.h"
-#include "common/bytes.h"
 
 #include <errno.h>
 #include <string.h>
@@ -32,8 +31,6 @@ static bool read_cached_slice(const struct response_slice *slice, void *to)
 static bool read_small_slices(const struct response_slot *slot, struct slice_copy *copy)
 {
     copy->length = 0;
-    if (load_be32(slot->prefix) - slot->bytes.length > INLINE_BYTES_MAX) /* of all slices together */
-        return false;
     for (unsigned i = 0; i < slot->slice_count; i++) {
         const struct response_slice *slice = &slot->slices[i];
 

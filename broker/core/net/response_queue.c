@@ -3,7 +3,6 @@
 #include "broker/core/net/loop_internal.h"
 #include "common/bug.h"
 #include "common/bytes.h"
-#include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/page_cache.h"
 
@@ -18,7 +17,6 @@
 /* File bytes per connection and turn, so that a fast consumer does not delay other connections. */
 #define SEND_TURN_BYTES    (1024u * 1024)
 #define WARM_STEP_BYTES    (128u * 1024)
-#define JOINED_BYTES_MAX   (64u * 1024)
 #define IOVECS_MAX         64
 #define SLOTS_POOLED_MAX   1024u
 #define BUFFERS_POOLED_MAX 64u /* this many of those slots keep the buffer of a small response */
@@ -253,14 +251,6 @@ static enum send_result send_refused(struct conn *conn)
     return SEND_PAUSE;
 }
 
-static void count_sent_bytes(struct conn *conn, ssize_t sent)
-{
-    conn->blocked = false;
-    conn->unsent_since_us = 0;
-    conn->sent_bytes += (uint64_t)sent;
-    loop_count(&conn->loop->traffic[conn->context->number].sent_bytes, (uint64_t)sent);
-}
-
 static enum send_result send_memory(struct conn *conn)
 {
     struct iovec iov[IOVECS_MAX];
@@ -282,7 +272,10 @@ static enum send_result send_memory(struct conn *conn)
     sent = transport_send(&conn->transport, iov, count, slice_next);
     if (sent < 0)
         return send_refused(conn);
-    count_sent_bytes(conn, sent);
+    conn->blocked = false;
+    conn->unsent_since_us = 0;
+    conn->sent_bytes += (uint64_t)sent;
+    loop_count(&conn->loop->traffic[conn->context->number].sent_bytes, (uint64_t)sent);
     memory_was_sent(conn, (size_t)sent);
     return SEND_MORE;
 }
@@ -383,66 +376,12 @@ static enum send_result send_slice(struct conn *conn, struct response_slot *slot
         conn_close(conn, "a segment file was truncated while it was being sent");
         return SEND_PAUSE;
     }
-    count_sent_bytes(conn, sent);
+    conn->blocked = false;
+    conn->unsent_since_us = 0;
+    conn->sent_bytes += (uint64_t)sent;
+    loop_count(&conn->loop->traffic[conn->context->number].sent_bytes, (uint64_t)sent);
     *budget -= (size_t)sent;
     slice_was_sent(slot, (size_t)sent);
-    return SEND_MORE;
-}
-
-/* Where the slices must be read anyway, a small response is cheaper in one piece: each part would need a TLS
- * record and a system call of its own. */
-static bool should_join(const struct conn *conn, const struct response_slot *slot, size_t budget)
-{
-    if (slot->slice_count == 0 || slot->memory_sent > 0 || !transport_reads_files(&conn->transport) ||
-        conn->was_blocked ||
-        FRAME_PREFIX_BYTES + load_be32(slot->prefix) > min_size(budget, JOINED_BYTES_MAX))
-        return false;
-    for (unsigned i = 0; i < slot->slice_count; i++)
-        if (!slot->slices[i].hot)
-            return false;
-    return true;
-}
-
-/* Returns false if a slice cannot be read whole. */
-static bool join_response(const struct response_slot *slot, uint8_t *to)
-{
-    size_t copied = 0;
-
-    to = mempcpy(to, slot->prefix, FRAME_PREFIX_BYTES);
-    for (unsigned i = 0; i < slot->slice_count; i++) {
-        const struct response_slice *slice = &slot->slices[i];
-
-        to = mempcpy(to, slot->bytes.at + copied, slice->position - copied);
-        copied = slice->position;
-        if (pread(slice->fd, to, slice->length_bytes, slice->file_position) != (ssize_t)slice->length_bytes)
-            return false;
-        to += slice->length_bytes;
-    }
-    memcpy(to, slot->bytes.at + copied, slot->bytes.length - copied);
-    return true;
-}
-
-/* What the transport does not take is sent later, part by part. */
-static enum send_result send_joined(struct conn *conn, struct response_slot *slot, size_t *budget)
-{
-    struct iovec whole = {conn->loop->read_buffer, FRAME_PREFIX_BYTES + load_be32(slot->prefix)};
-    ssize_t sent;
-
-    if (!join_response(slot, whole.iov_base))
-        return send_memory(conn); /* send_slice will report the failure */
-    sent = transport_send(&conn->transport, &whole, 1, false);
-    if (sent < 0)
-        return send_refused(conn);
-    count_sent_bytes(conn, sent);
-    *budget -= (size_t)sent;
-    for (size_t left = (size_t)sent, step; left > 0; left -= step) {
-        step = min_size(left, memory_end(slot) - slot->memory_sent);
-        slot->memory_sent += step;
-        if (step == 0) {
-            step = min_size(left, slot->slices[slot->slice_index].length_bytes);
-            slice_was_sent(slot, step);
-        }
-    }
     return SEND_MORE;
 }
 
@@ -469,7 +408,7 @@ static void flush_slots(struct conn *conn)
         if (!slot->filled)
             break;
         if (slot->memory_sent < memory_end(slot) || slot->slice_index == slot->slice_count) {
-            result = should_join(conn, slot, budget) ? send_joined(conn, slot, &budget) : send_memory(conn);
+            result = send_memory(conn);
             continue;
         }
         if (!corked && slot->memory_sent < FRAME_PREFIX_BYTES + slot->bytes.length) {

@@ -62,16 +62,8 @@ static void ignore_close(struct conn *conn)
     (void)conn;
 }
 
-static bool is_like_tls;
-
-static bool reads_files(const struct transport *transport)
-{
-    (void)transport;
-    return is_like_tls;
-}
-
 static const struct transport_kind kind = {
-    .reads_files = reads_files, .receive = receive_plain, .send = send_into_room, .close = close_plain};
+    .receive = receive_plain, .send = send_into_room, .close = close_plain};
 static const struct conn_owner owner = {.on_frame = on_any_frame, .on_close = ignore_close};
 static struct frame_memory frame_memory;
 static struct gate gate;
@@ -174,61 +166,12 @@ static void a_shared_read_is_not_older_than_any_of_its_responses(void **state)
     assert_int_equal(releases, 2);
 }
 
-#define THREE_SLICES "\0\0\0\12<ab|cdbcd>"
-
-static size_t first_room_bytes;
-
-/* The early flush comes before the copy of small slices, so these stand for larger ones. */
-static void respond_with_three_slices(struct conn *conn)
-{
-    struct response_slice slices[] = {{1, file, 0, 2, true, .release = count_release},
-                                      {2, file, 2, 2, true, .release = count_release},
-                                      {2, file, 1, 3, true, .release = count_release}};
-    struct buf bytes;
-
-    buf_init(&bytes, 100);
-    buf_append_text(&bytes, "<|>");
-    conn_slot_send(conn_slot_open(conn), &bytes, slices, 3);
-    room_bytes = first_room_bytes;
-    is_like_tls = true;
-    conn_flush(conn);
-    is_like_tls = false;
-    room_bytes = SIZE_MAX;
-}
-
-static void tls_gets_a_response_in_one_piece_and_may_stop_at_any_byte(void **state)
-{
-    (void)state;
-    for (first_room_bytes = 0; first_room_bytes < sizeof THREE_SLICES; first_room_bytes++) {
-        expect_bytes(respond_with_three_slices, THREE_SLICES, sizeof THREE_SLICES - 1);
-        assert_int_equal(releases, 3);
-    }
-    assert_int_equal(sends, 1);
-}
-
-static void respond_from_a_short_file(struct conn *conn)
-{
-    if (ftruncate(file, 2) == 0)
-        respond_with_three_slices(conn);
-}
-
-static void tls_gets_no_bytes_that_a_file_lacks(void **state)
-{
-    (void)state;
-    first_room_bytes = SIZE_MAX;
-    expect_bytes(respond_from_a_short_file, THREE_SLICES, 8);
-    assert_int_equal(sends, 3); /* up to the second slice */
-    assert_int_equal(releases, 3);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hot_slice_is_copied_where_reads_cannot_promise_not_to_wait),
         cmocka_unit_test(a_slice_that_is_partly_sent_is_not_copied),
         cmocka_unit_test(a_shared_read_is_not_older_than_any_of_its_responses),
-        cmocka_unit_test(tls_gets_a_response_in_one_piece_and_may_stop_at_any_byte),
-        cmocka_unit_test(tls_gets_no_bytes_that_a_file_lacks),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
