@@ -7,7 +7,7 @@
 import argparse, contextlib, functools, itertools, os, re, sys, time
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Conditions, Unavailable, level_ground
+from tests.bench.brokers import HERE, Clock, Conditions, Unavailable, level_ground
 from tests.bench.loads import profiled
 from tests.bench.method import Failed, Meter, Series, add_arguments, thread_seconds
 from tests.bench.production_setup import CLIENTS, PREFIX, Application, ProductionKafka, ProductionPenstock
@@ -27,7 +27,10 @@ NAMES = (PREFIX + str(number) for number in itertools.count())
 
 
 def seconds_of(broker, threads):
-    return sum(thread_seconds("/proc/%d/task/*" % broker.process.pid, threads).values())
+    """Returns the CPU time of these threads, and that of all others. The search is slow, so both are read after it."""
+    folders = thread_seconds("/proc/%d/task/*" % broker.process.pid, threads)
+    named = sum(sum(thread_seconds(folder, threads).values()) for folder in folders)
+    return named, Clock(broker.process.pid).total() - named
 
 
 @contextlib.contextmanager
@@ -53,19 +56,20 @@ def run_load(options, applications, broker, row):
     with connected(application, broker, kind, rate, options.seconds, COMMIT_MS):
         level_ground(2 * count * STORED_BYTES)
         with profiled(broker, row) if options.profile and bucket else contextlib.nullcontext():
-            uploaded_before, threads_before = bucket and bucket.uploaded_bytes, seconds_of(broker, threads)
-            meter, began = Meter(broker), time.monotonic()
+            uploaded_before = bucket and bucket.uploaded_bytes
+            meter, before, began = Meter(broker), seconds_of(broker, threads), time.monotonic()
             application.run()
             seconds = time.monotonic() - began
             if bucket:
                 bucket.wait_for_backup()
-            figures = meter.stop(1e6 / count) | {"seconds": seconds, part: (seconds_of(broker, threads) - threads_before) * 1e6 / count}
+            figures = meter.stop(1e6 / count) | {"seconds": seconds}
+            figures[part], rest = ((now - then) * 1e6 / count for now, then in zip(seconds_of(broker, threads), before, strict=True))
         if bucket:
             figures["uploads"] = (bucket.uploaded_bytes - uploaded_before) / (count * STORED_BYTES)
             if figures["uploads"] < 1:
                 raise Failed("the backup has not uploaded all records within the measured time")
         else:
-            figures |= {key: figures[key] - figures["compiler"] for key in ("process", "total")}
+            figures |= {"process": rest, "total": rest + figures["writeback"]}
     return {row: figures}
 
 
