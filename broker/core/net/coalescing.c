@@ -8,9 +8,8 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#define PIECE_BYTES_MAX (8u * 1024) /* a larger read was worth its wake-up */
-#define REST_BYTES_MIN  (6u * 1024) /* three of librdkafka's pieces, which repay the system calls of a wait  \
-                                     */
+#define PIECE_BYTES_MAX (8u * 1024)   /* a larger read was worth its wake-up */
+#define REST_BYTES_MIN  (6u * 1024)   /* three of librdkafka's pieces repay a wait's system calls */
 #define REST_BYTES_MAX  (128u * 1024) /* what TLS receives with one system call */
 
 static struct conn *first_coalescing(const struct loop *loop)
