@@ -460,6 +460,8 @@ static unsigned append_next(struct log *log, struct append_batch *batches, unsig
             for (unsigned i = 0; i < count; i++)
                 settle_batch(log, &batches[i]);
             append_end(log, bytes_of(batches, count), count);
+            if (from_client) /* a coordinator also appends for idle consumers, which repeat their commits */
+                log_dir_note_busy(log->dir);
             return count;
         }
         fail_write(log, first->append, status); /* the next append overwrites any partial write */

@@ -167,6 +167,7 @@ static enum pst_status append_run(struct log *log, struct received_batches *rest
         count++;
     }
     append_end(log, rest->at - begin, count);
+    log_dir_note_busy(log->dir);
     return status;
 }
 

@@ -4,7 +4,8 @@
  * the directory's own syncs, and the counter that the kernel keeps for the block device.
  *
  * A directory without appends gets that byte only every PROBE_IDLE_MS, which spares flash memory. In between,
- * the probe writes zero bytes, which changes nothing but still waits for a frozen file system.
+ * the probe writes zero bytes, which changes nothing but still waits for a frozen file system. The broker's
+ * own records, such as offset commits, do not count as appends.
  *
  * Thread: one, which the disk never blocks. The write runs on a thread of the given pool. */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_DISK_PROBE_H

@@ -413,10 +413,14 @@ bool log_dir_take_appends(struct log_dir *dir)
     return atomic_exchange(&dir->has_appends, false);
 }
 
-void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes)
+void log_dir_note_busy(struct log_dir *dir)
 {
     if (dir != NULL && !atomic_load_explicit(&dir->has_appends, memory_order_relaxed))
         atomic_store_explicit(&dir->has_appends, true, memory_order_relaxed);
+}
+
+void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes)
+{
     if (dir != NULL && atomic_load_explicit(&dir->room_bytes, memory_order_relaxed) <= COUNTED_ROOM_BYTES)
         atomic_fetch_sub_explicit(&dir->room_bytes, size_bytes, memory_order_relaxed);
 }

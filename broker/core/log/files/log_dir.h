@@ -94,6 +94,8 @@ enum log_claim {
  * log_dir_note_appended count as used. For both functions `dir` may be NULL. Any thread; neither blocks. */
 bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim);
 void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes);
+/* Records an append that ends the disk probe's idle state. `dir` may be NULL. Any thread. */
+void log_dir_note_busy(struct log_dir *dir);
 bool log_dir_take_appends(struct log_dir *dir); /* whether there were any since the last call */
 /* Records that a write failed for lack of space, which a quota or a lack of inodes can cause while bytes
  * are still free. `dir` may be NULL. Any thread. */

@@ -458,6 +458,7 @@ static enum pst_status write_repaired(struct log_repair *repair, const uint8_t *
 {
     if (!has_room_for_repair(repair, size_bytes))
         return PST_NOSPACE;
+    log_dir_note_busy(repair->dir);
     log_dir_note_appended(repair->dir, (int64_t)size_bytes);
     if (repair->path == NULL) {
         repair->path = segment_file_path(repair->dir_path, repair->source->base_offset,

@@ -562,6 +562,32 @@ static void installed_batches_stay_out_of_the_reserve(void **state)
     log_fixture_free(&fixture);
 }
 
+static void only_records_from_outside_make_a_directory_busy(void **state)
+{
+    struct log_fixture fixture;
+    struct log_opening opening = {.path = fixture.path, .clean = true, .log_start_checkpoint = -1};
+    struct response response = {0};
+    struct log_dir *dir;
+    char *text;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    assert_int_equal(log_dir_open(&posix_files, fixture.root, &dir, &text), PST_OK);
+    assert_int_equal(log_open(&fixture.env, dir, &opening, &fixture.config, &fixture.log, &text), PST_OK);
+    log_fixture_append_in_txn(&fixture, 0);
+    assert_true(log_dir_take_appends(dir));
+    assert_int_equal(log_fixture_end_txn(&fixture, true).outcome, APPEND_OK);
+    assert_false(log_dir_take_appends(dir));
+
+    log_become_follower(fixture.log);
+    add_to(&response, log_offsets(fixture.log).end, 4);
+    assert_int_equal(take(&fixture, &response, 4).outcome, APPEND_OK);
+    assert_true(log_dir_take_appends(dir));
+    log_fixture_close(&fixture);
+    log_dir_close(dir);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -576,6 +602,7 @@ int main(void)
         cmocka_unit_test(what_is_not_replicated_holds_everything_back),
         cmocka_unit_test(a_batch_with_a_damaged_offset_or_epoch_is_not_stored),
         cmocka_unit_test(a_short_message_of_an_old_format_is_named),
+        cmocka_unit_test(only_records_from_outside_make_a_directory_busy),
         cmocka_unit_test(a_gap_beyond_32_bits_survives_a_restart),
         cmocka_unit_test(a_kill_before_the_seal_loses_no_batch_after_a_gap),
         cmocka_unit_test(an_abort_marker_is_written_only_with_room_in_the_index),

@@ -147,7 +147,7 @@ static void an_idle_directory_is_rarely_written(void **state)
     let_probe_idle();
     probe_for(120000);
     assert_true(probe_writes == 6 && probe_syncs == 6);
-    log_dir_note_appended(probed_dir, 1);
+    log_dir_note_busy(probed_dir);
     probe_for(4000);
     assert_true(probe_writes == 8 && probe_syncs == 2);
 }
