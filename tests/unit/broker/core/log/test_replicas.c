@@ -230,6 +230,7 @@ static void a_follower_has_the_leaders_files(void **state)
 
     (void)state;
     log_fixture_init(&leader);
+    leader.env.files = &posix_files; /* its seals must not count as writes of the follower */
     leader.config.segment_bytes = 20000;
     leader.config.index_interval_bytes = 900;
     log_fixture_init(&follower);
@@ -247,9 +248,9 @@ static void a_follower_has_the_leaders_files(void **state)
             read_response(leader.log, log_offsets(follower.log).end, response.bytes, sizeof response.bytes);
         assert_int_equal(take(&follower, &response, 0).outcome, APPEND_OK);
     }
-    assert_true(failing.pwritev_calls < 30); /* far fewer than the 120 batches */
     log_fixture_close(&leader);
     log_fixture_close(&follower);
+    assert_true(failing.pwritev_calls < 40); /* with all seals, still far fewer than the 120 batches */
     log_fixture_expect_same_files(&leader, &follower);
     log_fixture_free(&leader);
     log_fixture_free(&follower);
