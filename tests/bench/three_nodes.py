@@ -365,7 +365,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=5)
     parser.add_argument("--records", type=int, default=600000, help="1 KB records per pass; more would exceed the reserve of warm memory")
-    parser.add_argument("--servers", choices=("penstock", "kafka", "single"), default="penstock", help="what `saturated` loads; single is one Penstock node")
+    parser.add_argument("--servers", choices=("penstock", "kafka", "single"), default="penstock",
+                        help="what `saturated` loads; single is one Penstock node")
     parser.add_argument("--segment-mb", type=int, default=64, help="the segment size for `saturated`")
     parser.add_argument("part", choices=PARTS)
     options = parser.parse_args()
