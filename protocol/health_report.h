@@ -112,14 +112,14 @@ struct health_report {
 #define CLEANUP_CONFIRM_COMMAND "penstock cluster defaults " CLEANUP_CONFIRMED_KEY "=true --execute"
 
 /* Slow disks or a bad network can keep intact controllers from electing one, and a rebuilt quorum can lose
- * metadata. So only a message that has evidence of a lost log names recover-quorum. */
+ * metadata. So no health check names recover-quorum. */
 #define NO_CONTROLLER_HELP                                                                                   \
     "start a majority of the controllers; if they run already, check their disks and their network, and "    \
     "see 'No controller is active' in the manual's page on recovery"
 
 #define CONTROLLER_LOG_REMOVED_HELP                                                                          \
-    "restart such a node, or, if a majority of the controllers are affected, see penstock cluster "          \
-    "recover-quorum --help"
+    "restart such a node only if a majority of the controllers still have their logs; see 'A controller's "  \
+    "log was removed' in the manual's page on recovery"
 
 #define ACLS_SUSPENDED_KEY  "penstock.acls.suspended"
 #define ACLS_RESUME_COMMAND "penstock cluster defaults " ACLS_SUSPENDED_KEY "= --execute"
