@@ -297,7 +297,7 @@ static void tick(unsigned count)
 
         tiering_tick(1);
         if (node.disk.env.trash != NULL)
-            trash_step(node.disk.env.trash, UINT_MAX);
+            trash_step(node.disk.env.trash, NULL, UINT_MAX);
         check_copies();
         FOR_EACH_LOG (log)
             log->saved |= trial.failed_count == failed_count ? log->in_bucket : 0;

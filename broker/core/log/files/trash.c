@@ -325,12 +325,7 @@ static unsigned remove_items(struct trash *trash, const struct log_dir *dir, con
     return unlink_max - left;
 }
 
-unsigned trash_step(struct trash *trash, unsigned unlink_max)
-{
-    return trash_step_in(trash, NULL, unlink_max);
-}
-
-unsigned trash_step_in(struct trash *trash, const struct log_dir *dir, unsigned unlink_max)
+unsigned trash_step(struct trash *trash, const struct log_dir *dir, unsigned unlink_max)
 {
     return remove_items(trash, dir, NULL, unlink_max);
 }

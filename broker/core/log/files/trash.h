@@ -50,10 +50,9 @@ void trash_release(struct trash *trash, const char *path); /* also removes that 
 /* A broker without a backup calls this, so that no folder stays for one. */
 void trash_ignore_unsaved(struct trash *trash);
 
-/* Removes at most unlink_max files that are due, and returns their number. Runs on a worker; blocks. */
-unsigned trash_step(struct trash *trash, unsigned unlink_max);
-/* Like trash_step, for the paths of one directory; NULL stands for all. */
-unsigned trash_step_in(struct trash *trash, const struct log_dir *dir, unsigned unlink_max);
+/* Removes at most unlink_max files that are due in this directory, or in any for NULL, and returns their
+ * number. Runs on a worker; blocks. */
+unsigned trash_step(struct trash *trash, const struct log_dir *dir, unsigned unlink_max);
 
 /* Removes what is listed inside this folder without its delay, and returns the number of files. Blocks. */
 unsigned trash_empty_folder(struct trash *trash, const char *folder_path);

@@ -184,7 +184,7 @@ static void run_removal_job(struct worker_job *job)
     struct manager_dir *owner = removal->owner;
     const struct log_dir *dir = owner == NULL ? NULL : owner->dir;
 
-    if (trash_step_in(manager->env.trash, dir, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
+    if (trash_step(manager->env.trash, dir, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
         workers_submit(manager->env.syncers, job); /* let other jobs run first */
         return;
     }

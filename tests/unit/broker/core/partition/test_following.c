@@ -507,7 +507,7 @@ static void sweep(int node, int64_t retention_ms)
     struct trash *trash = trash_new(&logs[node].clock.clock, &posix_files);
 
     set_aside_sweep(dirs[node], trash, retention_ms, now_ms());
-    trash_step(trash, UINT_MAX);
+    trash_step(trash, NULL, UINT_MAX);
     set_aside_sweep(dirs[node], trash, retention_ms, now_ms());
     trash_free(trash);
 }

@@ -91,8 +91,8 @@ static void folders_inside_go_in_bounded_steps_and_links_are_not_followed(void *
     assert_int_equal(symlink("../kept", path_in(root, "gone/link")), 0);
     discard("gone", 0);
     for (unsigned step = 0; step < 3; step++)
-        assert_int_equal(trash_step(trash, 2), 2);
-    assert_int_equal(trash_step(trash, 2), 1);
+        assert_int_equal(trash_step(trash, NULL, 2), 2);
+    assert_int_equal(trash_step(trash, NULL, 2), 1);
     assert_true(!exists("gone") && exists("kept/f"));
     trash_count_failures(trash, &failures);
     assert_int_equal(failures.count, 0);
@@ -109,15 +109,15 @@ static void a_file_that_stays_is_reported_and_tried_again(void **state)
         stuck_error = errors[i];
         discard("gone", 0);
         discard("other", 0);
-        assert_int_equal(trash_step(trash, 64), 3);
+        assert_int_equal(trash_step(trash, NULL, 64), 3);
         assert_false(log_dir_is_offline(dir));
         trash_count_failures(trash, &failures);
         assert_int_equal(failures.count, 1);
         assert_non_null(strstr(failures.first_text, "/gone/stuck: "));
         stuck_error = 0;
-        assert_int_equal(trash_step(trash, 64), 0);
+        assert_int_equal(trash_step(trash, NULL, 64), 0);
         manual_clock_advance_ms(&test_clock, TRASH_RETRY_MS);
-        assert_int_equal(trash_step(trash, 64), 2);
+        assert_int_equal(trash_step(trash, NULL, 64), 2);
         trash_count_failures(trash, &failures);
         assert_int_equal(failures.count, 0);
     }
@@ -129,7 +129,7 @@ static void a_mount_point_keeps_its_files(void **state)
     make("gone/, gone/stuck/, gone/stuck/theirs");
     stuck_error = EBUSY;
     discard("gone", 0);
-    assert_int_equal(trash_step(trash, 64), 0);
+    assert_int_equal(trash_step(trash, NULL, 64), 0);
     assert_true(exists("gone/stuck/theirs"));
 }
 
@@ -154,7 +154,7 @@ static void only_a_path_that_waits_for_the_disk_is_late(void **state)
     assert_int_equal(trash_add(trash, dir, path_in(root, "stuck"), 0), PST_OK);
     assert_int_equal(trash_add(trash, dir, path_in(root, "file"), 60000), PST_OK);
     assert_int_equal(truncate(path_in(root, "file"), 8 << 20), 0);
-    assert_int_equal(trash_step(trash, 9), 0);
+    assert_int_equal(trash_step(trash, NULL, 9), 0);
     manual_clock_advance_ms(&test_clock, 60000 + TRASH_LATE_MS);
     assert_false(trash_is_late(trash, dir));
     manual_clock_advance_ms(&test_clock, 1);
@@ -163,7 +163,7 @@ static void only_a_path_that_waits_for_the_disk_is_late(void **state)
 
     disk_backlog_set_late_removals(log_dir_backlog(dir), true);
     disk_backlog_note_appended(log_dir_backlog(dir), 8 << 20);
-    assert_int_equal(trash_step(trash, 9), 1);
+    assert_int_equal(trash_step(trash, NULL, 9), 1);
     assert_int_equal(log_dir_backlog(dir)->unfreed_bytes, 1 << 20);
     assert_false(trash_is_late(trash, dir));
 }
