@@ -315,11 +315,11 @@ enum pst_status append_make_room(struct log *log, const struct record_batch_info
 
     /* A segment spans at most INT32_MAX offsets, and compaction on the leader can leave a larger gap. */
     if (base_offset + info->last_offset_delta - log->end_offset > INT32_MAX) {
-        status = log_roll_at(log, base_offset);
+        status = log_roll_at(log, base_offset, info->size_bytes);
         return status == PST_OK ? PST_AGAIN : status;
     }
     if (append_roll_is_due(log, info, log_active(log)->size_bytes, base_offset, 0))
-        status = log_roll_at(log, log->end_offset);
+        status = log_roll_at(log, log->end_offset, info->size_bytes);
     if (status == PST_OK)
         status = segment_ready(log_active(log));
     if (status == PST_OK)

@@ -242,8 +242,9 @@ MUST_CHECK enum pst_status log_roll(struct log *log);
 /* Like log_roll, for a segment that is to be deleted or compacted. It may use the reserve. */
 MUST_CHECK enum pst_status log_roll_for_cleanup(struct log *log);
 /* Like log_roll, but the new segment starts at `base_offset`, and the log end moves up to it. It is a step of
- * an append or a truncation, which has checked the state. */
-MUST_CHECK enum pst_status log_roll_at(struct log *log, int64_t base_offset);
+ * an append or a truncation, which has checked the state. `next_bytes` is the size of the batch that waits
+ * for the roll, or 0. */
+MUST_CHECK enum pst_status log_roll_at(struct log *log, int64_t base_offset, int64_t next_bytes);
 /* Cancels the queued seals of segments that end above `end`, which a truncation has changed. The caller
  * holds both locks and seal_lock. */
 void log_cancel_seals(struct log *log, int64_t end);

@@ -156,7 +156,7 @@ enum pst_status log_roll(struct log *log)
 {
     enum pst_status status = log_permit(log, LOG_ROLL);
 
-    return status == PST_OK ? log_roll_at(log, log->end_offset) : status;
+    return status == PST_OK ? log_roll_at(log, log->end_offset, 0) : status;
 }
 
 enum pst_status log_roll_for_cleanup(struct log *log)
@@ -171,7 +171,7 @@ enum pst_status log_roll_for_cleanup(struct log *log)
     return status;
 }
 
-enum pst_status log_roll_at(struct log *log, int64_t base_offset)
+enum pst_status log_roll_at(struct log *log, int64_t base_offset, int64_t next_bytes)
 {
     struct segment *old = log_active(log);
     struct seal_job *job = calloc(1, sizeof *job);
@@ -215,7 +215,7 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
                                    .held_while = log_dir_stalled_flag(log->dir)};
     job->log = log;
     job->segment = old;
-    job->backlog_bytes = writeback_count_seal(log, old);
+    job->backlog_bytes = writeback_count_seal(log, old, next_bytes);
     job->window = window_take(log);
     segment_ref(old);
     pthread_mutex_lock(&log->flush_lock);

@@ -208,7 +208,7 @@ static enum pst_status begin_segment(struct log *log)
     enum pst_status status;
 
     pthread_mutex_lock(&log->append_lock);
-    status = log_roll_at(log, log->end_offset);
+    status = log_roll_at(log, log->end_offset, 0);
     pthread_mutex_unlock(&log->append_lock);
     return status;
 }

@@ -123,20 +123,20 @@ void writeback_tick(struct log *log)
 }
 
 /* All partitions of a topic may reach segment.ms at the same moment, which says nothing about the disk. */
-static bool is_seal_counted(const struct log *log, const struct segment *segment)
+static bool is_seal_counted(const struct log *log, const struct segment *segment, int64_t next_bytes)
 {
-    bool is_full = segment->size_bytes >= log->config.segment_bytes / 8 * 7;
+    bool is_full = segment->size_bytes + next_bytes > log->config.segment_bytes;
     bool waits_behind_another = log->unsealed_from < segment->base_offset;
 
     return log->dir != NULL && (is_full || waits_behind_another);
 }
 
-int64_t writeback_count_seal(struct log *log, const struct segment *segment)
+int64_t writeback_count_seal(struct log *log, const struct segment *segment, int64_t next_bytes)
 {
     int64_t last_page_bytes = segment->size_bytes - whole_pages_end(log, segment->size_bytes);
     int64_t work_bytes = min_i64(segment->size_bytes, SEAL_WORK_BYTES);
 
-    if (!is_seal_counted(log, segment))
+    if (!is_seal_counted(log, segment, next_bytes))
         return 0;
     disk_backlog_note_appended(log_dir_backlog(log->dir), last_page_bytes);
     disk_backlog_add(log_dir_backlog(log->dir), work_bytes);

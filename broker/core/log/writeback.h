@@ -21,8 +21,9 @@ void writeback_note_appended(struct log *log, int64_t size_bytes);
 void writeback_tick(struct log *log); /* once a second */
 /* Queues the writeback of the counted bytes. It runs before the seal of a later roll. */
 void writeback_start(struct log *log);
-/* Adds the seal of this segment to the backlog, and returns the bytes that its end must subtract. */
-int64_t writeback_count_seal(struct log *log, const struct segment *segment);
+/* Adds the seal of this segment to the backlog, and returns the bytes that its end must subtract.
+ * `next_bytes` is that of log_roll_at. */
+int64_t writeback_count_seal(struct log *log, const struct segment *segment, int64_t next_bytes);
 /* Takes the counted bytes out of the backlog, because the log is freed. */
 void writeback_forget(struct log *log);
 

@@ -176,6 +176,15 @@ static void a_roll_by_time_counts_only_behind_another_seal(void **state)
     assert_true(second_bytes > 0);
 }
 
+static void a_half_full_segment_counts_if_the_next_batch_does_not_fit(void **state)
+{
+    (void)state;
+    fixture.log->config.segment_bytes = 1900000;
+    disk_backlog_set_late_removals(backlog, true);
+    append_millions(6);
+    assert_in_range(backlog->unfreed_bytes, 5000000, 5010000);
+}
+
 static void followers_pause_later_and_nobody_for_a_stalled_disk(void **state)
 {
     (void)state;
@@ -235,6 +244,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(logs_that_grow_alike_are_not_counted_at_the_same_moment, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_roll_by_time_counts_only_behind_another_seal, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_half_full_segment_counts_if_the_next_batch_does_not_fit, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(followers_pause_later_and_nobody_for_a_stalled_disk, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(the_step_follows_the_disk, set_up, tear_down),
