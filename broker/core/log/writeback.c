@@ -59,11 +59,19 @@ static void run_writeback(struct worker_job *job)
     log_job_ended(log);
 }
 
+static int64_t take_counted_bytes(struct log *log)
+{
+    int64_t size_bytes = log->writeback.counted_bytes;
+
+    log_dir_backlog(log->dir)->unqueued_bytes -= size_bytes;
+    log->writeback = (struct writeback){0};
+    return size_bytes;
+}
+
 void writeback_forget(struct log *log)
 {
     if (log->writeback.counted_bytes > 0)
-        disk_backlog_add(log_dir_backlog(log->dir), -log->writeback.counted_bytes);
-    log->writeback = (struct writeback){0};
+        disk_backlog_add(log_dir_backlog(log->dir), -take_counted_bytes(log));
 }
 
 /* Appends still fill the huge page in which the log ends, so writeback stops below it. Each log lags by a
@@ -93,10 +101,17 @@ void writeback_start(struct log *log)
                                     .log = log,
                                     .base_offset = segment->base_offset,
                                     .end_position = whole_pages_end(log, segment->size_bytes),
-                                    .size_bytes = log->writeback.counted_bytes};
-    log->writeback = (struct writeback){0};
+                                    .size_bytes = take_counted_bytes(log)};
     log_job_started(log);
     workers_submit(log->env.syncers, &range->job);
+}
+
+/* Many logs can fill the backlog before any of them has a whole step. Their writers would then pause until
+ * the next tick, although the disk is idle. */
+static bool is_writeback_due(const struct log *log, const struct disk_backlog *backlog)
+{
+    return disk_backlog_is_high(backlog) && (log->writeback.counted_bytes >= backlog->step_bytes ||
+                                             backlog->unqueued_bytes > backlog->limit_bytes / 2);
 }
 
 void writeback_note_appended(struct log *log, int64_t size_bytes)
@@ -110,7 +125,8 @@ void writeback_note_appended(struct log *log, int64_t size_bytes)
     backlog = log_dir_backlog(log->dir);
     disk_backlog_note_appended(backlog, filled_bytes);
     log->writeback.counted_bytes += filled_bytes;
-    if (log->writeback.counted_bytes >= backlog->step_bytes && disk_backlog_is_high(backlog))
+    backlog->unqueued_bytes += filled_bytes;
+    if (is_writeback_due(log, backlog))
         writeback_start(log);
 }
 

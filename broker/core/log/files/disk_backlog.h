@@ -16,6 +16,7 @@
 struct disk_backlog {
     int64_t limit_bytes;             /* constant */
     _Atomic int64_t unwritten_bytes; /* what waits for writeback or for a seal */
+    _Atomic int64_t unqueued_bytes;  /* the part of unwritten_bytes that has no job yet */
     _Atomic int64_t unfreed_bytes;   /* how far the appends have outrun the removals while those were late */
     _Atomic int64_t step_bytes;      /* how much one thread hands to the disk at a time */
     _Atomic bool has_late_removals;

@@ -53,6 +53,7 @@ static int tear_down(void **state)
     (void)state;
     log_fixture_free(&fixture);
     assert_int_equal(backlog->unwritten_bytes, 0);
+    assert_int_equal(backlog->unqueued_bytes, 0);
     log_dir_close(dir);
     return 0;
 }
@@ -97,6 +98,19 @@ static void a_high_backlog_starts_writeback_at_once(void **state)
     tick(1);
     assert_int_equal(written_end, 6 * MB);
     disk_backlog_add(backlog, -backlog->limit_bytes);
+}
+
+/* One log with a step above the limit stands for many logs that each have less than a step. */
+static void nobody_pauses_for_bytes_that_the_disk_was_not_given(void **state)
+{
+    (void)state;
+    fixture.log->config.segment_bytes = 64 * MB;
+    backlog->limit_bytes = 8 * MB;
+    backlog->step_bytes = DISK_STEP_BYTES_MAX;
+    for (int i = 0; i < 20; i++) {
+        append_millions(1);
+        assert_int_equal(log_dir_pause_us(dir, DISK_PRODUCER, MB), 0);
+    }
 }
 
 static void a_segment_is_written_in_steps_before_its_seal_syncs_it(void **state)
@@ -237,6 +251,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_burst_is_written_after_five_seconds_and_not_counted_as_synced,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_high_backlog_starts_writeback_at_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nobody_pauses_for_bytes_that_the_disk_was_not_given, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_segment_is_written_in_steps_before_its_seal_syncs_it, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_write_error_is_reported_at_once, set_up, tear_down),
