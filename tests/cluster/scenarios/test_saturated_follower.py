@@ -1,0 +1,127 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
+"""A follower whose disk is far behind pauses between its fetches. The test prints how long a small acks=all producer then waits."""
+import contextlib
+import statistics
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+from tests.cluster.nodes import Broker, Cluster, eventually
+from tests.cluster.routes import PATIENCE_SECONDS, Routes, await_committed
+from tests.harness.batches import batch
+from tests.harness.penstock import run
+from tests.harness.saturation import MEGABYTE, PAUSE_SECONDS, SMALL_BACKLOG, fill
+
+SLOW = 3  # the node with the saturated disk
+LAG_SECONDS = 10
+TOPICS = ("bulk", "small")
+acknowledged: list[bytes] = []  # in "small"
+
+
+def isr(topic: str) -> set[int]:
+    return set(routes.ask_any("Metadata", 9, {"topics": [{"name": topic}]})["topics"][0]["partitions"][0]["isrNodes"])
+
+
+def await_isr(nodes: set[int]) -> None:
+    eventually(lambda: all(isr(topic) == nodes for topic in TOPICS), PATIENCE_SECONDS)
+
+
+def await_leader(node_id: int) -> None:
+    eventually(lambda: all(routes.to(node_id).list_offset(topic, -1)[0] == 0 for topic in TOPICS), PATIENCE_SECONDS)
+
+
+def seconds_to_write(leader: int, topic: str, data: bytes, acks: int = -1) -> float:
+    with contextlib.closing(cluster.brokers[leader].client(PATIENCE_SECONDS)) as client:
+        began = time.monotonic()
+        assert client.produce(topic, data, acks=acks)[0] == 0
+        return time.monotonic() - began
+
+
+def write_small(leader: int, acks: int = -1) -> float:
+    acknowledged.append(b"%d" % len(acknowledged))
+    return seconds_to_write(leader, "small", batch(acknowledged[-1:]), acks)
+
+
+def median_wait(situation: str, count: int, acks: int = -1) -> float:
+    waits = [write_small(1, acks) for _ in range(count)]
+    print("%s: median %.3f s, longest %.3f s" % (situation, statistics.median(waits), max(waits)))
+    return statistics.median(waits)
+
+
+@contextlib.contextmanager
+def large_producer() -> Iterator[None]:
+    ending = threading.Event()
+
+    def write() -> None:
+        while not ending.is_set():
+            assert seconds_to_write(1, "bulk", MEGABYTE) >= PAUSE_SECONDS
+    with ThreadPoolExecutor(1) as pool:
+        writing = pool.submit(write)
+        try:
+            yield
+        finally:
+            ending.set()
+        writing.result()
+
+
+def a_paused_follower_stays_in_the_isr() -> None:
+    assert median_wait("alone", 20) < PAUSE_SECONDS
+    with large_producer():
+        assert median_wait("with acks=1 beside a large producer", 20, acks=1) < PAUSE_SECONDS
+        assert median_wait("beside a large producer", 10) < 5  # a record can wait for two pauses of 2 s
+    assert all(isr(topic) == {1, 2, SLOW} for topic in TOPICS)
+    assert cluster.brokers[SLOW].has_logged("log.dir.saturated")
+
+
+def it_leaves_the_isr_of_a_faster_topic_and_returns_with_its_disk() -> None:
+    for _ in range(2 * LAG_SECONDS):
+        seconds_to_write(1, "bulk", MEGABYTE, acks=1)
+    eventually(lambda: isr("bulk") == {1, 2}, PATIENCE_SECONDS)
+    median_wait("while the follower catches up", 3)
+    assert SLOW in isr("small")
+    cluster.brokers[SLOW].work()
+    await_isr({1, 2, SLOW})
+    eventually(lambda: seconds_to_write(1, "bulk", MEGABYTE) < PAUSE_SECONDS)
+
+
+def it_follows_a_new_leader_and_then_leads() -> None:
+    saturate()
+    seconds_to_write(1, "bulk", MEGABYTE, acks=1)  # begins a pause
+    cluster.brokers[1].stop()
+    await_leader(2)
+    assert seconds_to_write(2, "bulk", MEGABYTE) >= PAUSE_SECONDS
+    write_small(2)
+    assert all(isr(topic) == {2, SLOW} for topic in TOPICS)
+    end = routes.to(2).list_offset("bulk", -1)[2]
+    seconds_to_write(2, "bulk", MEGABYTE, acks=1)
+    cluster.brokers[2].kill()
+    await_isr({SLOW})
+    cluster.brokers[1].start()
+    await_isr({1, SLOW})
+    await_leader(SLOW)
+    write_small(SLOW)
+    await_committed(routes, "small", 0, acknowledged)
+    assert len(routes.to(SLOW).read_all("bulk", check_crc=False)) >= end
+
+
+def saturate() -> None:
+    cluster.brokers[SLOW].fail("write_back", "/ballast-0/", "HOLD")
+    fill(cluster.brokers[SLOW], "ballast")
+
+
+with Cluster(session_ms=9000) as cluster:
+    for node in 1, 2, SLOW:
+        cluster.brokers[node] = Broker(cluster, node, ["replica.lag.time.max.ms=%d" % (LAG_SECONDS * 1000)], faults=node == SLOW)
+        cluster.brokers[node].environment.update(SMALL_BACKLOG)
+        cluster.brokers[node].start()
+    routes = Routes(cluster)
+    eventually(lambda: routes.create("ballast", [[SLOW]], {"min.insync.replicas": "1"}))
+    for name in TOPICS:
+        routes.create(name, [[1, 2, SLOW]], {"min.insync.replicas": "2"})
+    await_leader(1)
+    for _ in range(3):  # the follower's first connection takes the new partitions over
+        write_small(1)
+        seconds_to_write(1, "bulk", batch([b"first"]))
+    saturate()
+    run(a_paused_follower_stays_in_the_isr, it_leaves_the_isr_of_a_faster_topic_and_returns_with_its_disk, it_follows_a_new_leader_and_then_leads)
