@@ -51,7 +51,7 @@ def median_wait(situation: str, count: int, acks: int = -1) -> float:
 
 @contextlib.contextmanager
 def large_producer() -> Iterator[None]:
-    ending = threading.Event()
+    ending, end = threading.Event(), routes.to(1).list_offset("bulk", -1)
 
     def write() -> None:
         while not ending.is_set():
@@ -59,6 +59,7 @@ def large_producer() -> Iterator[None]:
     with ThreadPoolExecutor(1) as pool:
         writing = pool.submit(write)
         try:
+            eventually(lambda: routes.to(1).list_offset("bulk", -1) != end)
             yield
         finally:
             ending.set()
