@@ -24,6 +24,9 @@ struct settings_update {
     struct topic_batch *batch;
     enum metadata_resource type;
     bool (*is_followed)(struct str name); /* may be NULL */
+    const struct str *topics;             /* this and the next two: as given to source_settings_note_topics */
+    const char *const *segments;
+    unsigned topic_count;
     const struct metadata_image *image;
     struct hashmap *kept;            /* the keys of the notes that stay */
     struct metadata_config *changes; /* NOTES_PER_WRITE of them, in the batch's arena */
@@ -288,6 +291,10 @@ static void note_own_names(struct settings_update *update,
 {
     const char *names = "";
 
+    for (unsigned i = 0; i < update->topic_count; i++) {
+        if (str_equal(update->topics[i], result->resource_name))
+            names = update->segments[i];
+    }
     for (int32_t i = 0; names != NULL && i < result->configs_count; i++) {
         if (is_own_setting(&result->configs[i]) && update->is_followed(result->configs[i].name))
             names = arena_printf(update->batch->arena, "%s%s%.*s", names, names[0] == '\0' ? "" : ",",
@@ -511,10 +518,11 @@ static bool end_settings_update(struct settings_update *update)
     return !update->has_failed;
 }
 
-bool source_settings_note_topics(struct topic_batch *batch, const struct str *topics, unsigned count,
+bool source_settings_note_topics(struct topic_batch *batch, const struct str *topics,
+                                 const char *const *segments, unsigned count,
                                  bool (*is_followed)(struct str name))
 {
-    struct settings_update update = {batch, METADATA_RESOURCE_TOPIC, is_followed};
+    struct settings_update update = {batch, METADATA_RESOURCE_TOPIC, is_followed, topics, segments, count};
 
     if (count == 0)
         return true;

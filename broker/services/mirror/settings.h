@@ -13,9 +13,11 @@ struct describe_log_dirs_response;
 struct describe_log_dirs_response_mirror_setting;
 
 /* These two are calls as in topic_calls.h. They also return false if the source does not respond, or the
- * notes cannot be stored. `is_followed` tells the settings that a copy has already. */
+ * notes cannot be stored. `is_followed` tells the settings that a copy has already. `segments` has a list of
+ * NAME=VALUE for each topic: the source's settings for segments, as the copy has last followed them. */
 MUST_CHECK bool source_settings_note_topics(struct topic_batch *batch, const struct str *topics,
-                                            unsigned count, bool (*is_followed)(struct str name));
+                                            const char *const *segments, unsigned count,
+                                            bool (*is_followed)(struct str name));
 MUST_CHECK bool source_settings_note_groups(struct topic_batch *batch);
 
 /* Returns false if the note is malformed. The result points into it. Thread: any. */
@@ -23,8 +25,8 @@ bool source_setting_parse(struct str key, struct str value,
                           struct describe_log_dirs_response_mirror_setting *ret);
 /* Iterates, from *cursor = 0, over the keys that no promotion needs any more. Thread: any. */
 bool source_settings_next_stale(const struct metadata_image *image, unsigned *cursor, struct str *ret_key);
-/* Lists the settings that a copy follows and that the source's topic sets itself. Returns a null string if
- * that is not known. Thread: any. */
+/* Lists the settings that a copy follows and that the source's topic sets itself, and the items of
+ * `segments`. Returns a null string if that is not known. Thread: any. */
 struct str source_settings_own_names(const struct metadata_image *image, struct str topic);
 /* Returns the topic that a filtered topic reads at the source, or a null string. Thread: any. */
 struct str source_settings_link(const struct metadata_image *image, struct str topic);

@@ -847,13 +847,20 @@ struct copy_changes {
     struct metadata_config_change settings[BATCH_TOPICS][FOLLOWED_COUNT];
 };
 
-/* An operator may give a copy smaller segments than the source's default, as for tiering or a small disk. */
-static bool keeps_own_value(const struct topic_plan *plan, size_t index, struct str own)
+/* An operator may give a copy smaller segments than the source's default, as for tiering or a small disk.
+ * A value that came from the source is no such choice, and goes when the source gives it up. */
+static bool keeps_own_value(const struct metadata_image *image, const struct topic_plan *plan, size_t index,
+                            struct str own)
 {
     bool is_of_segments = described[index] == TOPIC_SEGMENT_BYTES || described[index] == TOPIC_SEGMENT_MS;
+    char item[EXTRA_VALUE_BYTES_MAX];
+    struct str noted;
 
-    return str_equal(own, plan->values[index]) ||
-           (is_of_segments && plan->is_inherited[index] && is_lower_number(own, plan->values[index]));
+    if (!is_of_segments || !plan->is_inherited[index] || !is_lower_number(own, plan->values[index]))
+        return str_equal(own, plan->values[index]);
+    snprintf(item, sizeof item, "%s=%.*s", config_rows[described[index]].name, STR_FORMAT(own));
+    noted = source_settings_own_names(image, plan->name);
+    return str_is_null(noted) || !str_list_has(noted, str_of(item));
 }
 
 static void find_copy_changes(const struct metadata_image *image, struct topic_plan *plan,
@@ -870,7 +877,7 @@ static void find_copy_changes(const struct metadata_image *image, struct topic_p
     for (size_t k = 0; k < FOLLOWED_COUNT; k++) {
         struct str name = str_of(config_rows[described[k]].name);
 
-        if (!str_is_null(plan->values[k]) && !keeps_own_value(plan, k, metadata_config_get(own, name)))
+        if (!str_is_null(plan->values[k]) && !keeps_own_value(image, plan, k, metadata_config_get(own, name)))
             settings[count++] = (struct metadata_config_change){name, plan->values[k], METADATA_CONFIG_SET};
     }
     if (count > 0) {
@@ -928,13 +935,22 @@ static bool update_planned_copies(struct topic_batch *batch, struct topic_plan *
 static bool note_planned_settings(struct topic_batch *batch, const struct topic_plan *plans, unsigned count)
 {
     struct str names[BATCH_TOPICS] = {{0}};
+    const char *segments[BATCH_TOPICS] = {0};
     unsigned used = 0;
 
     for (unsigned i = 0; i < count; i++) {
-        if (plans[i].step == STEP_FOLLOW || plans[i].step == STEP_NOTE)
-            names[used++] = plans[i].name;
+        struct str bytes = described_value(&plans[i], TOPIC_SEGMENT_BYTES);
+        struct str ms = described_value(&plans[i], TOPIC_SEGMENT_MS);
+
+        if (plans[i].step != STEP_FOLLOW && plans[i].step != STEP_NOTE)
+            continue;
+        segments[used] = arena_printf(batch->arena, "segment.bytes=%.*s,segment.ms=%.*s", STR_FORMAT(bytes),
+                                      STR_FORMAT(ms));
+        if (segments[used] == NULL)
+            return false;
+        names[used++] = plans[i].name;
     }
-    return source_settings_note_topics(batch, names, used, mirror_follows_setting);
+    return source_settings_note_topics(batch, names, segments, used, mirror_follows_setting);
 }
 
 static bool note_group_settings(struct mirror_topics *topics)

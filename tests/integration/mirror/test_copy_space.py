@@ -63,6 +63,24 @@ def a_copy_has_the_segments_of_its_source():
     source.stop()
 
 
+def small_segments_end_when_the_source_gives_them_up():
+    def await_segments(size, ms):
+        wait_for(lambda: {"segment.bytes": str(size), "segment.ms": str(ms)}.items() <= own_settings(target.client(), TOPIC, "clicks").items(), "the settings")
+
+    source = Broker("rolling", ["log.segment.bytes=%d" % MB]).start()
+    create(source.client(), "clicks", {"segment.ms": "100"})
+    target = Target(source, "rolling.copy", properties=FAST_SOURCE).start()
+    wait_for(lambda: target.mirror("status", "--max-lag", "0s", status=None).returncode == 0, "the copy", 60)
+    await_segments(MB, 100)
+    target.stop()
+    assert alter(source.client(), TOPIC, "clicks", {"segment.ms": None})[0] == 0
+    source.cli("cluster", "defaults", "log.segment.bytes=%d" % (2 * MB), "--execute")
+    target.start()
+    await_segments(2 * MB, 7 * 86400000)
+    target.stop()
+    source.stop()
+
+
 def a_start_inside_the_next_batch_is_reported():
     source = Broker("skipping").start()
     create(source.client(), "clicks")
@@ -95,4 +113,4 @@ def the_status_warns_until_the_copy_of_a_tiered_topic_is_tiered():
 
 
 run(a_full_disk_follows_the_start_of_the_source, a_copy_has_the_segments_of_its_source, a_start_inside_the_next_batch_is_reported,
-    the_status_warns_until_the_copy_of_a_tiered_topic_is_tiered)
+    small_segments_end_when_the_source_gives_them_up, the_status_warns_until_the_copy_of_a_tiered_topic_is_tiered)
