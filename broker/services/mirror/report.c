@@ -3,6 +3,7 @@
 #include "broker/core/api/admin/node_health.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/options/options.h"
 #include "broker/core/request/health.h"
 #include "broker/services/mirror/groups.h"
 #include "broker/services/mirror/notes.h"
@@ -59,7 +60,10 @@ static bool is_task_waiting(const struct mirror_progress *task)
 
 /* ---- health ---- */
 
-static void report_task_health(const struct mirror_progress *task, struct node_health *health)
+/* A cluster without a bucket cannot tier a copy. A check that never passes would hide the mirror's other
+ * problems, so only the mirror's own status warns there. */
+static void report_task_health(const struct mirror_progress *task, bool has_bucket,
+                               struct node_health *health)
 {
     if (task->state == MIRROR_TASK_STOPPED)
         node_problem_add(health, CHECK_MIRROR_STOPPED, "the copy %s-%" PRId32 ": %s", task->topic,
@@ -67,7 +71,7 @@ static void report_task_health(const struct mirror_progress *task, struct node_h
     else if (is_task_waiting(task))
         node_problem_add(health, CHECK_MIRROR_WAITING, "the copy %s-%" PRId32 ": %s", task->topic,
                          task->partition, task->reason[0] != '\0' ? task->reason : "its lag is not known");
-    if (task->lacks_tiering)
+    if (task->lacks_tiering && has_bucket)
         node_problem_add(health, CHECK_MIRROR_INCOMPLETE, "the copy %s: " UNTIERED_COPY_FORMAT, task->topic,
                          STR_FORMAT(str_of(task->topic)));
     if (task->is_at_risk)
@@ -148,7 +152,7 @@ void mirror_report_health(const struct api_env *api, struct node_health *health)
         return;
     }
     for (size_t i = 0; i < count; i++)
-        report_task_health(&tasks[i], health);
+        report_task_health(&tasks[i], api->options->tier_url[0] != '\0', health);
     free(tasks);
 }
 
