@@ -112,7 +112,8 @@ static void put_health(struct http_call *call, const struct disk_forecast *forec
             continue;
         health_report_describe(&report, check, text);
         if (check == CHECK_DISK_FILLING && forecast->steady_days < 1)
-            snprintf(text + strlen(text), sizeof text - strlen(text), ". %s", forecast->filler->advice);
+            snprintf(text + strlen(text), sizeof text - strlen(text), ". %s",
+                     forecast->steady_filler->advice);
         put_finding(call, health_check_name(check),
                     health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
                     finding_link(check, standalone), text);

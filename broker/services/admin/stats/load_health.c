@@ -52,7 +52,7 @@ void load_health_read(struct series *series, struct node_health *health)
 
     if (forecast.steady_days < 1)
         node_problem_add(health, CHECK_DISK_FILLING, "the disk will be full in about %.1f hours. %s",
-                         forecast.steady_days * 24, forecast.filler->advice);
+                         forecast.steady_days * 24, forecast.steady_filler->advice);
     if (are_requests_failing(series))
         node_problem_add(health, CHECK_REQUESTS_FAILING, "%.1f requests a second fail with broker errors",
                          series_latest(series, SERIES_BROKER_ERRORS));

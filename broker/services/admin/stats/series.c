@@ -24,6 +24,7 @@
 #define STEPS_FOR_FORECAST (SERIES_STEPS / 2)
 #define FORECAST_PARTS     6u
 #define STEPS_A_MINUTE     (60u / SERIES_STEP_S)
+#define LONG_STEP          (5 * STEPS_A_MINUTE)
 #define DAYS_MAX           1000
 
 static const char *const names[SERIES_COUNT] = {
@@ -64,6 +65,8 @@ struct series {
     uint64_t steps;                            /* samples since startup */
     int64_t latest_ms;                         /* the time of the latest sample */
     struct seen_topics topics;
+    double long_free_bytes[SERIES_STEPS]; /* a ring with one sample of every LONG_STEP */
+    double long_log_bytes[SERIES_STEPS];  /* likewise */
 
     /* used only by the sampling thread */
     int64_t due_us; /* of the current sample */
@@ -241,6 +244,12 @@ static void push_step(struct series *series, const double values[SERIES_COUNT])
 {
     for (unsigned i = 0; i < SERIES_COUNT; i++)
         series->values[i][series->steps % SERIES_STEPS] = values == NULL ? NAN : values[i];
+    if (series->steps % LONG_STEP == 0) {
+        uint64_t at = series->steps / LONG_STEP % SERIES_STEPS;
+
+        series->long_free_bytes[at] = values == NULL ? NAN : values[SERIES_FREE_BYTES];
+        series->long_log_bytes[at] = values == NULL ? NAN : values[SERIES_LOG_BYTES];
+    }
     series->steps++;
 }
 
@@ -417,10 +426,12 @@ int64_t series_started_ms(const struct series *series)
 
 /* A burst takes much space in a short time, and says nothing about the next day. So this function cuts the
  * steps into equal parts, and returns the bytes per second that all parts but one have used at least. The
- * exception allows for one deletion by retention. The caller holds the lock. */
-static double steady_use_rate(const struct series *series, uint64_t first, uint64_t last)
+ * exception allows for one deletion by retention. The result is at most the average. */
+static double steady_use_rate(const double free_bytes[SERIES_STEPS], unsigned step_s, uint64_t first,
+                              uint64_t last)
 {
-    const double *free_bytes = series->values[SERIES_FREE_BYTES];
+    double average = (free_bytes[first % SERIES_STEPS] - free_bytes[last % SERIES_STEPS]) /
+                     ((double)(last - first) * step_s);
     double lowest = INFINITY, second = INFINITY;
     uint64_t from = first;
 
@@ -432,14 +443,14 @@ static double steady_use_rate(const struct series *series, uint64_t first, uint6
             to--;
         if (to > from)
             rate = (free_bytes[from % SERIES_STEPS] - free_bytes[to % SERIES_STEPS]) /
-                   ((double)(to - from) * SERIES_STEP_S);
+                   ((double)(to - from) * step_s);
         if (rate < second)
             second = rate < lowest ? lowest : rate;
         if (rate < lowest)
             lowest = rate;
         from = to;
     }
-    return second;
+    return second < average ? second : average;
 }
 
 static double days_until_full(double free_bytes, double bytes_per_s)
@@ -449,20 +460,48 @@ static double days_until_full(double free_bytes, double bytes_per_s)
     return days < DAYS_MAX ? days : NAN;
 }
 
-/* Compares the first and the last step that have the size of the logs. The caller holds the lock. */
-static struct disk_forecast forecast_disks(const struct series *series)
+static const struct disk_filler *disk_filler_of(double used, double logged)
 {
     static const struct disk_filler topics = {
         "topics", "The broker's topics cause most of the growth, so shorten their retention or add space"};
     static const struct disk_filler others = {"other_files",
                                               "Most of the growth is not in the broker's topics, so look for "
                                               "other programs that write to the disk"};
+
+    return logged * 2 >= used ? &topics : &others;
+}
+
+/* Within an hour, a periodic job looks like a burst. Its growth is steady over parts that are as long as its
+ * period, so this function tries each length. The caller holds the lock. */
+static void forecast_periodic_growth(const struct series *series, struct disk_forecast *forecast)
+{
+    const double *free_bytes = series->long_free_bytes, *log_bytes = series->long_log_bytes;
+    uint64_t latest = series->steps > 0 ? series->steps - 1 : 0, last = latest / LONG_STEP;
+
+    for (unsigned span = SERIES_STEPS / LONG_STEP + FORECAST_PARTS; span <= last && span < SERIES_STEPS;
+         span += FORECAST_PARTS) {
+        uint64_t from = (last - span) % SERIES_STEPS, to = last % SERIES_STEPS;
+        double days =
+            days_until_full(series->values[SERIES_FREE_BYTES][latest % SERIES_STEPS],
+                            steady_use_rate(free_bytes, LONG_STEP * SERIES_STEP_S, last - span, last));
+
+        if (isnan(days) || forecast->steady_days <= days)
+            continue;
+        forecast->steady_days = days;
+        forecast->steady_filler =
+            disk_filler_of(free_bytes[from] - free_bytes[to], log_bytes[to] - log_bytes[from]);
+    }
+}
+
+/* Compares the first and the last step that have the size of the logs. The caller holds the lock. */
+static struct disk_forecast forecast_disks(const struct series *series)
+{
     const double *free_bytes = series->values[SERIES_FREE_BYTES];
     const double *log_bytes = series->values[SERIES_LOG_BYTES];
     struct disk_forecast forecast = {NAN, NAN, NAN, NAN, NULL};
     uint64_t first = series->steps > SERIES_STEPS ? series->steps - SERIES_STEPS : 0;
     uint64_t last = series->steps - 1;
-    double seconds, rate, free_now;
+    double seconds, free_now;
 
     if (series->steps < STEPS_FOR_RATES)
         return forecast;
@@ -480,12 +519,11 @@ static struct disk_forecast forecast_disks(const struct series *series)
     forecast.full_in_days = days_until_full(free_now, forecast.used_bytes_per_s);
     if (isnan(forecast.full_in_days))
         return forecast;
-    forecast.filler = forecast.log_bytes_per_s * 2 >= forecast.used_bytes_per_s ? &topics : &others;
-    rate = steady_use_rate(series, first, last);
-    if (forecast.used_bytes_per_s < rate)
-        rate = forecast.used_bytes_per_s;
+    forecast.steady_filler = forecast.filler =
+        disk_filler_of(forecast.used_bytes_per_s, forecast.log_bytes_per_s);
     if (series->steps >= STEPS_FOR_FORECAST)
-        forecast.steady_days = days_until_full(free_now, rate);
+        forecast.steady_days =
+            days_until_full(free_now, steady_use_rate(free_bytes, SERIES_STEP_S, first, last));
     return forecast;
 }
 
@@ -497,6 +535,7 @@ struct disk_forecast series_disk_forecast(struct series *series)
         return forecast;
     pthread_mutex_lock(&series->lock);
     forecast = forecast_disks(series);
+    forecast_periodic_growth(series, &forecast);
     pthread_mutex_unlock(&series->lock);
     return forecast;
 }

@@ -140,6 +140,40 @@ static void a_burst_is_not_reported_wherever_it_falls(void **state)
     }
 }
 
+/* A job writes at the start of each period, but only `runs` times. In the end, the disk has room for `hours`
+ * at the job's average rate. */
+static bool warns_of_job(unsigned period_minutes, unsigned periods, unsigned runs, double hours)
+{
+    const unsigned period = period_minutes * STEPS_A_MINUTE;
+    const double run_bytes = 60.0 * period_minutes * BYTES_A_SECOND;
+    double values[SERIES_COUNT] = {[SERIES_FREE_BYTES] = hours * 3600 * BYTES_A_SECOND + runs * run_bytes};
+    struct series *series = series_after(0, 0, 0);
+
+    for (unsigned step = 0; step < periods * period; step++) {
+        if (step % period == 1 && step / period < runs) {
+            values[SERIES_FREE_BYTES] -= run_bytes;
+            values[SERIES_LOG_BYTES] += run_bytes;
+        }
+        push_step(series, values);
+    }
+    return fails_with(series, CHECK_DISK_FILLING);
+}
+
+static void a_periodic_job_is_reported_while_it_runs(void **state)
+{
+    static const unsigned minutes[] = {15, 22, 30, 60, 240};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof minutes / sizeof *minutes; i++) {
+        assert_true(warns_of_job(minutes[i], 7, 7, 20));
+        assert_true(warns_of_job(minutes[i], 200, 200, 20));
+        assert_false(warns_of_job(minutes[i], 200, 200, 30));
+        assert_false(warns_of_job(minutes[i], 12, 7, 1));
+        for (unsigned periods = 3; periods < 10; periods++)
+            assert_false(warns_of_job(minutes[i], periods, 3, 1));
+    }
+}
+
 static void one_deletion_does_not_hide_steady_growth(void **state)
 {
     struct series *series = series_after(SERIES_STEPS, BYTES_A_SECOND, BYTES_A_SECOND);
@@ -242,6 +276,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_broker_without_http_samples_its_disks),
         cmocka_unit_test(a_burst_is_not_reported_wherever_it_falls),
+        cmocka_unit_test(a_periodic_job_is_reported_while_it_runs),
         cmocka_unit_test(one_deletion_does_not_hide_steady_growth),
         cmocka_unit_test(requests_must_fail_for_a_minute),
         cmocka_unit_test(a_stuck_control_thread_is_reported),
