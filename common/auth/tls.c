@@ -196,7 +196,7 @@ int64_t tls_overdue_s(const ASN1_TIME *start, const ASN1_TIME *end, int64_t noti
     return end_s - min_i64(notice_s, max_i64(end_s - tls_time_s(start), 0) / 4);
 }
 
-/* No service renews the certificates of penstock certs, so a person needs the whole notice. The chart's CA
+/* A person may have to renew the certificates of penstock certs, and needs more than hours. The chart's CA
  * for cert-manager has the same prefix, but a name instead of the digits. */
 static bool is_renewed_by_hand(const X509 *certificate)
 {
@@ -222,16 +222,16 @@ static bool is_renewed_by_hand(const X509 *certificate)
 
 static void note_expiry_of_keys(const struct tls_items *keys, struct tls_expiry *expiry)
 {
-    const int64_t notice_s = INT64_C(14) * 86400;
+    const int64_t notice_s = INT64_C(14) * 86400, manual_notice_s = INT64_C(2) * 86400;
 
     for (; keys != NULL; keys = keys->next) {
         for (int i = 0; i < sk_X509_num(keys->certificates); i++) {
             const X509 *certificate = sk_X509_value(keys->certificates, i);
             const ASN1_TIME *end = X509_get0_notAfter(certificate);
-            int64_t overdue_s = is_renewed_by_hand(certificate)
-                                    ? tls_time_s(end) - notice_s
-                                    : tls_overdue_s(X509_get0_notBefore(certificate), end, notice_s);
+            int64_t overdue_s = tls_overdue_s(X509_get0_notBefore(certificate), end, notice_s);
 
+            if (is_renewed_by_hand(certificate))
+                overdue_s = min_i64(overdue_s, tls_time_s(end) - manual_notice_s);
             expiry->certificate_s = min_i64(expiry->certificate_s, tls_time_s(end));
             expiry->certificate_overdue_s = min_i64(expiry->certificate_overdue_s, overdue_s);
         }

@@ -60,7 +60,7 @@ struct tls_expiry {
     int64_t certificate_s; /* the earliest notAfter in the chains of the context's keys */
     int64_t crl_s;         /* the earliest nextUpdate of the context's CRLs */
     /* The times from which one of them is overdue for its renewal: it is in the last quarter of its life, and
-     * has less than 14 days left, or for a CRL 6 hours. A certificate of penstock certs always gets the 14
+     * has less than 14 days left, or for a CRL 6 hours. A certificate of penstock certs gets at least two
      * days. */
     int64_t certificate_overdue_s;
     int64_t crl_overdue_s;

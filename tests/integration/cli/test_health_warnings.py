@@ -89,8 +89,8 @@ def a_certificate_warns_only_when_its_renewal_is_overdue():
         broker.stop()
 
 
-def a_certificate_that_no_service_renews_gets_the_whole_notice():
-    for days, warns in ("13", True), ("15", False):
+def a_certificate_that_no_service_renews_gets_two_days():
+    for days, warns in ("1", True), ("3", False):
         subprocess.run([BUILD + "/penstock", "certs", "-q", Path(TMP, days), "--days", days], check=True)
         publish("store.pem", Path(TMP, days, "broker.pem").read_text())
         broker = start_with_tls("ages")
@@ -210,7 +210,7 @@ def a_first_backup_of_several_rounds_counts_only_when_it_is_whole():
 
 
 run(a_certificate_warns_only_when_its_renewal_is_overdue, a_running_broker_notices_the_age_a_refusal_and_the_renewal,
-    the_certificate_of_the_console_counts, a_certificate_that_no_service_renews_gets_the_whole_notice, a_stored_setting_that_is_not_in_force_warns,
+    the_certificate_of_the_console_counts, a_certificate_that_no_service_renews_gets_two_days, a_stored_setting_that_is_not_in_force_warns,
     a_reload_that_is_not_in_force_warns, unreadable_token_keys_warn, open_files_near_their_limit_warn,
     a_first_backup_of_several_rounds_counts_only_when_it_is_whole,
     all_views_count_the_same_topics, the_last_backup_is_shown_although_newer_records_wait, every_alert_and_warning_has_a_check_or_a_reason)
