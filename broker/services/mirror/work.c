@@ -4,6 +4,7 @@
 #include "broker/core/partition/batch_reader.h"
 #include "broker/core/partition/partition_log.h"
 #include "common/minmax.h"
+#include "common/os/reserve.h"
 
 #define MAGIC_AT           offsetof(struct record_batch_header, magic)
 /* The position check compares no records of a batch that is larger when it is decompressed. */
@@ -301,12 +302,15 @@ static void copy_fetched(struct mirror_work *work, int64_t end_offset)
         follow_source_start(work);
 }
 
-/* The metadata will say that the topic is writable, and a power loss must not take these records back. */
+/* The metadata will say that the topic is writable, and a power loss must not take these records back.
+ * They may use the reserve, because a copy without its source can free space only after its promotion. */
 static void promote_partition(struct mirror_work *work)
 {
+    partition_enter_reserve(work->partition);
     work->outcome = partition_promote(work->partition, work->leader_epoch, work->shared, &work->promotion);
     if (work->outcome == APPEND_OK && partition_flush(work->partition) != PST_OK)
         work->outcome = APPEND_OFFLINE;
+    reserve_leave();
 }
 
 void mirror_work_run(struct mirror_work *work)

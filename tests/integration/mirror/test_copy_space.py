@@ -9,8 +9,9 @@ from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.mirroring import EARLIEST, Target, await_copy, end_offsets, mirror_settings
 from tests.harness.penstock import Broker, left_to_root, run, wait_for
-from tests.harness.switching import FAST_SOURCE, mirror_report, write
+from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, mirror_report, write
 from tests.harness.tiering import TIERED, TieredBroker
+from tests.harness.transactions import Producer, read_committed
 
 MB = 1 << 20
 
@@ -45,6 +46,31 @@ def a_full_disk_follows_the_start_of_the_source():
         assert end_offsets(target, "clicks", EARLIEST) == {0: start}
     target.stop()
     source.stop()
+    disk.unmount()
+
+
+def a_standby_without_a_free_byte_can_be_promoted():
+    try:
+        enter_mount_namespace()
+        disk = Disk("taken", 32)
+    except Unavailable as reason:
+        left_to_root(str(reason))
+        return
+    source = Broker("lost", FAST_GROUPS).start()
+    create(source.client(), "orders")
+    assert Producer(source.client(), "app").send("orders", [b"open"])[0] == 0
+    write(source, "orders", 1)
+    target = Target(source, "taken", properties=FAST_SOURCE)
+    target.dir = os.path.join(disk.path, "data")
+    await_copy(source, target.start(), "orders")
+    source.kill()
+    target.stop()
+    disk.fill()
+    target.start().wait_for_event(" log.dir.full ")
+    disk.fill()
+    target.cli("mirror", "promote", "--force", "--execute")
+    assert read_committed(target.restart().client(), "orders") == [b"v0"]
+    target.kill()
     disk.unmount()
 
 
@@ -113,4 +139,5 @@ def the_status_warns_until_the_copy_of_a_tiered_topic_is_tiered():
 
 
 run(a_full_disk_follows_the_start_of_the_source, a_copy_has_the_segments_of_its_source, a_start_inside_the_next_batch_is_reported,
-    small_segments_end_when_the_source_gives_them_up, the_status_warns_until_the_copy_of_a_tiered_topic_is_tiered)
+    a_standby_without_a_free_byte_can_be_promoted, small_segments_end_when_the_source_gives_them_up,
+    the_status_warns_until_the_copy_of_a_tiered_topic_is_tiered)
