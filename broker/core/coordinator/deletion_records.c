@@ -4,9 +4,12 @@
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/metadata/files/deletion_entry.h"
 #include "broker/core/metadata/metadata.h"
+#include "common/os/folder.h"
 #include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 
 #define FILE_WAIT_US        1000000
@@ -19,6 +22,8 @@ struct deletion_record {
     int64_t metadata_offset; /* of the deletion, or BEFORE_THE_START */
     int64_t opened_us;       /* monotonic */
     struct buf entries;
+    size_t saved_bytes; /* of the entries */
+    bool is_in_file;
     char topic[];
 };
 
@@ -31,7 +36,8 @@ struct deletion_records {
     pthread_cond_t has_saved;
     struct list all; /* oldest first */
     int expected_count;
-    uint64_t version; /* rises with each change */
+    size_t file_bytes; /* where the next block goes; with 0, it has all records and replaces the file */
+    uint64_t version;  /* rises with each change */
     uint64_t tried_version;
     uint64_t late_version; /* a thread has waited for it in vain, so no other waits until it is saved */
 };
@@ -63,6 +69,7 @@ static void drop_deletion_records(struct deletion_records *records, int64_t meta
         list_remove(link);
         buf_free(&record->entries);
         free(record);
+        records->file_bytes = 0;
         records->version++;
     }
 }
@@ -78,33 +85,83 @@ static void report_deletion_file(const struct deletion_records *records, enum ps
              records->dir, pst_status_text(status));
 }
 
+/* Initializes *ret with a block of all that the file lacks. The caller holds the lock. */
+static void take_deletion_block(struct deletion_records *records, struct buf *ret)
+{
+    struct buf sealed;
+
+    buf_init(&sealed, DELETION_RECORD_BYTES_MAX);
+    LIST_FOR_EACH (link, &records->all) {
+        struct deletion_record *record = CONTAINER_OF(link, struct deletion_record, link);
+        bool continues = records->file_bytes > 0 && record->is_in_file;
+        struct str entries = buf_view(&record->entries);
+
+        if (continues && record->saved_bytes == entries.length)
+            continue;
+        if (continues)
+            entries = str_of_bytes(entries.at + record->saved_bytes, entries.length - record->saved_bytes);
+        deletion_text_put(&sealed, str_of_bytes(&record->topic_id, sizeof record->topic_id));
+        deletion_text_put(&sealed, str_of(continues ? "" : record->topic));
+        deletion_text_put(&sealed, entries);
+        record->saved_bytes = record->entries.length;
+        record->is_in_file = true;
+    }
+    deletion_bytes_seal(&sealed);
+    buf_init(ret, DELETION_RECORD_BYTES_MAX - records->file_bytes);
+    deletion_text_put(ret, buf_view(&sealed));
+    if (sealed.status != PST_OK)
+        ret->status = sealed.status;
+    text_file_free(&sealed);
+}
+
+static enum pst_status write_deletion_block(const struct deletion_records *records, const struct buf *block,
+                                            size_t position)
+{
+    const struct file_ops *files = records->files;
+    enum pst_status status;
+    char path[PATH_BYTES];
+    int fd;
+
+    if (block->status != PST_OK)
+        return block->status;
+    path_join(path, records->dir, DELETION_RECORDS_FILE);
+    if (position == 0)
+        return file_replace(files, path, buf_view(block));
+    fd = files->open(path, O_WRONLY, 0);
+    if (fd < 0)
+        return pst_status_of_errno(errno);
+    status = file_write_all(files, fd, block->at, block->length, (off_t)position);
+    if (status == PST_OK && files->fdatasync(fd) != 0)
+        status = pst_status_of_errno(errno);
+    files->close(fd);
+    return status;
+}
+
 static void save_deletion_records(struct worker_job *job)
 {
     struct deletion_records *records = CONTAINER_OF(job, struct deletion_records, save_job);
+    struct buf block = {0};
     enum pst_status status;
     uint64_t version;
-    struct buf text;
+    size_t position;
+    bool is_empty;
 
-    buf_init(&text, DELETION_RECORD_BYTES_MAX);
     pthread_mutex_lock(&records->lock);
     version = records->version;
-    LIST_FOR_EACH (link, &records->all) {
-        const struct deletion_record *record = CONTAINER_OF(link, struct deletion_record, link);
-
-        deletion_text_put(&text, str_of_bytes(&record->topic_id, sizeof record->topic_id));
-        deletion_text_put(&text, str_of(record->topic));
-        deletion_text_put(&text, buf_view(&record->entries));
-    }
+    position = records->file_bytes;
+    is_empty = list_is_empty(&records->all);
+    if (!is_empty)
+        take_deletion_block(records, &block);
+    records->file_bytes += block.length;
     pthread_mutex_unlock(&records->lock);
-    if (text.length == 0 && text.status == PST_OK) {
-        status = text_file_remove(records->files, records->dir, DELETION_RECORDS_FILE);
-    } else {
-        deletion_bytes_seal(&text);
-        status = text_file_save(records->files, records->dir, DELETION_RECORDS_FILE, &text);
-    }
+    status = is_empty ? text_file_remove(records->files, records->dir, DELETION_RECORDS_FILE)
+                      : write_deletion_block(records, &block, position);
+    text_file_free(&block);
     if (status != PST_OK)
         report_deletion_file(records, status);
     pthread_mutex_lock(&records->lock);
+    if (status != PST_OK)
+        records->file_bytes = 0;
     records->tried_version = version;
     pthread_cond_broadcast(&records->has_saved);
     pthread_mutex_unlock(&records->lock);
@@ -135,7 +192,19 @@ void deletion_records_await_file(struct deletion_records *records)
     pthread_mutex_unlock(&records->lock);
 }
 
-static enum pst_status parse_deletion_file(struct deletion_records *records, struct str text)
+/* Returns NULL if there is none. */
+static struct deletion_record *last_deletion_record_of(struct deletion_records *records, const void *topic_id)
+{
+    for (struct list *link = records->all.previous; link != &records->all; link = link->previous) {
+        struct deletion_record *record = CONTAINER_OF(link, struct deletion_record, link);
+
+        if (memcmp(&record->topic_id, topic_id, sizeof record->topic_id) == 0)
+            return record;
+    }
+    return NULL;
+}
+
+static enum pst_status parse_deletion_block(struct deletion_records *records, struct str text)
 {
     struct wire_reader reader = deletion_bytes_open(text);
 
@@ -146,9 +215,10 @@ static enum pst_status parse_deletion_file(struct deletion_records *records, str
 
         if (reader.status != PST_OK || id.length != sizeof(struct uuid))
             return PST_CORRUPT;
-        record = add_deletion_record(records, id.at, topic, BEFORE_THE_START);
+        record = topic.length > 0 ? add_deletion_record(records, id.at, topic, BEFORE_THE_START)
+                                  : last_deletion_record_of(records, id.at);
         if (record == NULL)
-            return PST_NOMEM;
+            return topic.length > 0 ? PST_NOMEM : PST_CORRUPT;
         buf_append_str(&record->entries, entries);
     }
     return reader.status;
@@ -174,7 +244,11 @@ struct deletion_records *deletion_records_new(const struct file_ops *files, cons
     list_init(&records->all);
     status = text_file_load(dir, DELETION_RECORDS_FILE, DELETION_RECORD_BYTES_MAX, &text, &length, NULL);
     if (status == PST_OK) {
-        status = parse_deletion_file(records, str_of_bytes(text, length));
+        struct wire_reader blocks = wire_reader_of(text, length);
+
+        do
+            status = parse_deletion_block(records, deletion_text_read(&blocks));
+        while (status == PST_OK && wire_left(&blocks) > 0);
         free(text);
     }
     if (status != PST_OK && status != PST_NOT_FOUND) {

@@ -13,7 +13,10 @@
 #include "common/os/file_ops.h"
 #include "common/uuid.h"
 
-/* It has each record's topic id, topic name and entries as three texts, and then a CRC-32C. */
+/* Each save appends a block, because the records pile up while the store is down. The first save after a
+ * start, a release or a failure replaces the file instead. A block is a text that has each changed record's
+ * topic id, topic name and new entries as three texts, and then a CRC-32C. The name is empty if an earlier
+ * block has begun the record. */
 #define DELETION_RECORDS_FILE "penstock-deletions"
 
 struct deletion_records;
@@ -22,8 +25,8 @@ struct metadata_image;
 struct shard;
 struct workers;
 
-/* Loads the file in `dir`, and ignores a damaged one. The arguments are borrowed. Blocks. Returns NULL if out
- * of memory. */
+/* Loads the file in `dir`, up to its first damaged block. The arguments are borrowed. Blocks. Returns NULL if
+ * out of memory. */
 struct deletion_records *deletion_records_new(const struct file_ops *files, const char *dir,
                                               struct workers *workers);
 void deletion_records_free(struct deletion_records *records); /* once the workers are closed */

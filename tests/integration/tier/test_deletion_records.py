@@ -59,6 +59,8 @@ def test_the_record_outlasts_a_kill_and_goes_with_an_erasure() -> None:
     broker.kill()
     assert planned(broker.start()) == EXACT
     wait_for(lambda: not Path(broker.dir, FILE).exists(), "the end of the file")
+    delete_another(broker)
+    assert not broker.has_logged("coordinator.deletion.unsaved")
     (record,) = broker.in_bucket("topics/t/*/deletion-*")
     for damage in flipped(60), lambda data: b"", lambda data: None:
         with changed(record, damage):
@@ -71,7 +73,7 @@ def test_the_record_outlasts_a_kill_and_goes_with_an_erasure() -> None:
 def test_a_coordinator_that_was_killed_first_records_after_its_load() -> None:
     """The broker dies when it saves the file for the second time, with the group's entries."""
     broker = during_an_outage("early")
-    broker.fail("rename", FILE, "KILL", 1)
+    broker.fail("pwritev", FILE, "KILL", 1)
     client = broker.client()
     client.send_request("DeleteTopics", 1, {"timeoutMs": 30000, "topicNames": ["t"]})
     broker.process.wait(120)
@@ -84,7 +86,7 @@ def test_a_deletion_waits_for_no_disk() -> None:
     """The record is still in memory, unless the broker is killed too. The file then lacks the group's entries, or is missing."""
     for error, passed, kills in ("ENOSPC", 0, False), ("HOLD", 0, False), ("ENOSPC", 0, True), ("EIO", 1, True):
         broker = during_an_outage("%s-%s" % (error, kills))
-        broker.fail("rename", FILE, error, passed)
+        broker.fail("pwritev", FILE, error, passed)
         delete(broker)
         if kills:
             broker.wait_for_event(" coordinator.deletion.unsaved ")
@@ -104,6 +106,44 @@ def test_a_stalled_file_delays_only_the_first_deletion() -> None:
     broker.fail("rename", FILE, "HOLD")
     started = time.monotonic()
     assert all(client.delete_topic(topic) == 0 for topic in topics) and time.monotonic() - started < len(topics) - 1
+    broker.kill()
+
+
+def delete_another(broker: BackedUpBroker) -> None:
+    create(broker.client(), "other")
+    assert broker.groups().commit("audit", {("other", 0): 0}) == 0 and broker.client().delete_topic("other") == 0
+    wait_for(lambda: not broker.positions("audit"), "the end of the position")
+
+
+def await_saved_group(broker: BackedUpBroker, group: bytes) -> None:
+    wait_for(lambda: Path(broker.dir, FILE).exists() and group in Path(broker.dir, FILE).read_bytes(), "the group in the file")
+
+
+def test_a_deletion_appends_to_the_file_and_a_torn_end_costs_no_earlier_one() -> None:
+    broker = during_an_outage("appended")
+    delete(broker)
+    await_saved_group(broker, b"billing")
+    with Path(broker.dir, FILE).open("r+b") as file:
+        delete_another(broker)
+        await_saved_group(broker, b"audit")
+        broker.kill()
+        content = file.read()
+        assert content.count(b"billing") == content.count(b"audit") == 1
+        file.truncate(content.index(b"audit"))
+    delete_another(broker.start())
+    await_saved_group(broker, b"audit")
+    assert planned(broker.restart()) == EXACT and not broker.has_logged("coordinator.deletion.unsaved")
+    broker.kill()
+
+
+def test_the_next_save_makes_up_for_a_failed_append() -> None:
+    broker = during_an_outage("repeated")
+    broker.fail("pwritev", FILE, "ENOSPC", 1)
+    delete(broker)
+    broker.wait_for_event(" coordinator.deletion.unsaved ").work()
+    delete_another(broker)
+    await_saved_group(broker, b"audit")
+    assert planned(broker.restart()) == EXACT
     broker.kill()
 
 
@@ -212,5 +252,6 @@ def test_a_gap_that_release_0_7_has_left_is_not_taken_for_records() -> None:
 
 run(test_a_stalled_file_delays_only_the_first_deletion, test_a_gap_that_release_0_7_has_left_is_not_taken_for_records,
     test_the_record_outlasts_a_kill_and_goes_with_an_erasure, test_a_coordinator_that_was_killed_first_records_after_its_load,
+    test_a_deletion_appends_to_the_file_and_a_torn_end_costs_no_earlier_one, test_the_next_save_makes_up_for_a_failed_append,
     test_a_deletion_waits_for_no_disk, test_a_damaged_file_stops_no_start, test_the_record_of_another_history_does_not_count,
     test_a_queue_that_a_restore_has_left_out_keeps_its_job_states, test_the_state_is_inferred_for_a_deletion_by_release_0_7)
