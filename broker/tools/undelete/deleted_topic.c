@@ -124,6 +124,15 @@ static bool is_read_for_undelete(const void *arg, const struct bucket_topic *top
            (kind == INTERNAL_GROUPS || kind == INTERNAL_SHARE_STATE);
 }
 
+static void find_highest_topic_epoch(struct deleted_topic *deleted)
+{
+    const struct metadata_topic *topic =
+        metadata_topic_find_by_id(deleted->bucket.metadata.image, &deleted->topic->id);
+
+    for (int32_t i = 0; i < topic->partition_count; i++)
+        deleted->highest_epoch = (int32_t)max_i64(deleted->highest_epoch, topic->partitions[i]->leader_epoch);
+}
+
 bool deleted_topic_read(struct deleted_topic *deleted)
 {
     const struct bucket_contents *bucket = &deleted->bucket;
@@ -148,6 +157,8 @@ bool deleted_topic_read(struct deleted_topic *deleted)
          history++)
         if (history->topic == deleted->topic)
             deleted->partitions = history - history->index;
+    if (deleted->topic != NULL)
+        find_highest_topic_epoch(deleted);
     return true;
 }
 

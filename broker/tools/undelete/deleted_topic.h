@@ -24,6 +24,7 @@ struct deleted_topic {
     const struct bucket_topic *topic;
     struct bucket_histories histories;          /* also of the coordinators' topics, if they are needed */
     const struct partition_history *partitions; /* the topic's, in `histories` */
+    int32_t highest_epoch;                      /* of the leaders of those partitions */
     struct decided_txns decided;
     enum position_origin origin;
     struct buf record;         /* the entries of all brokers' deletion records */

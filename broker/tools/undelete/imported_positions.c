@@ -28,9 +28,10 @@ static enum pst_status stop_at_records(void *arg, uint8_t *bytes, const struct r
     return (batch->attributes & RECORD_BATCH_CONTROL) == 0 && batch->record_count > 0 ? PST_EOF : PST_OK;
 }
 
-/* A position beyond a later topic's end is left from the earlier one. A queue's workers begin with the
- * earlier jobs, and the finished ones are left out. Only a later position needs to know whether one is
- * finished. */
+/* A consumer that keeps running can commit its old position in the topic that was created again. So a
+ * position beyond a later topic's end or leader epoch is left from the earlier one. A queue's workers begin
+ * with the earlier jobs, and the finished ones are left out. Only a later position needs to know whether one
+ * is finished. */
 static bool gather_source_positions(const struct topic_import *import, struct position_key key,
                                     struct source_position *ret)
 {
@@ -44,7 +45,8 @@ static bool gather_source_positions(const struct topic_import *import, struct po
             key.partition < from->topic->partition_count ? &from->partitions[key.partition] : &empty;
         const struct old_position *old = old_position_find(from, key);
         int64_t shift = topic_import_shift(import, i, key.partition);
-        int64_t offset = old == NULL || (i > 0 && (is_of_workers || old->old_offset > log->end))
+        int64_t offset = old == NULL || (i > 0 && (is_of_workers || old->old_offset > log->end ||
+                                                   old->leader_epoch > from->highest_epoch))
                              ? -1
                              : min_i64(old->old_offset, log->end);
         enum pst_status status = PST_OK;
@@ -73,6 +75,26 @@ static void warn_of_merged_position(const struct topic_import *import, struct po
                       import->name, key.partition, key.group.at, skips ? "skips" : "repeats",
                       sources[i].start, (skips ? sources[i].end : sources[i].offset) - 1,
                       skips ? "no position in" : "not finished");
+    }
+}
+
+/* If the leader epochs do not tell, a left-over position looks like one that the group has reached again. */
+static void warn_of_unmoved_position(const struct topic_import *import, const struct old_position *position,
+                                     const struct source_position *sources, size_t chosen)
+{
+    struct position_key key = position->key;
+
+    for (size_t i = 0; i < chosen && !key.is_share && position->offset > sources[chosen].start; i++) {
+        int64_t offset = topic_import_shift(import, i, key.partition) + position->old_offset;
+
+        if (sources[i].offset < 0 || offset < sources[i].offset || offset > sources[i].end)
+            continue;
+        cli_error(import->cli,
+                  "warning: %s-%d: group %s has the same position in the deleted topic and in the new one, "
+                  "so it may never have read the offsets %" PRId64 " to %" PRId64
+                  "; to read them, stop its members and run penstock groups reset",
+                  import->name, key.partition, key.group.at, sources[chosen].start, position->offset - 1);
+        return;
     }
 }
 
@@ -274,8 +296,10 @@ bool imported_positions_commit(const struct topic_import *import)
             position->offset = found[source].offset;
             if (!carry_over_redrives(import, position, &is_redrive))
                 return bucket_lacks_memory(&import->sources->bucket);
-            if (!is_redrive)
+            if (!is_redrive) {
                 warn_of_merged_position(import, position->key, found, source);
+                warn_of_unmoved_position(import, position, found, source);
+            }
             positions[count++] = value;
         }
     qsort(positions, count, sizeof(struct old_position *), compare_imported_positions);
@@ -326,7 +350,8 @@ static bool add_live_group(const struct cli *cli, struct deleted_topic *live,
 
         key.partition = one.partition;
         if (strcmp(one.topic, live->topic->name) == 0)
-            has_memory &= old_position_set(live, key, one.offset, str_of(one.metadata)) == PST_OK;
+            has_memory &=
+                old_position_set(live, key, one.offset, one.leader_epoch, str_of(one.metadata)) == PST_OK;
     }
     pst_result_free(starts);
     pst_result_free(commits);
@@ -344,7 +369,10 @@ bool imported_positions_add_live(struct topic_import *import)
     struct pst_error error;
     bool is_read = true;
 
-    *live = (struct deleted_topic){.topic = topic, .partitions = logs, .positions = hashmap_new()};
+    *live = (struct deleted_topic){.topic = topic,
+                                   .partitions = logs,
+                                   .highest_epoch = import->live.highest_epoch,
+                                   .positions = hashmap_new()};
     if (topic == NULL || logs == NULL || live->positions == NULL)
         return bucket_lacks_memory(&import->sources->bucket);
     *topic = (struct bucket_topic){import->live.id, .partition_count = import->live.partition_count};

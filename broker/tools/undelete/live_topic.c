@@ -124,9 +124,12 @@ bool live_topic_describe(const struct cli *cli, const char *name, struct live_to
         live->replica_count =
             live->partition_count > 0 ? (int32_t)found->topics->partitions->replica_count : 0;
         live->leader_epoch = INT32_MAX;
-        for (int32_t i = 0; i < live->partition_count; i++)
+        for (int32_t i = 0; i < live->partition_count; i++) {
             live->leader_epoch =
                 (int32_t)min_i64(live->leader_epoch, found->topics->partitions[i].leader_epoch);
+            live->highest_epoch =
+                (int32_t)max_i64(live->highest_epoch, found->topics->partitions[i].leader_epoch);
+        }
     }
     if (code == 0)
         pst_result_free(found);

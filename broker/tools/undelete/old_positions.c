@@ -30,7 +30,7 @@ struct old_position *old_position_find(const struct deleted_topic *deleted, stru
 }
 
 enum pst_status old_position_set(struct deleted_topic *deleted, struct position_key key, int64_t offset,
-                                 struct str metadata)
+                                 int32_t leader_epoch, struct str metadata)
 {
     struct old_position *position = old_position_find(deleted, key);
     char room[POSITION_KEY_BYTES];
@@ -50,6 +50,7 @@ enum pst_status old_position_set(struct deleted_topic *deleted, struct position_
     free(position->metadata);
     position->metadata = str_dup(metadata);
     position->old_offset = offset;
+    position->leader_epoch = leader_epoch;
     return position->metadata != NULL || str_is_null(metadata) ? PST_OK : PST_NOMEM;
 }
 
@@ -161,7 +162,7 @@ bool old_positions_read(struct deleted_topic *deleted)
         else if (entry.kind == DELETION_START ||
                  (entry.kind == DELETION_COMMIT &&
                   is_commit_in_effect(&deleted->decided.unfinished, entry.producer_id)))
-            status = old_position_set(deleted, key, entry.offset, entry.metadata);
+            status = old_position_set(deleted, key, entry.offset, entry.leader_epoch, entry.metadata);
         if (bucket_explain("the deletion record", status, &error) != PST_OK)
             return bucket_fail(&deleted->bucket, &error);
     }
@@ -186,7 +187,7 @@ static enum pst_status replay_commit(struct position_replay *replay, const struc
         !(uuid_is_zero(&value.topic_id) || uuid_equal(&value.topic_id, &deleted->topic->id)) ||
         (replay->admits != NULL && !replay->admits(replay, record, key, !uuid_is_zero(&value.topic_id))))
         return PST_OK;
-    return old_position_set(deleted, key, value.offset, value.metadata);
+    return old_position_set(deleted, key, value.offset, value.leader_epoch, value.metadata);
 }
 
 static enum pst_status replay_share_state(struct position_replay *replay, const struct record *record)
@@ -216,8 +217,8 @@ static enum pst_status replay_share_state(struct position_replay *replay, const 
     batches = arena_array(deleted->scratch, count, sizeof *batches);
     if (batches == NULL ||
         ((!is_update || update.start_offset >= 0) &&
-         old_position_set(deleted, key, max_i64(update.start_offset, snapshot.start_offset), str_null()) !=
-             PST_OK))
+         old_position_set(deleted, key, max_i64(update.start_offset, snapshot.start_offset), -1,
+                          str_null()) != PST_OK))
         return PST_NOMEM;
     STATE_BATCHES_COPY(batches, update.state_batches, update.state_batches_count)
     STATE_BATCHES_COPY(batches, snapshot.state_batches, snapshot.state_batches_count)

@@ -20,6 +20,7 @@ struct old_position {
     int64_t old_offset;           /* -1: there is none */
     int64_t offset;               /* in the new topic */
     struct state_batches batches; /* of a share group, from old_offset on */
+    int32_t leader_epoch; /* that the client has committed with old_offset; at most 0 if there is none */
     char *metadata;
     /* Only inferred_state.c uses these four. */
     bool has_ended;   /* the topic's deletion may have removed it, so later commits may be another topic's */
@@ -33,7 +34,7 @@ struct old_position *old_position_find(const struct deleted_topic *deleted,
                                        struct position_key key); /* or NULL */
 /* Ignores a partition that the topic lacks. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status old_position_set(struct deleted_topic *deleted, struct position_key key,
-                                            int64_t offset, struct str metadata);
+                                            int64_t offset, int32_t leader_epoch, struct str metadata);
 
 /* Reads one partition of a coordinator's topic. */
 struct position_replay {

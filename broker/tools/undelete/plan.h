@@ -23,6 +23,7 @@ struct live_topic {
     int32_t partition_count; /* 0: there is no such topic */
     int32_t replica_count;
     int32_t leader_epoch; /* the lowest of its partitions */
+    int32_t highest_epoch;
     struct import_mark mark;
     bool has_records;
     const char *own[CONFIG_COUNT];

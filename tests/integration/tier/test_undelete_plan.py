@@ -131,6 +131,35 @@ def test_a_merge_says_what_each_group_repeats_or_skips() -> None:
         assert broker.positions("done") == {("both", 0): position}
 
 
+def test_a_merge_does_not_take_a_left_over_position_for_progress() -> None:
+    """While the new topic lacks one of its partitions, Java's consumer reads nothing, and keeps committing its old positions."""
+    def commit(group: str, offset: int, epoch: int) -> None:
+        response = ask(broker.groups(), "OffsetCommit", 6, {"groupId": group, "topics": [
+            {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset, "committedLeaderEpoch": epoch}]}]})
+        assert response["topics"][0]["partitions"][0]["errorCode"] == 0
+
+    for topic, stalled_at, doubtful in ("told", 2, ["no-epoch"]), ("restarted", 4, ["no-epoch", "stalled"]):
+        create(broker.client(), topic)
+        broker.stop()
+        broker.start().fill(topic, 2)
+        (old_epoch,) = leader_epochs(topic)
+        for group in "stalled", "no-epoch", "reading":
+            commit(group, 2, old_epoch)
+        delete(topic)
+        create(broker.client(), topic)
+        if topic == "restarted":
+            broker.stop()
+            broker.start()
+        broker.fill(topic, 4)
+        commit("stalled", 2, old_epoch)
+        commit("no-epoch", 2, -1)
+        commit("reading", 3, leader_epochs(topic)[0])
+        for flags in ["--dry-run"], []:
+            outcome = broker.undelete(topic, "--merge", *flags)
+            assert {line["group"]: line["offset"] for line in outcome.of("position")} == {"stalled": stalled_at, "no-epoch": 4, "reading": 5}
+            assert sorted(re.findall(r"group (\S+) .* may never have read the offsets 2 to 3", outcome.errors)) == doubtful
+
+
 def test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap() -> None:
     """The first attempt has sent one request. The original then loses its records, and a second copy a part of its file."""
     broker.create_tiered("long", {"internal.segment.bytes": "3000000"})
@@ -159,6 +188,6 @@ try:
     run(test_the_leader_epoch_continues_above_the_old_one, test_a_rescued_copy_keeps_its_records_until_the_printed_commands,
         test_both_retentions_of_a_topic_without_uploads_are_lifted, test_settings_that_the_broker_refuses_change_nothing,
         test_a_merge_says_what_each_group_repeats_or_skips, test_no_user_can_use_up_the_epochs, test_a_printed_command_keeps_a_quote_in_a_setting,
-        test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap)
+        test_a_merge_does_not_take_a_left_over_position_for_progress, test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap)
 finally:
     broker.stop()

@@ -103,10 +103,10 @@ static void record_group_offsets(const struct group *group, const struct offsets
 
         if ((uuid_is_zero(&one->topic_id) || uuid_equal(&one->topic_id, topic_id)) &&
             (now == NULL || now->order <= one->order))
-            deletion_entry_put(to,
-                               &(struct deletion_entry){DELETION_COMMIT, .partition = one->partition,
-                                                        .offset = one->offset, .producer_id = producer_id,
-                                                        .name = group_id(group), .metadata = one->metadata});
+            deletion_entry_put(to, &(struct deletion_entry){
+                                       DELETION_COMMIT, .partition = one->partition, .offset = one->offset,
+                                       .leader_epoch = one->leader_epoch, .producer_id = producer_id,
+                                       .name = group_id(group), .metadata = one->metadata});
     }
 }
 

@@ -32,7 +32,10 @@ struct deletion_entry {
     int16_t first_epoch; /* a transaction's batches have a producer epoch from this one to the next */
     int16_t last_epoch;
     int64_t started_ms; /* wall clock */
-    int32_t timeout_ms;
+    union {
+        int32_t timeout_ms;   /* of a transaction */
+        int32_t leader_epoch; /* of a commit; -1: none */
+    };
     struct str name; /* of the group, or the transactional id */
     struct str metadata;
 };
