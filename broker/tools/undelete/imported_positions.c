@@ -11,8 +11,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define PAUSE_US   100000
-#define PAUSES_MAX 100 /* twice the default interval between a member's heartbeats */
+#define PAUSE_US       100000
+#define PAUSES_MAX     100 /* twice the default interval between a member's heartbeats */
+
+/* A librdkafka member without a position keeps asking for the log's end until it has seen the raised leader
+ * epoch. If it joins again during that lookup, the result replaces the group's position. So the members get
+ * this long before they are removed, which is twice the default of retry.backoff.max.ms. */
+#define LOOKUP_WAIT_US 2000000
 
 /* One group's positions. */
 struct imported_group {
@@ -216,7 +221,8 @@ static pst_err_t commit_imported_group(const struct topic_import *import, struct
             code = commits[i].outcome.code;
         if (code != PST_KAFKA_UNKNOWN_MEMBER_ID || !removes_members || attempt == PAUSES_MAX)
             return code;
-        cli_sender_wait(NULL, attempt > 0 ? PAUSE_US : 0);
+        cli_sender_wait(NULL, attempt > 0 ? PAUSE_US
+                                          : max_i64(import->raised_us + LOOKUP_WAIT_US - cli_now_us(), 0));
         group->member_count = max_size(group->member_count, count_group_members(import, first->group, true));
     }
 }

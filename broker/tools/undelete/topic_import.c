@@ -150,6 +150,7 @@ bool topic_import_raise_epochs(struct topic_import *import)
         if (send_install_request(import, &request, &error) != PST_OK)
             return bucket_fail(&import->sources->bucket, &error);
     }
+    import->raised_us = cli_now_us();
     import->needs_restarts =
         !live_topic_describe(import->cli, import->name, &now) || now.leader_epoch <= old_epoch;
     return true;

@@ -15,6 +15,7 @@ struct topic_import {
     struct str queue; /* null unless it comes back as a part of this queue */
     bool is_in_old_cluster;
     bool needs_restarts; /* of the running consumers */
+    int64_t raised_us;   /* when the leader epochs rose, by cli_now_us */
     struct plan_facts facts;
     struct topic_plan plan;
     struct live_topic live;

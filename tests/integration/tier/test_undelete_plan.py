@@ -2,6 +2,8 @@
 import os
 import re
 import shlex
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.harness.admin import BROKER, TOPIC, alter, create, own_settings
@@ -47,6 +49,23 @@ def test_the_leader_epoch_continues_above_the_old_one() -> None:
         response = ask(broker.client(), "OffsetForLeaderEpoch", 3, {"replicaId": -1, "topics": [
             {"topic": topic, "partitions": [{"partition": 0, "currentLeaderEpoch": -1, "leaderEpoch": old}]}]})
         assert response["topics"][0]["partitions"][0]["endOffset"] == 3
+
+
+def test_members_get_time_to_see_the_new_epoch() -> None:
+    """If librdkafka is removed while it still retries a lookup of the log's end, it skips to that end."""
+    create(broker.client(), "watched")
+    broker.fill("watched", 2)
+    member = broker.groups()
+    assert member.commit("watching", {("watched", 0): 1}) == 0
+    delete("watched")
+    broker.undelete("watched", "--dry-run")
+    assert member.join("watching", member.join("watching")[4], session=300000)[0] == 0
+    with ThreadPoolExecutor() as pool:
+        started, undelete = time.monotonic(), pool.submit(broker.undelete, "watched")
+        wait_for(lambda: broker.positions("watching"), "the position")
+        waited = time.monotonic() - started
+        assert member.join("watching", member.join("watching")[4])[0] == 0
+    assert undelete.result().of("position") and waited >= 2
 
 
 def test_no_user_can_use_up_the_epochs() -> None:
@@ -188,6 +207,7 @@ try:
     run(test_the_leader_epoch_continues_above_the_old_one, test_a_rescued_copy_keeps_its_records_until_the_printed_commands,
         test_both_retentions_of_a_topic_without_uploads_are_lifted, test_settings_that_the_broker_refuses_change_nothing,
         test_a_merge_says_what_each_group_repeats_or_skips, test_no_user_can_use_up_the_epochs, test_a_printed_command_keeps_a_quote_in_a_setting,
+        test_members_get_time_to_see_the_new_epoch,
         test_a_merge_does_not_take_a_left_over_position_for_progress, test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap)
 finally:
     broker.stop()
