@@ -91,7 +91,8 @@ def a_copy_has_the_segments_of_its_source():
 
 def small_segments_end_when_the_source_gives_them_up():
     def await_segments(size, ms):
-        wait_for(lambda: {"segment.bytes": str(size), "segment.ms": str(ms)}.items() <= own_settings(target.client(), TOPIC, "clicks").items(), "the settings")
+        wanted = {"segment.bytes": str(size), "segment.ms": str(ms)}
+        wait_for(lambda: wanted.items() <= own_settings(target.client(), TOPIC, "clicks").items(), "the settings")
 
     source = Broker("rolling", ["log.segment.bytes=%d" % MB]).start()
     create(source.client(), "clicks", {"segment.ms": "100"})
