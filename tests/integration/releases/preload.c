@@ -1,8 +1,8 @@
 /* A library for LD_PRELOAD, which brings the unchanged broker of any release into two states.
  *
  * The thread that samples the charts finds its clock $SAMPLED_MINUTES ahead, so it takes those samples at
- * once. Each of them has less free space. And a move between log directories stays in its pause for as long
- * as the file $PAUSE_FILE exists, which the move creates. */
+ * once. Each of them has less free space, or one in every $SAMPLES_A_JOB has. And a move between log
+ * directories stays in its pause for as long as the file $PAUSE_FILE exists, which the move creates. */
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -37,12 +37,16 @@ int statvfs(const char *path, struct statvfs *ret)
 {
     static fsblkcnt_t free_blocks = 4360; /* one goes every ten seconds, so they last for half a day */
     int (*original)(const char *, struct statvfs *);
+    const char *period = getenv("SAMPLES_A_JOB");
     int result;
 
     *(void **)&original = dlsym(RTLD_NEXT, "statvfs");
     result = original(path, ret);
-    if (is_sampling_thread())
+    if (is_sampling_thread()) {
         ret->f_bavail = free_blocks--;
+        if (period != NULL)
+            ret->f_bavail -= ret->f_bavail % strtoul(period, NULL, 10);
+    }
     return result;
 }
 
