@@ -224,6 +224,17 @@ static enum pst_status parse_deletion_block(struct deletion_records *records, st
     return reader.status;
 }
 
+static enum pst_status parse_deletion_file(struct deletion_records *records, struct str text)
+{
+    struct wire_reader blocks = wire_reader_of(text.at, text.length);
+    enum pst_status status;
+
+    do
+        status = parse_deletion_block(records, deletion_text_read(&blocks));
+    while (status == PST_OK && wire_left(&blocks) > 0);
+    return status;
+}
+
 struct deletion_records *deletion_records_new(const struct file_ops *files, const char *dir,
                                               struct workers *workers)
 {
@@ -244,11 +255,7 @@ struct deletion_records *deletion_records_new(const struct file_ops *files, cons
     list_init(&records->all);
     status = text_file_load(dir, DELETION_RECORDS_FILE, DELETION_RECORD_BYTES_MAX, &text, &length, NULL);
     if (status == PST_OK) {
-        struct wire_reader blocks = wire_reader_of(text, length);
-
-        do
-            status = parse_deletion_block(records, deletion_text_read(&blocks));
-        while (status == PST_OK && wire_left(&blocks) > 0);
+        status = parse_deletion_file(records, str_of_bytes(text, length));
         free(text);
     }
     if (status != PST_OK && status != PST_NOT_FOUND) {
