@@ -471,6 +471,27 @@ static const struct disk_filler *disk_filler_of(double used, double logged)
     return logged * 2 >= used ? &topics : &others;
 }
 
+/* Growth that has ended would count for as long as two parts, which can be ten hours. So this function tells
+ * whether the free space has reached no new low for twice as long as in any earlier pause. It ignores
+ * differences below two average steps, which small files and the timing of retention cause. */
+static bool has_growth_ended(const double free_bytes[SERIES_STEPS], uint64_t first, uint64_t last)
+{
+    double lowest = free_bytes[last % SERIES_STEPS];
+    double noise = 2 * (free_bytes[first % SERIES_STEPS] - lowest) / (double)(last - first);
+    uint64_t step, low = first, longest_pause = 0;
+
+    for (step = first; step < last; step++)
+        if (free_bytes[step % SERIES_STEPS] < lowest)
+            lowest = free_bytes[step % SERIES_STEPS];
+    for (step = first; step < last && !(free_bytes[step % SERIES_STEPS] < lowest + noise); step++)
+        if (free_bytes[step % SERIES_STEPS] < free_bytes[low % SERIES_STEPS] - noise) {
+            if (low > first && step - low > longest_pause)
+                longest_pause = step - low;
+            low = step;
+        }
+    return last - step > 2 * longest_pause;
+}
+
 /* Within an hour, a periodic job looks like a burst. Its growth is steady over parts that are as long as its
  * period, so this function tries each length. The caller holds the lock. */
 static void forecast_periodic_growth(const struct series *series, struct disk_forecast *forecast)
@@ -485,7 +506,7 @@ static void forecast_periodic_growth(const struct series *series, struct disk_fo
             days_until_full(series->values[SERIES_FREE_BYTES][latest % SERIES_STEPS],
                             steady_use_rate(free_bytes, LONG_STEP * SERIES_STEP_S, last - span, last));
 
-        if (isnan(days) || forecast->steady_days <= days)
+        if (isnan(days) || forecast->steady_days <= days || has_growth_ended(free_bytes, last - span, last))
             continue;
         forecast->steady_days = days;
         forecast->steady_filler =

@@ -174,6 +174,27 @@ static void a_periodic_job_is_reported_while_it_runs(void **state)
     }
 }
 
+/* The topics grow for a day. Then their retention deletes as much as is written, every `deletion` steps. */
+static void the_warning_ends_with_the_growth(void **state)
+{
+    const unsigned hour = 60 * STEPS_A_MINUTE, day = 24 * hour;
+
+    (void)state;
+    for (unsigned deletion = 1; deletion < hour / 2; deletion += 7 * STEPS_A_MINUTE)
+        for (unsigned hours = 0; hours < 12; hours++) {
+            struct series *series = series_after(0, 0, 0);
+
+            for (unsigned step = 0; step < day + hours * hour; step++) {
+                unsigned kept = step < day ? step : day - deletion + step % deletion;
+                double values[SERIES_COUNT] = {[SERIES_LOG_BYTES] = kept * SERIES_STEP_S * BYTES_A_SECOND};
+
+                values[SERIES_FREE_BYTES] = 34 * 3600 * BYTES_A_SECOND - values[SERIES_LOG_BYTES];
+                push_step(series, values);
+            }
+            assert_int_equal(fails_with(series, CHECK_DISK_FILLING), hours == 0);
+        }
+}
+
 static void one_deletion_does_not_hide_steady_growth(void **state)
 {
     struct series *series = series_after(SERIES_STEPS, BYTES_A_SECOND, BYTES_A_SECOND);
@@ -277,6 +298,7 @@ int main(void)
         cmocka_unit_test(a_broker_without_http_samples_its_disks),
         cmocka_unit_test(a_burst_is_not_reported_wherever_it_falls),
         cmocka_unit_test(a_periodic_job_is_reported_while_it_runs),
+        cmocka_unit_test(the_warning_ends_with_the_growth),
         cmocka_unit_test(one_deletion_does_not_hide_steady_growth),
         cmocka_unit_test(requests_must_fail_for_a_minute),
         cmocka_unit_test(a_stuck_control_thread_is_reported),
