@@ -25,6 +25,7 @@ static int64_t count_unfinished_records(const struct consume *consume, const str
     return partition_count == topic->partition_count ? count : RECORDS_UNKNOWN;
 }
 
+/* The range ends at the high watermark, but a reader of committed records stops at an open transaction. */
 static int64_t count_uncommitted_records(const struct cli *cli, const char *group,
                                          struct pst_partition_name name)
 {
@@ -33,16 +34,17 @@ static int64_t count_uncommitted_records(const struct cli *cli, const char *grou
     struct pst_error error;
     struct record_range *range =
         record_ranges_list(cli, name.topic, name.partition, 1, -1, CLI_TIMEOUT_MS, &error);
-    int64_t count;
+    int64_t start, end, count;
 
     if (range == NULL || range->code != 0 ||
+        pst_watermarks(cli->client, name.topic, name.partition, CLI_TIMEOUT_MS, &start, &end, NULL) != 0 ||
         pst_group_offsets(cli->client, group, &name, 1, CLI_TIMEOUT_MS, &found, NULL) != 0 ||
         found->count != 1 || found->offsets->code != 0)
         count = RECORDS_UNKNOWN;
-    else if (found->offsets->offset >= range->start && found->offsets->offset <= range->end)
-        count = offset_gaps_count_records(&range->gaps, found->offsets->offset, range->end);
+    else if (found->offsets->offset >= start && found->offsets->offset <= range->end)
+        count = offset_gaps_count_records(&range->gaps, found->offsets->offset, end);
     else if (strcmp(reset, "earliest") == 0)
-        count = offset_gaps_count_records(&range->gaps, range->start, range->end);
+        count = offset_gaps_count_records(&range->gaps, start, end);
     else
         count = strcmp(reset, "latest") == 0 ? 0 : RECORDS_UNKNOWN;
     free(range);

@@ -26,6 +26,7 @@ COUNTS = {"topics delete": "orders: 30 records", "records delete": "orders: 10 r
 ONLINE = {"produce fresh -l three.txt -X transactional.id=import": "fresh: 3 records",
           "consume -G billing orders --exec 'touch ran'": "billing: 25 records",
           "consume -G new orders -o beginning": "new: 30 records", "consume --share mail mail": "mail: 2 records",
+          "consume -G new stock -o beginning": "new: 0 records", "consume -G new stock -o beginning --uncommitted": "new: 1 record",
           "redrive mail.dead mail": "would send 1",
           "consume orders -o stored -X group.id=billing": "25 records", "groups delete-offsets mail -t mail": "would delete",
           "topics delete mail.dead": "part of the queue mail",
