@@ -80,7 +80,7 @@ AREAS = {
                   */test_*_health.py */test_http.py */test_http_sessions.py */test_route_* */test_search_fairness.py */test_release_http.py
                   */test_open_listeners.py fuzz/fuzz_record_filter.c"""),
     "apply": Area("broker/services/apply protocol/ops/apply", "*/test_apply* fuzz/fuzz_apply_file.c"),
-    "backup": Area("broker/services/backup", BUCKET + "fuzz/fuzz_backup_* fuzz/fuzz_bucket_* fuzz/fuzz_deletion_record.c"),
+    "backup": Area("broker/services/backup", BUCKET + "fuzz/fuzz_backup_* fuzz/fuzz_bucket_* fuzz/fuzz_deletion_*"),
     "controller": Area("broker/services/controller conf/controller", "integration/*/test_controller_* fuzz/fuzz_raft_log.c fuzz/fuzz_node_query.c"),
     "http": Area("broker/services/http", "integration/http/test_http* */test_api.py */test_api_access.py */test_route_* fuzz/fuzz_http_*"),
     "lookup": Area("broker/services/lookup", "integration/*/test_lookup*"),
