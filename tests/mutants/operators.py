@@ -138,8 +138,9 @@ class Body:
             at += 1
 
 
-def find_mutants(path, text):
-    return [mutant for match in BODY.finditer(text) for mutant in Body(path, text, match).mutants()]
+def find_mutants(path, text, old_text=""):
+    """Leaves out the functions whose bodies are also in `old_text`."""
+    return [mutant for match in BODY.finditer(text) if match[0] not in old_text for mutant in Body(path, text, match).mutants()]
 
 
 def with_mutants(text, numbered):

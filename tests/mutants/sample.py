@@ -17,7 +17,7 @@ from tests.mutants.operators import with_mutants
 from tests.mutants.targets import mutants_of, sources_of, tests_of, usable
 from tests.mutants.tree import PROGRAMS, ROOT, Tree, files_below, program_of
 
-VERDICTS = CAUGHT, SURVIVED, NOT_REACHED = "caught", "survived", "not reached"
+VERDICTS = CAUGHT, SURVIVED, NOT_REACHED, NOT_RUN = "caught", "survived", "not reached", "not run"
 CASES_PER_TURN = 3
 WAITING_WEIGHT = 0.1  # a second of waiting costs as much as this many seconds of CPU time
 
@@ -114,6 +114,11 @@ class Experiment:
             return failure + " in a run of the whole test"
         return failure
 
+    def judge_reach(self, mutant, tests):
+        """Like judge, but switches no mutant on."""
+        reaching = sum(self.numbers[mutant] in case.reached for test in tests for case in self.measured_cases(test))
+        return (NOT_RUN, "%d cases reach it" % reaching) if reaching else (NOT_REACHED, "")
+
     def judge(self, mutant, tests, budget):
         """Returns the verdict and its explanation."""
         number, tried = self.numbers[mutant], set()
@@ -147,10 +152,10 @@ def run_sample(options):
     for name in names:
         if os.path.isabs(name) or not sources_of(name):
             sys.exit("%s is unknown: name a C file or a folder by its path in the repository, or one of %s" % (name, ", ".join(AREAS)))
-    found = {name: mutants_of(name) for name in names}
+    found = {name: mutants_of(name, options.since) for name in names}
     tests = {name: usable(find_tests(options.tests)) if options.tests else tests_of(name) for name in names}
-    chosen = [(name, mutant) for name in names
-              for mutant in sorted(draw(name, [mutant for mutant in found[name] if options.match in str(mutant)], options.seed, options.count))]
+    matching = {name: [mutant for mutant in found[name] if any(part in str(mutant) for part in options.match or [""])] for name in names}
+    chosen = [(name, mutant) for name in names for mutant in sorted(draw(name, matching[name], options.seed, options.count))]
     counts = {name: Counter() for name in names}
     experiment = Experiment(options.folder, sum(found.values(), []), sorted(set(sum(tests.values(), []))))
     trial = experiment.tree.run([PROGRAMS[0], "--version"], {}, seconds=60, cpu_seconds=5)
@@ -160,9 +165,13 @@ def run_sample(options):
 
     def judge(item):
         name, mutant = item
+        if options.reach:
+            return experiment.judge_reach(mutant, tests[name])
         return experiment.judge(mutant, likeliest_first(mutant, tests[name]), options.budget)
 
     with ThreadPoolExecutor(options.jobs) as pool:
+        if options.reach:  # otherwise all threads would wait for the same test
+            list(pool.map(experiment.measured_cases, experiment.locks))
         for (name, mutant), (verdict, reason) in zip(chosen, pool.map(judge, chosen)):
             counts[name][verdict] += 1
             print("%-11s %s%s" % (verdict, mutant, reason and " (%s)" % reason), flush=True)

@@ -1,5 +1,6 @@
 """The code that is mutated, and the tests that run against it."""
 import re
+import subprocess
 from pathlib import Path
 
 from tests import areas
@@ -24,10 +25,18 @@ def sources_of(name):
             if path.endswith(".c") and not path.startswith(("tests/", "client/examples/")) and path != "protocol/msgc.c"]
 
 
-def mutants_of(name):
-    found = [mutant for source in sources_of(name) for mutant in find_mutants(source, (ROOT / source).read_text())]
+def text_at(commit, path):
+    """The text is empty without a commit, or if the commit lacks the file."""
+    def git(*arguments):
+        return subprocess.check_output(["git", *arguments], cwd=ROOT, text=True)
+
+    return git("show", "%s:%s" % (commit, path)) if commit and git("ls-tree", commit, path) else ""
+
+
+def mutants_of(name, since=None):
+    found = [mutant for source in sources_of(name) for mutant in find_mutants(source, (ROOT / source).read_text(), text_at(since, source))]
     if name == "acl":
-        found += [mutant for mutant in mutants_of(HANDLERS) if ACL_CALL.search(mutant.change)]
+        found += [mutant for mutant in mutants_of(HANDLERS, since) if ACL_CALL.search(mutant.change)]
     return found
 
 

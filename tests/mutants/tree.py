@@ -95,7 +95,7 @@ class Tree:
                 os.chown(scratch, NOBODY, NOBODY)
                 variables = dict(variables, HOME=scratch)
             environment = dict(os.environ, PENSTOCK_BUILD=str(self.folder / BUILD), PENSTOCK_TMP=scratch, TMPDIR=scratch,
-                               PYTHONPATH=str(self.folder), **variables)
+                               PYTHONPATH=str(self.folder), PENSTOCK_EARLIER_RELEASES="no", **variables)  # the copy has no Git history
             started = time.monotonic()
             process = subprocess.Popen(command, cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                        start_new_session=True)

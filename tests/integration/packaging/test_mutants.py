@@ -34,6 +34,11 @@ def each_mutant_acts_only_when_it_is_switched_on():
     assert {mutant.change: subprocess.call(program, env={"PENSTOCK_MUTANT": str(number)}) for number, mutant in numbered} == RESULTS
 
 
+def only_changed_functions_get_mutants():
+    text = SOURCE + SOURCE.replace("main", "changed").replace("9", "8")
+    assert {mutant.function for mutant in find_mutants("main.c", text, SOURCE + SOURCE.replace("main", "changed"))} == {"changed"}
+
+
 def a_broken_or_flaky_test_catches_nothing():
     def verdict(*failures):
         remaining = iter(failures)
@@ -73,4 +78,4 @@ def the_build_links_each_object_once_and_declares_the_switch():
 
 run(each_mutant_acts_only_when_it_is_switched_on, a_broken_or_flaky_test_catches_nothing, the_budget_leaves_out_no_test,
     the_listed_bugs_fit_the_code, make_test_selects_the_test_that_catches_each_listed_bug,
-    the_build_links_each_object_once_and_declares_the_switch)
+    the_build_links_each_object_once_and_declares_the_switch, only_changed_functions_get_mutants)
