@@ -4,6 +4,7 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/log_fetch.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/remote_checkpoint.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
@@ -16,6 +17,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -381,6 +383,49 @@ static void a_replica_without_segments_begins_at_the_log_start(void **state)
     expect_starts(0, 0);
 }
 
+static void a_lost_end_does_not_raise_the_log_start_to_the_local_start(void **state)
+{
+    (void)state;
+    tier_up_to(18);
+    log_fixture_close(&fixture);
+    file_put(path_in(fixture.path, "00000000000000000024.log"), "", 0);
+    fixture.env.replicated = false;
+    log_fixture_open(&fixture, false, END);
+    assert_true(log_is_short(fixture.log));
+    assert_int_equal(log_settle_end(fixture.log), PST_OK);
+    assert_int_equal(log_offsets(fixture.log).start, 0);
+}
+
+static void a_deletion_in_the_remote_part_is_stored_after_a_restart_and_never_undone(void **state)
+{
+    char copy[sizeof fixture.path];
+
+    (void)state;
+    tier_up_to(18);
+    reopen(true);
+    log_become_follower(fixture.log);
+    raise_start(5);
+    raise_start(2);
+    expect_starts(5, 18);
+    snprintf(copy, sizeof copy, "%s/killed-0", fixture.root);
+    log_fixture_crash_copy(&fixture, copy);
+    memcpy(fixture.path, copy, sizeof copy);
+    reopen(false);
+    expect_starts(5, 18);
+}
+
+static void a_compaction_that_has_not_run_leaves_the_remote_part(void **state)
+{
+    (void)state;
+    tier_up_to(18);
+    log_fixture_close(&fixture);
+    remove_log_file(MANIFEST_FILE);
+    remove_log_file(REMOTE_CHECKPOINT_FILE);
+    fixture.config.compact = fixture.config.may_have_remote_part = true;
+    open_with_checkpoint(18);
+    expect_starts(0, 18);
+}
+
 static void a_log_that_never_uploaded_assumes_no_remote_part(void **state)
 {
     (void)state;
@@ -737,6 +782,9 @@ int main(void)
         CASE(the_epochs_give_the_start_if_both_of_its_files_are_bad),
         CASE(the_checkpoint_completes_an_old_or_shortened_file_of_epochs),
         CASE(a_replica_without_segments_begins_at_the_log_start),
+        CASE(a_lost_end_does_not_raise_the_log_start_to_the_local_start),
+        CASE(a_deletion_in_the_remote_part_is_stored_after_a_restart_and_never_undone),
+        CASE(a_compaction_that_has_not_run_leaves_the_remote_part),
         CASE(a_log_that_never_uploaded_assumes_no_remote_part),
         CASE(the_checkpoint_outranks_the_epochs_of_a_killed_log),
         CASE(the_checkpoint_returns_when_tiering_is_turned_on_again),

@@ -39,6 +39,7 @@ static int set_up(void **state)
     node.options.num_replica_fetchers = 2;
     fetching = node_fetcher_env();
     fetching.limits = &limits;
+    fetching.syncers = node.disk.workers;
     copy_limits_init(&limits, node.env.clock, &node.options);
     node_set_feature("metadata.version", 21);
     node_add_topic("own", "12");
@@ -465,6 +466,45 @@ static void each_partition_of_a_session_moves_into_its_own_range(void **state)
         assert_int_equal(node_offsets("u", 2 * i).start, 10 + i);
 }
 
+/* Gives each partition of the oldest Fetch to broker 4 one record with its number. Returns their count. */
+static int32_t send_record_to_each(int64_t offset)
+{
+    const struct fetch_request *request = fetch_from(4);
+    struct fetch_response_partition_data data[6];
+    struct fetch_response_fetchable_topic_response topic = {.topic_id = request->topics->topic_id,
+                                                            .partitions = data};
+
+    for (int32_t i = 0; i < request->topics_count; i++) {
+        for (int32_t k = 0; k < request->topics[i].partitions_count; k++) {
+            const struct fetch_request_partition *asked = &request->topics[i].partitions[k];
+
+            assert_int_equal(asked->fetch_offset, offset);
+            assert_int_equal(node_offsets("synced", asked->partition).recovery_point, offset);
+            data[topic.partitions_count++] = (struct fetch_response_partition_data){
+                .partition_index = asked->partition,
+                .diverging_epoch = {-1, -1},
+                .records = records_at(offset, 0, arena_printf(node.arena, "%d", asked->partition))};
+        }
+    }
+    network_respond(4, API_FETCH, &(struct fetch_response){.responses = &topic, .responses_count = 1});
+    return topic.partitions_count;
+}
+
+static void partitions_that_sync_together_acknowledge_only_their_own_synced_records(void **state)
+{
+    (void)state;
+    node_add_topic("synced", "41 41 41 41 41 41");
+    node_set_topic("synced", "flush.messages", "1");
+    for (int i = 0; i < 4; i++) /* the first requests were sent before all partitions existed */
+        network_respond(4, API_FETCH, &(struct fetch_response){0});
+    for (int64_t offset = 0; offset < 3; offset++)
+        for (int32_t count = 0; count < 6;)
+            count += send_record_to_each(offset);
+    for (int32_t i = 0; i < 6; i++)
+        assert_log("synced", i, arena_printf(node.arena, "%d|%d|%d", i, i, i));
+    assert_int_equal(node_logged("replication."), 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -487,6 +527,7 @@ int main(void)
         TEST(a_partition_beyond_the_previous_count_is_new),
         TEST(nothing_is_set_aside_if_retention_reaches_the_start_of_a_new_leader),
         TEST(each_partition_of_a_session_moves_into_its_own_range),
+        TEST(partitions_that_sync_together_acknowledge_only_their_own_synced_records),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

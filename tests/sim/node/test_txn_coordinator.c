@@ -1,4 +1,6 @@
 /* The transaction coordinator of a cluster: where its markers go, and what its successor knows. */
+#include "broker/core/coordinator/for_each_shard.h"
+#include "broker/core/metadata/files/deletion_entry.h"
 #include "broker/core/txn/admin.h"
 #include "broker/core/txn/kind.h"
 #include "broker/core/txn/logged_producers.h"
@@ -638,6 +640,62 @@ static void a_lost_completion_is_repeated_before_the_next_transaction(void **sta
     }
 }
 
+static void a_synced_commit_with_the_last_epoch_responds_with_the_new_id(void **state)
+{
+    const struct end_txn_response *response;
+    const struct txn_call *ending;
+
+    (void)state;
+    init("b", -1, -1);
+    restore_backup_with_epoch(TXN_EPOCH_LAST - 1);
+    init("b", -1, -1);
+    node_set_topic(TXN_TOPIC, "flush.messages", "1");
+    add("t", 2);
+    ending = end(true, 5);
+    respond(2, KAFKA_NONE);
+    response = ending->response;
+    assert_true(response->producer_id == producer.id + 1 && response->producer_epoch == 0);
+    producer = (struct producer){"b", response->producer_id, 0};
+    reload_coordinator();
+    add("t", 2);
+}
+
+static void record_deletion_of_t(void *entries, struct shard *shard)
+{
+    txn_shard_kind.record_deletion(shard, STR_LITERAL("t"), NULL, entries);
+}
+
+static void expect_recorded(enum deletion_decision decision)
+{
+    struct deletion_entry entry;
+    struct wire_reader reader;
+    struct buf entries;
+
+    buf_init(&entries, DELETION_RECORD_BYTES_MAX);
+    coordinator_for_each_shard(router.txns, record_deletion_of_t, &entries);
+    reader = wire_reader_of(entries.at, entries.length);
+    assert_true(deletion_entry_next(&reader, &entry) && wire_left(&reader) == 0);
+    assert_int_equal(entry.partition, 2);
+    assert_int_equal(entry.decision, decision);
+    assert_in_range(producer.epoch, entry.first_epoch, entry.last_epoch);
+    buf_free(&entries);
+}
+
+/* The next coordinator may lack an abort that was not replicated, and then commit. */
+static void a_deletion_records_only_a_replicated_decision(void **state)
+{
+    (void)state;
+    node_add_topic("other", "2");
+    add("other", 0);
+    add("t", 2);
+    expect_recorded(DELETION_UNDECIDED);
+    node_assign(TXN_TOPIC, 1, "12", "12");
+    end(false, 5);
+    expect_recorded(DELETION_UNDECIDED);
+    node_replicate(TXN_TOPIC, 1, 2);
+    expect_recorded(DELETION_ABORTS);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -658,6 +716,8 @@ int main(void)
         TEST(fencing_does_not_wrap_the_largest_epoch),
         TEST(a_marker_keeps_its_partition_while_it_waits_for_followers),
         TEST(grouping_by_topic_ignores_what_the_arena_already_holds),
+        TEST(a_synced_commit_with_the_last_epoch_responds_with_the_new_id),
+        TEST(a_deletion_records_only_a_replicated_decision),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -166,7 +166,60 @@ static void a_log_that_has_lost_its_end_keeps_its_start(void **state)
     assert_int_equal(truncate(file, 0), 0);
     log_fixture_open(&fixture, false, 0);
     assert_int_equal(log_settle_end(fixture.log), PST_OK);
+    assert_int_equal(log_offsets(fixture.log).recovery_point, log_offsets(fixture.log).end);
     assert_int_equal(log_offsets(fixture.log).start, 2);
+    log_fixture_free(&fixture);
+}
+
+/* Later records of such a log may be the only other copies of those that go. */
+static void a_follower_with_moved_records_syncs_them_and_stores_its_start(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    fixture.config.floor = LOG_FLOOR_MOVES;
+    log_fixture_open(&fixture, true, 0);
+    log_fixture_append(&fixture, &plain);
+    log_become_follower(fixture.log);
+    raise_start(&fixture, 2);
+    assert_int_equal(log_offsets(fixture.log).recovery_point, 3);
+    kill_log(&fixture);
+    log_fixture_open(&fixture, false, 0);
+    assert_int_equal(log_offsets(fixture.log).start, 2);
+    log_fixture_free(&fixture);
+}
+
+static void a_failed_sync_of_moved_records_keeps_their_originals(void **state)
+{
+    struct log_fixture fixture;
+    int64_t start;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    fixture.env.files = &failing_files;
+    fixture.config.floor = LOG_FLOOR_MOVES;
+    log_fixture_open(&fixture, true, 0);
+    log_fixture_append(&fixture, &plain);
+    failing.fdatasync_errno = EIO;
+    assert_int_not_equal(log_raise_start(fixture.log, 2, &start), PST_OK);
+    failing.fdatasync_errno = 0;
+    assert_int_equal(log_offsets(fixture.log).start, 0);
+    assert_int_equal(log_close(fixture.log), PST_OFFLINE);
+    fixture.log = NULL;
+    log_fixture_free(&fixture);
+}
+
+static void a_truncation_of_the_batch_with_the_start_hides_no_later_record(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    open_with_three_segments(&fixture);
+    raise_start(&fixture, 4);
+    log_become_follower(fixture.log);
+    assert_int_equal(log_truncate(fixture.log, 5), PST_OK);
+    assert_int_equal(log_offsets(fixture.log).start, log_offsets(fixture.log).end);
     log_fixture_free(&fixture);
 }
 
@@ -179,6 +232,9 @@ int main(void)
         cmocka_unit_test(a_log_that_has_lost_its_end_keeps_its_start),
         cmocka_unit_test(a_deletion_fails_until_it_is_stored),
         cmocka_unit_test(a_deletion_fails_after_an_io_error),
+        cmocka_unit_test(a_follower_with_moved_records_syncs_them_and_stores_its_start),
+        cmocka_unit_test(a_failed_sync_of_moved_records_keeps_their_originals),
+        cmocka_unit_test(a_truncation_of_the_batch_with_the_start_hides_no_later_record),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

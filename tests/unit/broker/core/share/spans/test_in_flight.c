@@ -501,6 +501,49 @@ static void a_queue_spreads_lost_records_and_limits_their_wait_for_the_last_deli
     free(world.stored.at);
 }
 
+static void a_job_whose_deliveries_all_end_in_restarts_becomes_a_dead_letter(void **state)
+{
+    struct crash_isolation isolation = {0};
+    struct world world = {.now_ms = 1,
+                          .rules = {.lock_duration_ms = 200,
+                                    .delivery_count_limit = 2,
+                                    .has_dead_letters = true,
+                                    .isolation = &isolation}};
+    struct in_flight *flight = &world.flight;
+
+    (void)state;
+    restart(&world);
+    for (int delivery = 1; delivery <= 2; delivery++) {
+        assert_int_equal(in_flight_acquire(flight, 0, 0, 1, world.now_ms), delivery);
+        in_flight_settle(flight);
+        store(&world);
+        restart(&world);
+        in_flight_tick(flight, world.now_ms);
+        assert_int_equal(flight->ready, delivery == 1);
+        assert_int_equal(flight->by_state[RECORD_ARCHIVING], delivery == 2);
+    }
+    in_flight_free(flight);
+    free(world.stored.at);
+}
+
+static void a_lost_worker_costs_no_other_worker_its_job(void **state)
+{
+    struct crash_isolation isolation = {0};
+    struct world world = {
+        .now_ms = 1000,
+        .rules = {.lock_duration_ms = 200, .delivery_count_limit = 5, .isolation = &isolation}};
+    struct in_flight *flight = &world.flight;
+
+    (void)state;
+    restart(&world);
+    in_flight_acquire(flight, 0, 0, 1, world.now_ms);
+    in_flight_acquire(flight, 1, 2, 2, world.now_ms);
+    in_flight_lose_all(flight, 2, world.now_ms);
+    assert_int_equal(in_flight_find(flight, 0)->owner, 1);
+    assert_int_equal(flight->ready, 2);
+    in_flight_free(flight);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -509,6 +552,8 @@ int main(void)
         cmocka_unit_test(a_queue_spreads_lost_records_and_limits_their_wait_for_the_last_delivery),
         cmocka_unit_test(batches_in_any_order_merge_by_kafkas_rule),
         cmocka_unit_test(a_long_list_is_changed_in_place_with_the_same_result),
+        cmocka_unit_test(a_job_whose_deliveries_all_end_in_restarts_becomes_a_dead_letter),
+        cmocka_unit_test(a_lost_worker_costs_no_other_worker_its_job),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
