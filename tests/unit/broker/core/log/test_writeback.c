@@ -43,7 +43,8 @@ static int set_up(void **state)
     assert_int_equal(log_open(&fixture.env, dir, &opening, &fixture.config, &fixture.log, &text), PST_OK);
     fixture.log->ordering_key = 1; /* decides where the pages are counted */
     backlog = log_dir_backlog(dir);
-    written_end = failing.fdatasync_calls = 0;
+    written_end = 0;
+    failing.fdatasync_calls = 0;
     write_back_errno = 0;
     return 0;
 }
