@@ -1,9 +1,10 @@
-"""A topic is deleted before it gets a transaction's marker. The producer's next transaction has the opposite outcome."""
+"""What an undelete learns from the coordinators: the outcomes of transactions without a marker, and the starts of share groups."""
 import os
 
 from tests.harness.admin import create
 from tests.harness.penstock import run
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker
+from tests.harness.share_client import initialize, topic_id
 from tests.harness.transactions import Producer, patient, read_committed
 
 
@@ -26,6 +27,7 @@ def begin_both(broker: BackedUpBroker, epochs: bool) -> list[tuple[Producer, boo
 
 
 def go_on(producers: list[tuple[Producer, bool]]) -> None:
+    """Each producer's next transaction has the opposite outcome."""
     for producer, commit in producers:
         send(producer, "debits", b"later")
         assert producer.end(not commit) == 0
@@ -63,4 +65,15 @@ def test_without_the_deletion_record_only_an_epoch_identifies_a_transaction() ->
         broker.kill()
 
 
-run(test_a_decision_counts_although_a_full_disk_has_refused_its_marker, test_without_the_deletion_record_only_an_epoch_identifies_a_transaction)
+def test_a_share_group_does_not_get_its_start_in_another_topic() -> None:
+    broker = start("shared")
+    for topic, offset in ("credits", 1), ("debits", 3):
+        broker.fill(topic, 3)
+        initialize(broker.client(), "of-" + topic, (topic_id(broker.client(), topic), 0), offset)
+    assert broker.client().delete_topic("credits") == 0
+    assert [(line["group"], line["offset"]) for line in broker.undelete("credits", "--dry-run").of("position")] == [("of-credits", 1)]
+    broker.kill()
+
+
+run(test_a_share_group_does_not_get_its_start_in_another_topic,
+    test_a_decision_counts_although_a_full_disk_has_refused_its_marker, test_without_the_deletion_record_only_an_epoch_identifies_a_transaction)
