@@ -126,9 +126,11 @@ int recover_predict_start(struct recover *recover);
 /* ---- recover_folders.c; the paths are absolute ---- */
 
 /* Makes the folder at opening.path the partition `name` in `dir`, and sets aside the folder of that name. A
- * folder from another directory is copied. */
+ * folder from another directory is copied. The start leaves a gap if the new folder ends below
+ * reached_offset, which is -1 if the partition may give out its offsets again. */
 MUST_CHECK enum pst_status recover_install_folder(struct recover *recover, struct data_dir *dir,
-                                                  const char *name, struct log_opening opening);
+                                                  const char *name, struct log_opening opening,
+                                                  int64_t reached_offset);
 /* These return false after printing an error. */
 bool recover_set_aside(struct recover *recover, const char *path);
 bool recover_discard(struct recover *recover, const char *path);

@@ -63,7 +63,7 @@ static enum pst_status settle_folder(const struct recover *recover, const char *
 }
 
 enum pst_status recover_install_folder(struct recover *recover, struct data_dir *dir, const char *name,
-                                       struct log_opening opening)
+                                       struct log_opening opening, int64_t reached_offset)
 {
     char copy[PATH_MAX], path[PATH_MAX];
     struct log_offsets offsets = {0};
@@ -79,7 +79,9 @@ enum pst_status recover_install_folder(struct recover *recover, struct data_dir 
     while (status == PST_OK && (other = recover_dir_with(&recover->dirs, name)) != NULL)
         status = set_entry_aside(recover, other, name);
     /* The checkpoints may describe the folder that is replaced. They count only once the new one has its
-     * name. */
+     * name. The high watermark comes first, so that an interruption leaves the old end on record. */
+    if (status == PST_OK)
+        status = data_dir_set_offset(dir, DATA_HIGH_WATERMARK, name, reached_offset);
     if (status == PST_OK)
         status = data_dir_set_offset(dir, DATA_LOG_START, name,
                                      offsets.local_start > 0 ? offsets.local_start : -1);
@@ -87,8 +89,6 @@ enum pst_status recover_install_folder(struct recover *recover, struct data_dir 
         status = data_dir_set_offset(dir, DATA_CLEANED, name, opening.cleaner_checkpoint);
     if (status == PST_OK)
         status = data_dir_set_offset(dir, DATA_RECOVERY_POINT, name, offsets.end);
-    if (status == PST_OK)
-        status = data_dir_set_offset(dir, DATA_HIGH_WATERMARK, name, -1);
     return status == PST_OK ? tree_rename(opening.path, tree_path(dir->path, name, path)) : status;
 }
 
@@ -182,7 +182,7 @@ bool recover_adopt(struct recover *recover, const char *path)
     if (topic != NULL)
         opening.topic_id = topic->id;
     measure_folder(path, &opening.recovery_point); /* so that damage in a closed segment truncates nothing */
-    if (!recover_check(recover, recover_install_folder(recover, dir, name, opening), path))
+    if (!recover_check(recover, recover_install_folder(recover, dir, name, opening, -1), path))
         return false;
     recover_report(recover, RECOVER_REPAIRED, name, NULL, "adopted %s", path);
     return true;

@@ -457,12 +457,7 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
         opening.log_start_checkpoint = max_i64(
             opening.log_start_checkpoint, data_dir_opening(check->dir, check->name).log_start_checkpoint);
     if (recover->execute &&
-        !recover_check(recover, recover_install_folder(recover, check->dir, check->name, opening),
-                       check->name))
-        return false;
-    /* The start must continue above the offsets of the lost folder. */
-    if (recover->execute && reached > 0 &&
-        !recover_check(recover, data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached),
+        !recover_check(recover, recover_install_folder(recover, check->dir, check->name, opening, reached),
                        check->name))
         return false;
     if (recover->execute && gap_end > 0 && !recover_check(recover, repeat_gap(check, gap_end), check->name))

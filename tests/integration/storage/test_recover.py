@@ -108,30 +108,55 @@ def the_printed_remedies_lose_only_what_no_copy_has():
     expect(broker, [*range(25), 30, 32, 34])
 
 
+def can_trace():
+    if subprocess.run("strace -o /dev/null true", shell=True, capture_output=True).returncode == 0:
+        return True
+    print("skipped: strace cannot run")
+    return False
+
+
+def interrupted_repairs(broker, state, fault, *words):
+    """For each sync of the repair, puts the directory into this state, lets the sync meet the fault, and yields the repair's output."""
+    trace = Path(TMP, "trace")
+    for count in itertools.count(1):
+        shutil.rmtree(broker.dir)
+        shutil.copytree(state, broker.dir)
+        strace = ["strace", "-o", trace, "-e", "trace=fsync,fdatasync", "-e", "inject=%s:when=%d" % (fault, count)]
+        yield recover(*words, broker.dir, status=None, wrapper=strace)
+        if not re.search("INJECTED|SIGKILL", trace.read_text()):
+            break
+    assert count > 3, (fault, count)
+
+
 def a_repair_can_be_killed_or_fail_at_any_sync():
-    broker, backup = filled("interrupted", 25, 25)
-    if subprocess.run("strace -o /dev/null true", shell=True, capture_output=True).returncode != 0:
-        print("skipped: strace cannot run")
+    if not can_trace():
         return
+    broker, backup = filled("interrupted", 25, 25)
     spoil(segment(broker.dir, 0), 3)
     segment(broker.dir, 10).unlink()
     os.truncate(segment(broker.dir, 20), len(batch([value(0)])))
     damaged = shutil.copytree(broker.dir, broker.dir + ".damaged")
     emptied = shutil.copytree(broker.dir, broker.dir + ".emptied", ignore=shutil.ignore_patterns("t-0"))
-    trace = Path(TMP, "trace")
     for state, fault in (damaged, "fsync:signal=KILL"), (damaged, "fdatasync:error=ENOSPC"), (emptied, "fsync:signal=KILL"):
-        for count in itertools.count(1):
-            shutil.rmtree(broker.dir)
-            shutil.copytree(state, broker.dir)
-            strace = ["strace", "-o", trace, "-e", "trace=fsync,fdatasync", "-e", "inject=%s:when=%d" % (fault, count)]
-            text = recover("--accept-loss", "--from", backup, broker.dir, status=None, wrapper=strace)
+        for text in interrupted_repairs(broker, state, fault, "--accept-loss", "--from", backup):
             assert "gave up" not in text + recover("--from", backup, broker.dir)
             for base in (0, 10, 20):
-                assert segment(broker.dir, base).read_bytes() == segment(backup, base).read_bytes(), (fault, count, base)
-            if not re.search("INJECTED|SIGKILL", trace.read_text()):
-                break
-        assert count > 3, (fault, count)
+                assert segment(broker.dir, base).read_bytes() == segment(backup, base).read_bytes(), (fault, base, text)
         expect(broker, range(25))
+
+
+def a_killed_repair_remembers_where_a_lost_folder_ended():
+    """A complete backup must leave no gap. With an older one, the offsets of the lost records must not be given out again."""
+    if not can_trace():
+        return
+    for end, next_offset in (25, 25), (35, 2000000):
+        broker, backup = filled("remembered-%d" % end, 25, end)
+        emptied = shutil.copytree(broker.dir, broker.dir + ".emptied", ignore=shutil.ignore_patterns("t-0"))
+        for _ in interrupted_repairs(broker, emptied, "fsync:signal=KILL", "--from", backup):
+            text = recover("--from", backup, broker.dir)
+            assert broker.start().client().produce("t", batch([b"new"])) == (0, next_offset), text
+            assert broker.has_logged("log.end.missing") == (end > 25)
+            broker.kill()
 
 
 def a_backup_does_not_roll_back_a_compacted_topic():
@@ -458,6 +483,7 @@ def folders_are_set_aside_moved_and_discarded():
 
 
 run(the_printed_remedies_lose_only_what_no_copy_has, a_repair_can_be_killed_or_fail_at_any_sync, a_backup_does_not_roll_back_a_compacted_topic,
+    a_killed_repair_remembers_where_a_lost_folder_ended,
     a_partial_backup_shows_no_undecided_transaction, the_end_of_a_lost_segment_comes_from_the_backup, a_wrong_backup_is_not_used,
     a_backup_with_another_kind_of_batch_at_an_offset_is_not_used, a_backup_fills_the_gap_that_a_start_has_left,
     a_partly_filled_gap_is_named_until_its_loss_is_dismissed,
