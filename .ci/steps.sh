@@ -111,7 +111,7 @@ emulated() { packages release && platform arm64 --shard "$1"; }
 
 cluster_scenarios="test_manual test_combined test_divergence test_two_teams test_control_thread test_links_in_cluster test_http_workers"
 accident_scenarios="test_elections test_repair test_full_cluster test_stalled_disk test_shutdown test_coordinators test_healthy_txns test_lost_ends"
-long_scenarios="test_upgrade test_releases test_migrating test_mirror_kafka test_mirror test_promote_steps test_kafka3_and_back"
+long_scenarios="test_upgrade test_releases test_release_cluster test_migrating test_mirror_kafka test_mirror test_promote_steps test_kafka3_and_back"
 
 part chart scenarios test_chart
 part cluster-chaos cluster_run --ci

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from tests import ROOT
 from tests.harness.releases import COMPARED_RELEASES, has_commit
 
 THIS_BUILD, RIGHT = "this build", "the right result"
@@ -16,6 +17,7 @@ ALL_RELEASES = (*COMPARED_RELEASES, THIS_BUILD)
 LAST_RELEASES = ALL_RELEASES[1:]
 RELEASES_SINCE_0_6 = ALL_RELEASES[ALL_RELEASES.index("0.6.0"):]
 LIST = Path(__file__).with_name("differences.toml")
+SCENARIOS = Path(ROOT, "tests/cluster/scenarios")
 
 Results = dict[str, dict[str, Any]]  # by the name of the case
 
@@ -113,7 +115,7 @@ def compare(subject: str, results: dict[str, Results], right: Results) -> None:
     assert entries.keys() <= {"intended", "regression"}, entries.keys()
     for row in sum(entries.values(), []):
         assert row.keys() == {"test", "cases", "releases", "parts", "wrong"} and all(row.values()), row
-        assert LIST.with_name("test_release_%s.py" % row["test"]).exists(), row
+        assert any(Path(folder, "test_release_%s.py" % row["test"]).exists() for folder in (LIST.parent, SCENARIOS)), row
     own = {kind: [row for row in rows if row["test"] == subject] for kind, rows in entries.items()}
     for row in own.get("regression", []):
         print("known regression:", row["wrong"])
