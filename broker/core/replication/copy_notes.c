@@ -82,9 +82,13 @@ bool filter_change_parse(struct str value, const struct copy_source *source, str
 
 bool position_note_parse(struct str value, const struct copy_source *source, struct position_note *ret)
 {
+    int64_t partition = 0;
     bool is_valid = take_noted_source(&value, source) && take_noted_number(&value, &ret->change_number) &&
-                    take_noted_position(&value, &ret->copied) && take_noted_position(&value, &ret->examined);
+                    take_noted_position(&value, &ret->copied) &&
+                    take_noted_position(&value, &ret->examined) && take_noted_number(&value, &partition) &&
+                    partition <= INT32_MAX;
 
+    ret->filtered_partition = (int32_t)partition;
     ret->is_stopped = str_equal_text(value, "stopped");
     if (!is_valid)
         *ret = (struct position_note){0};
@@ -243,9 +247,10 @@ struct metadata_config position_note_build(const struct uuid *topic_id, const st
     char id[UUID_TEXT_LENGTH + 1];
 
     uuid_format(&source->topic_id, id);
-    snprintf(value, POSITION_NOTE_BYTES, "%s %" PRId64 " %" PRId32 " %" PRId64 " %" PRId32 " %" PRId64 " %s",
-             id, note->change_number, note->copied.leader_epoch, note->copied.offset,
-             note->examined.leader_epoch, note->examined.offset, note->is_stopped ? "stopped" : "running");
+    snprintf(value, POSITION_NOTE_BYTES,
+             "%s %" PRId64 " %" PRId32 " %" PRId64 " %" PRId32 " %" PRId64 " %" PRId32 " %s", id,
+             note->change_number, note->copied.leader_epoch, note->copied.offset, note->examined.leader_epoch,
+             note->examined.offset, note->filtered_partition, note->is_stopped ? "stopped" : "running");
     return (struct metadata_config){
         copy_note_key(topic_id, &source->topic_id, "position", source->partition, key), str_of(value)};
 }

@@ -25,6 +25,7 @@ struct position_note {
     bool is_stopped;               /* no later record has been examined */
     struct copy_position copied;   /* the note is out of date once there is a later copy */
     struct copy_position examined; /* its epoch is that in which the source was read */
+    int32_t filtered_partition;    /* has `copied`; another one takes over if the filtered topic grows */
 };
 
 /* Returns false if the topic's partitions still need so many earlier changes that no other can be noted. */

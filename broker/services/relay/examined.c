@@ -23,6 +23,21 @@ static bool is_position_before(struct copy_position a, struct copy_position b)
     return a.leader_epoch != b.leader_epoch ? a.leader_epoch < b.leader_epoch : a.offset < b.offset;
 }
 
+static bool is_own_note(const struct relay_task *task, const struct position_note *note)
+{
+    return note->filtered_partition == task->own.partition->index;
+}
+
+/* If the filtered topic has grown, the note's last copy may be in another partition, and then says nothing
+ * about the copies in this one. */
+static bool has_copy_since_note(const struct relay_task *task, const struct position_note *note,
+                                struct copy_position copied)
+{
+    if (is_own_note(task, note))
+        return is_position_before(note->copied, copied);
+    return copied.leader_epoch > note->examined.leader_epoch || copied.offset > note->examined.offset;
+}
+
 static void report_uncopied_records(struct relay_task *task, int64_t first_offset, int64_t end_offset,
                                     const char *reason)
 {
@@ -61,10 +76,11 @@ enum pst_status examined_load(struct examined *examined, struct relay_task *task
     if (!has_note || (last->leader_epoch < 0 && last->offset > note.examined.offset))
         return PST_OK;
     status = copy_position_read(task->own.partition, &source, INT32_MAX, &copied);
-    if (status != PST_OK || is_position_before(note.copied, copied))
+    if (status != PST_OK || has_copy_since_note(task, &note, copied))
         return status;
     /* A replica that was added after all copies had expired knows none, but has lost nothing. */
-    if (is_position_before(copied, note.copied) && (copied.offset >= 0 || task->log.offsets.start == 0)) {
+    if (is_own_note(task, &note) && is_position_before(copied, note.copied) &&
+        (copied.offset >= 0 || task->log.offsets.start == 0)) {
         examined->has_wrong_note = true;
         if (note.change_number == 0) /* the same filter makes the same copies again */
             return PST_OK;
@@ -84,6 +100,7 @@ static void submit_position_note(struct examined *examined, struct relay_task *t
     struct partition *own = task->own.partition;
     struct copy_source source = examined_source(task);
 
+    note.filtered_partition = own->index;
     examined->next_write_us = clock_monotonic_us(task->context->env.clock) + NOTE_REPEAT_US;
     if (copy_position_read(own, &source, INT32_MAX, &note.copied) != PST_OK ||
         partition_flush(own) != PST_OK ||

@@ -88,6 +88,10 @@ class Model:
             links |= {(one, topic.partitions[one.index % len(topic.partitions)]) for one in (source.partitions if source else [])}
         for link in links - self.copies.keys():
             self.copies[link] = Copy(*link)
+        for (source, target), other in self.copies.items():
+            current = source, target.topic.partitions[source.index % len(target.topic.partitions)]
+            if current in links and current[1] is not target:
+                self.copies[current].take_over(other)
         for link, copy in self.copies.items():
             copy.update(link in links)
 

@@ -135,6 +135,14 @@ class Copy:
         self.withheld: set[int] = set()
         self.links: set[tuple[bool, str | None]] = set()  # every state of the link and its filter so far
 
+    def take_over(self, other: "Copy") -> None:
+        """The filtered topic has grown without its link, so `other` has copied the same source into another partition.
+
+        A record is copied once, but may arrive again if the broker has not stored where `other` has stopped."""
+        self.passed |= other.passed | set(range(other.next))
+        self.withheld |= other.withheld
+        self.links |= other.links
+
     def note_settled(self) -> None:
         self.withheld |= self.refused
         self.allowed = {offset: record for offset, record in self.allowed.items() if offset not in self.withheld}

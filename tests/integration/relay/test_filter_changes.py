@@ -26,8 +26,8 @@ def change(source: str, settings: dict[str, str | None]) -> None:
     assert alter(broker.client(120), TOPIC, source + ".copy", settings)[0] == 0
 
 
-def copies(source: str, last: bytes) -> list[bytes]:
-    return values(read_until(broker.client(120), source + ".copy", last))
+def copies(source: str, last: bytes, partition: int = 0) -> list[bytes]:
+    return values(read_until(broker.client(120), source + ".copy", last, partition))
 
 
 def withhold_a_record(source: str) -> None:
@@ -48,6 +48,19 @@ def cluster(*words: str) -> subprocess.CompletedProcess:
 
 def has_loss(source: str) -> bool:
     return any('"%s.copy"' % source in entry and "not_copied" in entry for entry in cluster("losses", "-J").stdout.split("}"))
+
+
+def metadata_log() -> bytes:
+    return b"".join(path.read_bytes() for path in sorted(Path(broker.dir).glob("__cluster_metadata-0/*.log")))
+
+
+def unlink_and_grow(source: str, source_partitions: int, count: int) -> None:
+    """Waits until each task has stored where it has stopped."""
+    broker.await_status(source + ".copy", "copy", lag=0, partitions=source_partitions)
+    stops = metadata_log().count(b" stopped")
+    change(source, {COPY_OF: None})
+    wait_for(lambda: metadata_log().count(b" stopped") == stops + source_partitions, "the notes", 60)
+    ask(broker.client(120), "CreatePartitions", 2, {"timeoutMs": 60000, "topics": [{"name": source + ".copy", "count": count, "assignments": None}]})
 
 
 def withheld_records_stay_so_through_changes_and_restarts() -> None:
@@ -112,6 +125,33 @@ def a_switch_to_another_source_and_back_reveals_nothing() -> None:
     put("first", b"b2")
     change("first", {COPY_OF: "first"})
     assert copies("first", b"b2") == [b"a1", b"b1", b"b2"]
+
+
+def a_partition_that_is_added_without_the_link_goes_on_where_the_other_has_stopped() -> None:
+    for source, settings in ("grown", {FILTER: "tag:a"}), ("unfiltered", {}):
+        create(broker.client(120), source, partitions=2)
+        put(source, b"a1", b"b1", partition=1)
+        create(broker.client(120), source + ".copy", {COPY_OF: source, **settings})
+        unlink_and_grow(source, 2, 2)
+        put(source, b"b2", partition=1)
+        broker.restart()
+        change(source, {COPY_OF: source, FILTER: None})
+        assert copies(source, b"b2", 1) == [b"b2"] and not has_loss(source)
+
+
+def a_source_partition_that_returns_to_its_first_partition_reveals_nothing() -> None:
+    """Partition 3 of the source is copied to partition 0 of one, 1 of two, and 0 of three."""
+    create(broker.client(120), "back", partitions=4)
+    put("back", b"a1", partition=3)
+    create(broker.client(120), "back.copy", {COPY_OF: "back", FILTER: "tag:a"})
+    unlink_and_grow("back", 4, 2)
+    for partition in range(4):
+        put("back", b"b withheld", partition=partition)
+    change("back", {COPY_OF: "back"})
+    unlink_and_grow("back", 4, 3)
+    change("back", {COPY_OF: "back", FILTER: "tag:b"})
+    put("back", b"b1", partition=3)
+    assert copies("back", b"b1") == [b"a1", b"b1"] and not has_loss("back")
 
 
 def a_change_on_a_full_disk_applies_from_the_record_that_waits() -> None:
@@ -212,7 +252,7 @@ def lost_copies_from_before_a_change_are_reported_and_not_made_by_the_new_filter
 def the_notes_go_with_either_topic() -> None:
     def kept_notes() -> int:
         """In a record of the metadata log, a zero byte after the key stands for a null value."""
-        log = b"".join(path.read_bytes() for path in sorted(Path(broker.dir).glob("__cluster_metadata-0/*.log")))
+        log = metadata_log()
         return sum(first != b"\0" for first in dict(re.findall(rb"(?s)(.{22}\.examined\..{22}\.\w+\.\d)(.)", log)).values())
 
     before = kept_notes()
@@ -232,7 +272,8 @@ broker = RelayBroker("data").start()
 run(the_notes_go_with_either_topic,
     withheld_records_stay_so_through_changes_and_restarts, a_kill_before_the_position_is_stored_reveals_and_skips_nothing,
     many_changes_before_the_position_is_stored_reveal_nothing, a_change_is_refused_if_it_would_replace_one_that_a_partition_needs,
-    a_switch_to_another_source_and_back_reveals_nothing,
+    a_switch_to_another_source_and_back_reveals_nothing, a_partition_that_is_added_without_the_link_goes_on_where_the_other_has_stopped,
+    a_source_partition_that_returns_to_its_first_partition_reveals_nothing,
     a_change_on_a_full_disk_applies_from_the_record_that_waits, an_io_error_before_the_note_reveals_nothing,
     the_old_alter_request_keeps_the_link_and_its_filter, deleting_examined_records_is_no_loss, a_stop_is_a_warning_and_what_it_misses_is_a_loss,
     a_link_that_returns_after_a_restart_reports_what_it_has_missed, records_past_their_ttl_are_a_loss,

@@ -128,6 +128,26 @@ static void a_note_counts_until_the_next_copy_and_does_not_hide_lost_ones(void *
     }
 }
 
+static void the_note_of_another_partition_counts_until_this_one_has_got_further(void **state)
+{
+    static const struct {
+        struct copy_position last_copy;
+        int64_t next_offset;
+    } cases[] = {{{-1, -1}, 10}, {{1, 3}, 10}, {{1, 7}, 10}, {{1, 12}, 13}, {{2, 3}, 4}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        tear_down(state);
+        set_up(state);
+        lead_source("2");
+        if (cases[i].last_copy.offset >= 0)
+            append_copy(source, cases[i].last_copy.leader_epoch, cases[i].last_copy.offset);
+        put_note((struct position_note){1, .copied = {1, 5}, .examined = {1, 9}, .filtered_partition = 1});
+        link_topics();
+        assert_int_equal(network_fetched(2)->fetch_offset, cases[i].next_offset);
+        assert_int_equal(node_logged("relay.lost"), 0);
+    }
+}
+
 static void a_note_moves_back_when_the_source_has_lost_the_examined_records(void **state)
 {
     (void)state;
@@ -357,6 +377,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(a_note_counts_until_the_next_copy_and_does_not_hide_lost_ones),
+        TEST(the_note_of_another_partition_counts_until_this_one_has_got_further),
         TEST(a_note_moves_back_when_the_source_has_lost_the_examined_records),
         TEST(a_note_is_replaced_when_its_copies_are_lost),
         TEST(both_logs_are_synced_before_a_note),
