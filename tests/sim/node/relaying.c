@@ -11,6 +11,7 @@ static char taken_key[EXTRA_KEY_BYTES_MAX], taken_value[POSITION_NOTE_BYTES];
 void relaying_open(void)
 {
     node_open();
+    taken_key[0] = '\0';
     node_relay = relay_new(&node.env, &node.disk.env, node.disk.env.workers, NULL, NULL);
     assert_int_equal(metadata_subscribe(node.env.metadata, relay_follow, node_relay), PST_OK);
 }
@@ -54,6 +55,11 @@ bool relaying_take_notes(const struct metadata_config *configs, unsigned count, 
     snprintf(taken_value, sizeof taken_value, "%.*s", STR_FORMAT(configs[count - 1].value));
     op->done(op);
     return true;
+}
+
+bool relaying_has_note(void)
+{
+    return taken_key[0] != '\0';
 }
 
 void relaying_publish_note(void)

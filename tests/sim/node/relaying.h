@@ -20,6 +20,8 @@ const char *relaying_problem(const char *topic, const char *part);
 
 /* Takes a write of position notes and returns true, or returns false for other settings. */
 bool relaying_take_notes(const struct metadata_config *configs, unsigned count, struct metadata_op *op);
+/* Returns true if the relay has written a note since relaying_open. */
+bool relaying_has_note(void);
 /* Puts the last of these notes into the image. */
 void relaying_publish_note(void);
 

@@ -4,6 +4,8 @@
 #include "broker/core/replication/mirrored_position.h"
 #include "tests/sim/node/relaying.h"
 
+#include <errno.h>
+
 #define RESPOND(...) network_respond_fetch(2, (struct fetch_response_partition_data){__VA_ARGS__})
 
 static const struct uuid id_in_old_cluster = {{[13] = 0x55}}, id_in_third_cluster = {{[13] = 0x77}};
@@ -195,6 +197,30 @@ static void both_logs_are_synced_before_a_note(void **state)
     assert_int_equal(node_logged("first_offset=3 end_offset=4"), 1);
 }
 
+/* If a note were ahead of a log after a power loss, the task would skip the source's new records at those
+ * offsets, or would not make the lost copies again. */
+static void no_note_is_written_if_either_log_cannot_be_synced(void **state)
+{
+    static const struct {
+        const char *synced_topic;
+        int error;
+    } cases[] = {{"s", 0}, {"s", EIO}, {"d", EIO}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        tear_down(state);
+        set_up(state);
+        lead_source("1");
+        node_set_topic("d", "penstock.copy.filter", "tag:1");
+        link_topics();
+        node_produce("s", 0, "a;tag=1 b");
+        assert_int_equal(partition_flush(node_partition(cases[i].synced_topic, 0)), PST_OK);
+        failing.fdatasync_errno = cases[i].error;
+        change_filter(NULL);
+        failing.fdatasync_errno = 0;
+        assert_int_equal(relaying_has_note(), cases[i].error == 0);
+    }
+}
+
 /* ---- changes of the filter ---- */
 
 static void the_old_filter_withholds_nothing_after_the_change(void **state)
@@ -381,6 +407,7 @@ int main(void)
         TEST(a_note_moves_back_when_the_source_has_lost_the_examined_records),
         TEST(a_note_is_replaced_when_its_copies_are_lost),
         TEST(both_logs_are_synced_before_a_note),
+        TEST(no_note_is_written_if_either_log_cannot_be_synced),
         TEST(the_old_filter_withholds_nothing_after_the_change),
         TEST(a_running_task_changes_over_where_it_is_in_a_remote_source),
         TEST(a_new_task_follows_the_changes_in_their_order_and_stops_at_an_uncopied_record),
