@@ -305,7 +305,7 @@ static int64_t skip_deleted_source(struct topic_copy *copy, int64_t log_start)
 {
     if (log_start <= copy->offset)
         return relay_task_retry(&copy->task, relay_source_problem(KAFKA_OFFSET_OUT_OF_RANGE));
-    examined_skip_gone(&copy->examined, &copy->task, last_passed_record(copy), log_start);
+    examined_skip_deleted(&copy->examined, &copy->task, last_passed_record(copy), log_start);
     copy->offset = log_start;
     copy->last_epoch = copy->source_epoch;
     return TASK_NOW;
@@ -317,7 +317,7 @@ static void skip_expired_source(struct topic_copy *copy, int64_t end_offset)
     struct log_config config;
 
     if (partition_log_config(copy->task.source.partition, &config) && config.ttl_ms > 0)
-        examined_skip_gone(&copy->examined, &copy->task, last_passed_record(copy), end_offset);
+        examined_skip_expired(&copy->examined, &copy->task, last_passed_record(copy), end_offset);
     copy->offset = copy->task.reader.offset = end_offset;
 }
 

@@ -52,12 +52,27 @@ static void report_uncopied_records(struct relay_task *task, int64_t first_offse
     log_dir_note_loss(task->log.dir, name, LOSS_NOT_COPIED, -1, -1, clock_wall_ms(task->context->env.clock));
 }
 
-void examined_skip_gone(const struct examined *examined, struct relay_task *task, struct copy_position at,
-                        int64_t end_offset)
+void examined_skip_deleted(const struct examined *examined, struct relay_task *task, struct copy_position at,
+                           int64_t end_offset)
 {
     if (examined->is_exact && end_offset > at.offset + 1)
         report_uncopied_records(task, at.offset + 1, end_offset,
-                                "the source's records expired or were deleted before they were examined");
+                                "the source's records were deleted before they were examined");
+}
+
+/* A record may have arrived past its TTL, so that no consumer could read it. The log does not keep the time
+ * of a record's arrival, so the broker cannot tell such a record from one that has expired while it waited.
+ */
+void examined_skip_expired(const struct examined *examined, const struct relay_task *task,
+                           struct copy_position at, int64_t end_offset)
+{
+    const struct partition *own = task->own.partition;
+
+    if (examined->is_exact && end_offset > at.offset + 1)
+        LOG_WARN("relay.expired",
+                 "topic=%s partition=%d source_partition=%d first_offset=%" PRId64 " end_offset=%" PRId64
+                 " reason=\"the source's penstock.ttl.ms hid these records before they were examined\"",
+                 own->topic, own->index, task->route.other_partition, at.offset + 1, end_offset);
 }
 
 enum pst_status examined_load(struct examined *examined, struct relay_task *task, struct copy_position *last)

@@ -33,9 +33,12 @@ int64_t examined_follow_filter(struct examined *examined, struct relay_task *tas
                                int64_t last_stable, struct filter_change *ret);
 /* Notes that the copying stays here until a user acts. May wait for the disk. */
 void examined_note_stop(struct examined *examined, struct relay_task *task, struct copy_position at);
-/* Reports a loss if the source's records up to `end_offset` are gone and were not examined. Call it in a
+/* Reports a loss if the source's records up to `end_offset` are deleted and were not examined. Call it in a
  * step. */
-void examined_skip_gone(const struct examined *examined, struct relay_task *task, struct copy_position at,
-                        int64_t end_offset);
+void examined_skip_deleted(const struct examined *examined, struct relay_task *task, struct copy_position at,
+                           int64_t end_offset);
+/* Logs a warning if the source's TTL hides the records up to `end_offset`, and they were not examined. */
+void examined_skip_expired(const struct examined *examined, const struct relay_task *task,
+                           struct copy_position at, int64_t end_offset);
 
 #endif

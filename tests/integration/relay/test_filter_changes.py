@@ -225,13 +225,24 @@ def a_link_that_returns_after_a_restart_reports_what_it_has_missed() -> None:
         assert copies(source, b"b1") == [b"a1", b"b1"] and has_loss(source) == (source == "missed")
 
 
-def records_past_their_ttl_are_a_loss() -> None:
+def records_past_their_ttl_are_logged_and_are_no_loss() -> None:
     create(broker.client(120), "ttl", {"penstock.ttl.ms": str(HOUR)})
     create(broker.client(120), "ttl.copy", {COPY_OF: "ttl"})
     broker.await_status("ttl.copy", "copy", lag=0)
     put("ttl", b"expired", timestamp=now_ms() - 2 * HOUR)
     put("ttl", b"young")
-    assert copies("ttl", b"young") == [b"young"] and has_loss("ttl")
+    assert copies("ttl", b"young") == [b"young"] and not has_loss("ttl") and cluster("status").returncode == 0
+    wait_for(lambda: "relay.expired topic=ttl.copy partition=0 source_partition=0 first_offset=0 end_offset=1" in broker.text(), "the warning", 60)
+
+
+def deleted_records_are_a_loss_in_a_source_with_a_ttl_too() -> None:
+    change("ttl", {"max.message.bytes": "1000"})
+    put("ttl", b"a" * 2000)
+    broker.await_status("ttl.copy", "copy", problem="too large")
+    delete_all("ttl")
+    put("ttl", b"last")
+    change("ttl", {"max.message.bytes": "9000"})
+    assert copies("ttl", b"last") == [b"young", b"last"] and has_loss("ttl")
 
 
 def lost_copies_from_before_a_change_are_reported_and_not_made_by_the_new_filter() -> None:
@@ -275,7 +286,8 @@ run(the_notes_go_with_either_topic,
     a_switch_to_another_source_and_back_reveals_nothing, a_partition_that_is_added_without_the_link_goes_on_where_the_other_has_stopped,
     a_source_partition_that_returns_to_its_first_partition_reveals_nothing,
     a_change_on_a_full_disk_applies_from_the_record_that_waits, an_io_error_before_the_note_reveals_nothing,
-    the_old_alter_request_keeps_the_link_and_its_filter, deleting_examined_records_is_no_loss, a_stop_is_a_warning_and_what_it_misses_is_a_loss,
-    a_link_that_returns_after_a_restart_reports_what_it_has_missed, records_past_their_ttl_are_a_loss,
+    the_old_alter_request_keeps_the_link_and_its_filter, deleting_examined_records_is_no_loss,
+    records_past_their_ttl_are_logged_and_are_no_loss, a_stop_is_a_warning_and_what_it_misses_is_a_loss,
+    a_link_that_returns_after_a_restart_reports_what_it_has_missed, deleted_records_are_a_loss_in_a_source_with_a_ttl_too,
     lost_copies_from_before_a_change_are_reported_and_not_made_by_the_new_filter)
 broker.stop()

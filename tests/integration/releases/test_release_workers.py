@@ -75,7 +75,7 @@ RIGHT = {
     **{"a broker's %s %s" % (ending, case): result for ending in ("stop", "kill") for case, result in (
         ("in the only attempt", {"output": b""}), ("in a first attempt", {"output": b"2"}), ("beside an HTTP worker", {"accept": 200}))},
     "a preview of a reader in a transaction": {"output": b"would consume as open: 3 records\n"},
-    "a record arrives after its time to live": {"values": [b"last"], "is a loss": True},
+    "a record arrives after its time to live": {"values": [b"last"], "is a loss": False},
     "the link of a stopped topic": {"has a problem": True},
     "examined records are deleted": {"values": [b"last"], "is a loss": False},
     "records are deleted during a stop": {"values": [b"last"], "is a loss": True},
