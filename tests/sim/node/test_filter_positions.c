@@ -221,6 +221,21 @@ static void no_note_is_written_if_either_log_cannot_be_synced(void **state)
     }
 }
 
+/* A source on this broker shares the failed directory, so its sync would prevent the note too. */
+static void no_note_is_written_if_the_copies_of_a_remote_source_cannot_be_synced(void **state)
+{
+    (void)state;
+    lead_source("2");
+    node_set_topic("d", "penstock.copy.filter", "tag:1");
+    link_topics();
+    RESPOND(.records = records_at(0, 2, "a;tag=1 b"), .last_stable_offset = 2);
+    change_filter(NULL);
+    failing.fdatasync_errno = EIO;
+    RESPOND(.records = records_at(2, 2, "c"), .last_stable_offset = 3);
+    assert_int_equal(node_logged("log.offline"), 1);
+    assert_false(relaying_has_note());
+}
+
 /* ---- changes of the filter ---- */
 
 static void the_old_filter_withholds_nothing_after_the_change(void **state)
@@ -408,6 +423,7 @@ int main(void)
         TEST(a_note_is_replaced_when_its_copies_are_lost),
         TEST(both_logs_are_synced_before_a_note),
         TEST(no_note_is_written_if_either_log_cannot_be_synced),
+        TEST(no_note_is_written_if_the_copies_of_a_remote_source_cannot_be_synced),
         TEST(the_old_filter_withholds_nothing_after_the_change),
         TEST(a_running_task_changes_over_where_it_is_in_a_remote_source),
         TEST(a_new_task_follows_the_changes_in_their_order_and_stops_at_an_uncopied_record),
