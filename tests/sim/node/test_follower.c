@@ -284,6 +284,26 @@ static void records_that_cannot_be_appended_are_fetched_again(void **state)
     assert_int_equal(node_logged("partition.follow.failed"), 3);
 }
 
+/* With acks=all, a commit or a dead letter would otherwise wait for a follower that refuses it. */
+static void a_full_follower_copies_only_the_topics_of_coordinators_and_dead_letters(void **state)
+{
+    int64_t total_bytes, free_bytes;
+
+    (void)state;
+    node_add_topic("__consumer_offsets", "31");
+    node_add_topic("dead", "41");
+    node_partition("dead", 0)->takes_dead_letters = true;
+    assert_int_equal(log_dir_space(node.dir, &total_bytes, &free_bytes), PST_OK);
+    log_dir_watch_space(node.dir, 2 * free_bytes, 200); /* half of the margin is used */
+    RESPOND(2, .records = records_at(3, 1, "d"));
+    RESPOND(3, .records = records_at(0, 0, "commit"));
+    RESPOND(4, .records = records_at(0, 0, "letter"));
+    assert_log("t", 1, "b|c");
+    assert_true(node_partition("t", 1)->lacks_room);
+    assert_log("__consumer_offsets", 0, "commit");
+    assert_log("dead", 0, "letter");
+}
+
 static void a_replica_does_not_fetch_while_it_is_stalled_or_about_to_be_replaced(void **state)
 {
     (void)state;
@@ -519,6 +539,7 @@ int main(void)
         TEST(a_log_outside_the_range_of_the_leader_moves_into_it),
         TEST(the_range_of_an_earlier_leader_truncates_nothing),
         TEST(records_that_cannot_be_appended_are_fetched_again),
+        TEST(a_full_follower_copies_only_the_topics_of_coordinators_and_dead_letters),
         TEST(a_replica_does_not_fetch_while_it_is_stalled_or_about_to_be_replaced),
         TEST(a_replica_catches_up_from_far_behind_until_it_has_everything),
         TEST(each_side_of_a_throttled_partition_has_its_own_rate),
