@@ -246,6 +246,21 @@ def a_topic_that_is_replaced_just_after_the_listing_changes_no_copy():
     target.stop()
 
 
+def the_same_topic_id_in_another_cluster_changes_no_copy():
+    """A clone of the source has the same topic ids, and its retention could empty the copy."""
+    create(source.client(), "m.cloned")
+    bootstrap = Bootstrap()
+    target = Target(bootstrap, "cloned", topics=r"m\..*", properties=QUICK).start()
+    await_setting(target, "m.cloned", "max.message.bytes", "3000000")
+    target.stop()
+    real = ask(source.client(), "Metadata", 9, {"topics": []})["clusterId"].encode()
+    bootstrap.replaced = real, b"c" * len(real)
+    assert alter(source.client(), TOPIC, "m.cloned", {"retention.ms": 1})[0] == 0
+    await_passes(target.start(), "m")
+    assert setting(target, "m.cloned", "retention.ms") == "-1"
+    target.stop()
+
+
 def a_topic_that_this_broker_writes_to_is_not_closed():
     target = Target(source, "written", topics=r"h\..*", properties=QUICK).start()
     create(target.client(), "h.dead", {"errors.deadletterqueue.group.enable": "true"})
@@ -329,5 +344,5 @@ run(a_copy_has_the_settings_in_effect_and_follows_them, only_a_local_topic_that_
     a_topic_that_is_replaced_just_after_the_listing_changes_no_copy, a_topic_that_this_broker_writes_to_is_not_closed,
     a_copy_that_never_got_its_size_limit_is_writable_after_the_promotion, a_name_that_no_topic_can_have_is_ignored,
     a_cluster_id_that_cannot_be_stored_is_refused, a_promoted_topic_that_is_deleted_is_not_copied_again,
-    a_copy_stops_when_its_source_begins_to_hide_records)
+    a_copy_stops_when_its_source_begins_to_hide_records, the_same_topic_id_in_another_cluster_changes_no_copy)
 source.stop()
