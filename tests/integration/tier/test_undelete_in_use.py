@@ -11,9 +11,11 @@ from tests.harness.batches import batch
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.share_client import initialize, state, stored, topic_id
+from tests.harness.teams import AUTHORIZER
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, LATEST, SMALL_SEGMENTS
 from tests.harness.transactions import Producer, patient, read_committed
 
+NOT_ENOUGH_REPLICAS = 19
 broker = BackedUpBroker("running", FREQUENT).start()
 
 
@@ -168,6 +170,44 @@ def test_an_interrupted_merge_of_a_queue_goes_on():
     broker.undelete("halves")
     assert broker.cli("queues", "receive", "halves", "-c", "5").encode().splitlines() == old
     check_queue("halves", "new")
+
+
+def test_a_failure_does_not_open_a_queue_that_is_partly_replaced_or_filled():
+    """A new job would take the offset of one that is still to come back. Missing permissions cause the failures."""
+    def create_queue(queue: str, job: str) -> None:
+        guarded.cli("queues", "create", queue)
+        guarded.cli("queues", "send", queue, job)
+        guarded.cli("queues", "send", queue, "later", "--delay", "1h")
+
+    def fail_without(permission: str, queue: str, *flags: str) -> None:
+        guarded.cli("acls", "deny", "ANONYMOUS", *permission.split())
+        errors = guarded.undelete(queue, *flags, code=1).errors
+        guarded.cli("acls", "delete", "--deny", "ANONYMOUS", *permission.split())
+        assert re.search("uthoriz|not allowed", errors) and queue + " stays closed" in errors, errors
+        assert guarded.client().produce(queue, batch([b"early"]))[0] == NOT_ENOUGH_REPLICAS
+
+    guarded = BackedUpBroker("guarded", [*FREQUENT, AUTHORIZER, "allow.everyone.if.no.acl.found=true"]).start()
+    guarded.cli("acls", "allow", "ANONYMOUS", "alter,describe-configs", "cluster")  # Delete on the cluster would cover every topic
+    for resource in "topic", "group":
+        guarded.cli("acls", "allow", "ANONYMOUS", "all", resource, "*")
+    for queue in "replaced", "filled":
+        create_queue(queue, "old")
+    old_id = topic_id(guarded.client(), "filled.later")
+    guarded.wait_for_round()
+    for queue in "replaced", "filled":
+        guarded.cli("queues", "delete", queue)
+
+    create_queue("replaced", "new")
+    fail_without("delete topic replaced.later", "replaced", "--merge")
+    guarded.undelete("replaced", "--merge")
+    assert guarded.cli("queues", "receive", "replaced", "-c", "2") == "old\nnew\n"
+
+    fail_without("alter-configs group filled", "filled")
+    guarded.cli("configs", "set", "-t", "filled.later", "penstock.undelete=filling," + old_id)  # as if it had failed a step later
+    fail_without("write topic filled", "filled")
+    guarded.undelete("filled")
+    assert guarded.cli("queues", "receive", "filled", "-c", "1") == "old\n"
+    guarded.kill()
 
 
 def test_an_id_chooses_all_parts_of_an_earlier_queue():
@@ -345,6 +385,7 @@ try:
         test_the_limits_of_a_new_topic_remove_no_old_record, test_a_merge_may_exceed_the_old_size_limit,
         test_a_merge_names_the_groups_that_skip_the_old_records, test_a_merge_may_exceed_the_brokers_size_limit,
         test_an_interrupted_undelete_takes_no_gap_for_records, test_a_merge_gives_no_record_without_a_key_to_compaction,
-        test_a_command_that_is_killed_at_its_last_step_has_named_the_lifted_retention, test_the_topic_opens_although_nobody_reads_the_output)
+        test_a_command_that_is_killed_at_its_last_step_has_named_the_lifted_retention, test_the_topic_opens_although_nobody_reads_the_output,
+        test_a_failure_does_not_open_a_queue_that_is_partly_replaced_or_filled)
 finally:
     broker.stop()
