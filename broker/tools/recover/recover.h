@@ -131,6 +131,9 @@ int recover_predict_start(struct recover *recover);
 MUST_CHECK enum pst_status recover_install_folder(struct recover *recover, struct data_dir *dir,
                                                   const char *name, struct log_opening opening,
                                                   int64_t reached_offset);
+/* Creates an empty partition's folder at `path`, which is in `dir`. */
+MUST_CHECK enum pst_status recover_create_folder(const struct data_dir *dir, const char *path,
+                                                 bool is_end_unknown);
 /* These return false after printing an error. */
 bool recover_set_aside(struct recover *recover, const char *path);
 bool recover_discard(struct recover *recover, const char *path);

@@ -7,6 +7,7 @@
 #include "broker/core/log/files/segment_gap.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/text_file.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/services/controller/new_quorum.h"
@@ -90,6 +91,20 @@ enum pst_status recover_install_folder(struct recover *recover, struct data_dir 
     if (status == PST_OK)
         status = data_dir_set_offset(dir, DATA_RECOVERY_POINT, name, offsets.end);
     return status == PST_OK ? tree_rename(opening.path, tree_path(dir->path, name, path)) : status;
+}
+
+/* A start may take an empty folder without the mark for a complete log. So the folder gets its name last. */
+enum pst_status recover_create_folder(const struct data_dir *dir, const char *path, bool is_end_unknown)
+{
+    enum pst_status status = PST_OK;
+    char unfinished[PATH_MAX];
+
+    tree_remove(tree_path(dir->path, UNFINISHED_COPY, unfinished));
+    if (mkdir(unfinished, 0755) != 0)
+        return pst_status_of_errno(errno);
+    if (is_end_unknown)
+        status = log_mark_end_unknown(&posix_files, unfinished, 0);
+    return status == PST_OK ? tree_rename(unfinished, path) : status;
 }
 
 /* ---- --adopt ---- */

@@ -14,7 +14,6 @@
 #include "common/minmax.h"
 #include "protocol/txn_marker.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 struct partition_check {
@@ -482,19 +481,18 @@ static void give_up_folder(const struct partition_check *check)
                        "its folder is missing, with all its records%s", effect_of_loss(check));
         return;
     }
-    if (mkdir(tree_path(check->dir->path, check->name, path), 0755) != 0)
-        status = pst_status_of_errno(errno);
-    if (status == PST_OK)
-        status = file_sync_dir(&posix_files, check->dir->path);
-    /* The start still asks the bucket, and continues above the folder's offsets. */
-    if (status == PST_OK && is_end_unknown && !opens_as_replica(recover))
-        status = log_mark_end_unknown(&posix_files, path, 0);
-    if (status == PST_OK && reached > 0 && !opens_as_replica(recover))
+    /* The checkpoints come first, because with the old ones a start could take the empty folder for the log.
+     */
+    if (reached > 0 && !opens_as_replica(recover))
         status = data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached);
     if (status == PST_OK && !opens_as_replica(recover))
         status = data_dir_set_offset(check->dir, DATA_RECOVERY_POINT, check->name, -1);
     if (status == PST_OK && !opens_as_replica(recover)) /* of a tiered log, it is only the local start */
         status = data_dir_set_offset(check->dir, DATA_LOG_START, check->name, -1);
+    tree_path(check->dir->path, check->name, path);
+    /* The start still asks the bucket, and continues above the folder's offsets. */
+    if (status == PST_OK)
+        status = recover_create_folder(check->dir, path, is_end_unknown && !opens_as_replica(recover));
     if (recover_check(recover, status, path))
         recover_report(recover, RECOVER_GIVEN_UP, check->name, NULL,
                        "gave up all records; the partition starts empty in %s", check->dir->path);

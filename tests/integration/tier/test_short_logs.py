@@ -1,7 +1,10 @@
 """A log that has lost its end or its folder takes the records from the bucket before it accepts new ones."""
 import contextlib
+import itertools
 import os
 import shutil
+import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -10,7 +13,7 @@ from tests.harness.batches import batch
 from tests.harness.crc import crc32c
 from tests.harness.groups import GroupClient
 from tests.harness.metrics import scrape
-from tests.harness.penstock import run, wait_for
+from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS, value_at
 from tests.harness.transactions import Producer, read_committed
@@ -282,6 +285,34 @@ def test_a_folder_that_was_given_up_keeps_its_tiered_records() -> None:
     broker.stop()
 
 
+def test_a_folder_that_is_given_up_asks_the_bucket_after_a_kill_too() -> None:
+    """The checkpoints are missing, as on a replaced disk, or are from before the first record. The command is killed at each of its syncs in turn."""
+    if subprocess.run("strace -o /dev/null true", shell=True, capture_output=True).returncode != 0:
+        print("skipped: strace cannot run")
+        return
+    for checkpoints in "missing", "old":
+        for count in itertools.count(1):
+            broker = BackedUpBroker("killed-%s-%d" % (checkpoints, count), SETTINGS).start()
+            create(broker.client(), "t")
+            values = broker.fill("t", 5)
+            broker.stop()
+            broker.start().kill()
+            lose_folder(broker, "t")
+            for name in "replication-offset-checkpoint", "recovery-point-offset-checkpoint":
+                Path(broker.dir, name).unlink()
+                if checkpoints == "old":
+                    Path(broker.dir, name).write_text("0\n1\nt 0 0\n")
+            strace = ["strace", "-o", "/dev/null", "-e", "trace=fsync", "-e", "inject=fsync:signal=KILL:when=%d" % count]
+            done = subprocess.run([*strace, os.path.join(BUILD, "penstock"), "recover", "--accept-loss", broker.dir], capture_output=True,
+                                  env=dict(broker.environment, ASAN_OPTIONS="detect_leaks=0"), timeout=120)
+            assert produce_when_online(broker.start(), "t") == AFTER_GAP, (checkpoints, count)
+            assert read_committed(broker.client(), "t") == [*values, b"new"], (checkpoints, count)
+            broker.kill()
+            if done.returncode != -signal.SIGKILL:
+                break
+        assert count > 2 and done.returncode == 0, done
+
+
 def test_the_partition_waits_for_an_intact_copy() -> None:
     broker = BackedUpBroker("waiting", SETTINGS).start()
     create(broker.client(), "t")
@@ -375,6 +406,7 @@ def test_a_power_loss_needs_no_store() -> None:
 
 
 run(test_a_killed_start_loses_nothing, test_an_emptied_folder_keeps_the_records_below_its_local_start,
+    test_a_folder_that_is_given_up_asks_the_bucket_after_a_kill_too,
     test_a_gap_in_the_store_expires_only_with_a_later_record, test_deleted_records_do_not_come_back_with_the_end,
     test_lost_folders_come_back, test_aborted_records_stay_hidden, test_what_the_bucket_lacks_becomes_a_gap, test_the_partition_waits_for_an_intact_copy,
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
