@@ -498,6 +498,19 @@ static void give_up_folder(const struct partition_check *check)
                        "gave up all records; the partition starts empty in %s", check->dir->path);
 }
 
+/* Whether the folder is still as give_up_folder has left it. A start creates the first segment. */
+static bool awaits_first_start(const struct partition_check *check)
+{
+    struct segment_listing listing;
+    char path[PATH_MAX];
+
+    if (opens_as_replica(check->recover) || !is_blank_partition(check) ||
+        listing_read(tree_path(check->dir->path, check->name, path), &listing) != PST_OK)
+        return false;
+    free(listing.segments);
+    return listing.count == 0;
+}
+
 /* Finds the topic's id. A start writes a missing partition.metadata again. Returns false after an error. */
 static bool check_topic_id(struct partition_check *check)
 {
@@ -547,7 +560,11 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
             exists = restore_folder(&check, gap_end);
         else if (!exists)
             give_up_folder(&check);
-        if (exists)
+        /* If --accept-loss is repeated, it must not give up what the start would get from the bucket. */
+        if (exists && recover->accepts_loss && has_bucket(recover) && awaits_first_start(&check))
+            recover_report(recover, RECOVER_NOTE, name, NULL,
+                           "has no records; the broker's start takes those that its bucket has");
+        else if (exists)
             check_records(&check);
     }
     scratch_log_close(&check.backup);

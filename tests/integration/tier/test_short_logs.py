@@ -272,17 +272,20 @@ def test_a_gap_in_the_store_expires_only_with_a_later_record() -> None:
 
 
 def test_a_folder_that_was_given_up_keeps_its_tiered_records() -> None:
-    broker = BackedUpBroker("accepted", [*SETTINGS, "penstock.tier.backup=false"]).start()
-    broker.create_tiered("t")
-    values = broker.fill("t", 14)
-    wait_for(lambda: broker.segment_bases("t") == [12], "local retention")
-    broker.stop()
-    lose_folder(broker, "t")
-    broker.offline("recover", "--accept-loss", broker.dir)
-    broker.offline("recover", broker.dir)
-    assert produce_when_online(broker.start(), "t") == AFTER_GAP
-    assert broker.cli("consume", "t", "-o", "beginning", "-e", "-q").encode().splitlines() == [*values[:12], b"new"]
-    broker.stop()
+    """The operator may repeat the command, for example after an interruption."""
+    for runs in 1, 2:
+        broker = BackedUpBroker("accepted-%d" % runs, [*SETTINGS, "penstock.tier.backup=false"]).start()
+        broker.create_tiered("t")
+        values = broker.fill("t", 14)
+        wait_for(lambda broker=broker: broker.segment_bases("t") == [12], "local retention")
+        broker.stop()
+        lose_folder(broker, "t")
+        for _ in range(runs):
+            broker.offline("recover", "--accept-loss", broker.dir)
+        broker.offline("recover", broker.dir)
+        assert produce_when_online(broker.start(), "t") == AFTER_GAP
+        assert broker.cli("consume", "t", "-o", "beginning", "-e", "-q").encode().splitlines() == [*values[:12], b"new"], runs
+        broker.stop()
 
 
 def test_a_folder_that_is_given_up_asks_the_bucket_after_a_kill_too() -> None:
