@@ -43,8 +43,9 @@ export function fillShop({ command }) {
 
 export async function startRegistry() {
   const server = createServer((request, response) => {
-    response.statusCode = request.url === '/schemas/ids/1' ? 200 : 404;
-    response.end(JSON.stringify({ schema: JSON.stringify(SCHEMA) }));
+    const isKnown = request.url === '/schemas/ids/1';
+    response.statusCode = isKnown ? 200 : 404;
+    response.end(JSON.stringify(isKnown ? { schema: JSON.stringify(SCHEMA) } : { error_code: 40403, message: 'Schema not found' }));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return { url: `http://127.0.0.1:${server.address().port}`, stop: () => server.close() };
