@@ -104,8 +104,11 @@ class TieredBroker(Broker):
         """The stopped broker loses partition 0 of these topics. After the second command, it no longer asks the bucket for them."""
         for topic in topics:
             shutil.rmtree(os.path.join(self.dir, topic + "-0"))
-        for _ in range(2):
-            subprocess.run([os.path.join(BUILD, "penstock"), "recover", "--accept-loss", self.dir], check=True, capture_output=True)
+        accept_loss = [os.path.join(BUILD, "penstock"), "recover", "--accept-loss", self.dir]
+        subprocess.run(accept_loss, check=True, capture_output=True)
+        for topic in topics:  # a start that waits for the store leaves this file
+            open(os.path.join(self.dir, topic + "-0", "%020d.log" % 0), "x").close()
+        subprocess.run(accept_loss, check=True, capture_output=True)
 
     def resume_cleanup(self) -> None:
         self.wait_for_event(" log.cleanup.paused ")
