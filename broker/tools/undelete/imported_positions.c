@@ -33,29 +33,6 @@ static enum pst_status stop_at_records(void *arg, uint8_t *bytes, const struct r
     return (batch->attributes & RECORD_BATCH_CONTROL) == 0 && batch->record_count > 0 ? PST_EOF : PST_OK;
 }
 
-/* A consumer's position in a deleted topic lies between its last commit and that topic's end. The commit is
- * the higher one if the backup lacks the last records. If such an offset is committed in a later topic of
- * that name, the group may or may not have read that far there. */
-static bool repeats_earlier_position(const struct topic_import *import, struct position_key key,
-                                     const struct source_position *sources, size_t later)
-{
-    const struct deleted_topic *to = &import->sources[later];
-    int64_t offset = old_position_find(to, key)->old_offset;
-
-    for (size_t i = 0; i < later; i++) {
-        const struct deleted_topic *from = &import->sources[i];
-        int64_t commit, end;
-
-        if (sources[i].offset < 0 || strcmp(from->topic->name, to->topic->name) != 0)
-            continue;
-        commit = old_position_find(from, key)->old_offset;
-        end = from->partitions[key.partition].end;
-        if (offset >= min_i64(commit, end) && offset <= max_i64(commit, end))
-            return true;
-    }
-    return false;
-}
-
 /* A consumer that keeps running can commit its old position in the topic that was created again. So a
  * position beyond a later topic's end or leader epoch is left from the earlier one. A queue's workers begin
  * with the earlier jobs, and the finished ones are left out. Only a later position needs to know whether one
@@ -86,9 +63,6 @@ static bool gather_source_positions(const struct topic_import *import, struct po
         ret[i] = (struct source_position){shift + log->start, shift + log->end,
                                           offset < 0 ? -1 : shift + offset, status == PST_OK};
     }
-    for (size_t i = 1; i < import->mark.count && !key.is_share; i++)
-        ret[i].may_be_left_over =
-            ret[i].offset > ret[i].start && repeats_earlier_position(import, key, ret, i);
     return true;
 }
 
@@ -109,27 +83,24 @@ static void warn_of_merged_position(const struct topic_import *import, struct po
     }
 }
 
-/* Only the operator can know whether the group has read those records. The command stays within the warning's
- * line, because a script may run each command that has a line of its own. */
-static void warn_of_unmoved_position(const struct topic_import *import, struct position_key key,
-                                     const struct source_position *sources, size_t trusted)
+/* If the leader epochs do not tell, a left-over position looks like one that the group has reached again. */
+static void warn_of_unmoved_position(const struct topic_import *import, const struct old_position *position,
+                                     const struct source_position *sources, size_t chosen)
 {
-    const struct source_position *first = sources;
+    struct position_key key = position->key;
 
-    while (!first->may_be_left_over)
-        first++;
-    cli_printf(stderr,
-               "penstock %s: warning: %s-%d: group %s has the same position in the deleted topic and in the "
-               "new one, so it may never have read the offsets %" PRId64 " to %" PRId64
-               ", and gets them after the merge; if it has read them, stop its members and run: penstock "
-               "groups reset-offsets ",
-               import->cli->command, import->name, key.partition, key.group.at, first->start,
-               sources[trusted].offset - 1);
-    cli_print_shell_word(key.group.at, stderr);
-    cli_printf(stderr, " -t %s:%d --to-offset %" PRId64 " --execute", import->name, key.partition,
-               sources[trusted].offset);
-    cli_print_cluster_flags(import->cli, stderr);
-    fputc('\n', stderr);
+    for (size_t i = 0; i < chosen && !key.is_share && position->offset > sources[chosen].start; i++) {
+        int64_t offset = topic_import_shift(import, i, key.partition) + position->old_offset;
+
+        if (sources[i].offset < 0 || offset < sources[i].offset || offset > sources[i].end)
+            continue;
+        cli_error(import->cli,
+                  "warning: %s-%d: group %s has the same position in the deleted topic and in the new one, "
+                  "so it may never have read the offsets %" PRId64 " to %" PRId64
+                  "; to read them, stop its members and run penstock groups reset",
+                  import->name, key.partition, key.group.at, sources[chosen].start, position->offset - 1);
+        return;
+    }
 }
 
 /* Marks the offsets [first, end) as dealt with. */
@@ -332,11 +303,8 @@ bool imported_positions_commit(const struct topic_import *import)
             if (!carry_over_redrives(import, position, &is_redrive))
                 return bucket_lacks_memory(&import->sources->bucket);
             if (!is_redrive) {
-                size_t trusted = plan_trusted_position(found, import->mark.count);
-
-                warn_of_merged_position(import, position->key, found, trusted);
-                if (trusted != source)
-                    warn_of_unmoved_position(import, position->key, found, trusted);
+                warn_of_merged_position(import, position->key, found, source);
+                warn_of_unmoved_position(import, position, found, source);
             }
             positions[count++] = value;
         }

@@ -129,7 +129,7 @@ struct topic_plan plan_topic(const struct import_mark *wanted, const struct live
     return plan;
 }
 
-size_t plan_trusted_position(const struct source_position *sources, size_t count)
+size_t plan_position(const struct source_position *sources, size_t count)
 {
     size_t chosen = count;
 
@@ -140,14 +140,4 @@ size_t plan_trusted_position(const struct source_position *sources, size_t count
             break;
     }
     return chosen;
-}
-
-/* A group may repeat records, but must not skip any. So it stays before a position that may be left over. */
-size_t plan_position(const struct source_position *sources, size_t count)
-{
-    size_t certain_count = 0;
-
-    while (certain_count < count && !sources[certain_count].may_be_left_over)
-        certain_count++;
-    return plan_trusted_position(sources, certain_count);
 }

@@ -80,14 +80,11 @@ struct topic_plan plan_topic(const struct import_mark *wanted, const struct live
 struct source_position {
     int64_t start;
     int64_t end;
-    int64_t offset;        /* -1: the group has none */
-    bool is_finished;      /* no record that comes back follows it */
-    bool may_be_left_over; /* from an earlier source, so the group may have read nothing in this one */
+    int64_t offset;   /* -1: the group has none */
+    bool is_finished; /* no record that comes back follows it */
 };
 
 /* Returns the source whose position the group gets, or `count` if it has none. */
 size_t plan_position(const struct source_position *sources, size_t count);
-/* The same, if the group has read up to each position that may be left over. */
-size_t plan_trusted_position(const struct source_position *sources, size_t count);
 
 #endif

@@ -20,8 +20,8 @@ RIGHT = {
     "an offset that was deleted before its topic": {"former": []},
     "the leader epoch after an undelete": {"has risen": True},
     "a queue": {"status": 0, "jobs": b"second\n"},
-    "a merge": {"status": 0, "done": [3], "behind": [1], "stalled": [2]},
-    "a merge after a transaction": {"status": 0, "done": [4], "stalled": [2]},
+    "a merge": {"status": 0, "done": [3], "behind": [1]},
+    "a merge after a transaction": {"status": 0, "done": [4]},
     "the earlier command": {"status": 0, "billing": [2]},
     "a repeated command with --at": {"statuses": [1, 0], "end": 7},
     "a topic whose uploads are off": {"status": 0},
@@ -116,13 +116,13 @@ def merges(release):
             producer = Producer(site.client(), "shop")
             assert patient(lambda producer=producer: producer.send("atomic", [b"a", b"b"]), "a write")[0] == producer.end() == 0
             site.wait_for_offset(topic, LATEST, 3)
-        groups = {"done": 2, "behind": 1, "stalled": 2}
+        groups = {"done": 2, "behind": 1}
         for group, offset in groups.items():
             site.commit(topic + group, topic, offset)
         site.prepare("penstock topics delete $NAME; penstock topics create $NAME; seq 2 | penstock produce -t $NAME", topic)
         site.back_up()
         for group in groups:
-            site.commit(topic + group, topic, 2 if group == "stalled" else 1)
+            site.commit(topic + group, topic, 1)
         yield case, {"without the flag": site.status("undelete", topic), "dry run": site.status("undelete --merge --dry-run", topic),
                      "status": site.status("undelete --merge", topic), "values": site.values(topic),
                      **{group: site.committed(topic + group) for group in groups}}

@@ -142,12 +142,11 @@ def test_a_merge_says_what_each_group_repeats_or_skips() -> None:
     delete("both")
     create(broker.client(), "both")
     broker.fill("both", 3)
-    assert all(broker.groups().commit(group, {("both", 0): offset}) == 0 for group, offset in (("done", 1), ("behind", 2), ("late", 2)))
-    for flags, position in (["--dry-run"], 1), ([], 6):
+    assert all(broker.groups().commit(group, {("both", 0): 2}) == 0 for group in ("done", "behind", "late"))
+    for flags, position in (["--dry-run"], 2), ([], 7):
         outcome = broker.undelete("both", "--merge", *flags)
         assert sorted(re.findall(r"group (.*?), because", outcome.errors)) == ["behind repeats the offsets 5 to 6", "late skips the offsets 0 to 4"]
-        assert {line["group"]: line["offset"] for line in outcome.of("position")} == {"done": 6, "behind": 1, "late": 7}
-        assert "same position" not in outcome.errors
+        assert {line["group"]: line["offset"] for line in outcome.of("position")} == {"done": 7, "behind": 1, "late": 7}
         assert broker.positions("done") == {("both", 0): position}
 
 
@@ -158,7 +157,7 @@ def test_a_merge_does_not_take_a_left_over_position_for_progress() -> None:
             {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset, "committedLeaderEpoch": epoch}]}]})
         assert response["topics"][0]["partitions"][0]["errorCode"] == 0
 
-    for topic, doubtful in ("told", ["no-epoch"]), ("restarted", ["no-epoch", "stalled"]):
+    for topic, stalled_at, doubtful in ("told", 2, ["no-epoch"]), ("restarted", 4, ["no-epoch", "stalled"]):
         create(broker.client(), topic)
         broker.stop()
         broker.start().fill(topic, 2)
@@ -176,35 +175,8 @@ def test_a_merge_does_not_take_a_left_over_position_for_progress() -> None:
         commit("reading", 3, leader_epochs(topic)[0])
         for flags in ["--dry-run"], []:
             outcome = broker.undelete(topic, "--merge", *flags)
-            assert {line["group"]: line["offset"] for line in outcome.of("position")} == {"stalled": 2, "no-epoch": 2, "reading": 5}
+            assert {line["group"]: line["offset"] for line in outcome.of("position")} == {"stalled": stalled_at, "no-epoch": 4, "reading": 5}
             assert sorted(re.findall(r"group (\S+) .* may never have read the offsets 2 to 3", outcome.errors)) == doubtful
-
-
-def test_a_group_whose_position_may_be_left_over_skips_nothing() -> None:
-    """A marker follows the old records, so a consumer that had finished them may be at offset 2 or 3.
-    A commit beyond the end is what a group has if the backup lacks the last records."""
-    commits = {"it's equal": (2, 2), "past-marker": (2, 3), "further": (2, 4), "beyond": (4, 4)}  # in the old topic and in the new one
-    create(broker.client(), "twice")
-    producer = Producer(broker.client(), "till")
-    assert patient(lambda: producer.send("twice", [b"a", b"b"]), "a write")[0] == producer.end() == 0
-    broker.wait_for_offset("twice", LATEST, 3)
-    assert all(broker.groups().commit(group, {("twice", 0): old}) == 0 for group, (old, _) in commits.items())
-    delete("twice")
-    for topic in "twice", "renamed":
-        create(broker.client(), topic)
-        broker.fill(topic, 4)
-        assert all(broker.groups().commit(group, {(topic, 0): new}) == 0 for group, (_, new) in commits.items())
-
-    def positions(topic: str) -> list[int]:
-        return [broker.positions(group)[topic, 0] for group in commits]
-
-    # No consumer takes its position into a topic of another name.
-    assert "warning" not in broker.undelete("twice", "--merge", "--as", "renamed").errors and positions("renamed") == [5, 6, 7, 7]
-    errors = broker.undelete("twice", "--merge").errors
-    assert positions("twice") == [2, 2, 7, 3] and "not finished" not in errors
-    for command in re.findall(r"(?m) run: penstock (.*)", errors):
-        broker.offline(*shlex.split(command))
-    assert positions("twice") == [5, 6, 7, 7]
 
 
 def test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap() -> None:
@@ -235,7 +207,7 @@ try:
     run(test_the_leader_epoch_continues_above_the_old_one, test_a_rescued_copy_keeps_its_records_until_the_printed_commands,
         test_both_retentions_of_a_topic_without_uploads_are_lifted, test_settings_that_the_broker_refuses_change_nothing,
         test_a_merge_says_what_each_group_repeats_or_skips, test_no_user_can_use_up_the_epochs, test_a_printed_command_keeps_a_quote_in_a_setting,
-        test_members_get_time_to_see_the_new_epoch, test_a_group_whose_position_may_be_left_over_skips_nothing,
+        test_members_get_time_to_see_the_new_epoch,
         test_a_merge_does_not_take_a_left_over_position_for_progress, test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap)
 finally:
     broker.stop()

@@ -201,17 +201,6 @@ static void a_group_skips_no_record_after_its_first_position(void **state)
     assert_int_equal(plan_position((struct source_position[]){none, empty}, 2), 2);
 }
 
-static void a_group_stays_before_the_first_position_that_may_be_left_over(void **state)
-{
-    const struct source_position finished = {.offset = 5, .is_finished = true},
-                                 doubtful = {.offset = 5, .is_finished = true, .may_be_left_over = true};
-
-    (void)state;
-    assert_int_equal(plan_position((struct source_position[]){finished, doubtful, finished}, 3), 0);
-    assert_int_equal(plan_position((struct source_position[]){finished, finished, doubtful}, 3), 1);
-    assert_int_equal(plan_trusted_position((struct source_position[]){finished, doubtful, finished}, 3), 2);
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
@@ -225,7 +214,6 @@ int main(void)
         TEST(no_limit_of_either_topic_or_the_brokers_removes_returned_records),
         TEST(the_old_marks_of_an_undelete_and_a_mirror_do_not_return),
         TEST(a_group_skips_no_record_after_its_first_position),
-        TEST(a_group_stays_before_the_first_position_that_may_be_left_over),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
