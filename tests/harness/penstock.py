@@ -199,6 +199,10 @@ class Broker:
         with open("/proc/%d/status" % self.process.pid) as f:
             return int(next(line for line in f if line.startswith("VmHWM")).split()[1])
 
+    def heap_bytes(self) -> int:
+        """Returns the resident memory that belongs to no file."""
+        return int(Path("/proc/%d/status" % self.process.pid).read_text().split("RssAnon:")[1].split()[0]) * 1024
+
     def thread_names(self) -> dict[int, str]:
         return thread_files(self.process.pid, "comm")
 

@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #define PACK_BYTES         (16 << 20)       /* a pack is built in memory */
@@ -61,8 +62,6 @@ bool packer_plan(struct packer *packer, const struct bucket_manifest *last,
     struct hashmap *used = hashmap_new();
     bool fits;
 
-    buf_init(&packer->fresh.content, PACK_BYTES);
-    buf_init(&packer->moved.content, PACK_BYTES);
     packer->drops_unused_bytes = begins_share_of_period(last, next);
     packer->sizes = hashmap_new();
     packer->abandoned = hashmap_new();
@@ -92,11 +91,26 @@ bool packer_may_reuse(const struct packer *packer, const struct copy_part *part)
     return part->pack_bytes > 0 && number_of_pack(packer->abandoned, part->pack) == 0;
 }
 
+/* Rounds run on changing threads, and malloc would keep the memory of a freed pack in each thread's arena.
+ * So a pack has a mapping of its own, in which only the written pages take memory. */
+static uint8_t *map_pack(void)
+{
+    void *bytes = mmap(NULL, PACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+    return bytes == MAP_FAILED ? NULL : bytes;
+}
+
+static void unmap_pack(const void *bytes)
+{
+    if (bytes != NULL)
+        munmap((void *)bytes, PACK_BYTES);
+}
+
 static void free_pack_body(const struct store_body *body)
 {
     if (body->fd >= 0)
         close(body->fd);
-    free((void *)body->tail.at);
+    unmap_pack(body->tail.at);
 }
 
 static void send_pack(struct pack_upload *upload)
@@ -164,10 +178,11 @@ static void upload_pack(struct packer *packer, struct run_id pack, struct store_
 
 static void upload_gathered_parts(struct packer *packer, struct open_pack *pack)
 {
-    if (pack->content.length == 0)
+    if (pack->length == 0)
         return;
-    upload_pack(packer, pack->id, (struct store_body){.fd = -1, .tail = buf_view(&pack->content)});
-    buf_init(&pack->content, PACK_BYTES);
+    upload_pack(packer, pack->id,
+                (struct store_body){.fd = -1, .tail = str_of_bytes(pack->bytes, pack->length)});
+    *pack = (struct open_pack){0};
 }
 
 static enum pst_status upload_lone_part(struct packer *packer, struct copy_part *part, int fd)
@@ -199,21 +214,23 @@ enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd
 
     part->pack = (struct run_id){0};
     part->pack_bytes = part->pack_position = 0;
-    if (!is_lone && pack->content.length + size > PACK_BYTES)
+    if (!is_lone && pack->length + size > PACK_BYTES)
         upload_gathered_parts(packer, pack);
     if (packer->status != PST_OK)
         return packer->status;
     if (is_lone)
         return upload_lone_part(packer, part, fd);
-    to = buf_reserve(&pack->content, size);
-    status = to == NULL ? PST_NOMEM : file_read_exactly(fd, to, size, bytes->position);
+    if (pack->bytes == NULL && (pack->bytes = map_pack()) == NULL)
+        return PST_NOMEM;
+    to = pack->bytes + pack->length;
+    status = file_read_exactly(fd, to, size, bytes->position);
     if (status != PST_OK || crc32c(0, to, size) != bytes->crc)
         return status != PST_OK ? status : PST_CORRUPT;
-    if (pack->content.length == 0)
+    if (pack->length == 0)
         pack->id = publisher_next_id(packer->publisher);
     part->pack = pack->id;
-    part->pack_position = (int64_t)pack->content.length;
-    pack->content.length += size;
+    part->pack_position = (int64_t)pack->length;
+    pack->length += size;
     return PST_OK;
 }
 
@@ -223,8 +240,6 @@ enum pst_status packer_finish(struct packer *packer, struct bucket_manifest *man
     upload_gathered_parts(packer, &packer->moved);
     while (packer->upload_count > 0)
         await_oldest_pack(packer);
-    buf_free(&packer->fresh.content);
-    buf_free(&packer->moved.content);
     for (size_t i = 0; i < manifest->log_count; i++) {
         for (size_t k = 0; k < manifest_log_part_count(&manifest->logs[i]); k++) {
             struct copy_part *part = manifest_log_part(&manifest->logs[i], k);
@@ -238,8 +253,8 @@ enum pst_status packer_finish(struct packer *packer, struct bucket_manifest *man
 
 void packer_free(struct packer *packer)
 {
-    buf_free(&packer->fresh.content);
-    buf_free(&packer->moved.content);
+    unmap_pack(packer->fresh.bytes);
+    unmap_pack(packer->moved.bytes);
     hashmap_free(packer->sizes);
     hashmap_free(packer->abandoned);
     *packer = (struct packer){

@@ -8,7 +8,8 @@
 
 struct open_pack {
     struct run_id id;
-    struct buf content;
+    uint8_t *bytes; /* owned; NULL until the first part */
+    size_t length;
 };
 
 /* The owner sets the first three fields, and zeroes the rest. */

@@ -1,15 +1,9 @@
 """What an idle partition costs in memory, and that the deletion of a topic writes nothing about the others."""
-from pathlib import Path
-
 from tests.harness.admin import create
 from tests.harness.penstock import Broker, is_sanitized, run, wait_for
 
 PARTITIONS = 1500
 BYTES_EACH_MAX = 4400  # about 3,800 are usual, and a longer path of the data directory adds three times its length
-
-
-def heap_bytes(broker: Broker) -> int:
-    return int(Path("/proc/%d/status" % broker.process.pid).read_text().split("RssAnon:")[1].split()[0]) * 1024
 
 
 def an_idle_partition_takes_little_memory() -> None:
@@ -18,7 +12,7 @@ def an_idle_partition_takes_little_memory() -> None:
     for name, count in ("first", 300), ("second", PARTITIONS):
         create(client, name, partitions=count)
         wait_for(lambda name=name, count=count: client.list_offset(name, -1, count - 1)[0] == 0, "the last partition", 300)
-        sizes.append(heap_bytes(broker))
+        sizes.append(broker.heap_bytes())
     print((sizes[1] - sizes[0]) // PARTITIONS, "bytes each")
     assert sizes[1] - sizes[0] < PARTITIONS * BYTES_EACH_MAX or is_sanitized()
     broker.kill()

@@ -1,10 +1,10 @@
-"""The requests and local files of a backup depend neither on the number of partitions nor on the number of rounds."""
+"""The requests, local files and memory of a backup depend neither on the number of partitions nor on the number of rounds."""
 import glob
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.copying import SELDOM, WEEK, CopyingBroker
-from tests.harness.penstock import run, wait_for
+from tests.harness.penstock import is_sanitized, run, wait_for
 from tests.harness.stores import S3Mock
 
 ROUNDS_PER_HOUR = 6
@@ -57,4 +57,18 @@ def a_backlog_of_segments_waits_for_no_tick() -> None:
     assert broker.look("show").partition("t")["endOffset"] == 75
 
 
-run(a_busy_broker_sends_few_requests_and_rolls_nothing, a_large_part_goes_straight_from_its_file, a_backlog_of_segments_waits_for_no_tick)
+def the_memory_of_packs_is_returned() -> None:
+    broker = CopyingBroker("memory", [WEEK, "penstock.tier.backup.interval.ms=500"]).start()
+    client, record, sizes = broker.client(), batch([bytes(100000)]), []
+    create(client, "t", {}, 8)
+    for partition, count in enumerate([1] + [70] * 7):
+        assert all(client.produce("t", record, partition)[0] == 0 for _ in range(count))
+        wait_for(lambda: broker.backup_age() == 0, "a complete backup", 60)
+        sizes.append(broker.heap_bytes())
+    print(sizes)
+    wait_for(lambda: broker.heap_bytes() < sizes[0] + 6000000 or is_sanitized(), "the memory of the first round")
+    broker.kill()
+
+
+run(a_busy_broker_sends_few_requests_and_rolls_nothing, a_large_part_goes_straight_from_its_file, a_backlog_of_segments_waits_for_no_tick,
+    the_memory_of_packs_is_returned)
