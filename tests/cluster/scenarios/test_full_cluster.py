@@ -45,6 +45,11 @@ def command(*words: str) -> None:
     eventually(lambda: subprocess.run(arguments).returncode == 0, SECONDS, " ".join(words))
 
 
+def delete(topic: str) -> None:
+    """A deletion that has timed out may still take effect before the next try."""
+    command("topics", "delete", "--if-exists", topic)
+
+
 def create_on_all_nodes(topic: str) -> None:
     """Node 3 leads."""
     eventually(lambda: routes.create(topic, [[3, 2, 1]], may_exist=True), SECONDS)
@@ -125,7 +130,7 @@ def a_lower_retention_makes_room() -> None:
 def deleting_a_topic_makes_room() -> None:
     create_on_all_nodes("doomed")
     fill_all_disks("doomed")
-    command("topics", "delete", "doomed")
+    delete("doomed")
     eventually(lambda: all(free_bytes(disk) > 6 << 20 for disk in disks.values()), SECONDS, "room on all disks")
     write(routes, "small", b"after deletion")
     wait_for_replicas(routes, "small", 3)
@@ -136,7 +141,7 @@ def controllers_restart_on_disks_that_another_program_has_filled() -> None:
     for node_id, node in cluster.brokers.items():
         disks[node_id].fill()
         restart_controller(node)
-    command("topics", "delete", "large")
+    delete("large")
     wait_for_whole_quorum(routes, cluster.brokers.values())
 
 
