@@ -280,10 +280,12 @@ class Target(Broker):
             source.fixed_port = source.port
         self.settings += mirror_settings(self.dir + ".source.properties", source, topics, properties)
 
-    def share_producer_ids(self) -> "Target":
-        """Runs once without its source and gives out an id, so that a promotion must end the source's first 1,000 producers with a record."""
+    def share_producer_ids(self, highest: int = 0) -> "Target":
+        """Runs once without its source and gives out the ids up to `highest`. A promotion must then end the source's producers
+        in the same blocks of 1,000 ids with a record."""
         settings, self.settings = self.settings, [one for one in self.settings if not one.startswith("penstock.mirror.")]
-        assert self.start().client().init_producer_id() == (0, 0)
+        client = self.start().client()
+        assert all(client.init_producer_id() == (one, 0) for one in range(highest + 1))
         self.stop()
         self.settings = settings
         return self

@@ -591,7 +591,8 @@ def new_producers_write_after_a_promotion(case: Case) -> None:
 
 def a_forced_promotion_aborts_what_is_open(case: Case) -> None:
     source, topic = case.source, case.topic("payments")
-    done, unfinished, target = case.producer("done"), case.producer("unfinished"), case.target(starts=False).share_producer_ids().start()
+    done, unfinished = case.producer("done"), case.producer("unfinished")
+    target = case.target(starts=False).share_producer_ids(done.id).start()  # each of Kafka's brokers has its own block of ids
     unfinished.send(topic, 0, [b"open"])
     done.send(topic, 0, [b"committed"])
     case.end(done)
