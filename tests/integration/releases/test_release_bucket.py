@@ -1,4 +1,6 @@
-"""Undeletes, erasures and restores with earlier releases and this build. Each function gets its own broker, and yields its cases with their results."""
+"""Undeletes, erasures, restores and repairs with earlier releases and this build.
+
+Each function gets its own broker, and yields its cases with their results."""
 import os
 import shutil
 
@@ -28,6 +30,9 @@ RIGHT = {
     "an erasure": {"status": 0, "has records": False, "verify": 0},
     "compaction after a restore": {"compact": 40, "delete,compact": 0},
     "a restore that is undone": {"records": 15, "compact": 0},
+    "a folder that is given up": {"values": b"old\nnew\n"},
+    "a folder that is given up twice": {"values": b"old\nnew\n"},
+    "a folder that is given up in an outage": {"values": b"new\n"},
 }
 
 
@@ -171,8 +176,38 @@ def restores(release):
     site.stop()
 
 
+def lost_folders(release):
+    def give_up():
+        site.prepare("penstock recover --accept-loss " + site.dir)
+
+    def lose_folder(topic):
+        create(site.client(), topic)
+        site.fill(topic, [b"old"])
+        site.stop()
+        shutil.rmtree(os.path.join(site.dir, topic + "-0"))
+        give_up()
+
+    def go_on(topic):
+        site.start()
+        wait_for(lambda: site.client().produce(topic, batch([b"new"]))[0] == 0, "the partition", PATIENCE)
+        return {"values": site.shell("penstock consume %s -o beginning -e -q" % topic)["output"]}
+
+    site = Site(release, "folders")
+    lose_folder("once")
+    yield "a folder that is given up", go_on("once")
+    lose_folder("twice")
+    give_up()
+    yield "a folder that is given up twice", go_on("twice")
+    lose_folder("outage")
+    site.bucket.rename(site.bucket.with_suffix(".away"))
+    site.start().wait_for_event("backup.repair.failed").kill()
+    give_up()
+    yield "a folder that is given up in an outage", go_on("outage")
+    site.kill()
+
+
 def run_cases(release):
-    return {case: result for cases in (positions, merges, tiered_topics, restores) for case, result in cases(release)}
+    return {case: result for cases in (positions, merges, tiered_topics, restores, lost_folders) for case, result in cases(release)}
 
 
 @needs_earlier_release
