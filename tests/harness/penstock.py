@@ -191,17 +191,18 @@ class Broker:
         """Waits for the listener's line, because start() returns at the line of the first listener."""
         return self.logged_port(" listener=%s address=" % listener, -1)
 
+    def status_kb(self, field: str) -> int:
+        return int(Path("/proc/%d/status" % self.process.pid).read_text().split(field + ":")[1].split()[0])
+
     def rss_kb(self):
-        with open("/proc/%d/status" % self.process.pid) as f:
-            return int(next(line for line in f if line.startswith("VmRSS")).split()[1])
+        return self.status_kb("VmRSS")
 
     def peak_rss_kb(self):
-        with open("/proc/%d/status" % self.process.pid) as f:
-            return int(next(line for line in f if line.startswith("VmHWM")).split()[1])
+        return self.status_kb("VmHWM")
 
     def heap_bytes(self) -> int:
         """Returns the resident memory that belongs to no file."""
-        return int(Path("/proc/%d/status" % self.process.pid).read_text().split("RssAnon:")[1].split()[0]) * 1024
+        return self.status_kb("RssAnon") * 1024
 
     def thread_names(self) -> dict[int, str]:
         return thread_files(self.process.pid, "comm")
