@@ -76,7 +76,7 @@ static void warn_of_merged_position(const struct topic_import *import, struct po
             cli_error(import->cli,
                       "warning: %s-%d: group %s %s the offsets %" PRId64 " to %" PRId64
                       ", because it had %s the deleted topic; to change that, stop its members and run "
-                      "penstock groups reset",
+                      "penstock groups reset-offsets",
                       import->name, key.partition, key.group.at, skips ? "skips" : "repeats",
                       sources[i].start, (skips ? sources[i].end : sources[i].offset) - 1,
                       skips ? "no position in" : "not finished");
@@ -97,7 +97,7 @@ static void warn_of_unmoved_position(const struct topic_import *import, const st
         cli_error(import->cli,
                   "warning: %s-%d: group %s has the same position in the deleted topic and in the new one, "
                   "so it may never have read the offsets %" PRId64 " to %" PRId64
-                  "; to read them, stop its members and run penstock groups reset",
+                  "; to read them, stop its members and run penstock groups reset-offsets",
                   import->name, key.partition, key.group.at, sources[chosen].start, position->offset - 1);
         return;
     }
@@ -264,13 +264,13 @@ static bool set_imported_group(const struct topic_import *import, struct importe
         if (code == 0)
             print_imported_position(import, group->positions[i]);
         else
-            cli_report_code(
-                import->cli, code,
-                code == PST_KAFKA_UNKNOWN_MEMBER_ID || code == PST_KAFKA_NON_EMPTY_GROUP
-                    ? "it has members; if it needs that offset, stop them and run penstock groups reset"
-                    : NULL,
-                "%s-%d: group %s is not set to offset %" PRId64, import->name, commits[i].partition,
-                group->positions[i]->group, commits[i].offset);
+            cli_report_code(import->cli, code,
+                            code == PST_KAFKA_UNKNOWN_MEMBER_ID || code == PST_KAFKA_NON_EMPTY_GROUP
+                                ? "it has members; if it needs that offset, stop them and run penstock "
+                                  "groups reset-offsets"
+                                : NULL,
+                            "%s-%d: group %s is not set to offset %" PRId64, import->name,
+                            commits[i].partition, group->positions[i]->group, commits[i].offset);
     return code == 0 || is_share || (is_copy && code == PST_KAFKA_UNKNOWN_MEMBER_ID);
 }
 

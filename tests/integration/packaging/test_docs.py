@@ -1,5 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """A reader can follow the manual from start to end, the commands, options and limits that it names exist, and every Markdown link resolves.
+The commands and flags that the programs' messages name exist too.
 
 Arguments restrict the test to the pages whose paths contain one of them."""
 import functools, glob, os, re, shutil, subprocess, sys, urllib.parse
@@ -12,6 +13,9 @@ from tests.harness.reader import Reader
 
 CODE_SPAN = re.compile(r"`([^`]+)`")
 INVOCATION = re.compile(r"(?:^|[;&|(]|\bsudo(?: -u \w+)?|\bexec(?: -\w+)* \S+(?: --)?) *(?:\w+=\S* +)*(penstockd?) +([^;&|)<>#\n]*)", re.M)
+C_STRING = re.compile(r'"((?:\\.|[^"\\\n])*)"')
+NAMED_COMMAND = re.compile(r"(?<![\w./-])(penstockd?) +(.*?)(?=[;,:&|()<>`'\\]|\.(?: |$)| (?:and|or) |$)")
+NOT_A_COMMAND = re.compile(r"penstock (bug|socket|of their release|profiles has|users for)\b")
 # For each experimental part of the README's table: its guides, as a page or a section, and its help, as a command or a flag.
 EXPERIMENTAL = {
     "job queues": (["broker/docs/queues.md", "broker/docs/http-queue.md", "broker/docs/dead-letters.md"], ["queues"]),
@@ -99,11 +103,22 @@ def unknown_names(page):
             yield "%s: `not run` needs a reason" % block.where
 
 
+def product_sources():
+    return [path for folder in ("broker", "client", "common", "protocol") for path in glob.glob(folder + "/**/*.[ch]", recursive=True)]
+
+
+def unknown_names_in_messages(path):
+    """Errors and help texts name commands in the middle of a sentence, so punctuation and conjunctions end a command line."""
+    for text in C_STRING.findall(re.sub(r'"\s*\n\s*"', "", read(path))):
+        for program, line in NAMED_COMMAND.findall(NOT_A_COMMAND.sub("", text)):
+            for word in unknown_words(program, line.split()):
+                yield "%s: `%s %s`: --help does not know %s" % (path, program, line.strip(), word)
+
+
 def wrong_limits(page):
     """A comment after a number names the constant that defines it, and the constant's file if the name is not unique."""
     limits = re.findall(r"([\d,]+)(?: ([KMG])i?B)? <!-- (?:(\S+) )?([A-Z_]+) -->", read(page))
-    paths = [path for folder in ("broker", "common", "protocol") for path in glob.glob(folder + "/**/*.[ch]", recursive=True)]
-    sources = {path: read(path) for path in paths} if limits else {}
+    sources = {path: read(path) for path in product_sources()} if limits else {}
     for number, unit, file, name in limits:
         defined = [int(base) << int(shift or 0) for path, text in sources.items() if file in ("", os.path.basename(path))
                    for base, shift in re.findall(r"#define %s +\(?(?:INT64_C\()?(\d+)[u)]?(?: << (\d+))?" % name, text)]
@@ -154,6 +169,8 @@ def all_failures(chosen):
     for page in filter(is_chosen, markdown_files()):
         yield from broken_links(page)
     yield from wrong_limits("broker/core/BUDGETS.md")
+    for path in filter(is_chosen, product_sources()):
+        yield from unknown_names_in_messages(path)
     yield from broken_installed_links()
     yield from missing_labels()
     if "This is version %s." % printed("penstock", "--version").split()[1] not in read("README.md"):
