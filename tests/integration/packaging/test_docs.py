@@ -14,8 +14,8 @@ from tests.harness.reader import Reader
 CODE_SPAN = re.compile(r"`([^`]+)`")
 INVOCATION = re.compile(r"(?:^|[;&|(]|\bsudo(?: -u \w+)?|\bexec(?: -\w+)* \S+(?: --)?) *(?:\w+=\S* +)*(penstockd?) +([^;&|)<>#\n]*)", re.M)
 C_STRING = re.compile(r'"((?:\\.|[^"\\\n])*)"')
-NAMED_COMMAND = re.compile(r"(?<![\w./-])(penstockd?) +(.*?)(?=[;,:&|()<>`'\\]|\.(?: |$)| (?:and|or) |$)")
-NOT_A_COMMAND = re.compile(r"penstock (bug|socket|of their release|profiles has|users for)\b")
+NAMED_COMMAND = re.compile(r"(?:(?<![\w./-])|(?<=\\n|%s))(penstockd?) +(.*?)(?=[;,:&|()<>`'\\]|\.(?: |$)| (?:and|or) |$)")
+NOT_A_COMMAND = re.compile(r"penstock (bug|socket|bucket checks|of their release|profiles has|users for)\b")
 # For each experimental part of the README's table: its guides, as a page or a section, and its help, as a command or a flag.
 EXPERIMENTAL = {
     "job queues": (["broker/docs/queues.md", "broker/docs/http-queue.md", "broker/docs/dead-letters.md"], ["queues"]),
