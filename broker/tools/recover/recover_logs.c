@@ -421,17 +421,35 @@ static enum pst_status repeat_gap(const struct partition_check *check, int64_t n
     return status != PST_OK ? status : closed;
 }
 
+/* A start gives every log a segment. Returns false if the folder cannot be read. */
+static bool has_no_segments(const struct partition_check *check)
+{
+    struct segment_listing listing;
+    char path[PATH_MAX];
+
+    if (listing_read(tree_path(check->dir->path, check->name, path), &listing) != PST_OK)
+        return false;
+    free(listing.segments);
+    return listing.count == 0;
+}
+
+static bool is_end_marked_unknown(const struct partition_check *check)
+{
+    char path[PATH_MAX];
+
+    return text_file_find(tree_path(check->dir->path, check->name, path), UNKNOWN_END_FILE) == PST_OK;
+}
+
 /* Whether the lost folder may have had records beyond the checkpoints. A start that has created the folder
  * again has left the answer in it. */
 static bool has_unknown_end(const struct partition_check *check)
 {
-    char path[PATH_MAX];
     const struct end_evidence found = {
         .high_watermark = data_dir_opening(check->dir, check->name).high_watermark_checkpoint,
-        .folder = data_dir_has(check->dir, check->name) ? LOG_FOLDER_FOUND : LOG_FOLDER_LOST,
+        .folder = data_dir_has(check->dir, check->name) && !has_no_segments(check) ? LOG_FOLDER_FOUND
+                                                                                   : LOG_FOLDER_LOST,
         .was_stopped_cleanly = check->dir->clean,
-        .is_marked_unknown =
-            text_file_find(tree_path(check->dir->path, check->name, path), UNKNOWN_END_FILE) == PST_OK};
+        .is_marked_unknown = is_end_marked_unknown(check)};
 
     return end_decide(&found, (struct end_progress){0}).is_unknown;
 }
@@ -468,10 +486,24 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
     return recover->execute;
 }
 
+/* Leaves only the offset that the log had reached in the checkpoints. */
+static enum pst_status checkpoint_lost_log(const struct partition_check *check)
+{
+    int64_t reached = checkpointed_end(check);
+    enum pst_status status = PST_OK;
+
+    if (reached > 0)
+        status = data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached);
+    if (status == PST_OK)
+        status = data_dir_set_offset(check->dir, DATA_RECOVERY_POINT, check->name, -1);
+    if (status == PST_OK) /* of a tiered log, it is only the local start */
+        status = data_dir_set_offset(check->dir, DATA_LOG_START, check->name, -1);
+    return status;
+}
+
 static void give_up_folder(const struct partition_check *check)
 {
     struct recover *recover = check->recover;
-    int64_t reached = checkpointed_end(check);
     bool is_end_unknown = has_unknown_end(check);
     enum pst_status status = PST_OK;
     char path[PATH_MAX];
@@ -483,12 +515,8 @@ static void give_up_folder(const struct partition_check *check)
     }
     /* The checkpoints come first, because with the old ones a start could take the empty folder for the log.
      */
-    if (reached > 0 && !opens_as_replica(recover))
-        status = data_dir_set_offset(check->dir, DATA_HIGH_WATERMARK, check->name, reached);
-    if (status == PST_OK && !opens_as_replica(recover))
-        status = data_dir_set_offset(check->dir, DATA_RECOVERY_POINT, check->name, -1);
-    if (status == PST_OK && !opens_as_replica(recover)) /* of a tiered log, it is only the local start */
-        status = data_dir_set_offset(check->dir, DATA_LOG_START, check->name, -1);
+    if (!opens_as_replica(recover))
+        status = checkpoint_lost_log(check);
     tree_path(check->dir->path, check->name, path);
     /* The start still asks the bucket, and continues above the folder's offsets. */
     if (status == PST_OK)
@@ -498,17 +526,23 @@ static void give_up_folder(const struct partition_check *check)
                        "gave up all records; the partition starts empty in %s", check->dir->path);
 }
 
-/* Whether the folder is still as give_up_folder has left it. A start creates the first segment. */
-static bool awaits_first_start(const struct partition_check *check)
+/* The folder has lost its segments, or give_up_folder has created it. In both cases the start can still get
+ * the bucket's records, which check_records would give up. */
+static void leave_to_bucket(const struct partition_check *check)
 {
-    struct segment_listing listing;
+    /* An existing mark may name the offset at which the log continues. */
+    bool needs_mark = has_unknown_end(check) && !is_end_marked_unknown(check);
+    enum pst_status status = checkpoint_lost_log(check);
     char path[PATH_MAX];
 
-    if (opens_as_replica(check->recover) || !is_blank_partition(check) ||
-        listing_read(tree_path(check->dir->path, check->name, path), &listing) != PST_OK)
-        return false;
-    free(listing.segments);
-    return listing.count == 0;
+    tree_path(check->dir->path, check->name, path);
+    if (status == PST_OK && needs_mark)
+        status = log_mark_end_unknown(&posix_files, path, 0);
+    if (recover_check(check->recover, status, path))
+        recover_report(
+            check->recover, RECOVER_NOTE, check->name, NULL,
+            "has no records; the broker's start takes those that its bucket has. To go on without "
+            "them while the store is down, start and stop the broker, and then repeat this command");
 }
 
 /* Finds the topic's id. A start writes a missing partition.metadata again. Returns false after an error. */
@@ -560,10 +594,9 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
             exists = restore_folder(&check, gap_end);
         else if (!exists)
             give_up_folder(&check);
-        /* If --accept-loss is repeated, it must not give up what the start would get from the bucket. */
-        if (exists && recover->accepts_loss && has_bucket(recover) && awaits_first_start(&check))
-            recover_report(recover, RECOVER_NOTE, name, NULL,
-                           "has no records; the broker's start takes those that its bucket has");
+        if (exists && recover->accepts_loss && has_bucket(recover) && !opens_as_replica(recover) &&
+            is_blank_partition(&check) && has_no_segments(&check))
+            leave_to_bucket(&check);
         else if (exists)
             check_records(&check);
     }

@@ -288,23 +288,42 @@ def test_a_folder_that_was_given_up_keeps_its_tiered_records() -> None:
         broker.stop()
 
 
+def killed_broker(name: str, checkpoints: str) -> tuple[BackedUpBroker, list[bytes]]:
+    """Its checkpoints are "missing", as on a replaced disk, or "old", from before the first record. Its bucket has the returned values."""
+    broker = BackedUpBroker(name, SETTINGS).start()
+    create(broker.client(), "t")
+    create(broker.client(), "unused")
+    values = broker.fill("t", 5)
+    broker.stop()
+    broker.start().kill()
+    for file in "replication-offset-checkpoint", "recovery-point-offset-checkpoint":
+        Path(broker.dir, file).unlink()
+        if checkpoints == "old":
+            Path(broker.dir, file).write_text("0\n1\nt 0 0\n")
+    return broker, values
+
+
+def test_a_folder_without_segments_is_given_up_like_a_missing_one() -> None:
+    for number, (checkpoints, lost) in enumerate(itertools.product(("missing", "old"), ("0*", "*"))):
+        broker, values = killed_broker("emptied-%d" % number, checkpoints)
+        for file in Path(broker.dir, "t-0").glob(lost):
+            file.unlink()
+        broker.offline("recover", "--accept-loss", broker.dir)
+        assert produce_when_online(broker.start(), "t") == AFTER_GAP, (checkpoints, lost)
+        assert read_committed(broker.client(), "t") == [*values, b"new"], (checkpoints, lost)
+        assert produce_when_online(broker, "unused") == 0
+        broker.kill()
+
+
 def test_a_folder_that_is_given_up_asks_the_bucket_after_a_kill_too() -> None:
-    """The checkpoints are missing, as on a replaced disk, or are from before the first record. The command is killed at each of its syncs in turn."""
+    """The command is killed at each of its syncs in turn."""
     if subprocess.run("strace -o /dev/null true", shell=True, capture_output=True).returncode != 0:
         print("skipped: strace cannot run")
         return
     for checkpoints in "missing", "old":
         for count in itertools.count(1):
-            broker = BackedUpBroker("killed-%s-%d" % (checkpoints, count), SETTINGS).start()
-            create(broker.client(), "t")
-            values = broker.fill("t", 5)
-            broker.stop()
-            broker.start().kill()
+            broker, values = killed_broker("killed-%s-%d" % (checkpoints, count), checkpoints)
             lose_folder(broker, "t")
-            for name in "replication-offset-checkpoint", "recovery-point-offset-checkpoint":
-                Path(broker.dir, name).unlink()
-                if checkpoints == "old":
-                    Path(broker.dir, name).write_text("0\n1\nt 0 0\n")
             strace = ["strace", "-o", "/dev/null", "-e", "trace=fsync", "-e", "inject=fsync:signal=KILL:when=%d" % count]
             done = subprocess.run([*strace, os.path.join(BUILD, "penstock"), "recover", "--accept-loss", broker.dir], capture_output=True,
                                   env=dict(broker.environment, ASAN_OPTIONS="detect_leaks=0"), timeout=120)
@@ -415,4 +434,5 @@ run(test_a_killed_start_loses_nothing, test_an_emptied_folder_keeps_the_records_
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
     test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check,
+    test_a_folder_without_segments_is_given_up_like_a_missing_one,
     test_the_bucket_fills_a_gap_later, test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup)
