@@ -68,9 +68,13 @@ def manual_assignments_are_checked_in_linear_time() -> None:
 
 def lists_are_edited_in_linear_time() -> None:
     setting = "leader.replication.throttled.replicas"
-    stored, others = (dict.fromkeys(NAMES[:4], ",".join("%d:%d" % (index, node) for index in range(4000))) for node in (1, 2))
-    alter_all(setting, stored, validate=False)
-    check_cost(lambda: alter_all(setting, others, operation=SUBTRACT), lambda: alter_all(setting, others))
+
+    def subtraction(names: list[str], items: int) -> Callable[[], None]:
+        stored, others = (dict.fromkeys(names, ",".join("%d:%d" % (index, node) for index in range(items))) for node in (1, 2))
+        alter_all(setting, stored, validate=False)
+        return lambda: alter_all(setting, others, operation=SUBTRACT)
+
+    check_cost(subtraction(NAMES[:4], 4000), subtraction(NAMES[4:164], 100))
 
 
 def a_setting_reconfigures_only_its_own_topic() -> None:
