@@ -388,6 +388,8 @@ $(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): private TEST_ARCHIVES
 # Crash simulations run their workers inline, in an order that the seed determines.
 SIM_BIN := $(filter-out $(BUILD)/tests/sim/node/% $(BUILD)/tests/sim/broker/%,$(filter $(BUILD)/tests/sim/%,$(UNIT_BIN)))
 SIM_OBJ := $(call objects,$(filter-out $(UNIT_SRC),$(wildcard tests/sim/*.c)))
+# If a simulation replaces only a part of an archive's member, mold may accept a link that GNU ld refuses. Most users have only ld.
+$(SIM_BIN): private FAST_LINKER :=
 # The model of the bucket needs the real metadata, which another simulation replaces.
 $(SIM_BIN): $(filter-out %/bucket_world.o,$(SIM_OBJ))
 $(BUILD)/tests/sim/test_bucket_model: $(BUILD)/tests/sim/bucket_world.o
