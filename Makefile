@@ -369,16 +369,16 @@ endif
 
 # Linking archives lets a test replace one of their members.
 TEST_ARCHIVES := $(SUPPORT_LIB) $(CLI_LIB) $(BROKER_LIB) $(CLIENT_LIB)
-# If a test wraps or replaces a function of a unit, the unit still calls its own. Only these flags let such a link succeed.
-REDIRECTS    = $(filter-out %=bind,$(filter -Wl$(comma)--wrap=% %--allow-multiple-definition,$(ALL_LDFLAGS)))
-check_units  = NM='$(NM)' conf/units.sh check $(filter %.o %.a,$^)
-checked_link = $(CC) -o $@ $(1) $(if $(filter yes,$(UNITS)),$(if $(REDIRECTS),&& $(check_units),|| { $(check_units); exit 1; }))
+# If a test wraps or replaces a function of a unit, the unit still calls its own. The check refuses such a link.
+checked_link = $(CC) -o $@ $(1) $(if $(filter yes,$(UNITS)),&& NM='$(NM)' conf/units.sh check $(filter %.o %.a,$^))
 $(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(TEST_ARCHIVES) $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(call checked_link,$(filter %.o,$^) $(TEST_ARCHIVES) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS))
 
 $(UNIT_BIN) $(FUZZ_BIN): $(BUILD)/tests/harness/faults/default_ports.o
 $(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -Wl,--wrap=bind
+# A unit can pull in a member that the test replaces in part. Without this flag, mold accepts some of those links and GNU ld none.
+$(UNIT_BIN) $(FUZZ_BIN): private ALL_LDFLAGS += -Wl,--allow-multiple-definition
 $(FUZZ_BIN): $(FUZZ_OBJ)
 $(FUZZ_BIN): private ALL_LDFLAGS += $(if $(FUZZ_MAIN),,-fsanitize=fuzzer)
 
@@ -388,13 +388,9 @@ $(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): private TEST_ARCHIVES
 # Crash simulations run their workers inline, in an order that the seed determines.
 SIM_BIN := $(filter-out $(BUILD)/tests/sim/node/% $(BUILD)/tests/sim/broker/%,$(filter $(BUILD)/tests/sim/%,$(UNIT_BIN)))
 SIM_OBJ := $(call objects,$(filter-out $(UNIT_SRC),$(wildcard tests/sim/*.c)))
-# If a simulation replaces only a part of an archive's member, mold may accept a link that GNU ld refuses. Most users have only ld.
-$(SIM_BIN): private FAST_LINKER :=
 # The model of the bucket needs the real metadata, which another simulation replaces.
 $(SIM_BIN): $(filter-out %/bucket_world.o,$(SIM_OBJ))
 $(BUILD)/tests/sim/test_bucket_model: $(BUILD)/tests/sim/bucket_world.o
-# The fetcher's unit also pulls in the real metadata and peers, which its test replaces in part.
-$(BUILD)/tests/sim/test_fetcher: private ALL_LDFLAGS += -Wl,--allow-multiple-definition
 
 # The simulated node replaces the metadata and the peers, and decides when each thread runs.
 NODE_BIN := $(filter $(BUILD)/tests/sim/node/%,$(UNIT_BIN))
@@ -402,7 +398,7 @@ NODE_SRC := $(filter-out $(UNIT_SRC),$(wildcard tests/sim/node/*.c))
 NODE_OBJ := $(call objects,$(NODE_SRC))
 NODE_WRAPS = $(shell sed -n 's/^REDIRECTED(\(.*\));/\1/p' $(NODE_SRC))
 $(NODE_BIN): $(NODE_OBJ) $(BUILD)/tests/sim/inline_workers.o
-$(NODE_BIN): private ALL_LDFLAGS += -Wl,--allow-multiple-definition $(NODE_WRAPS:%=-Wl,--wrap=%)
+$(NODE_BIN): private ALL_LDFLAGS += $(NODE_WRAPS:%=-Wl,--wrap=%)
 
 # Random histories run the whole broker. broker.c is compiled again, with the simulated disk.
 HISTORIES     := $(BUILD)/tests/sim/broker/test_histories

@@ -43,6 +43,8 @@ write() {
 
 # The linker cannot redirect a call within a unit: the compiler has resolved it already, or inlined it.
 check() {
+    # Most tests define nothing but their entry points, and reading the archives would take longer than their link.
+    printf '%s\n' "$@" | grep '\.o$' | xargs "${NM:-nm}" -A -g --defined-only | grep -vE ' (main|__wrap_bind|LLVMFuzzer.*|fuzz_.*)$' >/dev/null || return 0
     "${NM:-nm}" -A -g --defined-only "$@" | awk '
         { file = $1; sub(/:[^:]*$/, "", file); name = $NF }
         name ~ /^__odr_asan/ { next }

@@ -138,24 +138,6 @@ enum pst_status workers_resize(struct workers *workers, unsigned thread_count)
     return PST_OK;
 }
 
-/* These pools have no thread that could be stuck. */
-void workers_replace_stuck(struct workers *workers)
-{
-    (void)workers;
-}
-
-void workers_resume(struct workers *workers)
-{
-    (void)workers;
-}
-
-void workers_call(struct workers *workers, uint64_t ordering_key, void (*fn)(void *arg), void *arg)
-{
-    (void)ordering_key;
-    workers_drain(workers);
-    fn(arg);
-}
-
 unsigned workers_thread_count(struct workers *workers)
 {
     (void)workers;
