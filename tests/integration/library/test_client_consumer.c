@@ -454,7 +454,7 @@ static void a_corrupt_batch_fails_its_crc_and_a_seek_refetches_it(void **state)
     const char *topic;
 
     stage_needs_own(stage);
-    client = client_open(stage, NULL);
+    client = client_open(stage, "linger.ms=60000", NULL); /* even a slow machine makes only one batch */
     topic = topic_make(client, 1, NULL);
     put_all(client, topic, 0, 0, 100, VALUE_BYTES);
     proxy_set_hook(stage->proxy, inject_faults, &faults);
