@@ -1,5 +1,5 @@
 """On SIGTERM under load, the daemon exits promptly and cleanly, and keeps every acknowledged record."""
-import os, signal, threading, time
+import contextlib, glob, os, signal, threading, time
 
 from tests.harness.batches import batch
 from tests.harness.client import Closed, fetch_request
@@ -78,12 +78,12 @@ def stop_while_starting(broker):
     os.mkfifo(path)  # opening it blocks until there is a writer
     process = broker.launch().process
 
-    def blocks_signals():
-        with open("/proc/%d/status" % process.pid) as f:
-            blocked = next(line for line in f if line.startswith("SigBlk")).split()[1]
-        return int(blocked, 16) >> (signal.SIGTERM - 1) & 1
+    def takes_signals():
+        """The signal mask would not tell, because an emulator blocks all signals for a moment before the daemon runs."""
+        with contextlib.suppress(FileNotFoundError):
+            return any(os.readlink(link) == "anon_inode:[signalfd]" for link in glob.glob("/proc/%d/fd/*" % process.pid))
 
-    wait_for(blocks_signals, "the daemon starts", 60)
+    wait_for(takes_signals, "the daemon starts", 60)
     process.send_signal(signal.SIGTERM)
     assert process.wait(60) == -signal.SIGTERM
     assert "while still starting" in broker.text()  # the start's own thread may log after it
