@@ -1,5 +1,5 @@
 """With several listeners, each one advertises its own address."""
-import fcntl, os, shutil, socket, struct, subprocess, sys
+import ctypes, fcntl, os, shutil, socket, struct, subprocess, sys
 
 from tests.harness.batches import batch
 from tests.harness.client import Client
@@ -38,6 +38,7 @@ def an_empty_host_is_every_address_of_both_families():
 
 
 ALONE = ["unshare", "--user", "--map-root-user", "--net", "--uts", "--mount"]
+MS_BIND = 4096
 
 
 def an_empty_host_advertises_the_machines_full_name():
@@ -55,7 +56,8 @@ def on_another_machine(name):
     hosts = os.path.join(TMP, "hosts")
     with open(hosts, "w") as file:
         file.write("127.0.0.1 %s.example.org %s localhost\n" % (name, name))
-    subprocess.run(["mount", "--bind", hosts, "/etc/hosts"], check=True)
+    # A minimal Debian lacks the program mount.
+    assert ctypes.CDLL(None).mount(hosts.encode(), b"/etc/hosts", None, MS_BIND, None) == 0
     socket.sethostname(name)
     broker = Broker("named", settings=["listeners=PLAINTEXT://:0"]).start()
     assert told(broker.client()) == [(name + ".example.org", broker.port)], told(broker.client())
