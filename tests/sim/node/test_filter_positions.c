@@ -64,8 +64,10 @@ static void append_copy(struct copy_source from, int32_t epoch, int64_t offset)
 static void put_note(struct position_note note)
 {
     char key[EXTRA_KEY_BYTES_MAX], value[POSITION_NOTE_BYTES];
+    /* If gcc 11 sees the note's size, it takes that for the key's, and warns of an overflow. */
+    const struct position_note *volatile pointer = &note;
 
-    position_note_build(&filtered_id, &source, &note, key, value);
+    position_note_build(&filtered_id, &source, pointer, key, value);
     node_set_default(key, value);
 }
 
