@@ -545,6 +545,18 @@ static void leave_to_bucket(const struct partition_check *check)
             "them while the store is down, start and stop the broker, and then repeat this command");
 }
 
+/* Without a checkpoint, a start takes a folder without segments for that of a new partition. */
+static void warn_of_emptied_folder(const struct partition_check *check)
+{
+    struct recover *recover = check->recover;
+
+    if (!recover->execute && recover->backup_path_count == 0 && !opens_as_replica(recover) &&
+        checkpointed_end(check) <= 0 && has_no_segments(check))
+        recover_report(recover, RECOVER_NOTE, check->name, NULL,
+                       "has no segment file. If it had records, use --from with your backup before you start "
+                       "the broker, which may otherwise give their offsets to new records");
+}
+
 /* Finds the topic's id. A start writes a missing partition.metadata again. Returns false after an error. */
 static bool check_topic_id(struct partition_check *check)
 {
@@ -599,6 +611,7 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
             leave_to_bucket(&check);
         else if (exists)
             check_records(&check);
+        warn_of_emptied_folder(&check);
     }
     scratch_log_close(&check.backup);
     recover_drop_download(recover);

@@ -163,6 +163,23 @@ def test_a_downgrade_leaves_one_history():
 
 
 @needs_earlier_release
+def test_a_node_goes_back_and_forth():
+    for release, ending in itertools.product(("0.6.0", "0.7.0"), ("stop", "kill")):
+        broker, wanted = CopyingBroker("back-%s-%s" % (release, ending), [WEEK]), []
+        for turn, program in enumerate([os.path.join(build_commit(release), "penstockd"), "penstockd"] * 2):
+            broker.program = program
+            client = broker.start().client()
+            if turn == 0:
+                create(client, "kept")
+            wanted.append(b"turn %d" % turn)
+            assert client.produce("kept", batch(wanted[-1:]))[:2] == (0, turn), (release, ending)
+            create(client, "deleted")
+            client.delete_topic("deleted")
+            assert broker.values("kept") == wanted and not broker.has_logged("log.loss"), (release, ending)
+            getattr(broker, ending)()
+
+
+@needs_earlier_release
 def test_a_release_without_writers_sees_no_copy():
     """The chart names the writer with an upgrade, and takes the name away with a rollback."""
     broker = CopyingBroker("rolled-back", [WEEK])
@@ -205,6 +222,6 @@ def test_a_store_that_hangs_does_not_hold_up_the_stop():
 run(test_damaged_objects_are_uploaded_again, test_archived_objects_are_uploaded_again, test_damage_on_the_disk_starts_the_repair_and_the_backup_goes_on,
     test_an_audit_reads_a_large_segment_in_several_steps, test_an_upload_checks_its_key_once_and_needs_no_answer,
     test_an_upload_spares_the_segment_of_a_clone_that_it_has_not_seen, test_the_files_of_the_bucket_move_with_the_metadata,
-    test_a_downgrade_leaves_one_history,
+    test_a_downgrade_leaves_one_history, test_a_node_goes_back_and_forth,
     test_a_release_without_writers_sees_no_copy, test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind,
     test_a_store_that_hangs_does_not_hold_up_the_stop)

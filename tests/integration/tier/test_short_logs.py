@@ -315,6 +315,21 @@ def test_a_folder_without_segments_is_given_up_like_a_missing_one() -> None:
         broker.kill()
 
 
+def test_recover_names_the_backup_for_a_folder_without_segments() -> None:
+    for number, lost in enumerate(("*.log", "0*", "*")):
+        broker, values = killed_broker("examined-%d" % number, "missing")
+        assert "--from" not in broker.offline("recover", broker.dir).stdout
+        for file in Path(broker.dir, "t-0").glob(lost):
+            file.unlink()
+        for flags in [], ["--accept-loss", "--dry-run"]:
+            advice = [line for line in broker.offline("recover", *flags, broker.dir).stdout.splitlines() if "--from" in line]
+            assert len(advice) == 1 and "t-0" in advice[0], (lost, flags, advice)
+        broker.offline("recover", "--from", broker.url, broker.dir)
+        produce_when_online(broker.start(), "t")
+        assert read_committed(broker.client(), "t") == [*values, b"new"], lost
+        broker.kill()
+
+
 def test_a_folder_that_is_given_up_asks_the_bucket_after_a_kill_too() -> None:
     """The command is killed at each of its syncs in turn."""
     if subprocess.run("strace -o /dev/null true", shell=True, capture_output=True).returncode != 0:
@@ -434,5 +449,5 @@ run(test_a_killed_start_loses_nothing, test_an_emptied_folder_keeps_the_records_
     test_a_log_with_a_gap_is_tiered_restored_and_undeleted, test_a_folder_that_was_given_up_keeps_its_tiered_records, test_a_power_loss_needs_no_store,
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
     test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check,
-    test_a_folder_without_segments_is_given_up_like_a_missing_one,
+    test_a_folder_without_segments_is_given_up_like_a_missing_one, test_recover_names_the_backup_for_a_folder_without_segments,
     test_the_bucket_fills_a_gap_later, test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup)
