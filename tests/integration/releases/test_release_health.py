@@ -63,6 +63,8 @@ def health(release):
         secured.stop()
     site.stop()
     site = Installation(release, name="hourly", environment=preloading(release, 390) | {"SAMPLES_A_JOB": "360"})
+    # Until the samples cover an hour, the job's first run also gives a short forecast.
+    wait_for(lambda: len(site.get("/series?names=free_bytes&minutes=60")["series"]["free_bytes"]) == 360, "the first hour", PATIENCE)
     wait_for(lambda: (site.get("/overview")["disk"]["full_in_days"] or 1) < 0.22, "the seventh run", PATIENCE)
     yield "an hourly job", {"checks": alerts(site)["checks"]}
     site.stop()

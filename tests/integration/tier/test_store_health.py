@@ -11,7 +11,7 @@ from tests.harness.metrics import scrape
 from tests.harness.openapi import Description
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.teams import SECURITY, grant
-from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker
+from tests.harness.tiering import EARLIEST_LOCAL, SMALL_SEGMENTS, TieredBroker
 
 SEGMENT_BYTES = 4 * 1071
 
@@ -112,7 +112,7 @@ def stray_objects_and_a_rival_are_reported():
     broker.stop()
     shutil.copytree(broker.dir, broker.dir + ".old")
     broker.start().fill("t", 8)
-    broker.wait_for_offset("t", EARLIEST_PENDING, 16)
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 16)  # a segment leaves the disk only after this run's manifest, which makes the rival
     broker.stop()
     broker.dir += ".old"
     broker.shift_clock(60000)  # leader epochs come from the clock
