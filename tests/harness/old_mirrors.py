@@ -1,8 +1,7 @@
 """The data directories of an earlier release's mirror and of its source, and the code that created them.
 
-`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_mirrors NAME...` creates them again, if FOLDER has the programs of 0.6.0 for the names
-that begin with format_6_, or of 0.7.0 for format_7_. Never replace the ones in tests/vectors/mirrors, because every later release must
-read them."""
+`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_mirrors NAME...` creates them again, if FOLDER has the programs of 0.N.0 for the names
+that begin with format_N_. Never replace the ones in tests/vectors/mirrors, because every later release must read them."""
 import os
 import sys
 import tarfile
@@ -17,12 +16,12 @@ from tests.harness.penstock import TMP, Broker, wait_for
 from tests.harness.transactions import Producer
 
 VECTORS = os.path.join(ROOT, "tests/vectors/mirrors")
-FIXTURES = "format_6_stopped", "format_6_killed", "format_7_stopped", "format_7_killed"
+FIXTURES = "format_6_stopped", "format_6_killed", "format_7_stopped", "format_7_killed", "format_8_stopped", "format_8_killed"
 # Nothing may expire, although the files may be years old.
 SETTINGS = ["log.retention.ms=-1", "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1", "log.index.size.max.bytes=4096"]
 SOURCE_PRODUCER = 0, 0, 0  # the first id that a broker gives out, with its epoch and sequence
-# 0.6.0 ends the source's producers with a marker in each promoted log. 0.7.0 gives out higher ids, unless it has given out the same ones before.
-WITH_MARKER = "format_6_stopped", "format_6_killed", "format_7_stopped"
+# 0.6.0 ends the source's producers with a marker in each promoted log. Later releases give out higher ids, unless they have given out the same ones before.
+WITH_MARKER = "format_6_stopped", "format_6_killed", "format_7_stopped", "format_8_stopped"
 
 
 def unpack(fixture: str) -> tuple[Broker, Target]:
@@ -42,7 +41,7 @@ def record(fixture: str) -> None:
 
     The copy of "copied" ends with "second", in a transaction that the source has committed after the mirror's end.
     The source has created "replaced" again, so that copy has stopped.
-    The source has deleted offsets 1 and 2 of "overtaken" before they were copied. 0.6.0 has stopped that copy, and 0.7.0 has skipped them."""
+    The source has deleted offsets 1 and 2 of "overtaken" before they were copied. 0.6.0 has stopped that copy, and later releases have skipped them."""
     os.mkdir(Path(TMP, fixture))
     source, topics = Broker(fixture + "/source", SETTINGS).start(), ("copied", "promoted", "replaced", "overtaken")
     assert source.client().init_producer_id() == SOURCE_PRODUCER[:2]
