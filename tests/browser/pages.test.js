@@ -175,16 +175,18 @@ test('schemas have colours, and their text stays text', () =>
   }));
 
 // A real forecast takes five minutes; test_health_checks.c tests how the broker makes it.
-test('the Disk page shows the forecast and its cause', () =>
+test('the Disk page shows the forecast and its cause, but only with the warning', () =>
   browser.inPage('disk', async (page) => {
     const disk = { total_bytes: 1e11, free_bytes: 4.32e10, full_in_days: 0.5, used_bytes_per_s: 1e6 };
     await changeOverview(page, { disk: { ...disk, full_in_days: null, used_bytes_per_s: null, log_bytes_per_s: null, filled_by: null } });
     await shows(page, "Five minutes after the broker's start");
-    await changeOverview(page, { disk: { ...disk, free_bytes: 0, full_in_days: null, used_bytes_per_s: 0, log_bytes_per_s: 0, filled_by: null } });
-    await shows(page, 'has lost little or no free space'); // a disk that is already full gets no promise
     await changeOverview(page, { disk: { ...disk, log_bytes_per_s: 9e5, filled_by: 'topics' } });
+    await shows(page, 'Growth of the topics');
+    assert.equal(await page.getByText('full in about').count(), 0);
+    const health = [{ check: 'disk_filling', level: 'warn', text: 'the disk will be full within a day' }];
+    await changeOverview(page, { health, disk: { ...disk, log_bytes_per_s: 9e5, filled_by: 'topics' } });
     await shows(page, "full in about 12 hours. The broker's topics cause most");
-    await changeOverview(page, { disk: { ...disk, log_bytes_per_s: 0, filled_by: 'other_files' } });
+    await changeOverview(page, { health, disk: { ...disk, log_bytes_per_s: 0, filled_by: 'other_files' } });
     await shows(page, 'Look for other programs');
     await shows(page, /^Growth of other files1 MB\/s$/);
     await look(page, 'disk-forecast', PHONE);

@@ -3,7 +3,7 @@ import { html } from './preact.js';
 import { useDaemon, usePolled } from './api.js';
 import { Losses } from './losses.js';
 import { Badge, Heading, Loaded, OneBroker, Table, link } from './parts.js';
-import { NONE, ago, byteRate, bytes, roughSpan, seconds, span } from './text.js';
+import { NONE, ago, byteRate, bytes, seconds, span, timeUntilFull } from './text.js';
 
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>` },
@@ -30,13 +30,11 @@ const CAUSES = {
 
 const growth = (perSecond) => `${perSecond < 0 ? '−' : ''}${byteRate(Math.abs(perSecond))}`;
 
-function Forecast({ disk: { full_in_days: days, filled_by, used_bytes_per_s: used, log_bytes_per_s: logged } }) {
-  if (used == null) return html`<p class="intro">Five minutes after the broker's start, this page begins to show when the disk will be full.</p>`;
+function Growth({ left, disk: { filled_by, used_bytes_per_s: used, log_bytes_per_s: logged } }) {
+  if (used == null) return html`<p class="intro">Five minutes after the broker's start, this page begins to show how fast the disk fills.</p>`;
   return html`<section>
-    <h2>Forecast</h2>
-    <p class=${days != null && days < 1 ? 'note' : 'intro'}>
-      ${days == null ? 'The disk has lost little or no free space in the last hour.' : `At the rate of the last hour, the disk will be full in about ${roughSpan(days * 86400e3)}. ${CAUSES[filled_by]}`}
-    </p>
+    <h2>The last hour</h2>
+    ${left && html`<p class="note">At the rate of the last hour, the disk will be full in about ${left}. ${CAUSES[filled_by]}</p>`}
     <dl class="facts">
       <div><dt>Growth of the topics</dt><dd>${growth(logged)}</dd></div>
       <div><dt>Growth of other files</dt><dd>${growth(used - logged)}</dd></div>
@@ -66,13 +64,13 @@ const Store = ({ store, backup, now }) => html`<section>
 
 export function Disk() {
   const polled = usePolled('dirs');
-  const { disk, backup, now_ms } = useDaemon();
+  const { disk, health, backup, now_ms } = useDaemon();
   return html`
     <${Heading}>Disk<//>
     ${polled.data && html`<${Losses} />`}
     <${OneBroker}>These log directories<//>
     <${Loaded} from=${polled}>${({ dirs, store }) => html`
-      ${disk && html`<${Forecast} disk=${disk} />`}
+      ${disk && html`<${Growth} disk=${disk} left=${timeUntilFull({ health, disk })} />`}
       ${store && html`<${Store} store=${store} backup=${backup} now=${now_ms} />`}
       ${dirs.map((dir) => html`<${Directory} key=${dir.path} dir=${dir} />`)}
     `}<//>

@@ -2,7 +2,7 @@
 import { html, useContext, useState } from './preact.js';
 import { Daemon, seesCluster, usePolled } from './api.js';
 import { Badge, Chart, Copy, Heading, Loaded, OneBroker, Tile, link } from './parts.js';
-import { ago, byteRate, bytes, count, describeOpenListeners, percent, plural, rate, roughSpan, seconds, span, zoneName } from './text.js';
+import { ago, byteRate, bytes, count, describeOpenListeners, percent, plural, rate, seconds, span, timeUntilFull, zoneName } from './text.js';
 
 const WORDS = { ok: 'OK', warn: 'Warning', bad: 'Problem' };
 const WORST = ['bad', 'warn', 'ok'];
@@ -44,7 +44,10 @@ function DeadLetters({ queues }) {
   return html`<${Tile} name="Dead letters" to="#/queues" hint=${affected > 0 && `in ${plural(affected, 'queue')}`}>${isPartial && '≥ '}${count(counts?.reduce((sum, dead) => sum + dead, 0))}<//>`;
 }
 
-const forecastHint = ({ full_in_days: days, filled_by }) => days != null && `full in about ${roughSpan(days * 86400e3)}${filled_by === 'other_files' ? ', mostly from other files' : ''}`;
+function forecastHint(now) {
+  const left = timeUntilFull(now);
+  return left && `full in about ${left}${now.disk.filled_by === 'other_files' ? ', mostly from other files' : ''}`;
+}
 
 const known = (values) => values?.some((value) => value != null);
 
@@ -96,7 +99,7 @@ export function Overview() {
           <${Tile} name="Bytes in" hint=${now.records_per_s != null && rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
           <${Tile} name="Bytes out">${byteRate(now.read_bytes_per_s)}<//>
           <${Tile} name="Errors" to="#/errors" hint=${now.broker_errors_per_s > 0 && `${rate(now.broker_errors_per_s)} broker errors`}>${rate(now.errors_per_s)}<//>
-          <${Tile} name="Disk free" to="#/disk" hint=${forecastHint(now.disk ?? {})}>${bytes(now.disk?.free_bytes)}<//>`}
+          <${Tile} name="Disk free" to="#/disk" hint=${forecastHint(now)}>${bytes(now.disk?.free_bytes)}<//>`}
         <${Tile} name="Topics" to="#/topics" hint=${now.offline_partitions > 0 ? `${plural(now.offline_partitions, 'partition')} offline` : plural(now.partitions, 'partition')}>${count(now.topics)}<//>
         <${Tile} name="Groups" to=${link(['groups'], { sort: '-lag' })} hint=${now.groups_behind > 0 && `${now.groups_behind} behind`}>${count(now.groups)}<//>
         ${seesCluster(now) && html`<${Tile} name="Connections" to="#/connections">${count(now.connections)}<//>`}

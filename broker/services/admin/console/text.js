@@ -208,3 +208,9 @@ export function describeOpenListeners({ listeners, http_is_open, alone, node_id 
     reach: reach.join('. ') || `Only programs on the broker's machine can connect${isAll ? '' : ' there'}`,
   };
 }
+
+// The last hour says little about a disk whose retention frees space every few hours. So a forecast appears only beside the broker's warning.
+export function timeUntilFull({ health, disk }) {
+  const isWarned = health?.some(({ check }) => check === 'disk_filling');
+  return isWarned && disk?.full_in_days != null && disk.full_in_days < 1 ? roughSpan(disk.full_in_days * 86400e3) : null;
+}

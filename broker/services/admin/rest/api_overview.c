@@ -100,8 +100,9 @@ static const char *finding_link(enum health_check check, bool standalone)
     return standalone ? "#/topics" : "#/cluster";
 }
 
-static void put_health(struct http_call *call, const struct disk_forecast *forecast)
+static void put_health(struct http_call *call)
 {
+    const struct disk_filler *filler = series_filling_disk(call->series).filler;
     struct health_report report = health_checks_run(call->admin->api);
     bool standalone = metadata_is_standalone(call->admin->api->metadata);
     char text[HEALTH_TEXT_BYTES];
@@ -111,9 +112,8 @@ static void put_health(struct http_call *call, const struct disk_forecast *forec
         if (report.counts[check] == 0)
             continue;
         health_report_describe(&report, check, text);
-        if (check == CHECK_DISK_FILLING && forecast->steady_days < 1)
-            snprintf(text + strlen(text), sizeof text - strlen(text), ". %s",
-                     forecast->steady_filler->advice);
+        if (check == CHECK_DISK_FILLING && filler != NULL)
+            snprintf(text + strlen(text), sizeof text - strlen(text), ". %s", filler->advice);
         put_finding(call, health_check_name(check),
                     health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
                     finding_link(check, standalone), text);
@@ -206,7 +206,7 @@ static void put_cluster(struct http_call *call, const struct metadata_image *ima
     struct disk_forecast forecast = series_disk_forecast(call->series);
     struct buf *to = &call->response_body;
 
-    put_health(call, &forecast);
+    put_health(call);
     api_put_listeners(call);
     put_addresses(to, metadata_broker_find(image, call->admin->api->node_id));
     put_last_backup(to, call->admin->api);

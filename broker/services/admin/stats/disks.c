@@ -14,19 +14,26 @@ static bool is_on_disk_of(const struct log_dir *dir, const struct log_dir *other
            stat(log_dir_path(other), &two) == 0 && one.st_dev == two.st_dev;
 }
 
+struct disks disk_of_dir(const struct log_manager *logs, unsigned index)
+{
+    const struct log_dir *dir = log_manager_dir(logs, index);
+    bool is_left_out = log_dir_is_offline(dir);
+    struct disks one;
+
+    for (unsigned i = 0; i < index && !is_left_out; i++)
+        is_left_out = is_on_disk_of(dir, log_manager_dir(logs, i));
+    if (is_left_out || log_dir_space(dir, &one.total_bytes, &one.free_bytes) != PST_OK)
+        return (struct disks){0};
+    return one;
+}
+
 struct disks disks_of(const struct log_manager *logs)
 {
     struct disks sum = {0};
 
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
-        const struct log_dir *dir = log_manager_dir(logs, i);
-        bool counted = log_dir_is_offline(dir);
-        struct disks one;
+        struct disks one = disk_of_dir(logs, i);
 
-        for (unsigned k = 0; k < i && !counted; k++)
-            counted = is_on_disk_of(dir, log_manager_dir(logs, k));
-        if (counted || log_dir_space(dir, &one.total_bytes, &one.free_bytes) != PST_OK)
-            continue;
         sum.total_bytes += one.total_bytes;
         sum.free_bytes += one.free_bytes;
     }

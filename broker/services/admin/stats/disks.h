@@ -11,6 +11,9 @@ struct disks {
     int64_t free_bytes;
 };
 
+/* Returns the space of one directory's file system. Returns zeros if that is unknown, if the directory is
+ * offline, or if an earlier directory is on the same file system. */
+struct disks disk_of_dir(const struct log_manager *logs, unsigned index);
 /* Sums over the online directories, and counts a shared file system once. */
 struct disks disks_of(const struct log_manager *logs);
 

@@ -47,12 +47,12 @@ static bool are_requests_failing(struct series *series)
 
 void load_health_read(struct series *series, struct node_health *health)
 {
-    struct disk_forecast forecast = series_disk_forecast(series);
+    struct filling_disk disk = series_filling_disk(series);
     struct descriptor_use files = descriptors_in_use();
 
-    if (forecast.steady_days < 1)
-        node_problem_add(health, CHECK_DISK_FILLING, "the disk will be full in about %.1f hours. %s",
-                         forecast.steady_days * 24, forecast.steady_filler->advice);
+    if (disk.filler != NULL)
+        node_problem_add(health, CHECK_DISK_FILLING, "%s: the disk will be full in about %.1f hours. %s",
+                         disk.path, disk.hours_left, disk.filler->advice);
     if (are_requests_failing(series))
         node_problem_add(health, CHECK_REQUESTS_FAILING, "%.1f requests a second fail with broker errors",
                          series_latest(series, SERIES_BROKER_ERRORS));

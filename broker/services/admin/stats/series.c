@@ -7,7 +7,7 @@
 #include "broker/core/request/request_errors.h"
 #include "broker/core/request/session.h"
 #include "broker/core/server/socket_server.h"
-#include "broker/services/admin/stats/disks.h"
+#include "broker/services/admin/stats/disk_trend.h"
 #include "broker/services/admin/stats/lag_series.h"
 #include "broker/services/admin/stats/topic_facts.h"
 #include "broker/services/http/context.h"
@@ -20,12 +20,9 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define STEPS_FOR_RATES    30u
-#define STEPS_FOR_FORECAST (SERIES_STEPS / 2)
-#define FORECAST_PARTS     6u
-#define STEPS_A_MINUTE     (60u / SERIES_STEP_S)
-#define LONG_STEP          (5 * STEPS_A_MINUTE)
-#define DAYS_MAX           1000
+#define STEPS_FOR_RATES 30u
+#define STEPS_A_MINUTE  (60u / SERIES_STEP_S)
+#define DAYS_MAX        1000
 
 static const char *const names[SERIES_COUNT] = {
     [SERIES_WRITTEN_BYTES] = "written_bytes",
@@ -50,6 +47,12 @@ struct seen_topics {
     double seconds;                     /* NAN for the first sample */
 };
 
+struct sampled_disk {
+    const char *path;
+    struct disks now;
+    struct disk_trend free_bytes;
+};
+
 struct series {
     const struct admin *admin;
     bool has_charts;
@@ -65,8 +68,9 @@ struct series {
     uint64_t steps;                            /* samples since startup */
     int64_t latest_ms;                         /* the time of the latest sample */
     struct seen_topics topics;
-    double long_free_bytes[SERIES_STEPS]; /* a ring with one sample of every LONG_STEP */
-    double long_log_bytes[SERIES_STEPS];  /* likewise */
+    struct disk_trend log_bytes;
+    struct sampled_disk *disks; /* one for each log directory */
+    unsigned disk_count;
 
     /* used only by the sampling thread */
     int64_t due_us; /* of the current sample */
@@ -239,16 +243,37 @@ static double sample_log_bytes(const struct api_env *api)
     return (double)sampler.bytes;
 }
 
+/* Returns the free bytes of all disks. */
+static double sample_disks(struct series *series)
+{
+    const struct log_manager *logs = series->admin->api->logs;
+    double free_bytes = 0;
+
+    for (unsigned i = 0; i < series->disk_count; i++) {
+        struct disks now = disk_of_dir(logs, i);
+
+        free_bytes += (double)now.free_bytes;
+        pthread_mutex_lock(&series->lock);
+        series->disks[i].path = log_dir_path(log_manager_dir(logs, i));
+        series->disks[i].now = now;
+        pthread_mutex_unlock(&series->lock);
+    }
+    return free_bytes;
+}
+
 /* The caller holds the lock. */
 static void push_step(struct series *series, const double values[SERIES_COUNT])
 {
     for (unsigned i = 0; i < SERIES_COUNT; i++)
         series->values[i][series->steps % SERIES_STEPS] = values == NULL ? NAN : values[i];
-    if (series->steps % LONG_STEP == 0) {
-        uint64_t at = series->steps / LONG_STEP % SERIES_STEPS;
+    if (series->steps % STEPS_A_MINUTE == 0) {
+        disk_trend_add(&series->log_bytes, values == NULL ? NAN : values[SERIES_LOG_BYTES]);
+        for (unsigned i = 0; i < series->disk_count; i++) {
+            struct sampled_disk *disk = &series->disks[i];
+            bool is_known = values != NULL && disk->now.total_bytes > 0;
 
-        series->long_free_bytes[at] = values == NULL ? NAN : values[SERIES_FREE_BYTES];
-        series->long_log_bytes[at] = values == NULL ? NAN : values[SERIES_LOG_BYTES];
+            disk_trend_add(&disk->free_bytes, is_known ? (double)disk->now.free_bytes : NAN);
+        }
     }
     series->steps++;
 }
@@ -271,7 +296,7 @@ static void sample_all_series(struct series *series)
         values[SERIES_CONNECTIONS] = socket_server_connections(series->admin->network);
     }
     sample_errors(series, seconds, values);
-    values[SERIES_FREE_BYTES] = (double)disks_of(series->admin->api->logs).free_bytes;
+    values[SERIES_FREE_BYTES] = sample_disks(series);
     if (!first && series->steps % STEPS_A_MINUTE == 0) /* only this thread changes `steps` */
         values[SERIES_LOG_BYTES] = sample_log_bytes(series->admin->api);
     series->seen_us = now_us;
@@ -330,15 +355,16 @@ struct series *series_start(const struct admin *admin, bool has_charts)
     series->admin = admin;
     series->has_charts = has_charts;
     series->lags = lag_series_new();
+    series->disk_count = log_manager_dir_count(admin->api->logs);
+    series->disks = calloc(series->disk_count, sizeof *series->disks);
     series->started_ms = clock_wall_ms(admin->api->clock);
     pthread_mutex_init(&series->lock, NULL);
     series->due_us = clock_monotonic_us(&real_clock);
     series->ticker = (struct ticker){.tick = tick_series, .arg = series};
-    if (series->lags != NULL && (!has_charts || ticker_start(&series->ticker, "series")))
+    if (series->lags != NULL && series->disks != NULL &&
+        (!has_charts || ticker_start(&series->ticker, "series")))
         return series;
-    lag_series_free(series->lags);
-    pthread_mutex_destroy(&series->lock);
-    free(series);
+    series_free(series);
     return NULL;
 }
 
@@ -355,6 +381,7 @@ void series_free(struct series *series)
     forget_topics(&series->topics);
     lag_series_free(series->lags);
     pthread_mutex_destroy(&series->lock);
+    free(series->disks);
     free(series);
 }
 
@@ -424,35 +451,6 @@ int64_t series_started_ms(const struct series *series)
     return series == NULL ? -1 : series->started_ms;
 }
 
-/* A burst takes much space in a short time, and says nothing about the next day. So this function cuts the
- * steps into equal parts, and returns the bytes per second that all parts but one have used at least. The
- * exception allows for one deletion by retention. The result is at most the average. */
-static double steady_use_rate(const double free_bytes[SERIES_STEPS], unsigned step_s, uint64_t first,
-                              uint64_t last)
-{
-    double average = (free_bytes[first % SERIES_STEPS] - free_bytes[last % SERIES_STEPS]) /
-                     ((double)(last - first) * step_s);
-    double lowest = INFINITY, second = INFINITY;
-    uint64_t from = first;
-
-    for (unsigned part = 1; part <= FORECAST_PARTS; part++) {
-        uint64_t to = first + (last - first) * part / FORECAST_PARTS;
-        double rate = 0;
-
-        while (to > from && isnan(free_bytes[to % SERIES_STEPS]))
-            to--;
-        if (to > from)
-            rate = (free_bytes[from % SERIES_STEPS] - free_bytes[to % SERIES_STEPS]) /
-                   ((double)(to - from) * step_s);
-        if (rate < second)
-            second = rate < lowest ? lowest : rate;
-        if (rate < lowest)
-            lowest = rate;
-        from = to;
-    }
-    return second < average ? second : average;
-}
-
 static double days_until_full(double free_bytes, double bytes_per_s)
 {
     double days = bytes_per_s > 0 ? free_bytes / bytes_per_s / 86400 : NAN;
@@ -471,55 +469,12 @@ static const struct disk_filler *disk_filler_of(double used, double logged)
     return logged * 2 >= used ? &topics : &others;
 }
 
-/* Growth that has ended would count for as long as two parts, which can be ten hours. So this function tells
- * whether the free space has reached no new low for twice as long as in any earlier pause. It ignores
- * differences below two average steps, which small files and the timing of retention cause. */
-static bool has_growth_ended(const double free_bytes[SERIES_STEPS], uint64_t first, uint64_t last)
-{
-    double lowest = free_bytes[last % SERIES_STEPS];
-    double noise = 2 * (free_bytes[first % SERIES_STEPS] - lowest) / (double)(last - first);
-    uint64_t step, low = first, longest_pause = 0;
-
-    for (step = first; step < last; step++)
-        if (free_bytes[step % SERIES_STEPS] < lowest)
-            lowest = free_bytes[step % SERIES_STEPS];
-    for (step = first; step < last && !(free_bytes[step % SERIES_STEPS] < lowest + noise); step++)
-        if (free_bytes[step % SERIES_STEPS] < free_bytes[low % SERIES_STEPS] - noise) {
-            if (low > first && step - low > longest_pause)
-                longest_pause = step - low;
-            low = step;
-        }
-    return last - step > 2 * longest_pause;
-}
-
-/* Within an hour, a periodic job looks like a burst. Its growth is steady over parts that are as long as its
- * period, so this function tries each length. The caller holds the lock. */
-static void forecast_periodic_growth(const struct series *series, struct disk_forecast *forecast)
-{
-    const double *free_bytes = series->long_free_bytes, *log_bytes = series->long_log_bytes;
-    uint64_t latest = series->steps > 0 ? series->steps - 1 : 0, last = latest / LONG_STEP;
-
-    for (unsigned span = SERIES_STEPS / LONG_STEP + FORECAST_PARTS; span <= last && span < SERIES_STEPS;
-         span += FORECAST_PARTS) {
-        uint64_t from = (last - span) % SERIES_STEPS, to = last % SERIES_STEPS;
-        double days =
-            days_until_full(series->values[SERIES_FREE_BYTES][latest % SERIES_STEPS],
-                            steady_use_rate(free_bytes, LONG_STEP * SERIES_STEP_S, last - span, last));
-
-        if (isnan(days) || forecast->steady_days <= days || has_growth_ended(free_bytes, last - span, last))
-            continue;
-        forecast->steady_days = days;
-        forecast->steady_filler =
-            disk_filler_of(free_bytes[from] - free_bytes[to], log_bytes[to] - log_bytes[from]);
-    }
-}
-
 /* Compares the first and the last step that have the size of the logs. The caller holds the lock. */
 static struct disk_forecast forecast_disks(const struct series *series)
 {
     const double *free_bytes = series->values[SERIES_FREE_BYTES];
     const double *log_bytes = series->values[SERIES_LOG_BYTES];
-    struct disk_forecast forecast = {NAN, NAN, NAN, NAN, NULL};
+    struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
     uint64_t first = series->steps > SERIES_STEPS ? series->steps - SERIES_STEPS : 0;
     uint64_t last = series->steps - 1;
     double seconds, free_now;
@@ -538,25 +493,41 @@ static struct disk_forecast forecast_disks(const struct series *series)
     forecast.log_bytes_per_s = (log_bytes[last % SERIES_STEPS] - log_bytes[first % SERIES_STEPS]) / seconds;
     free_now = free_bytes[(series->steps - 1) % SERIES_STEPS];
     forecast.full_in_days = days_until_full(free_now, forecast.used_bytes_per_s);
-    if (isnan(forecast.full_in_days))
-        return forecast;
-    forecast.steady_filler = forecast.filler =
-        disk_filler_of(forecast.used_bytes_per_s, forecast.log_bytes_per_s);
-    if (series->steps >= STEPS_FOR_FORECAST)
-        forecast.steady_days =
-            days_until_full(free_now, steady_use_rate(free_bytes, SERIES_STEP_S, first, last));
+    if (!isnan(forecast.full_in_days))
+        forecast.filler = disk_filler_of(forecast.used_bytes_per_s, forecast.log_bytes_per_s);
     return forecast;
 }
 
 struct disk_forecast series_disk_forecast(struct series *series)
 {
-    struct disk_forecast forecast = {NAN, NAN, NAN, NAN, NULL};
+    struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
 
     if (series == NULL)
         return forecast;
     pthread_mutex_lock(&series->lock);
     forecast = forecast_disks(series);
-    forecast_periodic_growth(series, &forecast);
     pthread_mutex_unlock(&series->lock);
     return forecast;
+}
+
+struct filling_disk series_filling_disk(struct series *series)
+{
+    struct filling_disk first = {.hours_left = INFINITY};
+    double used_bytes_per_s = 0;
+
+    if (series == NULL)
+        return first;
+    pthread_mutex_lock(&series->lock);
+    for (unsigned i = 0; i < series->disk_count; i++) {
+        const struct sampled_disk *disk = &series->disks[i];
+        double hours = disk_trend_hours_left(&disk->free_bytes, disk->now);
+
+        used_bytes_per_s -= disk_trend_rate(&disk->free_bytes);
+        if (hours < first.hours_left)
+            first = (struct filling_disk){.path = disk->path, .hours_left = hours};
+    }
+    if (first.path != NULL)
+        first.filler = disk_filler_of(used_bytes_per_s, disk_trend_rate(&series->log_bytes));
+    pthread_mutex_unlock(&series->lock);
+    return first;
 }

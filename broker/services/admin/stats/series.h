@@ -60,15 +60,21 @@ struct disk_forecast {
     double used_bytes_per_s; /* the loss of free space; negative if space was freed */
     double log_bytes_per_s;  /* the growth of the partitions; likewise */
     double full_in_days;     /* at the average rate; also NAN if the disks are not filling */
-    double steady_days;      /* for the warning: without bursts, over the last 0.5 to 30 hours */
     /* What has taken most of the space. It is NULL if full_in_days is NAN. */
     const struct disk_filler {
         const char *name;   /* for programs */
         const char *advice; /* a sentence without its full stop */
     } * filler;
-    const struct disk_filler *steady_filler; /* likewise, unless steady_days is NAN */
 };
 struct disk_forecast series_disk_forecast(struct series *series);
+
+/* The disk that will be full first among those to which the rule of disk_trend.h applies. */
+struct filling_disk {
+    const struct disk_filler *filler; /* NULL if there is no such disk */
+    const char *path;                 /* of its first log directory; valid while the broker runs */
+    double hours_left;
+};
+struct filling_disk series_filling_disk(struct series *series);
 
 /* Copies up to `steps` of the latest values, oldest first. Returns their number, and the time of the first
  * in *ret_from_ms. */

@@ -14,7 +14,10 @@
 
 #include <cmocka.h>
 
-#define BYTES_A_SECOND 1e6
+#define BYTES_A_SECOND     1e6
+#define LARGE_DISK         1e12
+#define STEPS_AN_HOUR      (60 * STEPS_A_MINUTE)
+#define STEPS_FOR_FORECAST (STEPS_AN_HOUR / 2)
 
 static struct broker_options test_options;
 static struct broker *test_broker;
@@ -68,19 +71,38 @@ static bool fails_with(struct series *series, enum health_check check)
     return fails;
 }
 
-/* Returns the count of CHECK_DISK_FILLING after `samples` samples in which `rate` bytes a second were used.
- * The last sample has room for `hours` at BYTES_A_SECOND. */
-static int64_t count_filling(unsigned samples, double rate, double hours)
+/* The series has an empty disk that never changes, and one of this size. */
+static struct series *new_series(double total_bytes)
 {
     struct series *series = calloc(1, sizeof *series);
 
     assert_non_null(series);
     pthread_mutex_init(&series->lock, NULL);
+    series->disk_count = 2;
+    series->disks = calloc(2, sizeof *series->disks);
+    assert_non_null(series->disks);
+    series->disks[0] = (struct sampled_disk){.path = "/empty", .now = {LARGE_DISK, LARGE_DISK}};
+    series->disks[1] = (struct sampled_disk){.path = "/busy", .now.total_bytes = (int64_t)total_bytes};
+    return series;
+}
+
+static void push_disk_step(struct series *series, const double values[SERIES_COUNT])
+{
+    series->disks[1].now.free_bytes = (int64_t)values[SERIES_FREE_BYTES];
+    push_step(series, values);
+}
+
+/* Returns the count of CHECK_DISK_FILLING after `samples` samples in which `rate` bytes a second were used.
+ * The last sample has room for `hours` at BYTES_A_SECOND. */
+static int64_t count_filling(unsigned samples, double rate, double hours)
+{
+    struct series *series = new_series(LARGE_DISK);
+
     for (unsigned left = samples; left > 0; left--) {
         double values[SERIES_COUNT] = {0};
 
         values[SERIES_FREE_BYTES] = hours * 3600 * BYTES_A_SECOND + rate * SERIES_STEP_S * (left - 1);
-        push_step(series, values);
+        push_disk_step(series, values);
     }
     return fails_with(series, CHECK_DISK_FILLING);
 }
@@ -90,7 +112,7 @@ static void a_disk_that_is_full_within_a_day_is_reported(void **state)
     (void)state;
     assert_int_equal(count_filling(STEPS_FOR_FORECAST, BYTES_A_SECOND, 1), 1);
     assert_int_equal(count_filling(STEPS_FOR_FORECAST, BYTES_A_SECOND, 23.9), 1);
-    assert_int_equal(count_filling(SERIES_STEPS + 7, BYTES_A_SECOND, 23.9), 1); /* the ring has wrapped */
+    assert_int_equal(count_filling(7 * STEPS_AN_HOUR, BYTES_A_SECOND, 23.9), 1); /* the ring has wrapped */
 }
 
 static void a_disk_that_lasts_longer_is_not_reported(void **state)
@@ -104,39 +126,70 @@ static void a_disk_that_lasts_longer_is_not_reported(void **state)
 static void too_few_samples_give_no_forecast(void **state)
 {
     (void)state;
-    assert_int_equal(count_filling(STEPS_FOR_FORECAST - 1, BYTES_A_SECOND, 1), 0);
+    assert_int_equal(count_filling(STEPS_FOR_FORECAST - STEPS_A_MINUTE, BYTES_A_SECOND, 1), 0);
 }
 
 /* Returns a series of `samples` samples in which the disk lost `used` bytes a second, and the logs grew by
  * `logged`. As in a broker, only one step a minute has the size of the logs. */
 static struct series *series_after(unsigned samples, double used, double logged)
 {
-    struct series *series = calloc(1, sizeof *series);
+    struct series *series = new_series(LARGE_DISK);
 
-    assert_non_null(series);
-    pthread_mutex_init(&series->lock, NULL);
     for (unsigned step = 0; step < samples; step++) {
         double values[SERIES_COUNT] = {0};
 
         values[SERIES_FREE_BYTES] = 1e10 - used * SERIES_STEP_S * step;
         values[SERIES_LOG_BYTES] = step % STEPS_A_MINUTE == 0 ? 1e12 + logged * SERIES_STEP_S * step : NAN;
-        push_step(series, values);
+        push_disk_step(series, values);
     }
     return series;
 }
 
-static void a_burst_is_not_reported_wherever_it_falls(void **state)
+static void only_a_disk_with_less_than_a_quarter_free_is_reported(void **state)
 {
-    const unsigned length = SERIES_STEPS / 3;
+    (void)state;
+    for (int percent = 24; percent <= 26; percent += 2) {
+        struct series *series = series_after(SERIES_STEPS, BYTES_A_SECOND, 0);
+        struct disks *now = &series->disks[1].now;
+
+        now->total_bytes = now->free_bytes * 100 / percent;
+        assert_int_equal(fails_with(series, CHECK_DISK_FILLING), percent < 25);
+        assert_true(series_disk_forecast(series).full_in_days < 1);
+    }
+}
+
+static void the_warning_names_the_disk_and_its_hours_despite_missed_samples(void **state)
+{
+    struct series *series = give_series(new_series(LARGE_DISK));
+    struct filling_disk disk;
 
     (void)state;
-    for (unsigned start = 0; start < SERIES_STEPS; start += 7) {
-        struct series *series = series_after(SERIES_STEPS, 1000, 1000);
+    for (unsigned step = 0; step <= 3 * STEPS_AN_HOUR; step++) {
+        double seconds = 8 * 3600 - step * SERIES_STEP_S;
 
-        for (unsigned step = start; step < SERIES_STEPS; step++)
-            series->values[SERIES_FREE_BYTES][step] -= 5e7 * (step - start < length ? step - start : length);
-        assert_false(fails_with(series, CHECK_DISK_FILLING));
-        assert_true(start > length || series_disk_forecast(series).full_in_days < 1);
+        if (step / STEPS_AN_HOUR == 1)
+            push_step(series, NULL);
+        else
+            push_disk_step(series, (double[SERIES_COUNT]){[SERIES_FREE_BYTES] = seconds * BYTES_A_SECOND});
+    }
+    disk = series_filling_disk(series);
+    assert_string_equal(disk.path, "/busy");
+    assert_true(disk.hours_left > 4.99 && disk.hours_left < 5.01);
+}
+
+/* Twelve partitions get 50 GB a day together, keep it for a day, and delete their segments of 1 GB at once.
+ */
+static void a_disk_that_retention_holds_is_never_reported(void **state)
+{
+    struct series *series = give_series(new_series(100e9));
+    double used = 0;
+
+    (void)state;
+    for (unsigned step = 0; step < 7 * 24 * STEPS_AN_HOUR; step++) {
+        used += 50e9 / (24 * STEPS_AN_HOUR) - (used > 62e9 ? 12e9 : 0);
+        push_disk_step(series, (double[SERIES_COUNT]){[SERIES_FREE_BYTES] = 100e9 - used});
+        if (step % (10 * STEPS_A_MINUTE) == 0)
+            assert_null(series_filling_disk(series).filler);
     }
 }
 
@@ -154,23 +207,21 @@ static bool warns_of_job(unsigned period_minutes, unsigned periods, unsigned run
             values[SERIES_FREE_BYTES] -= run_bytes;
             values[SERIES_LOG_BYTES] += run_bytes;
         }
-        push_step(series, values);
+        push_disk_step(series, values);
     }
     return fails_with(series, CHECK_DISK_FILLING);
 }
 
 static void a_periodic_job_is_reported_while_it_runs(void **state)
 {
-    static const unsigned minutes[] = {15, 22, 30, 60, 240};
+    static const unsigned minutes[] = {15, 22, 30, 60, 120};
 
     (void)state;
     for (size_t i = 0; i < sizeof minutes / sizeof *minutes; i++) {
         assert_true(warns_of_job(minutes[i], 7, 7, 20));
         assert_true(warns_of_job(minutes[i], 200, 200, 20));
         assert_false(warns_of_job(minutes[i], 200, 200, 30));
-        assert_false(warns_of_job(minutes[i], 12, 7, 1));
-        for (unsigned periods = 3; periods < 10; periods++)
-            assert_false(warns_of_job(minutes[i], periods, 3, 1));
+        assert_false(warns_of_job(minutes[i], 7 + TREND_MINUTES / minutes[i] + 1, 7, 1));
     }
 }
 
@@ -181,7 +232,7 @@ static void the_warning_ends_with_the_growth(void **state)
 
     (void)state;
     for (unsigned deletion = 1; deletion < hour / 2; deletion += 7 * STEPS_A_MINUTE)
-        for (unsigned hours = 0; hours < 12; hours++) {
+        for (unsigned hours = 0; hours < 12; hours += 4) {
             struct series *series = series_after(0, 0, 0);
 
             for (unsigned step = 0; step < day + hours * hour; step++) {
@@ -189,7 +240,7 @@ static void the_warning_ends_with_the_growth(void **state)
                 double values[SERIES_COUNT] = {[SERIES_LOG_BYTES] = kept * SERIES_STEP_S * BYTES_A_SECOND};
 
                 values[SERIES_FREE_BYTES] = 34 * 3600 * BYTES_A_SECOND - values[SERIES_LOG_BYTES];
-                push_step(series, values);
+                push_disk_step(series, values);
             }
             assert_int_equal(fails_with(series, CHECK_DISK_FILLING), hours == 0);
         }
@@ -200,8 +251,8 @@ static void one_deletion_does_not_hide_steady_growth(void **state)
     struct series *series = series_after(SERIES_STEPS, BYTES_A_SECOND, BYTES_A_SECOND);
 
     (void)state;
-    for (unsigned step = 100; step < SERIES_STEPS; step++)
-        series->values[SERIES_FREE_BYTES][step] += 1e9;
+    for (unsigned minute = 0; minute < 17; minute++)
+        series->disks[1].free_bytes.bytes[minute] -= 1e9;
     assert_true(fails_with(series, CHECK_DISK_FILLING));
 }
 
@@ -272,11 +323,10 @@ static void assert_overview_says(double logged, const char *text)
     struct admin admin = {.api = &test_broker->api};
     struct http_call call = {.admin = &admin,
                              .series = give_series(series_after(STEPS_FOR_FORECAST, BYTES_A_SECOND, logged))};
-    struct disk_forecast forecast = series_disk_forecast(call.series);
 
     buf_init(&call.response_body, 1 << 16);
     json_open(&call.response_body, NULL, '{');
-    put_health(&call, &forecast);
+    put_health(&call);
     assert_non_null(memmem(call.response_body.at, call.response_body.length, text, strlen(text)));
     buf_free(&call.response_body);
 }
@@ -296,7 +346,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_broker_without_http_samples_its_disks),
-        cmocka_unit_test(a_burst_is_not_reported_wherever_it_falls),
+        cmocka_unit_test(only_a_disk_with_less_than_a_quarter_free_is_reported),
+        cmocka_unit_test(the_warning_names_the_disk_and_its_hours_despite_missed_samples),
+        cmocka_unit_test(a_disk_that_retention_holds_is_never_reported),
         cmocka_unit_test(a_periodic_job_is_reported_while_it_runs),
         cmocka_unit_test(the_warning_ends_with_the_growth),
         cmocka_unit_test(one_deletion_does_not_hide_steady_growth),
