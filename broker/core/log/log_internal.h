@@ -103,6 +103,7 @@ struct log {
     enum log_role role;                      /* append_lock */
     int32_t leader_epoch;                    /* append_lock */
     int64_t unflushed_records;               /* append_lock */
+    int64_t no_space_until_us;               /* append_lock; monotonic; set when the disk refuses an append */
     /* append_lock; the end offset at which the files are in the clean-shutdown state, or -1 */
     int64_t closed_end;
     int64_t roll_jitter_ms;          /* append_lock */

@@ -27,6 +27,8 @@
 #define AMPLE_ROOM            INT64_MAX
 /* A combined node's controller releases its reserve in steps, after which at most 3 MiB are free. */
 #define CONTROLLER_ROOM_BYTES (INT64_C(4) << 20)
+/* The checks are a second apart, so a deletion has this many seconds to reach its last partition. */
+#define RECLAIM_CHECKS        300
 
 struct log_dir {
     const struct file_ops *files;
@@ -46,6 +48,7 @@ struct log_dir {
     _Atomic int64_t room_bytes;  /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
     _Atomic int64_t free_inodes; /* at the last check */
     _Atomic int64_t free_bytes;  /* likewise */
+    _Atomic int reclaim_checks;  /* how many checks with ample space end log_dir_reclaims_space */
     _Atomic bool stops_progress;
     _Atomic bool cordoned;
     _Atomic bool stalled;
@@ -392,6 +395,10 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
                   space.free_bytes, space.free_bytes - room_bytes);
     if (room_bytes >= dir->reserve_bytes / 10 && atomic_exchange(&dir->full, false))
         LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, space.free_bytes);
+    if (log_dir_is_full(dir))
+        dir->reclaim_checks = RECLAIM_CHECKS;
+    else if (dir->reclaim_checks > 0 && space.free_bytes >= space.total_bytes / 10)
+        dir->reclaim_checks--;
 }
 
 bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
@@ -473,9 +480,14 @@ bool log_dir_needs_cleanup(const struct log_dir *dir)
     return dir != NULL && (log_dir_is_full(dir) || dir->free_inodes < LOG_DIR_INODES_MIN);
 }
 
+bool log_dir_reclaims_space(const struct log_dir *dir)
+{
+    return dir != NULL && (log_dir_is_full(dir) || dir->reclaim_checks > 0);
+}
+
 bool log_dir_lacks_room(const struct log_dir *dir, int64_t size_bytes)
 {
-    return dir != NULL && (log_dir_is_full(dir) || log_dir_room_bytes(dir) < size_bytes);
+    return dir != NULL && (log_dir_reclaims_space(dir) || log_dir_room_bytes(dir) < size_bytes);
 }
 
 bool log_dir_is_full(const struct log_dir *dir)

@@ -71,7 +71,11 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
 bool log_dir_is_full(const struct log_dir *dir);
 #define LOG_DIR_INODES_MIN 8                           /* what a new partition needs */
 bool log_dir_needs_cleanup(const struct log_dir *dir); /* it is full, or lacks inodes; false for NULL */
-/* Whether the directory is full, or would be after appends of this size. `dir` may be NULL. */
+/* Whether deleted records must give up their space at once. The first partitions of a deletion can end the
+ * full state, so this lasts from that state until a tenth of the disk has been free for five minutes. False
+ * for NULL. Any thread. */
+bool log_dir_reclaims_space(const struct log_dir *dir);
+/* Whether the directory reclaims space, or would be full after appends of this size. `dir` may be NULL. */
 bool log_dir_lacks_room(const struct log_dir *dir, int64_t size_bytes);
 /* Returns the free space beyond the reserve at the last check, which may be negative. Any thread. */
 int64_t log_dir_room_bytes(const struct log_dir *dir);
