@@ -32,7 +32,10 @@ static bool exclude_broker(const struct cli *cli, struct data_dir *dir, bool loc
     if (locks ? fcntl(dir->lock_fd, F_OFD_SETLK, &whole) == 0
               : dir->lock_fd < 0 || fcntl(dir->lock_fd, F_GETLK, &whole) != 0 || whole.l_type == F_UNLCK)
         return true;
-    cli_error(cli, "%s: in use by a running broker; stop it first", dir->path);
+    if (locks && errno != EAGAIN && errno != EACCES)
+        cli_error(cli, "%s: locking failed: %s", path, strerror(errno));
+    else
+        cli_error(cli, "%s: in use by a running broker; stop it first", dir->path);
     return false;
 }
 

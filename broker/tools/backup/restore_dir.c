@@ -72,7 +72,7 @@ bool restore_dir_check(const struct restore_dir *dir)
 static bool lock_restore_dir(struct restore_dir *dir)
 {
     struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    char path[PATH_MAX];
+    char path[PATH_MAX], reason[128];
 
     if (mkdir(dir->path, 0755) != 0 && errno != EEXIST)
         return fail_restore_dir(dir, strerror(errno));
@@ -80,8 +80,12 @@ static bool lock_restore_dir(struct restore_dir *dir)
     dir->lock_fd = posix_files.open(path, O_RDWR | O_CREAT, 0644);
     if (dir->lock_fd < 0)
         return fail_restore_dir(dir, strerror(errno));
-    return fcntl(dir->lock_fd, F_OFD_SETLK, &whole) == 0 ||
-           fail_restore_dir(dir, "in use by a broker or another restore; stop that first");
+    if (fcntl(dir->lock_fd, F_OFD_SETLK, &whole) == 0)
+        return true;
+    if (errno == EAGAIN || errno == EACCES)
+        return fail_restore_dir(dir, "in use by a broker or another restore; stop that first");
+    snprintf(reason, sizeof reason, "locking failed: %s", strerror(errno));
+    return fail_restore_dir(dir, reason);
 }
 
 static bool remove_unfinished_restore(const struct restore_dir *dir)

@@ -2,7 +2,7 @@
 import os, shutil, subprocess
 
 from tests.harness.batches import batch
-from tests.harness.penstock import TMP, Broker, run
+from tests.harness.penstock import BUILD, TMP, Broker, left_out, run
 
 first = Broker("first").start()
 first.client().create_topic("t")
@@ -50,6 +50,18 @@ def a_lock_that_cannot_be_written():
     path = os.path.join(TMP, "locked")
     os.makedirs(os.path.join(path, ".lock"))
     refused(["log.dirs=" + path], path + "/.lock", "cannot write there")
+
+
+def a_system_without_locks():
+    if not shutil.which("strace"):
+        return left_out("no strace on this machine")
+    broker = Broker("lockless").start()
+    broker.stop()
+    lock = os.path.realpath(broker.dir + "/.lock")
+    failing = ["strace", "-f", "-o", os.devnull, "-E", "ASAN_OPTIONS=detect_leaks=0", "-P", lock, "-e", "inject=fcntl:error=EINVAL"]
+    for command in broker.command(), [os.path.join(BUILD, "penstock"), "recover", "--accept-loss", broker.dir]:
+        result = subprocess.run(failing + command, capture_output=True, text=True, timeout=60)
+        assert result.returncode != 0 and "locking failed: Invalid argument" in result.stderr, result
 
 
 def a_directory_of_another_node():
@@ -111,7 +123,7 @@ def failed_starts_lose_no_data():
 
 
 run(a_port_in_use, an_address_of_another_machine, a_listener_whose_name_contradicts_its_protocol, a_directory_of_a_running_broker,
-    a_lock_that_cannot_be_written, a_directory_of_another_node, directories_of_two_clusters, a_directory_of_a_newer_version,
+    a_lock_that_cannot_be_written, a_system_without_locks, a_directory_of_another_node, directories_of_two_clusters, a_directory_of_a_newer_version,
     a_directory_that_cannot_be_written, a_member_of_a_cluster_without_a_login,
     extreme_values_that_kafka_takes, failed_starts_lose_no_data)
 first.stop()

@@ -132,7 +132,7 @@ static void explain_owner(char **ret_text, const char *path, uid_t owner)
                     "run the broker as that user, or give it the whole directory with chown -R");
 }
 
-static void explain_lock(char **ret_text, const char *path, int error)
+static void explain_lock(char **ret_text, const char *path, bool is_open, int error)
 {
     char lock[PATH_MAX];
     const char *culprit;
@@ -143,6 +143,8 @@ static void explain_lock(char **ret_text, const char *path, int error)
     if (error == EBUSY)
         explain_log_dir(ret_text, path, "in use by another broker, which holds .lock",
                         "stop that broker, or give this one another directory");
+    else if (is_open)
+        explain_log_dir(ret_text, lock, "locking failed", strerror(error));
     else if (error == EACCES && stat(culprit, &info) == 0 && info.st_uid != geteuid())
         explain_owner(ret_text, culprit, info.st_uid);
     else
@@ -192,7 +194,7 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     error = take_lock(dir);
     if (error != 0) {
         status = pst_status_of_errno(error);
-        explain_lock(ret_text, path, error);
+        explain_lock(ret_text, path, dir->lock_fd >= 0, error);
         goto fail;
     }
     status = meta_properties_load(path, &dir->meta, &reason);
