@@ -21,7 +21,7 @@
 #define BATCH_BYTES         (256u << 10)
 #define REQUEST_BYTES       512 /* of a Produce request without its batch, at most */
 #define RETRY_MS            1000
-#define OWN_HEADERS         7 /* and one for a reason */
+#define OWN_HEADERS         7 /* and one each for a reason and for DEAD_LETTER_COPY */
 
 /* Kafka has no error for a record that exceeds the broker's memory. No Produce fails with this one. */
 #define ERROR_BEYOND_MEMORY KAFKA_INVALID_FETCH_SIZE
@@ -100,14 +100,14 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
 {
     const struct share_partition *share = batch->share;
     const struct dead_letter_range *range = &batch->ranges[batch->next];
-    struct record_header headers[OWN_HEADERS + 1];
+    struct record_header headers[OWN_HEADERS + 2];
     int32_t own_count = str_is_null(range->reason) ? OWN_HEADERS : OWN_HEADERS + 1;
     int32_t headers_max = PRODUCE_HEADERS_MAX - own_count;
-    const struct header_changes changes = {is_dead_letter_header, headers, own_count};
     struct record dead_letter = {0};
     char partition[16], offset_text[24], count[8], message[200], topic_id[UUID_TEXT_LENGTH + 1];
     const char *remark = "";
     int32_t used = 0;
+    bool is_copy = false;
     enum pst_status status;
 
     if (record == NULL)
@@ -115,7 +115,9 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
     else if (batch->copies_records && !batch->needs_copies &&
              (form_of_dead_letter(batch, offset) == FORM_WITHOUT_COPY || record->header_count > headers_max))
         remark = " It is too large to be copied.";
-    else if (batch->copies_records)
+    else
+        is_copy = batch->copies_records;
+    if (is_copy)
         dead_letter = *record;
     if (dead_letter.header_count > headers_max) {
         keep_first_headers(&dead_letter, headers_max);
@@ -134,8 +136,14 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
     headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_COUNT), str_of(count)};
     headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_MESSAGE), str_of(message)};
     headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_TOPIC_ID), str_of(topic_id)};
-    headers[used] = (struct record_header){STR_LITERAL(DEAD_LETTER_REASON), range->reason};
-    status = record_batch_builder_copy(batch->builder, &dead_letter, &changes);
+    if (!str_is_null(range->reason))
+        headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_REASON), range->reason};
+    /* Without a key and a value, a copy would look like a dead letter that only names its original. */
+    if (is_copy && str_is_null(dead_letter.key) && str_is_null(dead_letter.value) &&
+        dead_letter.header_count < headers_max)
+        headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_COPY), STR_LITERAL("true")};
+    status = record_batch_builder_copy(batch->builder, &dead_letter,
+                                       &(struct header_changes){is_dead_letter_header, headers, used});
     if (status == PST_OK) {
         batch->last_added = offset;
         batch->end = offset + 1;

@@ -29,6 +29,8 @@ bool dead_letter_read(const struct record *record, struct dead_letter *ret)
             ret->message = header.value;
         else if (str_equal_text(header.key, DEAD_LETTER_REASON))
             ret->reason = header.value;
+        else if (str_equal_text(header.key, DEAD_LETTER_COPY))
+            ret->has_copy |= str_equal_text(header.value, "true");
         else if (str_equal_text(header.key, DEAD_LETTER_PARTITION))
             ret->partition = (int32_t)number_in_header(header.value, INT32_MAX);
         else if (str_equal_text(header.key, DEAD_LETTER_OFFSET))

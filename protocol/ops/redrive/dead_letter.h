@@ -15,6 +15,8 @@
 #define DEAD_LETTER_COUNT     DEAD_LETTER_PREFIX "delivery.count"
 #define DEAD_LETTER_MESSAGE   DEAD_LETTER_PREFIX "message"
 #define DEAD_LETTER_REASON    DEAD_LETTER_PREFIX "reason" /* Penstock's own; only if a worker gave one */
+/* Penstock's own, with the value "true"; only on the copy of a record that has neither a key nor a value */
+#define DEAD_LETTER_COPY      DEAD_LETTER_PREFIX "copy"
 
 /* Where a dead letter came from. The strings point into its record. */
 struct dead_letter {
@@ -26,7 +28,7 @@ struct dead_letter {
     struct str message;
     struct str reason;      /* the worker's own words; null: none */
     int32_t delivery_count; /* -1: unknown */
-    bool has_copy;          /* it has a key or a value */
+    bool has_copy;          /* it has a key, a value or DEAD_LETTER_COPY */
 };
 
 /* Returns false if the record names no topic, partition or offset. The last header of a name counts. */

@@ -1,13 +1,13 @@
 """A job that is hard to copy becomes a dead letter with its body, or stays in its queue while the status says why."""
 import gzip
 
-from tests.harness.batches import GZIP, batch, sized, varint
+from tests.harness.batches import GZIP, Sent, batch, batch_of, sized, varint
 from tests.harness.file_systems import Unavailable, limit_memory
 from tests.harness.penstock import left_to_root, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.queue_status import await_blocked_queue
 from tests.harness.relaying import HOUR, RelayBroker
-from tests.harness.share_client import SETTINGS
+from tests.harness.share_client import SETTINGS, parse_records
 from tests.harness.teams import packed
 
 BATCH_BYTES_MAX, HEADERS_MAX = 1048588, 1000000
@@ -58,6 +58,15 @@ def a_job_with_the_most_headers_keeps_its_body() -> None:
     assert "last headers" in str(broker.get("/queues/headers/dead-letters"))
 
 
+def a_job_without_body_and_key_is_redriven_after_its_original_is_deleted() -> None:
+    give_up("bare", batch_of([Sent(None, [("penstock-id", b"17")], None), Sent(None, [], None), Sent(b"body", [], None)]))
+    wait_for(lambda: stored("bare") == 0, "the jobs to leave", 120)
+    broker.cli("queues", "set", "bare", "--retention", "14d")
+    broker.cli("queues", "redrive", "bare")
+    jobs = parse_records(broker.client().fetch("bare", 3)[2])
+    assert [job[1:] for job in jobs] == [(None, None, {"penstock-id": b"17"}), (None, None, {}), (None, b"body", {})], jobs
+
+
 def a_job_beyond_the_memory_limit_waits_for_more() -> None:
     if why_no_limit:
         left_to_root(why_no_limit)
@@ -89,5 +98,6 @@ except Unavailable as why:
     why_no_limit = str(why)
 broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "log.retention.check.interval.ms=100"]).start()
 run(a_job_at_the_size_limit_keeps_its_body, jobs_that_expand_beyond_the_size_limit_keep_their_bodies,
-    a_job_with_the_most_headers_keeps_its_body, a_job_beyond_the_memory_limit_waits_for_more)
+    a_job_with_the_most_headers_keeps_its_body, a_job_without_body_and_key_is_redriven_after_its_original_is_deleted,
+    a_job_beyond_the_memory_limit_waits_for_more)
 broker.stop()
