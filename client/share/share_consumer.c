@@ -158,6 +158,31 @@ static void take_share_deliveries(struct pst_share_consumer *consumer)
             share_delivery_free(DELIVERY(taken));
 }
 
+static bool has_locked_delivery(struct list *deliveries, const struct share_client_session *session)
+{
+    LIST_FOR_EACH (link, deliveries) {
+        const struct share_delivery *delivery = DELIVERY(link);
+
+        if (delivery->session == session && delivery->generation == session->generation &&
+            (!delivery->is_read || !is_delivery_settled(delivery)))
+            return true;
+    }
+    return false;
+}
+
+/* Locks end with their connection, so a channel is in use from the arrival of a record until all are settled.
+ */
+static void let_share_channels_idle(struct pst_share_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->sessions) {
+        struct share_client_session *session = CONTAINER_OF(link, struct share_client_session, link);
+
+        if (!has_locked_delivery(&consumer->arrived, session) &&
+            !has_locked_delivery(&consumer->taken, session))
+            channel_set_in_use(session->channel, false);
+    }
+}
+
 static void run_share_visit(void *arg)
 {
     struct share_visit *visit = arg;
@@ -179,6 +204,7 @@ static void run_share_visit(void *arg)
     }
     visit->change_count = consumer->change_count; /* only this thread writes it */
     pump_share_consumer(consumer);
+    let_share_channels_idle(consumer);
     if (visit->purpose != VISIT_POLL)
         visit->is_done = share_client_sessions_are_settled(consumer) &&
                          (visit->purpose == VISIT_COMMIT || !consumer->member.has_asked);

@@ -123,6 +123,7 @@ static void take_share_partition(const struct session_request *sent, const struc
     delivery->topic = topic->name;
     delivery->topic_id = *topic_id;
     list_push_back(&consumer->arrived, &delivery->link);
+    channel_set_in_use(sent->session->channel, true);
 }
 
 static void on_share_fetch_response(struct request *request, pst_err_t code, const char *text,

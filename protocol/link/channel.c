@@ -233,7 +233,7 @@ static void note_use(struct channel *channel)
 /* Returns when to close the connection for being idle, or INT64_MAX. */
 static int64_t idle_close_us(const struct channel *channel)
 {
-    bool is_idle = channel->state == CHANNEL_UP && list_is_empty(&channel->waiting) &&
+    bool is_idle = channel->state == CHANNEL_UP && !channel->is_in_use && list_is_empty(&channel->waiting) &&
                    list_is_empty(&channel->sending) && list_is_empty(&channel->awaiting);
 
     return is_idle && settings_of(channel)->idle_us >= 0
@@ -263,6 +263,15 @@ void channel_set_timer(struct channel *channel)
         reactor_disarm(channel->env->reactor, &channel->timer);
     else
         reactor_arm(channel->env->reactor, &channel->timer, due_us);
+}
+
+void channel_set_in_use(struct channel *channel, bool is_in_use)
+{
+    bool has_use_ended = channel->is_in_use && !is_in_use;
+
+    channel->is_in_use = is_in_use;
+    if (has_use_ended && idle_close_us(channel) != INT64_MAX)
+        channel_wake_at(channel, idle_close_us(channel));
 }
 
 void channel_wake_at(struct channel *channel, int64_t due_us)

@@ -90,6 +90,8 @@ void channel_hand_over(struct channel *from, struct channel *to);
 void channel_submit(struct channel *channel, struct exchange *exchange);
 /* Cancels an exchange that has no slices.  release() is still called, but done() is not. */
 void channel_withdraw(struct channel *channel, struct exchange *exchange);
+/* While a channel is in use, it does not close its connection for being idle. */
+void channel_set_in_use(struct channel *channel, bool is_in_use);
 /* Closes the connection, and fails its exchanges with `code`. */
 void channel_break(struct channel *channel, link_err_t code, const char *why);
 

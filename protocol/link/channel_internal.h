@@ -53,6 +53,7 @@ struct channel {
     int64_t last_used_us;
     int64_t throttled_until_us; /* 0 unless requests are held back */
     bool has_responded;         /* the broker has responded to a request after the setup */
+    bool is_in_use;             /* see channel_set_in_use */
     bool allows_full_window;    /* see channel_allow_full_window */
 
     struct sasl_client *sasl; /* authentication in progress */

@@ -445,6 +445,14 @@ static bool has_room_for_request(struct conn *conn, struct str begun)
                                              conn_frame_memory(conn)->bytes_max);
 }
 
+/* A worker sends nothing while it runs a job, and would lose the job's lock with the connection. */
+static bool may_hold_share_locks(struct conn *conn, int64_t active_us)
+{
+    const struct session *session = conn_data(conn);
+
+    return session != NULL && share_connection_may_hold_locks(session->share, active_us);
+}
+
 static void on_close(struct conn *conn)
 {
     struct session *session = conn_data(conn);
@@ -461,6 +469,7 @@ const struct conn_owner api_conn_owner = {
     .on_frames_end = on_frames_end,
     .on_input_end = on_input_end,
     .has_room_for = has_room_for_request,
+    .is_in_use = may_hold_share_locks,
     .on_sent = session_on_sent,
     .on_close = on_close,
 };

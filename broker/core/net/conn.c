@@ -201,8 +201,17 @@ static void make_room(struct loop_timer *timer)
     }
 }
 
+static bool is_conn_idle(struct conn *conn, int64_t now_us)
+{
+    const struct conn_owner *owner = conn->context->owner;
+
+    return conn->slots_count == 0 && conn->starved_bytes == 0 &&
+           now_us - conn->active_us > conn->context->limits.idle_ms_max * 1000 &&
+           (owner->is_in_use == NULL || !owner->is_in_use(conn, conn->active_us));
+}
+
 /* Closes connections that have been idle, or whose peer has read nothing, for too long. A connection is
- * not idle while it has a request in progress or is muted. */
+ * not idle while it has a request in progress, is muted, or is in use by its owner. */
 static void idle_check(struct loop_timer *timer)
 {
     struct loop *loop = CONTAINER_OF(timer, struct loop, idle_timer);
@@ -223,8 +232,7 @@ static void idle_check(struct loop_timer *timer)
             close_for(conn, CONN_CAUSE_SLOW,
                       "a large request arrives too slowly while other connections wait for memory "
                       "(queued.max.request.bytes)");
-        else if (conn->slots_count == 0 && conn->starved_bytes == 0 &&
-                 now_us - conn->active_us > limits->idle_ms_max * 1000)
+        else if (is_conn_idle(conn, now_us))
             close_for(conn, CONN_CAUSE_IDLE, NULL);
         if (conn->login != NULL)
             conn_check_login(conn, now_us);

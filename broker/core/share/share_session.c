@@ -145,6 +145,17 @@ bool share_session_set_unusable(struct share_session *session, uint32_t count)
            shares->session_unusable_count <= SESSION_PARTITIONS_MAX;
 }
 
+int64_t share_session_lock_end_ms(const struct share_session *session)
+{
+    int64_t end_ms = 0;
+    size_t cursor = 0;
+    void *value;
+
+    while (end_ms == 0 && hashmap_next(session->group->partitions, &cursor, NULL, &value))
+        end_ms = in_flight_lock_end_ms(&((struct share_partition *)value)->flight, session->owner);
+    return end_ms;
+}
+
 void share_session_close(struct share_session *session)
 {
     struct served_group *group = session->group;

@@ -45,6 +45,8 @@ MUST_CHECK bool share_session_set(struct share_session *session, const struct pa
 /* Counts so many of the partitions as unusable. Returns false if there are too many; the caller then closes
  * the session. */
 MUST_CHECK bool share_session_set_unusable(struct share_session *session, uint32_t count);
+/* Returns the monotonic time at which one of the session's locks ends, or 0 if it holds none. */
+int64_t share_session_lock_end_ms(const struct share_session *session);
 /* Releases the member's records and frees the session, in which no request may be parked. */
 void share_session_close(struct share_session *session);
 

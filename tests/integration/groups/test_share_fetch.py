@@ -345,6 +345,23 @@ def sessions_are_limited() -> None:
     limited.stop()
 
 
+def a_connection_that_holds_a_lock_is_not_idle() -> None:
+    strict = Broker("strict", SETTINGS).start()
+    long, short = Queue(strict, "long"), Queue(strict, "short", {"share.record.lock.duration.ms": 5000})
+    long.add(1)
+    short.add(1)
+    strict.settings = [*SETTINGS, "connections.max.idle.ms=2000"]
+    strict.restart()
+    assert len((working := long.member()).take()) == 1
+    assert (jobless := long.member("jobless")).fetch() == []
+    assert len((vanished := short.member()).take()) == 1
+    assert jobless.client.socket.recv(1) == b"", "another member's lock does not count"
+    assert vanished.client.socket.recv(1) == b"", "a lock that has ended does not count"
+    assert working.ack((0, 0, ACCEPT)) == 0
+    assert working.client.socket.recv(1) == b""
+    strict.stop()
+
+
 broker = Broker(settings=SETTINGS + ["log.cleaner.backoff.ms=20", "transaction.state.log.num.partitions=1"]).start()
 run(the_thread_starts_with_the_first_use, each_record_goes_to_one_member, bad_requests_change_nothing,
     missing_partitions_take_no_room_from_real_ones, a_bad_partition_does_not_fail_the_others, a_waiting_fetch_ends_with_records,
@@ -354,5 +371,5 @@ run(the_thread_starts_with_the_first_use, each_record_goes_to_one_member, bad_re
     a_huge_batch_comes_in_parts, a_slow_reader_delays_no_other_member, transactions_follow_the_isolation_level,
     deleted_and_compacted_offsets_are_passed_over, the_first_start_offset_is_stored_at_once,
     an_open_session_follows_a_reset_and_a_deletion, a_new_topic_of_the_same_name_starts_afresh, a_quota_throttles_the_member,
-    sessions_are_limited)
+    sessions_are_limited, a_connection_that_holds_a_lock_is_not_idle)
 broker.stop()

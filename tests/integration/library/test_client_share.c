@@ -261,6 +261,33 @@ static void a_member_that_does_not_poll_leaves_until_it_does(void **state)
     pst_client_free(queue.client);
 }
 
+static uint64_t open_connections_of(struct pst_client *client)
+{
+    struct pst_client_stats stats;
+
+    pst_client_stats(client, &stats, sizeof stats);
+    return stats.connections_open;
+}
+
+static void a_connection_that_holds_a_lock_is_not_idle(void **state)
+{
+    struct queue queue = open_queue(state, 1);
+    struct pst_client *witness;
+    struct worker a;
+
+    put_all(queue.client, queue.topic, 0, 0, 1, VALUE_BYTES);
+    start_worker(&a, &queue, "connections.max.idle.ms=500");
+    take(&a, 1);
+    witness = client_open(*state, "connections.max.idle.ms=1500", NULL);
+    assert_int_equal(partitions_of(witness, queue.topic), 1);
+    WAIT_FOR(open_connections_of(witness) == 0);
+    acknowledge_all(&a, PST_ACK_ACCEPT);
+    MUST(pst_share_commit(a.consumer, STAGE_WAIT_MS, &error));
+    stop_worker(&a);
+    pst_client_free(witness);
+    pst_client_free(queue.client);
+}
+
 static void mistakes_are_named(void **state)
 {
     struct queue queue = open_queue(state, 1);
@@ -287,6 +314,7 @@ int main(int argc, char **argv)
         TEST(a_commit_reports_a_lost_session),
         TEST(no_record_is_lost_over_bad_connections),
         TEST(a_member_that_does_not_poll_leaves_until_it_does),
+        TEST(a_connection_that_holds_a_lock_is_not_idle),
         TEST(mistakes_are_named),
     };
 

@@ -592,6 +592,15 @@ bool in_flight_has_session_locks(struct in_flight *flight)
     return span != NULL;
 }
 
+int64_t in_flight_lock_end_ms(struct in_flight *flight, uint64_t owner)
+{
+    const struct span *span = span_tree_marked(flight->spans.head, SPAN_ACQUIRED);
+
+    while (span != NULL && span->owner != owner)
+        span = span_tree_marked(span->next, SPAN_ACQUIRED);
+    return span == NULL ? 0 : span->due_ms;
+}
+
 void in_flight_release_all(struct in_flight *flight, uint64_t owner)
 {
     for (struct span *span = flight->spans.head; (span = span_tree_marked(span, SPAN_ACQUIRED)) != NULL;

@@ -170,6 +170,8 @@ MUST_CHECK bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t ow
                                            const struct ack_batch *batch, const struct ack_options *options,
                                            int64_t now_ms);
 bool in_flight_has_session_locks(struct in_flight *flight);
+/* Returns when the lock of the owner's first record ends, or 0 if it holds no record. */
+int64_t in_flight_lock_end_ms(struct in_flight *flight, uint64_t owner);
 /* Releases all records of a session that has ended, without a back-off. */
 void in_flight_release_all(struct in_flight *flight, uint64_t owner);
 /* Releases all records of a session whose worker has vanished, with the back-off of an ended lock. */
