@@ -171,6 +171,23 @@ const struct schema_version *schema_find_twin(const struct schema_state *state,
 
 /* ---- forms and positions ---- */
 
+struct str schema_former_text(const struct parsed_schema *schema, enum schema_form form, struct str text,
+                              struct arena *arena)
+{
+    struct buf printed;
+
+    if (schema->proto == NULL)
+        return text;
+    buf_init(&printed, SCHEMA_BYTES_MAX);
+    proto_print_with_plus_signs(schema->proto, form, &printed);
+    if (printed.status != PST_OK)
+        text = str_null();
+    else if (!str_equal(buf_view(&printed), text))
+        text = str_of(arena_str_dup(arena, buf_view(&printed)));
+    buf_free(&printed);
+    return text;
+}
+
 /* The text of a schema that does not parse stands for its form. */
 static void compute_form_digest(const struct schema_state *state, const struct schema_version *version,
                                 enum schema_form form, uint8_t *_Atomic *slot)
@@ -236,7 +253,8 @@ bool schema_is_alike(const struct schema_state *state, const struct schema_ident
         return degree >= SAME_IDENTITY && sent->kind == SCHEMA_AVRO && sent->reference_count == 0 &&
                has_wanted_form(state, wanted, stored, SCHEMA_RESOLVED_NORMAL);
     if (!wanted->skips_map_entries &&
-        (str_equal(stored->text, sent->text) || str_equal(stored->text, wanted->canonical)))
+        (str_equal(stored->text, sent->text) || str_equal(stored->text, wanted->canonical) ||
+         str_equal(stored->text, wanted->former_canonical)))
         return true;
     return degree >= SAME_FORM && has_wanted_form(state, wanted, stored, SCHEMA_NORMAL) &&
            has_wanted_positions(state, wanted, stored, degree);

@@ -19,6 +19,11 @@ MUST_CHECK bool schema_identify(struct schema_version *version);
 /* Whether the types, the texts and the references, in any order, are equal. */
 bool schema_versions_share_text(const struct schema_version *a, const struct schema_version *b);
 
+/* `text` is the schema in that form. Returns it as releases up to 0.8.0 have spelled it, so that their
+ * schemas keep their ids. The result is `text` or lives in the arena, and is null if it does not fit. */
+struct str schema_former_text(const struct parsed_schema *schema, enum schema_form form, struct str text,
+                              struct arena *arena);
+
 /* The functions below need schema_identify. */
 
 bool schema_has_contract(const struct schema_version *version, enum contract_part part);
@@ -33,6 +38,7 @@ struct schema_identity {
     /* zero until the schema is parsed */
     struct parsed_schema parsed;
     struct str canonical;
+    struct str former_canonical;         /* see schema_former_text */
     uint8_t digest[SCHEMA_DIGEST_BYTES]; /* of the normal form */
 };
 

@@ -19,6 +19,9 @@ bool proto_reads(const struct proto_schema *reader, const struct proto_schema *w
 MUST_CHECK bool proto_from_json(const struct proto_schema *schema, struct str message, struct str json,
                                 struct buf *to, struct buf *reason);
 
+/* Appends the canonical or the normal form as releases up to 0.8.0 have stored it, with 1e+06 for 1e06. */
+void proto_print_with_plus_signs(const struct proto_schema *schema, enum schema_form form, struct buf *to);
+
 enum proto_positions {
     PROTO_POSITIONS_EQUAL,
     PROTO_POSITIONS_SHIFTED,  /* a message's index means no message in the reader, or the entry of a map */

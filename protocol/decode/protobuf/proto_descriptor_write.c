@@ -88,7 +88,7 @@ static void describe_field_default(const struct proto_node *field, struct buf *t
     else if (field->kind == PROTO_BYTES)
         proto_escape(field->default_value->text, false, to);
     else
-        proto_print_literal(field->default_value, to);
+        proto_print_literal(field->default_value, true, to);
     proto_close_field(to, opened);
 }
 

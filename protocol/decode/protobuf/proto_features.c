@@ -103,6 +103,9 @@ static void settle_proto_field(struct proto_builder *builder, struct proto_node 
     if (is_message && field->of->owner != field && field->parent->form != PROTO_AS_MAP_ENTRY &&
         proto_feature(field, PROTO_FEATURE_MESSAGES) == MESSAGES_DELIMITED)
         field->is_delimited = true;
+    /* Confluent's Java serializer sends the default of a bytes field without quotes. */
+    if (field->default_value != NULL && field->kind == PROTO_BYTES)
+        field->default_value->literal = PROTO_QUOTED;
     if (field->default_value != NULL && !proto_read_literal(field->default_value, field))
         PROTO_REFUSE_NEW(builder, field, "its default is not a value of the type %s", proto_type_text(field));
 }

@@ -297,7 +297,9 @@ bool proto_unescape(struct str text, struct buf *to);
 void proto_escape(struct str bytes, bool keeps_utf8, struct buf *to);
 /* Sets the option's value and field. Returns false if the literal is no value of that field. */
 bool proto_read_literal(struct proto_option *option, const struct proto_node *field);
-void proto_print_literal(const struct proto_option *option, struct buf *to);
+/* protoc writes the exponent of 1e+06 with its plus sign, which Confluent's Java client cannot parse in text.
+ */
+void proto_print_literal(const struct proto_option *option, bool has_plus_sign, struct buf *to);
 void proto_print_string(struct str text, struct buf *to);
 
 /* ---- the steps, which work on builder->file ---- */

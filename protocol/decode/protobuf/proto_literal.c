@@ -248,13 +248,16 @@ bool proto_read_literal(struct proto_option *option, const struct proto_node *fi
 }
 
 /* Uses the digits that protoc writes into a descriptor. */
-static void print_proto_real(double value, bool is_float, struct buf *to)
+static void print_proto_real(double value, bool is_float, bool has_plus_sign, struct buf *to)
 {
-    char text[40];
+    char text[40], *plus;
 
     snprintf(text, sizeof text, "%.*g", is_float ? 6 : 15, value);
     if ((is_float ? strtof(text, NULL) : strtod(text, NULL)) != value)
         snprintf(text, sizeof text, "%.*g", is_float ? 9 : 17, value);
+    plus = has_plus_sign ? NULL : strchr(text, '+');
+    if (plus != NULL)
+        memmove(plus, plus + 1, strlen(plus));
     buf_append_text(to, isnan(value) ? "nan" : text);
 }
 
@@ -266,7 +269,7 @@ static bool is_negative_zero(const struct proto_option *option)
     return (kind == PROTO_FLOAT || kind == PROTO_DOUBLE) && option->value == proto_bits_of_real(kind, -0.0);
 }
 
-void proto_print_literal(const struct proto_option *option, struct buf *to)
+void proto_print_literal(const struct proto_option *option, bool has_plus_sign, struct buf *to)
 {
     const struct proto_node *field = option->field, *value = NULL;
 
@@ -285,9 +288,11 @@ void proto_print_literal(const struct proto_option *option, struct buf *to)
     else if (option != field->default_value && is_negative_zero(option))
         buf_append_text(to, "-0.0");
     else if (field->kind == PROTO_FLOAT)
-        print_proto_real((union proto_real){.float_bits = (uint32_t)option->value}.as_float, true, to);
+        print_proto_real((union proto_real){.float_bits = (uint32_t)option->value}.as_float, true,
+                         has_plus_sign, to);
     else if (field->kind == PROTO_DOUBLE)
-        print_proto_real((union proto_real){.double_bits = option->value}.as_double, false, to);
+        print_proto_real((union proto_real){.double_bits = option->value}.as_double, false, has_plus_sign,
+                         to);
     else
         print_proto_integer(field->kind, option->value, to);
 }

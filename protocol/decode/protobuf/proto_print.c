@@ -12,6 +12,7 @@
 struct proto_printer {
     struct buf *to;
     bool is_normal;
+    bool has_plus_signs; /* in exponents */
     int indent;
     bool wants_gap; /* an empty line before the next statement */
 };
@@ -180,7 +181,7 @@ static void print_proto_option_value(struct proto_printer *printer, const struct
     const char *separator = "";
 
     if (option->literal != PROTO_BRACES) {
-        proto_print_literal(option, printer->to);
+        proto_print_literal(option, printer->has_plus_signs, printer->to);
         return;
     }
     buf_put_u8(printer->to, '{');
@@ -235,7 +236,7 @@ static void print_bracketed_options(struct proto_printer *printer, const struct 
 
     if (proto_is_field(node) && node->default_value != NULL) {
         begin_bracketed_option(printer, &count, "default = ");
-        proto_print_literal(node->default_value, printer->to);
+        proto_print_literal(node->default_value, printer->has_plus_signs, printer->to);
     }
     if (proto_is_field(node) && node->has_own_json_name) {
         begin_bracketed_option(printer, &count, "json_name = ");
@@ -498,6 +499,13 @@ static void print_serialized_file(const struct proto_node *file, struct buf *to)
         buf_append(to, letters, sizeof letters);
     }
     buf_free(&bytes);
+}
+
+void proto_print_with_plus_signs(const struct proto_schema *schema, enum schema_form form, struct buf *to)
+{
+    struct proto_printer printer = {.to = to, .is_normal = form == SCHEMA_NORMAL, .has_plus_signs = true};
+
+    print_proto_file(&printer, schema->file);
 }
 
 void proto_print(const struct proto_schema *schema, enum schema_form form, struct buf *to)

@@ -1,4 +1,5 @@
 """When two schemas are the same, and which schemas and requests of Confluent's users the registry accepts."""
+import base64
 import gzip
 import hashlib
 import json
@@ -55,6 +56,38 @@ def the_ids_and_guids_of_the_last_release_stay_valid() -> None:
     for _, _, response in OLD["registrations"]:
         for found in api.get("/schemas/ids/%(id)d" % response), api.get("/schemas/guids/%(guid)s" % response):
             assert all(found.get(name) == response.get(name) for name in ("schema", "references", "metadata", "ruleSet")), (found, response)
+
+
+def proto2(fields: str) -> dict:
+    return {"schemaType": "PROTOBUF", "schema": 'syntax = "proto2"; message M { %s }' % fields}
+
+
+def only_descriptors_have_a_plus_sign_in_exponents() -> None:
+    path = "/schemas/ids/%d" % api.register("exponents", **proto2(
+        'optional float a = 1 [default = 1000000]; optional double b = 2 [default = -1.5e+20]; optional float c = 3 [default = 1e-9];'
+        'optional string d = 4 [default = "2e+06"];'))
+    text = api.get(path)["schema"]
+    assert all("= %s]" % value in text for value in ("1e06", "-1.5e20", "1e-09", '"2e+06"')), text
+    assert b"1e+06" in base64.b64decode(api.get(path + "?format=serialized")["schema"])
+
+
+def a_schema_that_is_stored_with_a_plus_sign_keeps_its_id() -> None:
+    a, b = "optional float a = 1 [default = 1e+06];", "optional int32 b = 2;"
+    forms = [(700, "", (b, a)), (701, "?normalize=true", (a, b))]
+    sent = proto2(b + a.replace("1e+06", "1000000"))
+    api.do("PUT", "/mode/signed", {"mode": "IMPORT"})
+    for id, _, fields in forms:
+        post("signed", id=id, schemaType="PROTOBUF", schema='syntax = "proto2";\n\nmessage M {\n  %s\n  %s\n}\n' % fields)
+    api.do("PUT", "/mode/signed", {"mode": "READWRITE"})
+    assert post("signed", **sent)["id"] == 700
+    for id, query, _ in forms:
+        assert post("signed-%d" % id, query, **sent)["id"] == id
+
+
+def the_default_of_bytes_may_lack_its_quotes() -> None:
+    bare, quoted = (api.register("bytes", **proto2("optional bytes a = 1 [default = %s];" % text)) for text in ("abc", '"abc"'))
+    assert bare == quoted and '[default = "abc"]' in api.get("/schemas/ids/%d" % bare)["schema"]
+    assert api.offer("string", **proto2("optional string a = 1 [default = abc];"))[0] == 42201
 
 
 def guids_are_confluents() -> None:
@@ -202,5 +235,6 @@ api = Schemas(broker)
 run(the_ids_and_guids_of_the_last_release_stay_valid, guids_are_confluents, an_id_of_a_context_never_gives_another_schema,
     an_id_is_shared_only_with_equal_message_positions, avro_in_one_piece_finds_the_version_with_references, contracts_are_parsed_amended_and_removed,
     the_schemas_of_connectors_work_and_evolve, an_imported_message_may_change_its_package, errors_name_their_place, patterns_are_ecmascripts,
-    requests_are_served_or_refused_but_not_misread, a_lookup_keeps_the_latest_version)
+    requests_are_served_or_refused_but_not_misread, a_lookup_keeps_the_latest_version, only_descriptors_have_a_plus_sign_in_exponents,
+    a_schema_that_is_stored_with_a_plus_sign_keeps_its_id, the_default_of_bytes_may_lack_its_quotes)
 broker.stop()

@@ -171,7 +171,10 @@ static bool print_candidate_forms(struct schema_call *call, struct candidate *ca
     candidate->identity.canonical =
         schema_text_in_form(&candidate->identity.parsed, SCHEMA_CANONICAL, call->arena);
     candidate->normal = schema_text_in_form(&candidate->identity.parsed, SCHEMA_NORMAL, call->arena);
-    if (str_is_null(candidate->identity.canonical) || str_is_null(candidate->normal))
+    candidate->identity.former_canonical = schema_former_text(&candidate->identity.parsed, SCHEMA_CANONICAL,
+                                                              candidate->identity.canonical, call->arena);
+    if (str_is_null(candidate->identity.canonical) || str_is_null(candidate->identity.former_canonical) ||
+        str_is_null(candidate->normal))
         return schema_fail(call, SR_TOO_LARGE, "The schema is too large. Move parts of it into references.");
     if (candidate->identity.canonical.length == 0 || candidate->normal.length == 0)
         return schema_fail(call, SR_BAD_SCHEMA, "Invalid schema: it is empty.");

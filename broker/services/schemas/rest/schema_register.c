@@ -58,14 +58,42 @@ static void take_twin_content(struct schema_version *version, const struct schem
     memcpy(version->contract, twin->contract, sizeof version->contract);
 }
 
+static bool stores_normal_form(const struct schema_call *call)
+{
+    return schema_normalizes(call) && schema_can_be_normalized(&call->candidate->identity);
+}
+
+/* Prefers a twin in the former spelling. Returns false if memory runs out. */
+static bool find_candidate_twin(const struct schema_call *call, const struct schema_version *version,
+                                const struct schema_version **ret)
+{
+    const struct candidate *candidate = call->candidate;
+    struct schema_version former = *version;
+
+    *ret = NULL;
+    if (!candidate->amends_latest)
+        former.text = stores_normal_form(call)
+                          ? schema_former_text(&candidate->identity.parsed, SCHEMA_NORMAL, candidate->normal,
+                                               call->arena)
+                          : candidate->identity.former_canonical;
+    if (!str_equal(former.text, version->text)) {
+        former.guid = (struct uuid){0};
+        if (str_is_null(former.text) || !schema_identify(&former))
+            return false;
+        *ret = schema_find_twin(call->state, &former);
+    }
+    if (*ret == NULL)
+        *ret = schema_find_twin(call->state, version);
+    return true;
+}
+
 static bool choose_schema_id(struct schema_call *call, struct schema_version *version)
 {
     const struct schema_version *twin;
 
     version->guid = (struct uuid){0};
-    if (!schema_identify(version))
+    if (!schema_identify(version) || !find_candidate_twin(call, version, &twin))
         return schema_fail_for_memory(call);
-    twin = schema_find_twin(call->state, version);
     if (schemas_with_guid(call->state, &version->guid)->count > 0) /* perhaps with another contract */
         version->guid = version->text_guid;
     if (twin != NULL)
@@ -132,9 +160,7 @@ static struct str candidate_text_to_store(const struct schema_call *call)
 
     if (candidate->amends_latest)
         return candidate->sent.text;
-    return schema_normalizes(call) && schema_can_be_normalized(&candidate->identity)
-               ? candidate->normal
-               : candidate->identity.canonical;
+    return stores_normal_form(call) ? candidate->normal : candidate->identity.canonical;
 }
 
 static bool add_candidate_version(struct schema_call *call)
