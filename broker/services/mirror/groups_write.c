@@ -5,6 +5,7 @@
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/offset_requests.h"
+#include "broker/core/group/share/share.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/options/options.h"
 #include "broker/core/peers/in_cluster.h"
@@ -235,6 +236,8 @@ static void begin_group_commit(struct coordinator *coordinator, struct copied_gr
 
 struct share_copy {
     struct share_state_call summary;
+    struct shard_request member_check;
+    bool has_had_member;
     struct share_change_run reset;
     struct completion done;
     enum kafka_error error;
@@ -261,6 +264,39 @@ static enum kafka_error first_share_item_error(const struct share_state_item *it
     return KAFKA_NONE;
 }
 
+static void run_member_check(struct shard *shard, struct shard_request *request)
+{
+    struct share_copy *copy = CONTAINER_OF(request, struct share_copy, member_check);
+    const struct share_group *share = share_group_find(shard, copy->summary.group_id);
+
+    copy->has_had_member = share != NULL && share->has_had_member;
+    shard_done(shard, request);
+}
+
+static void member_check_ended(struct shard_request *request, enum kafka_error error)
+{
+    struct share_copy *copy = CONTAINER_OF(request, struct share_copy, member_check);
+
+    copy->error = error;
+    completion_signal(&copy->done);
+}
+
+/* Sets copy->has_had_member. */
+static enum kafka_error check_share_members(struct coordinator *coordinator, struct share_copy *copy)
+{
+    enum kafka_error error;
+
+    copy->member_check = (struct shard_request){
+        .run = run_member_check, .arena = copy->reset.arena, .sent = member_check_ended};
+    completion_init(&copy->done);
+    error = coordinator_submit(coordinator, coordinator_partition_of(coordinator, copy->summary.group_id),
+                               &copy->member_check);
+    if (error != KAFKA_NONE)
+        return error;
+    completion_wait(&copy->done);
+    return copy->error;
+}
+
 static enum kafka_error run_share_reset(struct share_copy *copy)
 {
     const struct share_change *change = &copy->reset.change;
@@ -276,13 +312,13 @@ static enum kafka_error run_share_reset(struct share_copy *copy)
 }
 
 /* A share group's state does not record who has set it. In the first round after a restart or an election,
- * the lower of the two start offsets therefore wins, so that no record is skipped. An offset from before the
- * topic became a copy follows the source. */
-static bool is_own_share_offset(const struct copied_offset *offset, int64_t here)
+ * a group that has had a member here therefore keeps a lower start offset, so that no record is skipped. An
+ * offset from before the topic became a copy follows the source. */
+static bool is_own_share_offset(const struct copied_offset *offset, int64_t here, bool has_had_member)
 {
     if (offset->history.source >= 0)
         return here != offset->history.written;
-    return offset->history.copy_since_ms == 0 && here < offset->wanted;
+    return has_had_member && offset->history.copy_since_ms == 0 && here < offset->wanted;
 }
 
 /* The source tells only the start offset, so records above it that were acknowledged are delivered again. */
@@ -313,6 +349,8 @@ static enum kafka_error write_share_offsets(struct group_round *round, struct co
     share_state_submit(api->shares, &copy.summary);
     completion_wait(&copy.done);
     error = first_share_item_error(here, copy.summary.item_count);
+    if (error == KAFKA_NONE)
+        error = check_share_members(api->groups, &copy);
     if (error != KAFKA_NONE)
         return error;
 
@@ -323,7 +361,7 @@ static enum kafka_error write_share_offsets(struct group_round *round, struct co
         if (offset->wanted >= 0) {
             int64_t start = here[item++].start_offset;
 
-            judge_offset(offset, start, is_own_share_offset(offset, start));
+            judge_offset(offset, start, is_own_share_offset(offset, start, copy.has_had_member));
         }
         if (offset->is_written)
             change->items[change->item_count++] =

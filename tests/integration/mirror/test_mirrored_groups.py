@@ -198,6 +198,13 @@ def share_groups_get_their_start_offset():
     set_start(source, 20)
     restart_until_copying()
     assert start_here() == 20  # nothing shows any longer who has set the offset here
+    target.stop()
+    set_start(source, 50)
+    restart_until_copying()
+    assert start_here() == 50 and not row_of("jobs")["hasMoved"], "the group has never had a member here"
+    for epoch in 0, -1:
+        request = {"groupId": "jobs", "memberId": "m", "memberEpoch": epoch, "subscribedTopicNames": ["orders"]}
+        assert patient(lambda request=request: (ask(target.client(), "ShareGroupHeartbeat", 1, request)["errorCode"],), "the member") == (0,)
     set_start(target, 5)
     target.stop()
     restart_until_copying()

@@ -39,6 +39,9 @@ struct share_group {
     struct list members;
     uint32_t member_count;
     struct hashmap *by_id;
+    /* Only a member causes a target assignment, whose record stays as long as the group. So this outlasts a
+     * load. */
+    bool has_had_member;
 
     /* These existed when the group first saw their topic, and may have state. A partition that was added
      * later is in no set until it is initialized. */
