@@ -89,18 +89,16 @@ def kafkas_tools(queues: Queues) -> None:
     assert "tools" not in queues.cli("groups list")
 
 
-def workers_of_the_guide(queues: Queues, is_slow: bool = False) -> dict[str, list[str]]:
-    """Returns the command of each worker in the manual. A slow one needs a second for each job."""
-    pauses = {"java": ("consumer.acknowledge(", "try { Thread.sleep(1000); } catch (InterruptedException e) { return; } "),
-              "python": ("consumer.acknowledge(", "import time; time.sleep(1); "),
-              "c": ("pst_share_acknowledge(", "unsigned sleep(unsigned); sleep(1); ")}
+def workers_of_the_guide(queues: Queues, **first_steps: str) -> dict[str, list[str]]:
+    """Returns the command of each worker in the manual. `first_steps` has, by language, the code that runs before a job is printed."""
+    calls = {"java": "System.out.println(", "python": "print(", "c": "return printf("}
     names = {"java": "Worker.java", "python": "worker.py", "c": "worker.c"}
     paths = {language: os.path.join(queues.suite.scratch, name) for language, name in names.items()}
     for block in (*manual.blocks("broker/docs/queues.md"), *manual.blocks("broker/docs/queue-reference.md")):
         if block.language in paths:
-            call, pause = pauses[block.language]
+            call = calls[block.language]
             assert call in block.text
-            manual.write(paths[block.language], block.text.replace(call, pause + call) if is_slow else block.text)
+            manual.write(paths[block.language], block.text.replace(call, first_steps.get(block.language, "") + call))
     compiler = os.environ.get("CC", "cc").split()
     need(compiler[0])
     queues.suite.run([*compiler, "-Wall", "-Wextra", "-Werror", "-I", os.path.join(ROOT, "client/include"), paths["c"], "-o", "worker",
@@ -145,7 +143,9 @@ def share_the_jobs(queues: Queues, commands: dict[str, list[str]], topic: str, g
 def slow_jobs_run_once(queues: Queues) -> None:
     """A second stands for the guide's minute."""
     queues.cli("queues create mail --lock 5s")
-    for language, command in workers_of_the_guide(queues, is_slow=True).items():
+    commands = workers_of_the_guide(queues, java="Thread.sleep(1000); ", python="import time; time.sleep(1); ",
+                                    c="unsigned sleep(unsigned); sleep(1); ")
+    for language, command in commands.items():
         queues.cli("queues send mail 1 2 3 4 5 6 7 8")
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as worker:
             try:
@@ -153,6 +153,23 @@ def slow_jobs_run_once(queues: Queues) -> None:
             finally:
                 worker.kill()
             assert sorted(worker.stdout.read().split()) == list("12345678"), language
+
+
+def failed_jobs_wait_for_their_back_off(queues: Queues) -> None:
+    def counts() -> tuple[int, int, int]:
+        status = json.loads(queues.cli("queues describe mail -J"))["status"]
+        return status["ready"], status["running"], status["delayed"]
+
+    queues.cli("queues create mail --lock 10m --backoff 1h")
+    commands = workers_of_the_guide(queues, java="Integer.parseInt(body); ", python="int(body); ", c="if (*body == 'x') { return false; } ")
+    for failed, (language, command) in enumerate(commands.items(), 1):
+        queues.cli("queues send mail x 1 --key k")
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as worker:
+            try:
+                wait_for(lambda worker=worker, failed=failed: worker.poll() is not None or counts() == (0, 0, failed), "the results", SECONDS)
+            finally:
+                worker.kill()
+            assert worker.stdout.read().split() == ["1"], language
 
 
 def librdkafka_names_jobs(queues: Queues) -> None:
@@ -224,6 +241,7 @@ def java_and_guide(suite: Any) -> None:
     suite.test("kafka-console-share-consumer and kafka-share-groups", kafkas_tools, queues)
     suite.test("the guide's Java, Python and C workers share one queue", three_clients)
     suite.test("the guide's workers run slow jobs once", slow_jobs_run_once, queues)
+    suite.test("the guide's workers release a job that fails, and go on", failed_jobs_wait_for_their_back_off, queues)
     suite.test("librdkafka sends, replaces and cancels jobs without keys", librdkafka_names_jobs, queues)
     suite.test("Java's consumer and libpenstock read a delay topic from behind its TTL", consumers_pass_expired_batches, queues, queue)
     suite.test("the daemon stops cleanly, and DumpLogSegments decodes its share state", kafka_decodes_the_state, queues)
