@@ -10,7 +10,8 @@
 
 enum pst_status manifests_lack_memory(struct store_error *error)
 {
-    return store_fail(error, PST_NOMEM, "provide more memory", "the manifests do not fit into memory");
+    return store_fail(error, PST_NOMEM, "provide more memory",
+                      "there is not enough memory to read or write the backup");
 }
 
 /* ---- downloading ---- */

@@ -53,7 +53,8 @@ struct recover {
     bool lacks_metadata; /* no directory has it */
 
     unsigned counts[RECOVER_OUTCOME_COUNT];
-    bool has_gaps; /* that a backup might fill */
+    bool has_gaps;            /* that a backup might fill */
+    bool has_emptied_folders; /* that may have had records, although no checkpoint says so */
     bool has_failed;
     uint64_t read_bytes;
     struct cli_progress progress;
@@ -116,6 +117,9 @@ void recover_close_bucket(struct recover *recover);
  * until recover_drop_download. */
 bool recover_download(struct recover *recover, const char *name, const struct uuid *topic_id, int64_t offset,
                       const struct data_dir **ret);
+/* Whether the downloaded partition is from the last round of the very run that has stopped cleanly in `dir`.
+ * No record can have followed that round. */
+bool recover_download_is_final(const struct recover *recover, const struct data_dir *dir);
 void recover_drop_download(struct recover *recover);
 
 /* ---- recover_start.c ---- */

@@ -330,6 +330,44 @@ static bool has_bucket(const struct recover *recover)
     return false;
 }
 
+/* A start gives every log a segment. Returns false if the folder cannot be read. */
+static bool has_no_segments(const struct partition_check *check)
+{
+    struct segment_listing listing;
+    char path[PATH_MAX];
+
+    if (listing_read(tree_path(check->dir->path, check->name, path), &listing) != PST_OK)
+        return false;
+    free(listing.segments);
+    return listing.count == 0;
+}
+
+/* Without a checkpoint, a start takes a folder without segments for that of a new partition. So an
+ * examination sends the operator to the backup. */
+static bool needs_backup_advice(const struct partition_check *check)
+{
+    const struct recover *recover = check->recover;
+
+    return !recover->execute && recover->backup_path_count == 0 && !opens_as_replica(recover) &&
+           checkpointed_end(check) <= 0 && has_no_segments(check);
+}
+
+static const char *advice_for_short_end(const struct partition_check *check)
+{
+    const struct recover *recover = check->recover;
+
+    if (recover->is_member)
+        return "The broker copies what the leader has";
+    if (needs_backup_advice(check)) /* warn_of_emptied_folder names the command */
+        return "Your backup may have them";
+    if (has_bucket(recover) && !recover->accepts_loss)
+        return "If its bucket may have them, the broker keeps the partition offline until it has asked the "
+               "store; to go on without them, use --accept-loss";
+    if (has_bucket(recover) || recover->backup_path_count > 0)
+        return "The broker goes on without them";
+    return "The broker goes on without them; if a backup has them, use --from before you start it";
+}
+
 /* A start goes on without these records, so they need no command. But a file that was removed or emptied is
  * no effect of a power cut or of a copy, and the operator may have a backup of it. */
 static void report_short_end(struct partition_check *check, const struct scratch_log *scratch,
@@ -337,13 +375,7 @@ static void report_short_end(struct partition_check *check, const struct scratch
 {
     struct log_gap gap = {check->end_offset, checkpointed_end(check)};
     struct recover *recover = check->recover;
-    const char *advice =
-        recover->is_member    ? "The broker copies what the leader has"
-        : has_bucket(recover) ? "If its bucket may have them, the broker keeps the partition offline until "
-                                "it has asked the store; to go on without them, use --accept-loss"
-        : recover->backup_path_count > 0
-            ? "The broker goes on without them"
-            : "The broker goes on without them; if a backup has them, use --from before you start it";
+    const char *advice = advice_for_short_end(check);
 
     if (recover->cli.json && recover->accepts_loss) /* scripts take each range for one that was given up */
         return;
@@ -421,18 +453,6 @@ static enum pst_status repeat_gap(const struct partition_check *check, int64_t n
     return status != PST_OK ? status : closed;
 }
 
-/* A start gives every log a segment. Returns false if the folder cannot be read. */
-static bool has_no_segments(const struct partition_check *check)
-{
-    struct segment_listing listing;
-    char path[PATH_MAX];
-
-    if (listing_read(tree_path(check->dir->path, check->name, path), &listing) != PST_OK)
-        return false;
-    free(listing.segments);
-    return listing.count == 0;
-}
-
 static bool is_end_marked_unknown(const struct partition_check *check)
 {
     char path[PATH_MAX];
@@ -460,11 +480,13 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
     struct recover *recover = check->recover;
     struct log_opening opening = data_dir_opening(check->backup_dir, check->name);
     int64_t reached = checkpointed_end(check);
+    bool is_final = recover_download_is_final(recover, check->dir) && !is_end_marked_unknown(check);
     char path[PATH_MAX];
 
     opening.path = tree_path(check->backup_dir->path, check->name, path);
     opening.topic_id = check->topic_id;
-    if (has_unknown_end(check)) { /* recovery then marks the copy, before it gets the partition's name */
+    if (has_unknown_end(check) &&
+        !is_final) { /* recovery then marks the copy, before it gets the partition's name */
         opening.folder = LOG_FOLDER_LOST;
         opening.clean = false;
     }
@@ -526,6 +548,18 @@ static void give_up_folder(const struct partition_check *check)
                        "gave up all records; the partition starts empty in %s", check->dir->path);
 }
 
+/* A clean stop lists every log in the checkpoints, so a partition without an entry was never opened. After a
+ * crash, the bucket may have the records of a partition that is newer than the checkpoints. A file that this
+ * command has written may be incomplete too; it has no tags. */
+static bool was_never_opened(const struct partition_check *check)
+{
+    const struct offset_checkpoint *listed = check->dir->checkpoints[DATA_HIGH_WATERMARK];
+
+    return check->dir->clean && checkpointed_end(check) < 0 && !is_end_marked_unknown(check) &&
+           listed != NULL && offset_checkpoint_count(listed) > 0 &&
+           offset_checkpoint_entry(listed, 0).topic_tag != 0;
+}
+
 /* The folder has lost its segments, or give_up_folder has created it. In both cases the start can still get
  * the bucket's records, which check_records would give up. */
 static void leave_to_bucket(const struct partition_check *check)
@@ -545,16 +579,16 @@ static void leave_to_bucket(const struct partition_check *check)
             "them while the store is down, start and stop the broker, and then repeat this command");
 }
 
-/* Without a checkpoint, a start takes a folder without segments for that of a new partition. */
 static void warn_of_emptied_folder(const struct partition_check *check)
 {
     struct recover *recover = check->recover;
 
-    if (!recover->execute && recover->backup_path_count == 0 && !opens_as_replica(recover) &&
-        checkpointed_end(check) <= 0 && has_no_segments(check))
-        recover_report(recover, RECOVER_NOTE, check->name, NULL,
-                       "has no segment file. If it had records, use --from with your backup before you start "
-                       "the broker, which may otherwise give their offsets to new records");
+    if (!needs_backup_advice(check))
+        return;
+    recover->has_emptied_folders = true;
+    recover_report(recover, RECOVER_NOTE, check->name, NULL,
+                   "has no segment file. If it had records, use --from with your backup before you start "
+                   "the broker, which may otherwise give their offsets to new records");
 }
 
 /* Finds the topic's id. A start writes a missing partition.metadata again. Returns false after an error. */
@@ -607,7 +641,7 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
         else if (!exists)
             give_up_folder(&check);
         if (exists && recover->accepts_loss && has_bucket(recover) && !opens_as_replica(recover) &&
-            is_blank_partition(&check) && has_no_segments(&check))
+            is_blank_partition(&check) && has_no_segments(&check) && !was_never_opened(&check))
             leave_to_bucket(&check);
         else if (exists)
             check_records(&check);

@@ -123,6 +123,10 @@ void recover_print_remedies(const struct recover *recover)
 
     if (recover->cli.json || recover->cli.quiet || (count == 0 && recover->has_failed))
         return;
+    if (count == 0 && recover->has_emptied_folders) {
+        puts("\nIf the folders without a segment file never had records, you can start the broker.");
+        return;
+    }
     if (count == 0 && recover->has_gaps) {
         puts("\nThe files are intact, so you can start the broker.");
         print_remedy(recover, "If a file backup or a bucket has records from a gap, this brings them back",

@@ -330,6 +330,75 @@ def test_recover_names_the_backup_for_a_folder_without_segments() -> None:
         broker.kill()
 
 
+def lose_files(broker: BackedUpBroker, *patterns: str) -> None:
+    for pattern in patterns:
+        for file in list(Path(broker.dir).glob(pattern)):
+            file.unlink()
+
+
+def test_the_round_of_a_clean_stop_replaces_lost_checkpoints() -> None:
+    """In the second case, a later run has taken a record that the bucket knows nothing of."""
+    for has_later_run, next_offset in (False, 5), (True, AFTER_GAP):
+        broker = BackedUpBroker("final-%d" % next_offset, SETTINGS).start()
+        create(broker.client(), "t")
+        values = broker.fill("t", 5)
+        broker.stop()
+        if has_later_run:
+            broker.settings += ["penstock.tier.backup=false", "penstock.tier.url="]
+            assert produce_when_online(broker.start(), "t") == 5
+            broker.stop()
+            del broker.settings[-2:]
+        lose_files(broker, "*-offset-checkpoint", "t-0/0*")
+        broker.offline("recover", "--from", broker.url, broker.dir)
+        assert produce_when_online(broker.start(), "t") == next_offset
+        assert read_committed(broker.client(), "t") == [*values, b"new"] and broker.has_logged("log.end.missing") == has_later_run
+        broker.kill()
+
+
+def with_unlisted_folder(name: str, record_count: int, is_clean: bool) -> BackedUpBroker:
+    """The folder of "t" and the checkpoints look as they do when the creation of that topic is interrupted."""
+    broker = BackedUpBroker(name, SETTINGS).start()
+    create(broker.client(), "earlier")
+    broker.stop()
+    checkpoints = {file: file.read_bytes() for file in Path(broker.dir).glob("*checkpoint*")}
+    create(broker.start().client(), "t")
+    broker.fill("t", record_count)
+    broker.stop()
+    if not is_clean:
+        broker.start().kill()
+    lose_files(broker, "t-0/[!p]*")
+    for file, content in checkpoints.items():
+        file.write_bytes(content)
+    return broker
+
+
+def test_a_partition_that_was_never_opened_needs_no_store() -> None:
+    broker = with_unlisted_folder("unopened", 0, is_clean=True)
+    os.rename(broker.bucket, broker.bucket + ".away")
+    broker.offline("recover", "--accept-loss", broker.dir)
+    assert broker.start().client().produce("t", batch([b"new"])) == (0, 0)
+    broker.kill()
+
+
+def test_a_crash_can_hide_a_young_partition_from_the_checkpoints() -> None:
+    broker = with_unlisted_folder("young", 5, is_clean=False)
+    broker.offline("recover", "--accept-loss", broker.dir)
+    assert produce_when_online(broker.start(), "t") == AFTER_GAP and len(read_committed(broker.client(), "t")) == 6
+    broker.kill()
+
+
+def test_the_advice_for_a_tiered_folder_does_not_contradict_itself() -> None:
+    broker = BackedUpBroker("advice", SETTINGS).start()
+    broker.create_tiered("t")
+    broker.fill("t", 14)
+    wait_for(lambda: broker.segment_bases("t") == [12], "local retention")
+    broker.stop()
+    lose_files(broker, "*-offset-checkpoint", "t-0/0*")
+    examined, given_up = (broker.offline("recover", *flags, broker.dir).stdout for flags in ([], ["--accept-loss"]))
+    assert "--from" in examined and "--accept-loss" not in examined and "Nothing needs a repair" not in examined, (examined, given_up)
+    assert "gone with the last segment" in given_up and "--accept-loss" not in given_up, given_up
+
+
 def test_a_folder_that_is_given_up_asks_the_bucket_after_a_kill_too() -> None:
     """The command is killed at each of its syncs in turn."""
     if subprocess.run("strace -o /dev/null true", shell=True, capture_output=True).returncode != 0:
@@ -450,4 +519,6 @@ run(test_a_killed_start_loses_nothing, test_an_emptied_folder_keeps_the_records_
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
     test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check,
     test_a_folder_without_segments_is_given_up_like_a_missing_one, test_recover_names_the_backup_for_a_folder_without_segments,
+    test_the_round_of_a_clean_stop_replaces_lost_checkpoints, test_a_partition_that_was_never_opened_needs_no_store,
+    test_a_crash_can_hide_a_young_partition_from_the_checkpoints, test_the_advice_for_a_tiered_folder_does_not_contradict_itself,
     test_the_bucket_fills_a_gap_later, test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup)
