@@ -34,10 +34,12 @@ void txn_marker_encode(const struct txn_marker *marker, int64_t now_ms, uint8_t 
  * (Raft control records, unknown types). */
 bool txn_marker_read(const void *bytes, size_t size_bytes, struct txn_marker *ret);
 
-/* A gap in a log's offsets ends with a marker, and these clients filter no markers. Each report of a gap says
- * so. */
+/* A gap in a log's offsets ends with a marker, which some clients do not filter, and other clients count its
+ * offsets as records. Each report of a gap says so. */
 #define GAP_MARKER_CLIENTS_TEXT                                                                              \
     "kafka-go's Reader and kafka-python 2.0 return the gap's marker as a record, and a program that waits "  \
-    "for the last offset, such as Faust, hangs until you write a record to the partition"
+    "for the last offset, such as Faust, hangs until you write a record to the partition. "                  \
+    "A reader that advances by a fixed number of offsets, such as Spark with maxOffsetsPerTrigger, can "     \
+    "need hours for the gap, so run it once without that limit"
 
 #endif

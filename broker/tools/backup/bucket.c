@@ -32,7 +32,7 @@ static const char usage[] =
     "forget gives up the head of a discarded clone or disk, whose objects then expire.  Separate several\n"
     "heads with commas.\n"
     "\n"
-    "Experimental: erase destroys the records of all deleted topics and queues of that name at once, in\n"
+    "erase destroys the records of all deleted topics and queues of that name at once, in\n"
     "every round.  The bucket learns of a deletion only with the next round, for which erase waits up to\n"
     "15 seconds.  With --wait, it waits as long as that takes.\n"
     "\n" STORE_KEYS_HELP;

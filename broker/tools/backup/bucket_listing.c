@@ -5,6 +5,7 @@
 #include "broker/tools/backup/bucket_reads.h"
 #include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/backup/legacy_backup.h"
+#include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
 #include "common/array.h"
 #include "common/hashmap.h"
@@ -23,7 +24,7 @@ struct cluster_choice {
     const char *wanted; /* NULL: any */
     unsigned match_count;
     int64_t first_used_ms; /* of the current folder; -1: it is not a cluster's */
-    struct buf found;
+    bool prints;           /* a line for each cluster */
     struct store_error error;
 };
 
@@ -60,10 +61,27 @@ static enum pst_status find_first_use(struct cluster_choice *choice, const char 
     return status;
 }
 
+/* A broker that starts on an empty disk begins a second cluster, whose last round is the newer one. Its
+ * partitions tell the two apart. */
+static void print_cluster_choice(const struct cluster_choice *choice, const char *id)
+{
+    char when[WHEN_TEXT_BYTES];
+    struct round_summary last;
+
+    cli_printf(stderr, "  %s (since %s): ", id, when_format(choice->first_used_ms, "an unknown time", when));
+    if (bucket_summarize_last_round(choice->bucket->store, id, &last))
+        cli_printf(stderr, "%zu partition%s, last round at %s\n", last.partition_count,
+                   last.partition_count == 1 ? "" : "s", when_format(last.time_ms, "an unknown time", when));
+    else
+        cli_printf(
+            stderr,
+            "its partitions and last round are unknown; run penstock bucket describe with --cluster\n");
+}
+
 static enum pst_status consider_cluster_folder(void *context, const struct store_entry *entry)
 {
     struct cluster_choice *choice = context;
-    char id[CLUSTER_ID_LENGTH_MAX + 1], when[WHEN_TEXT_BYTES];
+    char id[CLUSTER_ID_LENGTH_MAX + 1];
 
     if (!entry->is_folder || entry->key.length > sizeof id || str_equal_text(entry->key, "lost+found/"))
         return PST_OK;
@@ -74,8 +92,9 @@ static enum pst_status consider_cluster_folder(void *context, const struct store
         return choice->error.status;
     if (choice->first_used_ms < 0 && choice->wanted == NULL)
         return PST_OK;
-    buf_printf(&choice->found, "%s%s (since %s)", choice->match_count++ > 0 ? ", " : "", id,
-               when_format(choice->first_used_ms, "an unknown time", when));
+    if (choice->prints)
+        print_cluster_choice(choice, id);
+    choice->match_count++;
     memcpy(choice->bucket->cluster_id, id, sizeof id);
     return PST_OK;
 }
@@ -89,18 +108,18 @@ static bool choose_bucket_cluster(struct bucket_contents *bucket, const char *wa
     struct store_error error;
     enum pst_status status;
 
-    buf_init(&choice.found, 1u << 16);
     status = store_list(bucket->store, &folders, &error);
+    if (status == PST_OK && choice.match_count > 1) {
+        cli_error(bucket->cli, "%s has several clusters; choose one with --cluster:", url);
+        choice.prints = true;
+        status = store_list(bucket->store, &folders, &error);
+    }
     if (status != PST_OK)
         bucket_fail(bucket, choice.error.status != PST_OK ? &choice.error : &error);
     else if (choice.match_count == 0 && wanted != NULL)
         cli_error(bucket->cli, "%s has no cluster %s; leave out --cluster to see which it has", url, wanted);
     else if (choice.match_count == 0)
         cli_error(bucket->cli, "no broker has written to %s; give the value of penstock.tier.url", url);
-    else if (choice.match_count > 1)
-        cli_error(bucket->cli, "%s has several clusters; choose one with --cluster: %.*s", url,
-                  STR_FORMAT(buf_view(&choice.found)));
-    buf_free(&choice.found);
     return status == PST_OK && choice.match_count == 1;
 }
 

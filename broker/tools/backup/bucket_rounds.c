@@ -181,6 +181,38 @@ static const struct manifest_series *latest_head(const struct manifest_index *in
     return latest;
 }
 
+static bool count_users_partitions(void *count, const struct metadata_topic *topic)
+{
+    if (!metadata_name_is_internal(metadata_topic_name(topic)))
+        *(size_t *)count += (size_t)topic->partition_count;
+    return true;
+}
+
+bool bucket_summarize_last_round(struct store *store, const char *cluster_id, struct round_summary *ret)
+{
+    struct bucket_contents bucket = {
+        .index = {.store = store, .cluster_id = cluster_id, .skips_replaced = true}};
+    const struct manifest_series *head = NULL;
+    const struct metadata_image *image = NULL;
+    struct bucket_manifest round = {0};
+    struct store_error ignored;
+    bool is_read;
+
+    if (manifest_index_read(&bucket.index, &ignored) == PST_OK)
+        head = latest_head(&bucket.index);
+    is_read = head != NULL &&
+              download_round(&bucket, head->last->name.id, &round, &image, &ignored) == PST_OK &&
+              image != NULL;
+    if (is_read) {
+        *ret = (struct round_summary){.time_ms = head->last->name.time_ms};
+        metadata_topic_each(image, count_users_partitions, &ret->partition_count);
+    }
+    metadata_release(image);
+    bucket_manifest_free(&round);
+    manifest_index_free(&bucket.index);
+    return is_read;
+}
+
 /* Whether clients have written to the head's run since its last round before this time. */
 static bool has_records_since(const struct bucket_contents *bucket, const struct manifest_series *head,
                               int64_t time_ms)
@@ -557,6 +589,16 @@ static const struct uuid *choose_deleted_topic(const struct topic_search *search
     return chosen != NULL ? &chosen->id : NULL;
 }
 
+/* Returns false if the store does not tell. */
+static bool has_erasure_flag(const struct bucket_contents *bucket, const struct uuid *id)
+{
+    struct store_download flag = {.length = STORE_TO_END, .fd = -1};
+    struct store_error ignored;
+
+    return store_get(bucket->store, bucket_topic_flag_key(bucket->cluster_id, ERASED_FOLDER, id).text, &flag,
+                     &ignored) == PST_OK;
+}
+
 /* Brokers learn of a deletion at different times, so each gives its own last round with the topic, and the
  * empty manifest with the records that followed it (services/backup/deleted_topics.c). */
 static bool find_rounds_before_deletion(const struct bucket_contents *bucket, struct run_ids *rounds)
@@ -584,6 +626,8 @@ static bool find_rounds_before_deletion(const struct bucket_contents *bucket, st
         uuid_format(id, text);
         if (!add_topic_id(&deleted, id))
             is_read = bucket_lacks_memory(bucket);
+        else if (deleted.count > known_count && has_erasure_flag(bucket, id))
+            cli_error(bucket->cli, "an earlier topic %s, with the id %s, was erased", search.topic, text);
         else if (deleted.count > known_count)
             cli_error(bucket->cli,
                       "an earlier topic %s was deleted too, and last saved at %s; --id %s chooses that one",

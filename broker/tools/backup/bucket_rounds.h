@@ -8,6 +8,15 @@
 /* Fills the heads, the rounds and the metadata. Leaves no round if the flags lead to the legacy layout. */
 bool bucket_rounds_read(struct bucket_contents *bucket);
 
+struct round_summary {
+    int64_t time_ms;
+    size_t partition_count; /* without those of internal topics */
+};
+
+/* Reads the newest head of any cluster in the store. Returns false, and prints nothing, if it cannot be read
+ * or the cluster has none, as in the legacy layout. */
+bool bucket_summarize_last_round(struct store *store, const char *cluster_id, struct round_summary *ret);
+
 /* Warns if the user has chosen no head, and the rounds may be those of a clone whose original is switched
  * off. Fails if the operator has given the two different names. */
 bool bucket_check_kept_original(const struct bucket_contents *bucket);

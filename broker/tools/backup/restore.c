@@ -300,7 +300,10 @@ static void print_steps_after_restore(const struct restore *restore)
         puts("3. Retention and compaction are paused. To resume them, fill in the rehearsal's address:\n"
              "     " CLEANUP_RESUME_COMMAND " -b HOST:PORT");
     else
-        puts("3. Retention and compaction are paused. Check the topics' settings, and resume them:\n"
+        puts("3. Retention and compaction are paused. Check the topics' settings and what retention would "
+             "delete:\n"
+             "     penstock cluster defaults " CLEANUP_PAUSED_KEY "= --dry-run\n"
+             "   Then resume them:\n"
              "     " CLEANUP_RESUME_COMMAND);
     if (files->has_gaps)
         puts("4. Any records from after the round are lost, so new ones follow after a gap in the offsets.");

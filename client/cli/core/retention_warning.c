@@ -4,9 +4,11 @@
 #include "client/cli/core/record_counts.h"
 #include "client/cli/core/topic_settings.h"
 #include "protocol/error_codes.h"
+#include "protocol/health_report.h"
 
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #define SETTING_VALUE_BYTES 128
 /* An operator may be shortening the retention to free a full disk, so the counting must not hold that up. */
@@ -20,6 +22,7 @@ struct setting_loss {
     struct removing_setting setting;
     int level;                        /* the enum pst_config_source that the resource stands for */
     const struct pst_log_dirs *sizes; /* NULL until they are needed */
+    void (*count_topic)(struct setting_loss *loss, const struct pst_resource_configs *topic);
 
     int64_t record_count;
     size_t topic_count;
@@ -30,22 +33,36 @@ struct setting_loss {
     char old[SETTING_VALUE_BYTES], value[SETTING_VALUE_BYTES];
 };
 
+/* Returns the settings of this broker, or of any broker if the name is empty, or NULL.  The caller frees
+ * them. */
+static const struct pst_configs *read_broker_settings(const struct cli *cli, const char *broker)
+{
+    const struct pst_configs *configs = NULL;
+    const struct pst_cluster *cluster;
+    char any[16];
+
+    if (broker[0] == '\0') {
+        if (pst_describe_cluster(cli->client, CLI_CONNECT_MS, &cluster, NULL) != 0)
+            return NULL;
+        snprintf(any, sizeof any, "%d", cluster->controller);
+        pst_result_free(cluster);
+        broker = any;
+    }
+    return pst_describe_configs(cli->client, &(struct pst_resource){PST_RESOURCE_BROKER, broker}, 1, true,
+                                false, CLI_CONNECT_MS, &configs, NULL) == 0
+               ? configs
+               : NULL;
+}
+
 /* A broker's file may give the retention in minutes or hours, and a topic's synonyms need not list those.
  * Leaves `ret` alone if the broker does not tell. */
 static void read_file_retention(const struct cli *cli, char ret[SETTING_VALUE_BYTES])
 {
     const struct pst_config_value *minutes, *given;
-    const struct pst_cluster *cluster;
-    const struct pst_configs *configs;
-    char broker[16];
+    const struct pst_configs *configs = read_broker_settings(cli, "");
     int64_t number;
 
-    if (pst_describe_cluster(cli->client, CLI_CONNECT_MS, &cluster, NULL) != 0)
-        return;
-    snprintf(broker, sizeof broker, "%d", cluster->controller);
-    pst_result_free(cluster);
-    if (pst_describe_configs(cli->client, &(struct pst_resource){PST_RESOURCE_BROKER, broker}, 1, false,
-                             false, CLI_CONNECT_MS, &configs, NULL) != 0)
+    if (configs == NULL)
         return;
     minutes = topic_settings_find(configs->resources, "log.retention.minutes");
     given = minutes != NULL && minutes->source != PST_SOURCE_DEFAULT
@@ -182,7 +199,7 @@ static void measure_topic_loss(struct setting_loss *loss, const char *topic)
     if (pst_describe_configs(loss->cli->client, &resource, 1, true, false, CLI_CONNECT_MS, &configs, NULL) ==
             0 &&
         configs->resources->code == 0)
-        compare_topic_setting(loss, configs->resources);
+        loss->count_topic(loss, configs->resources);
     else
         loss->is_incomplete = true;
     pst_result_free(configs);
@@ -240,21 +257,90 @@ static bool is_invalid_change(const struct cli *cli, struct pst_resource_changes
            resource.outcome.code != KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 }
 
+/* ---- resuming the cleanup ---- */
+
+/* The broker's file may pause the cleanup too.  If the broker does not tell, the cleanup counts as paused. */
+static bool resumes_cleanup(const struct setting_loss *loss, const struct pst_config_change *change)
+{
+    const struct pst_configs *configs;
+    const struct pst_config_value *now;
+    char next[SETTING_VALUE_BYTES] = "false";
+    bool is_paused;
+
+    if (loss->level == PST_SOURCE_TOPIC || strcmp(change->name, CLEANUP_PAUSED_KEY) != 0 ||
+        (change->op == PST_CONFIG_SET && strcasecmp(change->value, "true") == 0))
+        return false;
+    configs = read_broker_settings(loss->cli, loss->resource->name);
+    now = configs != NULL ? topic_settings_find(configs->resources, CLEANUP_PAUSED_KEY) : NULL;
+    is_paused = now == NULL || now->value == NULL || strcasecmp(now->value, "true") == 0;
+    if (now != NULL && change->op == PST_CONFIG_DELETE && now->source == loss->level)
+        find_inherited_value(loss->cli, now, "false", next);
+    else if (now != NULL && change->op == PST_CONFIG_DELETE && now->source > loss->level)
+        strcpy(next, "true");
+    pst_result_free(configs);
+    return is_paused && strcasecmp(next, "true") != 0;
+}
+
+/* The operator may have to raise each topic's retention, so each gets a line.  No offset shows what
+ * compaction removes, so this counts as if the topic had only gained the policy "delete". */
+static void print_overdue_records(struct setting_loss *loss, const struct pst_resource_configs *topic)
+{
+    int64_t count;
+
+    loss->is_upper_bound = false;
+    count = count_lost_records(loss, topic, STR_LITERAL("compact"));
+    loss->is_incomplete |= count < 0;
+    if (count <= 0)
+        return;
+    loss->topic_count++;
+    cli_error(loss->cli,
+              "warning: resuming the cleanup deletes %s %" PRId64
+              " record%s of %s, which has retention.ms=%" PRId64 " and retention.bytes=%" PRId64,
+              loss->is_upper_bound ? "up to" : "about", count, count == 1 ? "" : "s", topic->name,
+              limit_after_changes(loss, topic, "retention.ms"),
+              limit_after_changes(loss, topic, "retention.bytes"));
+}
+
+static void warn_of_resumed_cleanup(struct setting_loss *loss)
+{
+    const char *broker = loss->resource->name;
+
+    loss->setting.name = "cleanup.policy";
+    loss->count_topic = print_overdue_records;
+    measure_cluster_loss(loss);
+    if (loss->is_incomplete)
+        cli_error(loss->cli, "warning: resuming the cleanup may delete records that could not be counted");
+    if (loss->is_incomplete || loss->topic_count > 0)
+        cli_error(loss->cli,
+                  "to keep the records, raise the retention first; to pause the cleanup again, run: penstock "
+                  "configs set -n %s " CLEANUP_PAUSED_KEY "=true",
+                  broker[0] == '\0' ? "default" : broker);
+    else if (loss->cli->dry_run)
+        cli_error(loss->cli, "no record is beyond its topic's retention");
+    pst_result_free(loss->sizes);
+}
+
+/* ---- all changes ---- */
+
 void warn_of_deleting_settings(const struct cli *cli, const struct pst_resource_changes *resource)
 {
     for (size_t i = 0; resource->type != PST_RESOURCE_GROUP && i < resource->change_count; i++) {
-        struct setting_loss loss = {cli, resource, resource->changes[i].name};
+        struct setting_loss loss = {.cli = cli,
+                                    .resource = resource,
+                                    .key = resource->changes[i].name,
+                                    .count_topic = compare_topic_setting};
 
+        loss.level = resource->type == PST_RESOURCE_TOPIC ? PST_SOURCE_TOPIC
+                     : resource->name[0] == '\0'          ? PST_SOURCE_DYNAMIC_DEFAULT_BROKER
+                                                          : PST_SOURCE_DYNAMIC_BROKER;
+        if (resumes_cleanup(&loss, &resource->changes[i]) && !is_invalid_change(cli, *resource))
+            warn_of_resumed_cleanup(&loss);
         if (!removing_setting_find(loss.key, &loss.setting))
             continue;
-        if (resource->type == PST_RESOURCE_TOPIC) {
-            loss.level = PST_SOURCE_TOPIC;
+        if (resource->type == PST_RESOURCE_TOPIC)
             measure_topic_loss(&loss, resource->name);
-        } else {
-            loss.level =
-                resource->name[0] == '\0' ? PST_SOURCE_DYNAMIC_DEFAULT_BROKER : PST_SOURCE_DYNAMIC_BROKER;
+        else
             measure_cluster_loss(&loss);
-        }
         if ((loss.topic_count > 0 || loss.is_incomplete) && !is_invalid_change(cli, *resource))
             print_setting_loss(&loss);
         pst_result_free(loss.sizes);

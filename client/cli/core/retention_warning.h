@@ -1,6 +1,6 @@
 /* Warns on standard error when a change of settings lets the broker delete records that exist now.  A warning
- * has their number, and the command that takes the change back.  It appears even with -q.  Main thread; cli
- * must be connected. */
+ * has their number, and the command that takes the change back.  Resuming a paused cleanup is such a change.
+ * A warning appears even with -q.  Main thread; cli must be connected. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_RETENTION_WARNING_H
 #define PENSTOCK_CLIENT_CLI_CORE_RETENTION_WARNING_H
 

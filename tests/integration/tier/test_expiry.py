@@ -192,6 +192,7 @@ def test_an_erasure_takes_a_whole_queue_and_no_namesake():
     broker.cli("queues", "delete", "mail")
     broker.stop_completely()
     assert "up to 2 records of mail" in broker.look("erase", "mail").errors and has(broker, b"private")
+    assert ["reasons" in broker.look("erase", name).errors for name in ("mail", "plain")] == [True, False]
     assert [len(broker.look("erase", name, "--execute").lines) for name in ("mail", "plain")] == [3, 1]
     assert not has(broker, b"private") and has(broker, b"in plain.dead")
 

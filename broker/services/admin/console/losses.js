@@ -43,6 +43,7 @@ export function Losses() {
       ${found.losses.some(mayHaveLeftGap) && html`<p class="note">
         After a crash, later offsets may be lost too. New records follow after a gap. kafka-go's Reader and kafka-python 2.0 return the gap's marker as a record,
         and a program that waits for the last offset, such as Faust, hangs until you write a record to the partition.
+        A reader that advances by a fixed number of offsets, such as Spark with maxOffsetsPerTrigger, can need hours for the gap, so run it once without that limit.
       </p>`}
       ${mayDismiss && html`<div class="tools"><button type="button" onClick=${() => open(found)}>Dismiss</button></div>`}
       <${Table} caption="Lost records" columns=${COLUMNS} rows=${found.losses} id=${keyOf} />
