@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from tests import ROOT
 from tests.clients import applications, cleaners, comparisons, decoders, exactly_once, members, old_clients, own_settings, queues, secured, sign_on, turns
-from tests.clients import gaps, moving, moving_cluster, streams_groups
+from tests.clients import gaps, moving, moving_cluster, streams_groups, undelete
 from tests.clients.connect_guide import connect_guide
 from tests.clients.generated_clients import generated_python, generated_typescript
 from tests.clients.install import INSTALL, Failure, Skip, command, go, java, librdkafka, need, node, python, tail
@@ -549,6 +549,7 @@ SUITES = {
     "groups-mixed": mixed,
     "resets": resets,
     "gaps": gaps.gaps,
+    "undelete": undelete.on_one_node,
     "generated-typescript": generated_typescript,
     "decoders": decoders.decoders,
     "secured": secured.secured,
@@ -572,6 +573,7 @@ LONG_SUITES = {
     "librdkafka-tests-848": librdkafka_tests("consumer"),
     "streams-tests": streams_tests,
     "streams-cluster": streams_groups.cluster,
+    "undelete-cluster": undelete.on_three_nodes,
     "own-tools": comparisons.own_tools,
     "schema-pairs": decoders.schema_pairs,
     "generated-python": generated_python,

@@ -103,6 +103,66 @@ static void warn_of_unmoved_position(const struct topic_import *import, const st
     }
 }
 
+/* An application may have finished fetched records after the deletion, and committed them in a new topic of
+ * the same name. Only the operator can tell that from a stale commit. `offset` is -1 if the group gets no
+ * position. */
+static void warn_of_higher_commit(const struct topic_import *import, struct position_key key,
+                                  int64_t committed, int64_t offset)
+{
+    char outcome[48] = "no position";
+
+    if (key.is_share || committed <= max_i64(offset, 0))
+        return;
+    if (offset >= 0)
+        snprintf(outcome, sizeof outcome, "offset %" PRId64, offset);
+    cli_error(import->cli,
+              "warning: %s-%d: group %s has committed offset %" PRId64
+              " in the new topic, but gets %s, so it may process records twice; "
+              "if the commit is right, run penstock groups reset-offsets before you start its members",
+              import->name, key.partition, key.group.at, committed, outcome);
+}
+
+/* Compares a group's planned commits with those that it has now. If the group cannot be read, its commit
+ * reports the reason. */
+static void warn_of_overwritten_commits(const struct topic_import *import, struct position_key key,
+                                        const struct pst_commit *planned, size_t count)
+{
+    const struct pst_group_offsets *live;
+
+    if (key.is_share ||
+        pst_group_offsets(import->cli->client, key.group.at, NULL, 0, CLI_TIMEOUT_MS, &live, NULL) != 0)
+        return;
+    for (const struct pst_group_offset *one = live->offsets; one < live->offsets + live->count; one++) {
+        key.partition = one->partition;
+        for (size_t i = 0; i < count; i++)
+            if (planned[i].partition == one->partition && strcmp(one->topic, import->name) == 0)
+                warn_of_higher_commit(import, key, one->offset, planned[i].offset);
+    }
+    pst_result_free(live);
+}
+
+void imported_positions_warn_of_replacement(const struct topic_import *import)
+{
+    void *value;
+
+    for (size_t cursor = 0; hashmap_next(import->sources->positions, &cursor, NULL, &value);) {
+        const struct old_position *old = value;
+        const struct pst_commit planned = {.partition = old->key.partition, .offset = old->old_offset};
+
+        warn_of_overwritten_commits(import, old->key, &planned, 1);
+    }
+}
+
+/* A merge ignores a position that gather_source_positions takes for one of an earlier topic. */
+static void warn_of_ignored_position(const struct topic_import *import, const struct old_position *position,
+                                     const struct source_position *sources)
+{
+    size_t chosen = plan_position(sources, import->mark.count);
+
+    warn_of_higher_commit(import, position->key, position->old_offset,
+                          chosen < import->mark.count ? sources[chosen].offset : -1);
+}
+
 /* Marks the offsets [first, end) as dealt with. */
 static void add_redriven_run(const struct topic_import *import, int32_t partition,
                              struct redrive_progress *progress, int64_t first, int64_t end)
@@ -257,6 +317,8 @@ static bool set_imported_group(const struct topic_import *import, struct importe
     for (size_t i = 0; i < group->count; i++)
         commits[i] = (struct pst_commit){import->name, group->positions[i]->key.partition,
                                          group->positions[i]->offset, -1, group->positions[i]->metadata};
+    if (import->plan.step != STEP_MERGE) /* in the dry run of a merge, the live topic is one of the sources */
+        warn_of_overwritten_commits(import, group->positions[0]->key, commits, group->count);
     code = import->cli->dry_run ? 0 : commit_imported_group(import, group, commits, !is_copy && !is_share);
     if (code == PST_KAFKA_NON_EMPTY_GROUP && import_is_of_queue(import))
         return true; /* its workers start at the first job, and the finished ones are not there */
@@ -297,6 +359,8 @@ bool imported_positions_commit(const struct topic_import *import)
 
             if (!gather_source_positions(import, position->key, found))
                 return false;
+            if (found[source].offset < 0)
+                warn_of_ignored_position(import, position, found);
             if (plan_position(found, import->mark.count) != source)
                 continue;
             position->offset = found[source].offset;
@@ -320,10 +384,11 @@ bool imported_positions_commit(const struct topic_import *import)
         cli_error(import->cli, "warning: restart the members of the group %s when this command has ended",
                   groups[i].positions[0]->group);
     if (import->needs_restarts)
-        cli_error(import->cli,
-                  "warning: the leader epochs of %s have begun again, so a running librdkafka client may "
-                  "stall on it until you restart that client",
-                  import->name);
+        cli_error(
+            import->cli,
+            "warning: the leader epochs of %s have begun again, so a running librdkafka or Java client may "
+            "stall on it until you restart that client",
+            import->name);
     /* A removed member reads on until its next heartbeat, so the topic must not open before then. */
     for (size_t i = 0, pauses = 0; i < group_count; i++)
         while (groups[i].member_count > 0 && pauses++ < PAUSES_MAX &&

@@ -237,7 +237,8 @@ static bool find_free_space(struct topic_import *import)
     if (pst_describe_log_dirs(import->cli->client, -1, CLI_TIMEOUT_MS, &dirs, &error) != 0)
         return true;
     for (size_t i = 0; i < dirs->count; i++)
-        facts->free_bytes += dirs->dirs[i].usable_bytes;
+        if (dirs->dirs[i].usable_bytes >= 0)
+            facts->free_bytes = max_i64(facts->free_bytes, 0) + dirs->dirs[i].usable_bytes;
     facts->needed_bytes += facts->is_of_queue ? 0 : live_bytes_only_in_bucket(dirs, import->name);
     pst_result_free(dirs);
     return true;
@@ -263,6 +264,7 @@ bool live_topic_gather(struct topic_import *import)
     for (enum config_id id = 0; id < CONFIG_COUNT; id++)
         if (!copy_fact_text(import, deleted_topic_setting(import->sources, id), &import->facts.old[id]))
             return false;
+    import->facts.free_bytes = -1;
     import->facts.is_of_queue = import_is_of_queue(import);
     import->facts.old_partition_count = import->sources->topic->partition_count;
     if (live->partition_count == 0)

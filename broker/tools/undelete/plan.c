@@ -97,7 +97,7 @@ static enum plan_step choose_plan_step(const struct topic_plan *plan, const stru
         return REFUSE_NEW_RECORDS;
     if (is_first_attempt && facts->filtered_topic != NULL)
         return REFUSE_FILTERED;
-    if (is_first_attempt && facts->free_bytes > 0 && plan->disk_bytes > facts->free_bytes)
+    if (is_first_attempt && facts->free_bytes >= 0 && plan->disk_bytes > facts->free_bytes)
         return REFUSE_NO_SPACE;
     if (live->has_records)
         return STEP_MERGE;

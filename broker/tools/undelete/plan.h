@@ -38,7 +38,7 @@ struct plan_facts {
     const char *filtered_topic;         /* which copies from this name, or NULL */
     int64_t needed_bytes;               /* of all replicas */
     int64_t planned_bytes;              /* for the earlier parts of its queue */
-    int64_t free_bytes;                 /* 0: unknown */
+    int64_t free_bytes;                 /* -1: unknown */
 };
 
 enum plan_step {

@@ -95,6 +95,9 @@ MUST_CHECK enum pst_status merged_delays_copy(const struct merged_delays *delays
 
 /* Prints the groups' positions, and sets them unless this is a dry run. Goes on after a failure. */
 bool imported_positions_commit(const struct topic_import *import);
+/* An empty topic that is replaced takes its groups' commits with it. This warns of those that are higher than
+ * the groups' positions in the first source. */
+void imported_positions_warn_of_replacement(const struct topic_import *import);
 /* For the dry run of a merge: adds the live topic as a source that has only its offsets and positions. */
 bool imported_positions_add_live(struct topic_import *import);
 

@@ -21,10 +21,12 @@ static const char usage[] =
     "Experimental.  Brings a deleted topic or queue back from the backup into a running broker or cluster.\n"
     "URL is the brokers' penstock.tier.url.  With --at and --as, it copies an earlier state of any topic.\n"
     "\n"
-    "The committed records get their old offsets, and each group continues where it was.  Applications may\n"
-    "keep running: they retry while the topic is being filled, and consumers join their groups again.  The\n"
-    "topic gets its old settings, except for those that the command prints.  A queue gets its unfinished,\n"
-    "delayed and dead jobs.  If the command is interrupted, run it again.  --dry-run prints the plan.\n"
+    "Stop the topic's clients, undelete the topic, and start them again; or use --as.  The topic gets a new\n"
+    "id, and a client that keeps running can stall, or repeat or skip records.\n"
+    "\n"
+    "The committed records get their old offsets, and each group continues where it was.  The topic gets\n"
+    "its old settings, except for those that the command prints.  A queue gets its unfinished, delayed and\n"
+    "dead jobs.  If the command is interrupted, run it again.  --dry-run prints the plan.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock undelete file:///mnt/backup orders\n"
@@ -257,6 +259,8 @@ static bool replace_live_topic(struct undelete *command, struct topic_import *im
         !(command->has_suspended_queue = live_queue_configure(command->imports, false)))
         return false;
     plan_report_lost_settings(import);
+    if (import->plan.step == STEP_REPLACE)
+        imported_positions_warn_of_replacement(import);
     if (!live_topic_delete(import))
         return false;
     if (import->plan.step == STEP_MERGE)
@@ -403,6 +407,12 @@ static bool plan_undelete(struct undelete *command, const char *name)
     return true;
 }
 
+/* Whether clients may know the topic's name under another id. A merge deletes the topic that --as names. */
+static bool changes_topic_id(const struct topic_import *import)
+{
+    return strcmp(import->name, import->sources->topic->name) == 0 || import->mark.count > 1;
+}
+
 static bool print_undelete_plan(struct undelete *command)
 {
     for (struct topic_import *import = command->imports; import < command->imports + command->import_count;
@@ -416,6 +426,11 @@ static bool print_undelete_plan(struct undelete *command)
             return false;
         plan_report_withheld_settings(import);
     }
+    if (command->imports->plan.step != STEP_NOTHING && changes_topic_id(command->imports))
+        cli_error(&command->cli,
+                  "stop the clients of %s before you undelete it, and start them again afterwards; or choose "
+                  "another name with --as",
+                  command->new_name);
     return true;
 }
 
@@ -467,6 +482,10 @@ static bool execute_undelete(struct undelete *command)
     if (!command->cli.json && !command->cli.quiet)
         cli_printf(stdout, "%s is %sback as of %s\n", first->name, was_done ? "already " : "",
                    bucket_round_time(first->sources->bucket.metadata.time_ms, when));
+    output_flush();
+    if (changes_topic_id(first))
+        cli_error(&command->cli, "%s has a new topic id; restart every client of it that has kept running",
+                  first->name);
     return has_positions;
 }
 

@@ -1,4 +1,5 @@
 """A tiered topic that is larger than the disk comes back, and does not fill the disk."""
+import contextlib
 import shutil
 import sys
 
@@ -82,7 +83,19 @@ def test_a_merge_needs_room_for_the_new_records_in_the_bucket():
     check_events()
 
 
+def test_a_disk_without_a_free_byte_is_not_an_unknown_one():
+    with open(broker.dir + "/../filler", "wb", buffering=0) as filler:
+        def is_refused_without_space() -> bool:
+            with contextlib.suppress(OSError):  # the broker frees its reserve when the disk is full
+                while filler.write(VALUE):
+                    pass
+            return "have 0 B of free space" in broker.undelete("plain", "--dry-run", code=1).errors
+
+        wait_for(is_refused_without_space, "the refusal")
+
+
 run(test_a_merge_needs_room_for_the_new_records_in_the_bucket,
     test_recover_leaves_the_objects_in_the_bucket, test_undelete_waits_for_the_uploads, test_a_topic_that_must_stay_on_the_disk_is_refused,
-    test_a_tiered_topic_whose_uploads_were_stopped_is_refused, test_a_queue_needs_room_for_its_unfinished_and_dead_jobs)
+    test_a_tiered_topic_whose_uploads_were_stopped_is_refused, test_a_queue_needs_room_for_its_unfinished_and_dead_jobs,
+    test_a_disk_without_a_free_byte_is_not_an_unknown_one)
 broker.kill()

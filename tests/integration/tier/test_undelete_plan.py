@@ -45,7 +45,7 @@ def test_the_leader_epoch_continues_above_the_old_one() -> None:
         delete(topic)
         if topic == "created":
             create(broker.client(), topic)
-        assert "restart" not in broker.undelete(topic).errors and min(leader_epochs(topic)) > old > 0
+        assert "leader epochs" not in broker.undelete(topic).errors and min(leader_epochs(topic)) > old > 0
         response = ask(broker.client(), "OffsetForLeaderEpoch", 3, {"replicaId": -1, "topics": [
             {"topic": topic, "partitions": [{"partition": 0, "currentLeaderEpoch": -1, "leaderEpoch": old}]}]})
         assert response["topics"][0]["partitions"][0]["endOffset"] == 3
@@ -66,6 +66,41 @@ def test_members_get_time_to_see_the_new_epoch() -> None:
         waited = time.monotonic() - started
         assert member.join("watching", member.join("watching")[4])[0] == 0
     assert undelete.result().of("position") and waited >= 2
+
+
+def test_the_command_asks_for_a_restart_unless_it_makes_a_copy() -> None:
+    create(broker.client(), "renewed")
+    broker.fill("renewed", 1)
+    delete("renewed")
+    assert all("client" not in broker.undelete("renewed", "--as", "beside", *flags).errors for flags in (["--dry-run"], []))
+    assert "stop the clients of renewed" in broker.undelete("renewed", "--dry-run").errors
+    assert re.search("new topic id; restart", broker.undelete("renewed").errors.splitlines()[-1])
+
+
+def test_a_higher_commit_in_the_new_topic_gets_a_warning() -> None:
+    """The new topic is filled, merged, or replaced by one with fewer partitions."""
+    for topic, settings, partitions, flags in ("refilled", {}, 1, []), ("joined", {}, 1, ["--merge"]), ("narrowed", COMPACTED, 2, []):
+        create(broker.client(), topic, settings)
+        broker.fill(topic, 9)
+        assert all(broker.groups().commit(group, {(topic, 0): 4}) == 0 for group in ("ahead", "level", "behind"))
+        delete(topic)
+        create(broker.client(), topic, partitions=partitions)
+        broker.fill(topic, len(flags))
+        assert all(broker.groups().commit(group, {(topic, 0): offset}) == 0 for group, offset in (("ahead", 7), ("level", 4), ("behind", 0)))
+        for mode in ["--dry-run"], []:
+            errors = broker.undelete(topic, *flags, *mode).errors
+            assert re.findall(r"group (\w+) has committed offset (\d+) .* gets offset (\d+)", errors) == [("ahead", "7", "4")], (topic, mode, errors)
+        assert broker.positions("ahead")[topic, 0] == 4
+
+
+def test_an_erased_topic_is_not_offered() -> None:
+    for turn in range(3):
+        create(broker.client(), "thrice")
+        broker.fill("thrice", 1)
+        delete("thrice")
+        if turn == 0:
+            broker.look("erase", "thrice", "--wait", "--execute")
+    assert broker.undelete("thrice", "--dry-run").errors.count("--id") == 1
 
 
 def test_no_user_can_use_up_the_epochs() -> None:
@@ -207,7 +242,8 @@ try:
     run(test_the_leader_epoch_continues_above_the_old_one, test_a_rescued_copy_keeps_its_records_until_the_printed_commands,
         test_both_retentions_of_a_topic_without_uploads_are_lifted, test_settings_that_the_broker_refuses_change_nothing,
         test_a_merge_says_what_each_group_repeats_or_skips, test_no_user_can_use_up_the_epochs, test_a_printed_command_keeps_a_quote_in_a_setting,
-        test_members_get_time_to_see_the_new_epoch,
+        test_members_get_time_to_see_the_new_epoch, test_the_command_asks_for_a_restart_unless_it_makes_a_copy,
+        test_a_higher_commit_in_the_new_topic_gets_a_warning, test_an_erased_topic_is_not_offered,
         test_a_merge_does_not_take_a_left_over_position_for_progress, test_a_repeated_command_keeps_its_time_and_a_lost_end_leaves_no_gap)
 finally:
     broker.stop()

@@ -19,7 +19,7 @@ static int set_up(void **state)
     (void)state;
     wanted = (struct import_mark){IMPORT_CHECKING, .ids = {{{1}}}, .count = 1};
     live = (struct live_topic){.id = {{2}}, .partition_count = 2};
-    facts = (struct plan_facts){.old_partition_count = 2};
+    facts = (struct plan_facts){.old_partition_count = 2, .free_bytes = -1};
     return 0;
 }
 
@@ -125,6 +125,8 @@ static void the_records_must_fit_unless_their_segments_can_leave(void **state)
     (void)state;
     facts.planned_bytes = facts.needed_bytes = 50;
     expect_step(STEP_FILL);
+    facts.free_bytes = 0;
+    expect_step(REFUSE_NO_SPACE);
     facts.free_bytes = 100;
     expect_step(STEP_FILL);
     facts.free_bytes--;
