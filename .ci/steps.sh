@@ -167,6 +167,7 @@ shards kafka 4 client_suites answers same-tools own-tools apache-kafka cleaners 
     ruby-kafka --shard
 part schemas client_suites registry-clients generated-python schema-pairs protoc
 part streams-cluster client_suites streams-cluster
+part clients-undelete client_suites undelete-cluster
 shards streams 10 streams_tests
 shards librdkafka 3 librdkafka_tests
 for name in tests/deploy/test_*.py; do name=$(basename "$name" .py) && part "deploy-${name#test_}" deployed "$name"; done
