@@ -103,13 +103,19 @@ static enum pst_status read_settings_text(const struct tls_store *store, const s
                                           struct tls_items *ret, struct buf *reason)
 {
     enum pst_status status;
+    int beside_key;
 
     buf_printf(reason, "%s: the value ", kind->text);
     status = tls_pem_read(str_of(or_empty(store->key)), or_empty(store->key_password), ret, reason);
+    beside_key = sk_X509_num(ret->certificates);
     /* Both settings may have the text of one combined file. */
     if (status == PST_OK)
         status =
             tls_pem_read(str_of(or_empty(store->certificates)), ret->key != NULL ? NULL : "", ret, reason);
+    /* After a renewal, the key's text may still have the old certificate.  The first match counts, so the
+     * certificates of that text go last. */
+    for (int i = 0; i < beside_key && status == PST_OK; i++)
+        status = tls_items_add(ret, sk_X509_shift(ret->certificates), reason);
     return status;
 }
 

@@ -4,6 +4,7 @@
 #include "common/auth/tls_name.h"
 #include "tests/harness/c/temp_dir.h"
 
+#include <openssl/pem.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -230,6 +231,37 @@ static void two_keys_in_one_text_are_refused(void **state)
     free(certificate);
 }
 
+static void the_certificate_setting_overrides_a_certificate_beside_the_key(void **state)
+{
+    char *combined = vector("ec-key.pem"), *unrelated = vector("rsa-ca.pem"), *renewed;
+    struct reading reading = {
+        .store = {"PEM", .key = combined, .certificates = unrelated}, "CN=EC broker,O=Example", 2};
+    BIO *pem = BIO_new(BIO_s_mem());
+    X509_NAME *name = X509_NAME_new();
+    struct tls_items old;
+    struct buf reason;
+    X509 *certificate;
+
+    (void)state;
+    expect_reading(&reading, tls_keys_read); /* the setting has no certificate of this key */
+    buf_init(&reason, 2000);
+    assert_int_equal(tls_keys_read(&reading.store, &old, &reason), PST_OK);
+    certificate = sk_X509_value(old.certificates, 0);
+    assert_true(X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, (const uint8_t *)"renewed", -1, -1, 0));
+    assert_true(X509_set_subject_name(certificate, name) && X509_sign(certificate, old.key, EVP_sha256()));
+    assert_true(PEM_write_bio_X509(pem, certificate) && BIO_write(pem, "", 1) == 1);
+    BIO_get_mem_data(pem, &renewed);
+    reading.store.certificates = renewed;
+    reading.subject = "CN=renewed";
+    expect_reading(&reading, tls_keys_read); /* the issuer still comes from the key's text */
+    X509_NAME_free(name);
+    BIO_free(pem);
+    tls_items_free(&old);
+    buf_free(&reason);
+    free(unrelated);
+    free(combined);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +271,7 @@ int main(void)
         cmocka_unit_test(keys_are_read_in_every_form_that_openssl_writes),
         cmocka_unit_test(an_encrypted_key_needs_its_password),
         cmocka_unit_test(two_keys_in_one_text_are_refused),
+        cmocka_unit_test(the_certificate_setting_overrides_a_certificate_beside_the_key),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
