@@ -1,11 +1,15 @@
 #include "broker/tools/users/offline_credentials.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/metadata/image/image.h"
+#include "common/auth/scram.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+#define LOOKUP_ARENA_BYTES (1u << 20)
 
 /* Prevents a second metadata log from being created while another of log.dirs has one. */
 static bool can_hold_metadata(const struct log_dir *dir)
@@ -42,8 +46,26 @@ static void ignore_offline_completion(struct metadata_op *op)
     (void)op; /* the local provider completes the operation before the call returns */
 }
 
+/* Returns false if out of memory. */
+static bool find_stored_mechanisms(struct metadata *metadata, struct str user, unsigned *ret)
+{
+    struct arena *arena = arena_new(LOOKUP_ARENA_BYTES);
+    const struct metadata_image *image;
+
+    if (arena == NULL)
+        return false;
+    image = metadata_acquire(metadata);
+    *ret = 0;
+    for (int8_t mechanism = SCRAM_SHA_256; mechanism <= SCRAM_SHA_512; mechanism++)
+        if (metadata_credential_find(image, user, mechanism, arena) != NULL)
+            *ret |= 1u << mechanism;
+    metadata_release(image);
+    arena_free(arena);
+    return true;
+}
+
 static enum pst_status alter_in(const struct log_dir *dir, struct metadata_altered_credential *credentials,
-                                unsigned count, char **ret_text)
+                                unsigned count, unsigned *ret_mechanisms, char **ret_text)
 {
     const struct meta_properties *meta = log_dir_meta(dir);
     struct metadata_settings settings = {.clock = &real_clock,
@@ -59,7 +81,10 @@ static enum pst_status alter_in(const struct log_dir *dir, struct metadata_alter
 
     if (status != PST_OK)
         return status;
-    metadata_alter_credentials(metadata, credentials, count, &op);
+    if (ret_mechanisms != NULL && !find_stored_mechanisms(metadata, credentials[0].user, ret_mechanisms))
+        status = PST_NOMEM;
+    else
+        metadata_alter_credentials(metadata, credentials, count, &op);
     if (op.error != KAFKA_NONE)
         status = metadata_is_offline(metadata) ? PST_IO : PST_NOSPACE;
     metadata_close(metadata);
@@ -68,7 +93,7 @@ static enum pst_status alter_in(const struct log_dir *dir, struct metadata_alter
 
 enum pst_status offline_alter_credentials(const char *dir, int32_t node_id,
                                           struct metadata_altered_credential *credentials, unsigned count,
-                                          struct buf *reason)
+                                          unsigned *ret_mechanisms, struct buf *reason)
 {
     struct log_dir *opened = NULL;
     char *text = NULL;
@@ -82,7 +107,7 @@ enum pst_status offline_alter_credentials(const char *dir, int32_t node_id,
         if (status == PST_OK)
             status = adopt_dir(opened, node_id, &text);
         if (status == PST_OK)
-            status = alter_in(opened, credentials, count, &text);
+            status = alter_in(opened, credentials, count, ret_mechanisms, &text);
         if (status != PST_OK)
             buf_append_text(reason, text != NULL ? text : pst_status_text(status));
     }

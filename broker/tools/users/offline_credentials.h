@@ -11,12 +11,16 @@
  * `dir` is the entry of log.dirs that holds the metadata. It may also be new or empty; it then becomes the
  * data directory of a new cluster, owned by the broker `node_id`. Otherwise `node_id` is ignored.
  *
+ * Unless `ret_mechanisms` is NULL, it gets the bit 1 << mechanism for each credential that the first user of
+ * the list had before.
+ *
  * Errors, all explained in `reason`:
  * - PST_BUSY: a daemon is using the directory.
  * - PST_INVALID: the metadata is in another directory.
  * - PST_NOMEM, PST_NOSPACE, PST_DENIED, PST_IO, PST_CORRUPT, PST_UNSUPPORTED. */
 MUST_CHECK enum pst_status offline_alter_credentials(const char *dir, int32_t node_id,
                                                      struct metadata_altered_credential *credentials,
-                                                     unsigned count, struct buf *reason);
+                                                     unsigned count, unsigned *ret_mechanisms,
+                                                     struct buf *reason);
 
 #endif

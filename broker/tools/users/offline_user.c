@@ -157,7 +157,8 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
     create_parents(user->data);
     mask = umask(077); /* the metadata holds hashes from which a password can be guessed */
     if (status == PST_OK)
-        status = offline_alter_credentials(user->data, user->node, credentials, count, &reason);
+        status = offline_alter_credentials(user->data, user->node, credentials, count, user->ret_mechanisms,
+                                           &reason);
     umask(mask);
     ownership_end(&ownership);
     explicit_bzero(secrets, sizeof secrets);

@@ -67,7 +67,7 @@ static const struct cli_flag flags[] = {
      "generate the password, and write the user's settings for Java, kcat and Python into DIRECTORY, with a "
      "copy of the CA certificate"},
     {'m', "mechanism", "NAME", CLI_CALL(take_mechanism), "create,delete",
-     "only SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)"},
+     "only SCRAM-SHA-256 or SCRAM-SHA-512 (default: both); the other mechanism keeps its password"},
     {'i', "iterations", "N", CLI_NUMBER(struct users, iterations, SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX),
      "create", "hash iterations, 4096 (default) to 16384"},
     {'d', "data", "DIRECTORY", CLI_TEXT(struct users, data), "create,delete",
@@ -170,14 +170,16 @@ static unsigned meant_mechanisms(const struct users *users)
     return meant;
 }
 
-static bool alter_offline(const struct users *users, const char *name, const char *password)
+static bool alter_offline(const struct users *users, const char *name, const char *password,
+                          unsigned *ret_before)
 {
     const struct offline_user user = {.data = users->data,
                                       .node = (int32_t)users->node,
                                       .name = name,
                                       .mechanism = users->mechanism,
                                       .password = password,
-                                      .iterations = (int32_t)users->iterations};
+                                      .iterations = (int32_t)users->iterations,
+                                      .ret_mechanisms = ret_before};
 
     return offline_user_alter(&users->cli, &user);
 }
@@ -265,12 +267,23 @@ static bool add_with_client_files(const struct users *users, const char *name)
 
 /* ---- verbs ---- */
 
+static void warn_of_kept_password(const struct users *users, const char *name, unsigned before)
+{
+    fflush(stdout);
+    for (size_t i = 0; i < MECHANISM_COUNT; i++)
+        if ((before >> mechanisms[i] & 1) != 0 && !is_meant(users, mechanisms[i]))
+            cli_error(&users->cli,
+                      "warning: %s keeps the earlier password for %s; without -m, the command applies to "
+                      "both mechanisms",
+                      name, pst_scram_name(mechanisms[i]));
+}
+
 static int add_user(void *arg)
 {
     struct users *users = arg;
     const char *name = users->cli.argv[1];
     unsigned before = 0;
-    bool done;
+    bool done, is_change;
 
     if (!is_user_name(&users->cli, name) ||
         (users->client_files != NULL && !out_dir_check_name(&users->cli, name)))
@@ -283,24 +296,25 @@ static int add_user(void *arg)
             "--client-files generates a password for a running broker: omit --data and --password-file");
     if (users->data == NULL && (!cli_connect(&users->cli) || !find_credentials(users, name, &before)))
         return CLI_FAILED;
+    is_change = before != 0; /* with --data, scripts get "created" for an existing user too */
     if (users->client_files != NULL) {
         done = add_with_client_files(users, name);
     } else {
         char *password = password_read_new(&users->cli, name, users->password_file);
 
         done = password != NULL &&
-               (users->data != NULL ? alter_offline(users, name, password)
+               (users->data != NULL ? alter_offline(users, name, password, &before)
                                     : alter_user(users, name, password, meant_mechanisms(users)));
         password_free(password);
     }
-    if (done)
-        cli_print_change(&users->cli, before != 0 ? "change" : "create", before != 0 ? "changed" : "created",
-                         "user", name);
-    if (done && users->data == NULL) {
-        fflush(stdout);
+    if (!done)
+        return CLI_FAILED;
+    cli_print_change(&users->cli, is_change ? "change" : "create", is_change ? "changed" : "created", "user",
+                     name);
+    warn_of_kept_password(users, name, before);
+    if (users->data == NULL)
         warn_of_open_listeners(&users->cli);
-    }
-    return done ? CLI_OK : CLI_FAILED;
+    return CLI_OK;
 }
 
 static int delete_users(void *arg)
@@ -312,14 +326,14 @@ static int delete_users(void *arg)
         return CLI_FAILED;
     for (int i = 1; i < users->cli.argc; i++) {
         const char *name = users->cli.argv[i];
-        unsigned there = 0;
+        unsigned before = 0, there;
         bool done;
 
         if (users->data != NULL)
-            done = alter_offline(users, name, NULL);
+            done = alter_offline(users, name, NULL, &before);
         else
-            done = find_credentials(users, name, &there);
-        there &= meant_mechanisms(users);
+            done = find_credentials(users, name, &before);
+        there = before & meant_mechanisms(users);
         if (done && users->data == NULL && there == 0) {
             report_missing_user(users, name);
             done = false;
@@ -329,10 +343,12 @@ static int delete_users(void *arg)
                 cli_confirm(&users->cli, "You are authenticated as this user. If it is the only super user, "
                                          "only --data on the stopped broker restores access. Delete it?");
         done = done && (users->data != NULL || alter_user(users, name, NULL, there));
-        if (done)
+        if (done) {
             cli_print_change(&users->cli, "delete", "deleted", "user", name);
-        else
+            warn_of_kept_password(users, name, before);
+        } else {
             code = CLI_FAILED;
+        }
     }
     if (code == CLI_OK)
         cli_hint(&users->cli, "a user's ACLs stay, and links between topics still act on them; penstock acls "

@@ -42,6 +42,9 @@ struct offline_user {
     int mechanism;        /* enum pst_scram_mechanism; 0: all of them */
     const char *password; /* NULL deletes the user */
     int32_t iterations;
+    /* May be NULL.  Except in a dry run, it gets the bit 1 << mechanism for each credential that the user
+     * had. */
+    unsigned *ret_mechanisms;
 };
 
 /* Changes SCRAM credentials in a data directory that no broker is using. A dry run only checks that none is.

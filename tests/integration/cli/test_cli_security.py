@@ -133,6 +133,16 @@ def a_user_is_added_changed_and_deleted():
     assert "no such user" in penstock("users", "delete", "alice", "-F", ADMIN, status=1)
 
 
+def a_password_that_stays_is_named():
+    for place in ["-F", ADMIN], ["--data", os.path.join(TMP, "two-passwords")]:
+        penstock("users", "create", "dora", *place, data="old")
+        for verb in "create", "delete":
+            done = subprocess.run([PROGRAM, "users", verb, "dora", "-m", "SCRAM-SHA-512", *place], input=b"new", capture_output=True, timeout=SECONDS)
+            assert done.returncode == 0 and b"dora keeps the earlier password for SCRAM-SHA-256" in done.stderr
+        for verb in "create", "delete":
+            penstock("users", verb, "dora", "-m", "SCRAM-SHA-256", *place, data="new")
+
+
 def a_terminal_asks_twice_and_shows_nothing():
     def type_at_prompts(*lines):
         terminal, other = pty.openpty()
@@ -302,7 +312,7 @@ def bash_completes_users_permissions_and_quotas():
 try:
     run(settings_come_from_a_file, a_sloppy_file_reads_like_a_clean_one, flags_override_the_file,
         a_bad_file_is_named_with_its_line, a_user_is_added_changed_and_deleted, a_terminal_asks_twice_and_shows_nothing,
-        unusable_credentials_are_rejected, a_data_directory_gets_users_before_its_first_start,
+        a_password_that_stays_is_named, unusable_credentials_are_rejected, a_data_directory_gets_users_before_its_first_start,
         acls_allow_and_deny_access, a_broker_with_hidden_topics_is_not_called_empty,
         what_list_prints_can_be_typed_again, meaningless_acls_are_rejected,
         quotas_are_set_listed_and_deleted, bash_completes_users_permissions_and_quotas)

@@ -136,7 +136,7 @@ static enum pst_status alter_offline(const char *dir, const char *user, struct b
 {
     struct metadata_altered_credential credential = {
         .user = str_of(user), .mechanism = 1, .iterations = 4096, .salt = SALT, .salted_password = SECRET};
-    enum pst_status status = offline_alter_credentials(dir, NODE_ID, &credential, 1, reason);
+    enum pst_status status = offline_alter_credentials(dir, NODE_ID, &credential, 1, NULL, reason);
 
     if (status == PST_OK)
         assert_int_equal(credential.error, KAFKA_NONE);
