@@ -14,6 +14,7 @@
 
 #define VALUE_BYTES_MAX   32000 /* with "User:", it fits a string of the protocol */
 #define MERGED_FIELDS_MAX 256
+#define NESTING_MAX       100
 #define RESOURCE_FIELDS   "topic, group, transactional-id, cluster, delegation-token, user"
 #define QUOTA_FIELDS                                                                                         \
     "producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate, "                 \
@@ -537,17 +538,48 @@ static bool read_file_sections(struct file_reader *reader, const yaml_node_t *ro
            read_file_section(reader, "quotas", APPLY_QUOTA, read_declared_quota);
 }
 
-static bool read_yaml_documents(struct file_reader *reader, yaml_parser_t *parser)
+/* libyaml's time grows with the square of the depth, and its loader cannot be stopped.  So a second parser
+ * reads each document first.  It leaves all other errors to the loader. */
+static bool check_document_depth(struct file_reader *reader, yaml_parser_t *ahead)
+{
+    yaml_event_t event;
+
+    for (int depth = 0; yaml_parser_parse(ahead, &event);) {
+        yaml_event_type_t type = event.type;
+        size_t line = event.start_mark.line + 1;
+
+        yaml_event_delete(&event);
+        if (type == YAML_DOCUMENT_END_EVENT || type == YAML_NO_EVENT)
+            break;
+        depth += type == YAML_SEQUENCE_START_EVENT || type == YAML_MAPPING_START_EVENT;
+        depth -= type == YAML_SEQUENCE_END_EVENT || type == YAML_MAPPING_END_EVENT;
+        if (depth > NESTING_MAX) {
+            buf_printf(reader->problem, "line %zu: invalid YAML: it is nested more than %d deep", line,
+                       NESTING_MAX);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool load_yaml_document(struct file_reader *reader, yaml_parser_t *parser)
+{
+    if (yaml_parser_load(parser, &reader->document))
+        return true;
+    buf_printf(reader->problem, "line %zu: invalid YAML: %s%s", parser->problem_mark.line + 1,
+               parser->problem != NULL ? parser->problem : "out of memory",
+               str_ends_with(str_of(parser->context), "alias") ? "; write \"*\" with quotes" : "");
+    return false;
+}
+
+static bool read_yaml_documents(struct file_reader *reader, yaml_parser_t *parser, yaml_parser_t *ahead)
 {
     bool is_valid = true, has_ended = false;
 
     while (is_valid && !has_ended) {
         const yaml_node_t *root;
 
-        if (!yaml_parser_load(parser, &reader->document)) {
-            buf_printf(reader->problem, "line %zu: invalid YAML: %s%s", parser->problem_mark.line + 1,
-                       parser->problem != NULL ? parser->problem : "out of memory",
-                       str_ends_with(str_of(parser->context), "alias") ? "; write \"*\" with quotes" : "");
+        if (!check_document_depth(reader, ahead) || !load_yaml_document(reader, parser)) {
             count_skipped_entry(reader->items, reader->problem);
             return !reader->may_have_acls;
         }
@@ -607,23 +639,35 @@ static bool mentions_acls(struct str text)
             memmem(text.at, text.length, "deny", 4) != NULL || memchr(text.at, 0, text.length) != NULL);
 }
 
-bool apply_file_parse(struct str text, struct apply_items *ret, struct buf *problem)
+static bool open_yaml_parser(yaml_parser_t *parser, struct str text, struct buf *problem)
 {
-    struct file_reader reader = {.items = ret, .problem = problem, .may_have_acls = mentions_acls(text)};
-    yaml_parser_t parser;
-    bool is_valid;
-
-    if (!yaml_parser_initialize(&parser)) {
+    if (!yaml_parser_initialize(parser)) {
         buf_append_text(problem, "out of memory");
         return false;
     }
-    buf_init(&reader.scratch, INT16_MAX);
-    yaml_parser_set_input_string(&parser, (const unsigned char *)(text.length > 0 ? text.at : ""),
+    yaml_parser_set_input_string(parser, (const unsigned char *)(text.length > 0 ? text.at : ""),
                                  text.length);
-    is_valid = read_yaml_documents(&reader, &parser);
+    return true;
+}
+
+bool apply_file_parse(struct str text, struct apply_items *ret, struct buf *problem)
+{
+    struct file_reader reader = {.items = ret, .problem = problem, .may_have_acls = mentions_acls(text)};
+    yaml_parser_t parser, ahead;
+    bool is_valid;
+
+    if (!open_yaml_parser(&parser, text, problem))
+        return false;
+    if (!open_yaml_parser(&ahead, text, problem)) {
+        yaml_parser_delete(&parser);
+        return false;
+    }
+    buf_init(&reader.scratch, INT16_MAX);
+    is_valid = read_yaml_documents(&reader, &parser, &ahead);
     if (is_valid)
         sort_declared_items(ret, problem);
     yaml_parser_delete(&parser);
+    yaml_parser_delete(&ahead);
     buf_free(&reader.scratch);
     return is_valid;
 }
