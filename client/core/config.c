@@ -169,6 +169,8 @@ static pst_err_t settle_config(struct pst_config *config, struct pst_error *erro
                 error, PST_ERR_INVALID_CONFIG,
                 "%s has no effect: %s; remove it, or set an event callback to get this as a warning",
                 rdkafka_ignored_name(i), rdkafka_ignored_reason(i));
+    if (strlen(config->text[OPTION_CLIENT_ID]) > INT16_MAX)
+        return error_set(error, PST_ERR_INVALID_CONFIG, "client.id has more than %d bytes", INT16_MAX);
     if (config->text[OPTION_TRANSACTIONAL_ID][0] != '\0' && config->number[OPTION_IDEMPOTENCE] == 0)
         return error_set(error, PST_ERR_INVALID_CONFIG, "transactional.id needs enable.idempotence=true");
     if (config->number[OPTION_IDEMPOTENCE] && obstacle != NULL) {

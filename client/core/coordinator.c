@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+#define REFUSAL_INTERVAL_US 1000000 /* on_response seeks again, and retry.backoff.ms may be 0 */
+
 struct seek {
     struct request request;
     struct coordinator *coordinator;
@@ -86,6 +88,11 @@ void coordinator_seek(struct coordinator *coordinator)
     if (coordinator->seeking || coordinator->node != NULL ||
         client_now_us(coordinator->client) < coordinator->seek_at_us)
         return;
+    if (strlen(coordinator->key) > COORDINATOR_KEY_BYTES_MAX) {
+        coordinator->seek_at_us = client_now_us(coordinator->client) + REFUSAL_INTERVAL_US;
+        coordinator->on_response(coordinator, PST_ERR_INVALID_CONFIG, COORDINATOR_KEY_TOO_LONG);
+        return;
+    }
     seek = calloc(1, sizeof *seek);
     if (seek == NULL) {
         seek_later(coordinator);

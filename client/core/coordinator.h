@@ -8,12 +8,17 @@
 
 enum coordinator_kind { COORDINATES_GROUP = 0, COORDINATES_TRANSACTIONS = 1 }; /* as in FindCoordinator */
 
+/* FindCoordinator could carry a longer key, but its response cannot, so a broker would only disconnect. */
+#define COORDINATOR_KEY_BYTES_MAX INT16_MAX
+#define COORDINATOR_KEY_TOO_LONG  "the name of a group or a transactional.id has at most 32767 bytes"
+
 struct coordinator {
     struct pst_client *client;
     enum coordinator_kind kind;
     const char *key;
     struct list *in_flight; /* the owner's list of requests in flight */
-    /* Called after every response.  `code` is PST_ERR_NONE or an error that is not retriable. */
+    /* Called after every response, and for a key that is too long.  `code` is PST_ERR_NONE or an error that
+     * is not retriable. */
     void (*on_response)(struct coordinator *coordinator, pst_err_t code, const char *text);
 
     struct node *node; /* NULL if unknown or lost */

@@ -43,6 +43,8 @@ static pst_err_t lookup_coordinator(struct pst_client *client, const struct coor
     struct reply reply;
     pst_err_t code;
 
+    if (lookup.key.length > COORDINATOR_KEY_BYTES_MAX)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, COORDINATOR_KEY_TOO_LONG);
     message_init(&find_coordinator_request_schema, &lookup.request);
     code = call_send(client, &call, &reply, error);
     if (code != PST_ERR_NONE)

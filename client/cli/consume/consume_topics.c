@@ -266,7 +266,8 @@ bool consume_check_topics(struct consume *consume)
         ok =
             check_consumed_names(consume, found, is_first) && take_found_partitions(consume, found, is_first);
         pst_result_free(found);
-    } else if (!ok) {
+    } else if (!ok || code == PST_ERR_INVALID_ARGUMENT) {
+        ok = false;
         cli_report_error(&consume->cli, consume->texts[0], &error);
     }
     if (cli_has_setting(&consume->cli, "metadata.max.age.ms"))

@@ -50,12 +50,37 @@ static bool make_room_for_input(struct lines *lines)
     return has_room;
 }
 
+/* Returns false after printing an error. */
+static bool check_unread_size(const struct lines *lines)
+{
+    long long limit = lines->record_bytes_max + LINES_SPARE_BYTES;
+    bool has_cr;
+
+    if (lines->unread_bytes > LINES_RECORD_BYTES_MAX) {
+        fail_lines(lines, "too large for one record");
+        return false;
+    }
+    if ((long long)lines->unread_bytes <= limit)
+        return true;
+    has_cr = lines->number == 0 && memchr(lines->unread, '\r', lines->unread_bytes) != NULL;
+    if (has_cr && lines->cr_advice == NULL) /* only the end of the input shows whether CR ends its lines */
+        return true;
+    if (lines->record_bytes_max == 0)
+        cli_error(lines->cli, "%s: line %llu has more than %lld bytes", lines->name,
+                  (unsigned long long)lines->number + 1, limit);
+    else
+        cli_report_code(lines->cli, PST_ERR_MESSAGE_TOO_LARGE, "it exceeds max.request.size",
+                        "%s: record %llu has more than %lld bytes", lines->name,
+                        (unsigned long long)lines->number + 1, limit);
+    return false;
+}
+
 enum lines_result lines_read_more(struct lines *lines)
 {
     struct pollfd input = {.fd = fileno(lines->file), .events = POLLIN};
 
-    if (lines->unread_bytes > LINES_RECORD_BYTES_MAX)
-        return fail_lines(lines, "too large for one record");
+    if (!check_unread_size(lines))
+        return LINES_FAILED;
     if (!make_room_for_input(lines))
         return fail_lines(lines, "out of memory");
     while (!lines->at_end && interrupt_signal() == 0) {

@@ -6,6 +6,9 @@
 #include "common/str.h"
 
 #define LINES_RECORD_BYTES_MAX (1u << 30)
+/* Room for delimiters.  It also lets the producer report the exact size of a record that is a little too
+ * large. */
+#define LINES_SPARE_BYTES      (16u << 20)
 
 struct lines {
     const struct cli *cli; /* for error messages */
@@ -18,6 +21,9 @@ struct lines {
      * message does, so a reader of records sets this.  Such a text is then one line, and a warning gives this
      * advice. */
     const char *cr_advice;
+    /* The most input that the producer could accept as one record, or 0 if the lines are not records. Reading
+     * fails when a line exceeds this by LINES_SPARE_BYTES, or exceeds LINES_RECORD_BYTES_MAX. */
+    int64_t record_bytes_max;
     /* Called before each wait for input; may be NULL.  Returns true to be called again in a few milliseconds.
      */
     bool (*before_wait)(void *arg);

@@ -171,6 +171,9 @@ static bool send_input_jobs(struct job_sender *sender)
     size_t length;
     char *line;
 
+    /* With an idempotency key, the jobs bypass the producer, and only the broker limits their size. */
+    lines.record_bytes_max =
+        sender->keyed != NULL ? LINES_RECORD_BYTES_MAX : cli_setting_number(lines.cli, "max.request.size");
     interrupt_catch();
     do
         result = lines_next(&lines, &line, &length);

@@ -30,6 +30,7 @@
 
 #define HEADERS_MAX       64
 #define CHECKED_BYTES_MAX 4096 /* later topics of -J are not checked */
+#define TEXT_FACTOR_MAX   64   /* with escapes and field names, a text can be much larger than its record */
 
 static const char usage[] =
     "usage: penstock produce TOPIC [OPTION]... [FILE]...\n"
@@ -96,7 +97,7 @@ struct produce {
     uint64_t read_bytes;
     uint64_t input_bytes; /* total size of the input; 0 if unknown */
     _Atomic uint64_t failed;
-    _Atomic bool reported;
+    _Atomic pst_err_t last_code; /* of the latest delivery report */
 };
 
 static bool add_header(void *arg, const char *pair)
@@ -254,13 +255,16 @@ static void advise_on_permission(pst_err_t code, const char *topic)
 static void produce_delivered(const struct pst_delivery *delivery, void *arg)
 {
     struct produce *produce = arg;
+    bool is_repeated = produce->last_code == delivery->code;
 
+    if (!is_repeated)
+        produce->last_code = delivery->code;
     if (delivery->code == 0 && produce->prints_offsets)
         produce_offsets_add(&produce->offsets, delivery);
     if (delivery->code == 0)
         return;
     produce->failed++;
-    if (atomic_exchange(&produce->reported, true)) /* print only the first error; the others are counted */
+    if (is_repeated) /* a run of equal errors is printed once, and counted */
         return;
     cli_report_code(&produce->cli, delivery->code, delivery->text, "%s %d", delivery->topic,
                     delivery->partition);
@@ -595,6 +599,15 @@ static const char *advise_on_cr(const struct produce *produce)
     return produce->input_format != NULL ? "end the format with \\r" : "add -D '\\r'";
 }
 
+static int64_t largest_record_input(const struct produce *produce)
+{
+    bool is_converted = produce->cli.json || produce->input_format != NULL ||
+                        serializer_encodes(&produce->serializers.parts[RECORD_KEY]) ||
+                        serializer_encodes(&produce->serializers.parts[RECORD_VALUE]);
+
+    return cli_setting_number(&produce->cli, "max.request.size") * (is_converted ? TEXT_FACTOR_MAX : 1);
+}
+
 static bool send_file(struct produce *produce, const char *name)
 {
     bool is_input = strcmp(name, "-") == 0, sent;
@@ -603,6 +616,7 @@ static bool send_file(struct produce *produce, const char *name)
                           .name = is_input ? "standard input" : name,
                           .delimiter = produce->delimiter,
                           .cr_advice = advise_on_cr(produce),
+                          .record_bytes_max = largest_record_input(produce),
                           .before_wait = print_delivered_offsets,
                           .arg = produce};
 

@@ -1,0 +1,61 @@
+"""The command line refuses input past a limit quickly, and says so."""
+import json, os, subprocess
+
+from tests.harness.penstock import TMP, Broker, run
+from tests.integration.cli.pipelines import QUICK_BROKER, SECONDS, await_message, command, fill, next_line, penstock, running
+
+MIB = 1 << 20
+broker = Broker("limits", QUICK_BROKER).start()
+os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
+
+
+def an_endless_line_is_not_read_to_its_end():
+    fill("endless")
+    penstock("queues create endless-jobs")
+    for line, says in (("produce endless", "max.request.size"), ("produce endless -D ,", "max.request.size"),
+                       ("produce endless -J -X max.request.size=10000", "max.request.size"), ("queues send endless-jobs", "max.request.size"),
+                       ("users create ann", "line 1 has more"), ("groups reset-offsets endless --from-file -", "line 1 has more")):
+        with open(os.path.join(TMP, "zeros"), "w+b", buffering=0) as zeros:
+            zeros.truncate(64 * MIB)
+            done = subprocess.run(command(line), stdin=zeros, capture_output=True, text=True, timeout=SECONDS)
+            assert done.returncode == 1 and says in done.stderr and zeros.tell() < 20 * MIB, line
+    penstock("produce -t endless /dev/zero", status=1, says="max.request.size")
+    penstock("users create ann --password-file /dev/zero", status=1, says="line 1 has more")
+
+
+def a_long_line_passes_if_its_record_fits():
+    fill("long")
+    line = "produce -t long --dry-run "
+    assert b"1 record" in penstock(line + "-X message.max.bytes=25000000", b"x" * 20 * MIB)
+    assert b'"records":1,' in penstock(line + "-J -X max.request.size=5000000", json.dumps({"payload": "\1" * 4 * MIB}).encode())
+    assert b'"records":2000,' in penstock(line + "-J -X max.request.size=11000", b'{"payload":"%s"}\r' % (b"x" * 10000) * 2000)
+
+
+def a_name_that_fits_no_request_is_refused():
+    fill("named")
+    for line in ("consume -G %s named", "consume -G %s named -X group.protocol=consumer -X retry.backoff.ms=0", "consume --share %s named",
+                 "consume named -o stored -X group.id=%s", "groups describe %s", "groups delete %s",
+                 "produce named -X transactional.id=%s", "transactions describe %s", "topics list -X client.id=%s"):
+        penstock(line % ("n" * 32768), status=1, says="32767 bytes")
+    penstock("consume -G named " + "n" * 32768, status=1, says="INVALID_ARGUMENT")
+    penstock("consume named -e -G " + "n" * 32767)
+
+
+def a_running_producer_reports_each_new_refusal():
+    penstock("topics create small -c max.message.bytes=1000")
+    with running("produce small --offsets") as process:
+        for _ in range(2):
+            process.stdin.write(b"x" * 2000 + b"\n")
+            await_message(process, "MESSAGE_TOO_LARGE")
+            process.stdin.write(b"fits\n")
+            assert next_line(process.stdout)
+        errors = process.communicate((b"x" * 20000 + b"\n") * 3, timeout=SECONDS)[1]
+        assert errors.count(b"MESSAGE_TOO_LARGE") == 1 and b"5 of 7 records" in errors and process.returncode == 1
+
+
+try:
+    run(an_endless_line_is_not_read_to_its_end, a_long_line_passes_if_its_record_fits, a_name_that_fits_no_request_is_refused,
+        a_running_producer_reports_each_new_refusal)
+    broker.stop()
+finally:
+    broker.kill()
