@@ -442,6 +442,7 @@ static bool decode_with_schema(const struct decoding *it, const struct schema_fr
                          : it->decoder->cache == NULL
                              ? it->decoder->no_registry
                              : "it was not looked up, because too many others were not found");
+        it->result->needs_registry = it->result->problem != NULL && it->decoder->cache == NULL;
         it->result->is_registry_problem = it->result->problem != NULL && schema != NULL &&
                                           (schema->kind != SCHEMA_UNKNOWN || blames_url) &&
                                           !schema->is_unsupported;

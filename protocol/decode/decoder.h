@@ -69,6 +69,7 @@ struct decoded {
     enum decode_format format; /* of `json` */
     bool is_guess;             /* only the length or the first byte suggested the format */
     bool is_registry_problem;  /* the registry has failed to supply the schema, so the data may be good */
+    bool needs_registry;       /* the problem is that the decoder has no registry */
     bool has_schema;
     struct schema_id schema;
     struct str type_name; /* of the Avro or Protobuf type; may be null */

@@ -152,10 +152,12 @@ static const struct cli_flag flags[] = {
     {0, "ack", "HOW", CLI_TEXT(struct consume, ack), NULL,
      "with --share: accept (default), release or reject each record once the reader has taken it"},
     {0, "exec", "COMMAND", CLI_CALL(take_exec_command), NULL,
-     "Experimental. With -G or --share: run this shell command for each record. Its standard input has the "
-     "value, as a line with -D '\\n' or as the exact bytes with -D ''. The rest is in $PENSTOCK_RECORD_KEY, "
+     "With -G or --share: run this shell command for each record. Its standard input has the "
+     "value, as a line with -D '\\n' or as the exact bytes with -D ''; without that choice, the form is a "
+     "guess, which is not stable. The rest is in $PENSTOCK_RECORD_KEY, "
      "_OFFSET, _HEADER_NAME and so on. Only exit status 0 finishes a record. After a failure, -G stops at "
-     "the record, and --share retries it"},
+     "the record, and --share retries it up to the group's limit, by default 5 attempts. A share group "
+     "without a dead letter topic then drops the record"},
     {'j', "jobs", "N", CLI_NUMBER(struct consume, jobs, 1, EXEC_JOBS_MAX), NULL,
      "with --exec: run up to N commands at a time, which may end in any order (default: 1)"},
     {'p', "partition", "LIST", CLI_CALL(take_consumed_partitions), NULL,

@@ -27,11 +27,10 @@ static void choose_input_ending(struct consume *consume)
         return;
     printer->after_value.length = 0;
     consume->pool->ends_lines = shell_reads_lines(consume->exec, true);
-    if (printer->format == NULL || consume->pool->ends_lines)
-        cli_error(&consume->cli, "the command gets %s; %s",
-                  consume->pool->ends_lines ? "each text value as a line, because it seems to use `read`"
-                                            : "each value without a newline, which `while read` would skip",
-                  exec_input_advice(printer));
+    cli_error(&consume->cli, "the command gets %s; %s",
+              consume->pool->ends_lines ? "each text value as a line, because it seems to use `read`"
+                                        : "each value without a newline, which `while read` would skip",
+              exec_input_advice(printer));
 }
 
 /* The name may have a directory and a version, as /usr/bin/python3.12 does. */

@@ -133,7 +133,9 @@ int consume_exec_group(struct consume *consume)
             return consume->has_failed || consume->pool->is_broken ? CLI_FAILED : CLI_OK;
         if (has_room)
             consume_pause(consume, false);
-        if (!is_idle && await_group_job(consume, has_room ? records_fd : -1))
+        if (is_idle)
+            exec_pool_reap(consume->pool);
+        else if (await_group_job(consume, has_room ? records_fd : -1))
             continue;
         consume_pause(consume, !has_room);
         if (consume->has_failed) /* it has reported an error that the poll may keep returning */

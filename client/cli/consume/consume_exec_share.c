@@ -173,6 +173,8 @@ int consume_exec_share(struct consume *consume, struct pst_share_consumer *consu
         consume_exec_start_jobs(consume);
         if (pool->running > 0)
             have_all_succeeded &= await_share_job(consume, consumer);
+        else
+            exec_pool_reap(pool);
     }
     if (!is_done) {
         while (take_share_jobs(consume, consumer, 0) == 0) /* closing would count these deliveries */

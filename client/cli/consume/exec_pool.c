@@ -350,28 +350,39 @@ static void pass_job_output(struct exec_pool *pool, struct exec_job *job, int to
     if (count > 0 && !write_job_bytes(to, bytes, (size_t)count) && to == STDOUT_FILENO) {
         if (!pool->is_broken)
             cli_error(pool->cli, "standard output could not be written: %s", strerror(errno));
-        pool->is_broken = job->is_blameless = job->has_lost_output = true;
+        pool->is_broken = job->has_lost_output = true;
         count = 0;
     }
     if (count <= 0 || (job->has_exited && (stream->left_bytes -= (int)count) <= 0))
         close_job_stream(stream);
 }
 
-static void reap_job(struct exec_job *job)
+static void note_job_exit(struct exec_job *job, int status)
 {
-    if (job->pid == 0 || job->has_exited || waitpid(job->pid, &job->status, WNOHANG) != job->pid)
-        return;
+    job->status = status;
     job->has_exited = true;
     for (struct exec_stream *it = job->streams; it < job->streams + 2; it++)
         if (it->fd >= 0 && (ioctl(it->fd, FIONREAD, &it->left_bytes) != 0 || it->left_bytes == 0))
             close_job_stream(it);
 }
 
+void exec_pool_reap(struct exec_pool *pool)
+{
+    eventfd_t exits;
+    int status;
+
+    if (eventfd_read(exits_fd, &exits) != 0)
+        return;
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
+        LIST_FOR_EACH (link, &pool->jobs)
+            if (EXEC_JOB(link)->pid == pid && !EXEC_JOB(link)->has_exited)
+                note_job_exit(EXEC_JOB(link), status);
+}
+
 /* Returns whether `fd` is readable. */
 static bool serve_jobs(struct exec_pool *pool, int fd, int timeout_ms)
 {
     struct pollfd *waited = pool->waited, *at = waited + 4;
-    eventfd_t exits;
 
     waited[0] = (struct pollfd){.fd = exits_fd, .events = POLLIN};
     for (int to = STDOUT_FILENO; to <= STDERR_FILENO; to++)
@@ -388,9 +399,8 @@ static bool serve_jobs(struct exec_pool *pool, int fd, int timeout_ms)
         for (int to = STDOUT_FILENO; to <= STDERR_FILENO && EXEC_JOB(passed)->pid != 0; to++)
             if (at++->revents != 0)
                 pass_job_output(pool, EXEC_JOB(passed), to);
-    if (waited[0].revents != 0 && eventfd_read(exits_fd, &exits) == 0)
-        LIST_FOR_EACH (reaped, &pool->jobs)
-            reap_job(EXEC_JOB(reaped));
+    if (waited[0].revents != 0)
+        exec_pool_reap(pool);
     return waited[3].revents != 0;
 }
 

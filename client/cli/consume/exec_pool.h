@@ -1,5 +1,5 @@
 /* Runs the shell command of --exec once for each record, several at a time.  Main thread.  A process has at
- * most one pool, because the pool handles SIGCHLD.
+ * most one pool, because the pool handles SIGCHLD and reaps all children.
  *
  * A record has at most one job, and the jobs start in the order of their arrival. */
 #ifndef PENSTOCK_CLIENT_CLI_CONSUME_EXEC_POOL_H
@@ -32,7 +32,7 @@ struct exec_job {
     bool is_replaced;   /* the caller's */
     int64_t sequence;   /* the caller's */
     enum { EXEC_WAITING, EXEC_STARTED, EXEC_FINISHED } state;
-    bool is_blameless; /* it has failed, but the record is not the cause; the pool is broken */
+    bool is_blameless; /* no command has run, and the record is not the cause; the pool is broken */
 
     /* private */
     pid_t pid;
@@ -79,6 +79,9 @@ bool exec_pool_start(struct exec_pool *pool);
 /* Returns a job whose command has ended, after reporting it if it has failed.  Returns NULL after timeout_ms,
  * or when `fd` (-1: none) is readable.  Remove or remember the job before the next call. */
 struct exec_job *exec_pool_wait(struct exec_pool *pool, int fd, int timeout_ms);
+/* Reaps all children that have ended, without waiting.  As process 1 of a container, the worker also inherits
+ * the processes that commands leave behind.  exec_pool_wait calls this, so only an idle worker has to. */
+void exec_pool_reap(struct exec_pool *pool);
 /* Moves a successful job to `finished`, because the broker may not know of the success yet.  That list keeps
  * only the newest jobs. */
 void exec_pool_remember(struct exec_pool *pool, struct exec_job *job);

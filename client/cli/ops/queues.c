@@ -95,8 +95,9 @@ static const struct cli_flag flags[] = {
     {0, "ack", "HOW", CLI_TEXT(struct queues_command, ack), "receive",
      "accept (default), release or reject each job once the reader of the output has taken it"},
     {0, "exec", "COMMAND", CLI_TEXT(struct queues_command, exec), "receive",
-     "Experimental. Run this shell command for each job. Its standard input has the body, as a line with -D "
-     "'\\n' or as the exact bytes with -D ''. The rest is in $PENSTOCK_RECORD_KEY, _ATTEMPT and so on. The "
+     "Run this shell command for each job. Its standard input has the body, as a line with -D "
+     "'\\n' or as the exact bytes with -D ''; without that choice, the form is a guess, which is not stable. "
+     "The rest is in $PENSTOCK_RECORD_KEY, _ATTEMPT and so on. The "
      "lock is extended while it runs. Any exit status but 0 causes a retry, and the last output becomes the "
      "dead letter's reason"},
     {'j', "jobs", "N", CLI_NUMBER(struct queues_command, jobs, 1, EXEC_JOBS_MAX), "receive",
@@ -114,7 +115,8 @@ static const struct cli_flag flags[] = {
     {0, "timeout", "DURATION", CLI_DURATION(struct queues_command, timeout_ms, 1, INT64_MAX / 2000),
      "receive", "stop after this time; the exit status is 1 if -e or -c was not reached by then"},
     {'e', "exit", NULL, CLI_SWITCH(struct queues_command, exits_at_end), "receive",
-     "exit when all jobs that are due are finished"},
+     "exit when no job is left, except those that were sent with a delay and are not due; this waits through "
+     "back-offs, for the jobs of other workers, and while a paused queue has jobs"},
     {'c', "count", "N", CLI_NUMBER(struct queues_command, count, 1, INT64_MAX),
      "receive,dead-letters,redrive", "stop after N jobs"},
     {0, "after", "POSITION", CLI_TEXT(struct queues_command, after), "dead-letters",

@@ -69,7 +69,7 @@ static int open_registry_cache(struct deserializers *it)
         return code;
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
         if (formats[part] == DECODE_AVRO)
-            return cli_usage(it->cli, "-s %s needs a schema registry; add -r URL", it->names[part]);
+            return cli_usage(it->cli, "-s %s needs a schema registry; add --registry URL", it->names[part]);
     }
     return CLI_OK;
 }
@@ -115,7 +115,7 @@ int deserializers_open(struct deserializers *it, const struct cli *cli)
     if (!choose_implied_formats(it))
         return CLI_OK;
     it->cli = cli;
-    decoder_init(&it->decoder, NULL, "no schema registry is known; add -r URL");
+    decoder_init(&it->decoder, NULL, "no schema registry is known; add --registry URL");
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
         it->decoder.formats[part] = DECODE_RAW;
         if (!decode_format_parse(str_of(it->names[part]), &it->decoder.formats[part]))
@@ -255,7 +255,8 @@ void deserializers_run(struct deserializers *it, const struct pst_message *messa
                 snprintf(it->problem_text, sizeof it->problem_text, "its %s: %s",
                          part == RECORD_KEY ? "key" : "value", ret[part].decoded.problem);
             it->problem = it->problem_text;
-            it->is_registry_problem |= ret[part].decoded.is_registry_problem;
+            it->is_registry_problem |=
+                ret[part].decoded.is_registry_problem || ret[part].decoded.needs_registry;
         } else if (++it->failures <= FAILURES_SHOWN) {
             cli_error(it->cli, "%s %d offset %lld: the %s is printed as it is: %s", message->topic,
                       message->partition, (long long)message->offset, part == RECORD_KEY ? "key" : "value",

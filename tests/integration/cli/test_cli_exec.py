@@ -1,5 +1,5 @@
 """--exec on `consume -G`, `consume --share` and `queues receive`: only exit status 0 finishes a record."""
-import base64, contextlib, fcntl, json, os, pathlib, pty, shlex, signal, subprocess
+import base64, contextlib, ctypes, fcntl, json, os, pathlib, pty, shlex, signal, subprocess
 
 from tests.harness.batches import batch
 from tests.harness.mock_registry import PATIENT, MockRegistry, avro_text, framed
@@ -8,6 +8,7 @@ from tests.integration.cli.pipelines import (ASSIGNORS, QUICK, QUICK_BROKER, SEC
                                              next_line, numbers, penstock, running, unread)
 
 PRINT = 'echo "$(cat)"'
+PR_SET_CHILD_SUBREAPER = 36
 holder = reserve_port()
 broker = Broker("exec", QUICK_BROKER).start(holder.getsockname()[1])
 os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
@@ -98,7 +99,7 @@ def the_record_is_on_standard_input_and_in_the_environment():
         common = {"TOPIC", "PARTITION", "OFFSET", "TIMESTAMP", *more}
         assert set(observe("1")) - common == {"KEY_BASE64", "TOMBSTONE"} and observe("1")["KEY_BASE64"] == encode(b"a\0b")
         assert set(observe("2")) - common == {"HEADER_SMALL", "INCOMPLETE"}
-    assert penstock("consume -G odd-format odd -o beginning -c 2 -f '%o:%S '" + executing("cat", "")) == b"0:768000 1:-1 "
+    assert penstock("consume -G odd-format odd -o beginning -c 2 -f '%o:%S '" + executing("cat")) == b"0:768000 1:-1 "
 
 
 def a_command_need_not_read_its_input():
@@ -240,7 +241,73 @@ def a_worker_that_cannot_work_stops():
     penstock("queues receive unworkable -e" + executing("if true"), status=1, says="cannot parse")
     penstock("queues receive unworkable > /dev/full" + executing(PRINT), status=1, says="No space left")
     attempts = penstock("queues receive unworkable -e" + executing('echo "$(cat):$PENSTOCK_RECORD_ATTEMPT"'))
-    assert sorted(attempts.split()) == [b"0:1", b"1:1", b"2:1"]
+    assert sorted(attempts.split()) == [b"0:2", b"1:1", b"2:1"], "only the command that has run has used an attempt"
+
+
+def a_full_output_does_not_repeat_a_job_without_limit():
+    queue("unlogged", 1, "--max-attempts 2 --backoff 1ms")
+    line = "queues receive unlogged -e > /dev/full" + executing("cat >> unlogged.runs; echo sent")
+    for _ in range(2):
+        penstock(line, status=1, says="No space left")
+    penstock(line)
+    assert pathlib.Path(TMP, "unlogged.runs").read_text() == "00"
+    assert dead_letters("unlogged", 1) == {"0": "its output could not be written: sent"}
+
+
+def a_worker_reaps_the_processes_that_it_inherits():
+    """A subreaper inherits orphans, as process 1 of a container does. They end while the worker is busy, and while it is idle."""
+    def await_reaping(pid):
+        wait_for(lambda: not os.path.exists("/proc/%d" % pid), "the end of the zombie", SECONDS)
+
+    prctl = ctypes.CDLL(None).prctl
+    for line in workers("reaper", 2):
+        with contextlib.ExitStack() as early, contextlib.ExitStack() as late, contextlib.ExitStack() as busy:
+            waits = early.enter_context(gate("early")), late.enter_context(gate("late")), busy.enter_context(gate("busy"))
+            script = 'if [ "$(cat)" = 0 ]; then %s & echo $!; %s & echo $!; else echo $PPID; %s; fi' % waits
+            with subprocess.Popen(command(line + executing(script)), stdout=subprocess.PIPE, bufsize=0, cwd=TMP,
+                                  preexec_fn=lambda: prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)) as process:
+                try:
+                    first, second, supervisor = (int(next_line(process.stdout)) for _ in range(3))
+                    for opened, pid in (early, first), (busy, supervisor), (late, second):
+                        opened.close()
+                        await_reaping(pid)
+                    process.terminate()
+                    assert process.wait(SECONDS) == 0
+                finally:
+                    process.kill()
+        assert penstock(line + " -e" + executing(PRINT)) == b""
+
+
+def a_worker_without_a_registry_stops():
+    registry = MockRegistry()
+    record = framed(registry.add('"string"')["id"], avro_text("good"))
+    lines = workers("forgotten", 1)
+    for topic in "forgotten", "forgotten-queue":
+        assert broker.client().produce(topic, batch([record]))[0] == 0
+    for line in lines:
+        line += " -e" + executing('echo "$(cat):${PENSTOCK_RECORD_ATTEMPT-1}"')
+        assert penstock(line + " -s auto", status=1, says="add --registry URL; stopping") == b"0:1\n"
+        assert penstock(line + " -s value=protobuf", status=1, says="add --registry URL; stopping") == b""
+        assert penstock(line + " -X %s --registry %s" % (PATIENT, registry.url)) == b'"good":1\n'
+    assert record in penstock("consume -G printing forgotten -o beginning -e -s auto", status=1, says="printed as it is")
+    registry.stop()
+
+
+def a_format_without_a_chosen_ending_gets_the_notice():
+    queue("noticed", 3)
+    line = "queues receive noticed -c 1"
+    for number, form in enumerate(("-q -f %s", r"-f %s -D '\n'")):
+        assert penstock(line + executing("cat", form), says="would skip; end -f with") == b"%d" % number
+    assert penstock(line + executing("cat", r"-f '%s\n'")) == b"2\n"
+
+
+def an_empty_value_does_not_swallow_the_command():
+    for line in workers("swallowed", 4):
+        for words in "-D'' --exec cat", "-D'' --exec=cat", "-K'' --exec cat", "-f'' --exec cat", "-D'' --dry-run":
+            assert penstock(line + " -e " + words, status=2, says="'' with a space") == b""
+        assert penstock(line + " -c 1 -D'' -e", says="warning: -D takes -e") == b"0-e"
+        for words, output in ("-D --", b"1--"), ("-D -end-", b"2-end-"), ("--delimiter=--exec", b"3--exec"):
+            assert penstock(line + " -c 1 " + words) == output
 
 
 def the_check_accepts_what_the_shell_can_run():
@@ -424,7 +491,7 @@ def only_the_parts_of_the_input_are_decoded():
     assert broker.client().produce("parts", batch([good] * 5 + unknown + [good]))[0] == 0
     line = "queues receive parts -s avro -X %s --registry %s" % (PATIENT, registry.url)
     assert penstock(line + " -c 1" + executing("cat")) == b'"good"'
-    assert penstock(line + " -c 1" + executing("cat", "-f '%k{hex}%s'")) == b'6b"good"'
+    assert penstock(line + " -c 1" + executing("cat", "-f '%k{hex}%s'"), says="end -f with") == b'6b"good"'
     for form in "-K :", "-f %k", "-J":
         assert penstock(line + " -c 1" + executing("cat", form), status=1, says="cannot be decoded: its key") == b""
     assert penstock(line + " -e" + executing("cat"), status=1, says="does not have it") == b'"good"'
@@ -528,7 +595,9 @@ def mistakes_are_explained():
 
 
 try:
-    run(the_check_accepts_what_the_shell_can_run, a_job_that_was_not_handed_over_keeps_its_attempts, any_process_of_a_command_can_stop_the_worker,
+    run(a_full_output_does_not_repeat_a_job_without_limit, a_worker_reaps_the_processes_that_it_inherits, a_worker_without_a_registry_stops,
+        a_format_without_a_chosen_ending_gets_the_notice, an_empty_value_does_not_swallow_the_command,
+        the_check_accepts_what_the_shell_can_run, a_job_that_was_not_handed_over_keeps_its_attempts, any_process_of_a_command_can_stop_the_worker,
         an_idle_connection_is_probed_within_a_minute, only_the_user_adds_a_newline_to_a_binary_value, only_the_parts_of_the_input_are_decoded,
         a_read_loop_finishes_no_job_unhandled, each_record_runs_once, the_file_of_an_application_does_not_prevent_commits,
         a_failure_stops_a_group_at_its_record, the_record_is_on_standard_input_and_in_the_environment,
