@@ -1,13 +1,10 @@
 #include "broker/core/server/disk_probe.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/server/block_device.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 /* A write notices a frozen file system, and only a sync notices a device that hangs. A sync also flushes the
@@ -40,14 +37,10 @@ static void write_probe(struct worker_job *job)
 
 void disk_probe_open(struct disk_probe *probe, struct log_dir *dir, const struct file_ops *files)
 {
-    struct stat info;
-    char path[64];
-
-    *probe = (struct disk_probe){.dir = dir, .files = files, .job.run = write_probe, .device_fd = -1};
-    if (fstat(log_dir_descriptor(dir), &info) != 0)
-        return;
-    snprintf(path, sizeof path, "/sys/dev/block/%u:%u/stat", major(info.st_dev), minor(info.st_dev));
-    probe->device_fd = open(path, O_RDONLY | O_CLOEXEC);
+    *probe = (struct disk_probe){.dir = dir,
+                                 .files = files,
+                                 .job.run = write_probe,
+                                 .device_fd = block_device_open_statistics(log_dir_descriptor(dir))};
 }
 
 void disk_probe_close(struct disk_probe *probe)
