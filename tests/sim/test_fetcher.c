@@ -129,6 +129,30 @@ int64_t metadata_broker_epoch(const struct metadata *md)
     return 1;
 }
 
+static struct metadata_partition assigned = {.isr = (int32_t[]){LEADER, 1}};
+
+const struct metadata_image *metadata_acquire(struct metadata *md)
+{
+    (void)md;
+    return NULL;
+}
+
+void metadata_release(const struct metadata_image *image)
+{
+    (void)image;
+}
+
+const struct metadata_topic *metadata_topic_find_by_id(const struct metadata_image *image,
+                                                       const struct uuid *id)
+{
+    static struct metadata_partition *partitions[] = {&assigned, &assigned};
+    static const struct metadata_topic topic = {.partitions = partitions, .partition_count = 2};
+
+    (void)image;
+    (void)id;
+    return &topic;
+}
+
 /* ---- the fixture ---- */
 
 struct stage {
@@ -158,6 +182,7 @@ static int open_stage(void **state)
     reactor = (struct reactor){.clock = &clock_of_test.clock, .epoll_fd = -1};
     memset(connections, 0, sizeof connections);
     connection_count = 0;
+    assigned.isr_count = 2;
     second_catches_up = false;
     memset(owners, 0, sizeof owners);
     ends_received = 0;
@@ -521,6 +546,31 @@ static void expect_pause_after_records(struct stage *stage, int64_t pause_ms)
     assert_int_equal(pending_fetch()->topics[0].partitions[0].fetch_offset, position.offset);
 }
 
+/* The disk is at 1.5 times its limit, where only a replica outside the ISR pauses. */
+static void expect_hold_outside_the_isr(struct stage *stage)
+{
+    assigned.isr_count = 1;
+    send_records(stage, 40, 0); /* it has reached the high watermark, and is about to join */
+    assert_int_equal(pending_fetch()->topics_count, 1);
+
+    assert_int_equal(partition_table_add(stage->partition_table,
+                                         partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
+                     PST_OK);
+    assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 1), PST_OK);
+    run_jobs(stage);
+    send_records(stage, 40, position.offset + 2);
+    assert_int_equal(pending_fetch()->forgotten_topics_data[0].partitions[0], 0);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].partition, 1);
+    manual_clock_advance_ms(&clock_of_test, 500);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->topics_count, 0);
+    assert_int_equal(pending_fetch()->max_wait_ms, 25);
+    manual_clock_advance_ms(&clock_of_test, 25);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->topics_count, 1);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].partition, 0);
+}
+
 static void a_follower_pauses_while_its_disk_is_far_behind(void **state)
 {
     struct stage *stage = *state;
@@ -540,13 +590,15 @@ static void a_follower_pauses_while_its_disk_is_far_behind(void **state)
 
     backlog->unwritten_bytes = backlog->limit_bytes * 3 / 2;
     send_records(stage, 40, position.offset);
-    assert_non_null(connections[0].pending);
+    assert_int_equal(pending_fetch()->topics_count, 1);
     backlog->unwritten_bytes = backlog->limit_bytes * 2;
     expect_pause_after_records(stage, 525);
     backlog->unwritten_bytes = backlog->limit_bytes * 100;
     expect_pause_after_records(stage, DISK_PAUSE_US_MAX / 1000);
     respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
     assert_non_null(connections[0].pending);
+    backlog->unwritten_bytes = backlog->limit_bytes * 3 / 2;
+    expect_hold_outside_the_isr(stage);
 
     partition->log = NULL;
     partition_unref(partition);

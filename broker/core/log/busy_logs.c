@@ -43,7 +43,7 @@ static bool has_no_work(const struct log *log)
     int64_t end = log->end_offset;
 
     return log->window == NULL && log->recent_from == end && log->first_unstable < 0 &&
-           (log->high_watermark < 0 || log->high_watermark == end) &&
+           log->writeback.counted_bytes == 0 && (log->high_watermark < 0 || log->high_watermark == end) &&
            (log->unflushed_since_ms == 0 || log_flush_interval_ms(log) == INT64_MAX) &&
            !log->manifest.is_stale && !log->had_damage && !log_is_in(log, LOG_SHORT);
 }

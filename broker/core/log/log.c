@@ -10,6 +10,7 @@
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/sizing/window_budget.h"
 #include "broker/core/log/summary.h"
+#include "broker/core/log/writeback_queue.h"
 #include "common/array.h"
 #include "common/minmax.h"
 #include "common/os/assertions.h"
@@ -677,9 +678,11 @@ enum pst_status log_producers(struct log *log, struct log_producer **ret, unsign
 
 /* ---- closing and deleting ---- */
 
-/* Waits until no job of this log is running or queued. */
+/* Waits until no job of this log is running or queued. The caller then syncs or deletes the log, so its
+ * writeback is no longer needed. */
 static void wait_for_jobs(struct log *log)
 {
+    writeback_queue_cancel(log);
     pthread_mutex_lock(&log->flush_lock);
     while (log->flush_busy || log->jobs > 0 || log->flush_waiters != NULL)
         pthread_cond_wait(&log->flush_idle, &log->flush_lock);

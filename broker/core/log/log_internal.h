@@ -106,14 +106,15 @@ struct log {
     int64_t no_space_until_us;               /* append_lock; monotonic; set when the disk refuses an append */
     /* append_lock; the end offset at which the files are in the clean-shutdown state, or -1 */
     int64_t closed_end;
-    int64_t roll_jitter_ms;          /* append_lock */
-    struct window *window;           /* append_lock; NULL: every append is written */
-    int64_t window_refused_until_us; /* append_lock */
-    struct zero_credit zero_credit;  /* used by the window jobs */
-    struct append_rate rate;         /* append_lock */
-    int64_t rate_end_offset;         /* append_lock; the end offset up to which `rate` has counted */
-    struct writeback writeback;      /* append_lock */
-    pthread_mutex_t trim_lock;       /* held while the active segment is trimmed; taken under append_lock */
+    int64_t roll_jitter_ms;                  /* append_lock */
+    struct window *window;                   /* append_lock; NULL: every append is written */
+    int64_t window_refused_until_us;         /* append_lock */
+    struct zero_credit zero_credit;          /* used by the window jobs */
+    struct append_rate rate;                 /* append_lock */
+    int64_t rate_end_offset;                 /* append_lock; the end offset up to which `rate` has counted */
+    struct writeback writeback;              /* append_lock */
+    struct writeback_queue *writeback_queue; /* belongs to writeback_queue.c; may be NULL */
+    pthread_mutex_t trim_lock; /* held while the active segment is trimmed; taken under append_lock */
 
     pthread_mutex_t state_lock;
     struct segment **segments; /* sorted by base offset; the last one is active */

@@ -3,6 +3,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
+#include "broker/core/log/writeback_queue.h"
 #include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
@@ -18,6 +19,7 @@ struct seal_job {
     struct log *log;
     struct segment *segment;
     struct window *window;
+    struct writeback_entry after_writeback;
     int64_t backlog_bytes;
     int64_t snapshot_offset;
     struct buf snapshot;
@@ -97,7 +99,7 @@ static bool take_seal(struct log *log, struct seal_job *seal_job)
 
     pthread_mutex_lock(&log->state_lock);
     list_remove(&seal_job->link);
-    wanted = !seal_job->cancelled;
+    wanted = !seal_job->cancelled && !log_is_in(log, LOG_DELETED);
     pthread_mutex_unlock(&log->state_lock);
     return wanted;
 }
@@ -111,7 +113,8 @@ static void seal(struct worker_job *job)
     enum pst_status status;
 
     pthread_mutex_lock(&log->seal_lock);
-    /* After a truncation the segment is active again, or has another seal job. */
+    /* After a truncation the segment is active again, or has another seal job. A deletion would wait
+     * for the sync of records that nobody needs. */
     if (!take_seal(log, seal_job)) {
         pthread_mutex_unlock(&log->seal_lock);
         end_seal(seal_job);
@@ -149,7 +152,7 @@ static void close_window_and_seal(struct worker_job *job)
 
     window_close(seal_job->window);
     job->run = seal;
-    workers_submit(seal_job->log->env.syncers, job);
+    writeback_queue_seal(seal_job->log, &seal_job->after_writeback, job);
 }
 
 enum pst_status log_roll(struct log *log)

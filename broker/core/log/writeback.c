@@ -2,10 +2,8 @@
 
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
+#include "broker/core/log/writeback_queue.h"
 #include "common/minmax.h"
-
-#include <errno.h>
-#include <stdlib.h>
 
 /* A burst that fits into the backlog stays in the page cache this long, and so runs at the memory's speed. */
 #define WRITEBACK_DELAY_TICKS 5u
@@ -13,51 +11,8 @@
 #define SEAL_WORK_BYTES       (INT64_C(16) << 20)
 /* This spreads 64 logs over a huge page, and further logs fall between those. */
 #define LAG_STRIDE_BYTES      33000u
-
-/* The job names its file by path, so it keeps no deleted segment open. After a truncation its range may be
- * wrong, which only leaves more to the seal. */
-struct writeback_job {
-    struct worker_job job;
-    struct log *log;
-    int64_t base_offset;
-    int64_t end_position;
-    int64_t size_bytes; /* still to be written, below end_position */
-};
-
-/* Once the kernel has reported a write error here, it tells only the descriptors that are open already. So
- * the log is synced at once, before a crash could lose the error. */
-static void write_back_step(const struct writeback_job *range, int64_t size_bytes)
-{
-    struct log *log = range->log;
-    int64_t position = max_i64(range->end_position - range->size_bytes, 0);
-    int64_t began_us = clock_monotonic_us(log->env.clock);
-    char path[PATH_BYTES];
-
-    segment_path_to(path, log->path, range->base_offset, ".log");
-    if (log->env.files->write_back(path, position, size_bytes) == 0)
-        disk_backlog_note_step(log_dir_backlog(log->dir), size_bytes,
-                               clock_monotonic_us(log->env.clock) - began_us);
-    else if (errno == EIO || errno == ENOSPC || errno == EDQUOT)
-        (void)!log_flush(log); /* a failure takes the log offline */
-}
-
-static void run_writeback(struct worker_job *job)
-{
-    struct writeback_job *range = CONTAINER_OF(job, struct writeback_job, job);
-    struct log *log = range->log;
-    struct disk_backlog *backlog = log_dir_backlog(log->dir);
-
-    while (range->size_bytes > 0) {
-        int64_t size_bytes = min_i64(range->size_bytes, backlog->step_bytes);
-
-        if (log_may(log, LOG_SCAN))
-            write_back_step(range, size_bytes);
-        range->size_bytes -= size_bytes;
-        disk_backlog_add(backlog, -size_bytes);
-    }
-    free(range);
-    log_job_ended(log);
-}
+/* If less than this is left of a rolled segment, its seal writes that. */
+#define SEAL_REST_BYTES       (INT64_C(256) << 10)
 
 static int64_t take_counted_bytes(struct log *log)
 {
@@ -84,33 +39,28 @@ static int64_t whole_pages_end(const struct log *log, int64_t end)
     return position - position % HUGE_PAGE_BYTES;
 }
 
+static bool needs_writeback(const struct log *log)
+{
+    return log->env.files->write_back != NULL && log->recovery_point < log->end_offset &&
+           log_may(log, LOG_SCAN);
+}
+
 void writeback_start(struct log *log)
 {
     const struct segment *segment = log_active(log);
-    bool is_needed =
-        log->writeback.counted_bytes > 0 && log->recovery_point < log->end_offset && log_may(log, LOG_SCAN);
-    struct writeback_job *range = is_needed ? malloc(sizeof *range) : NULL;
 
-    if (range == NULL) {
+    if (log->writeback.counted_bytes > 0 && needs_writeback(log))
+        writeback_queue_range(log, segment->base_offset, whole_pages_end(log, segment->size_bytes),
+                              take_counted_bytes(log));
+    else
         writeback_forget(log);
-        return;
-    }
-    *range = (struct writeback_job){.job = {.run = run_writeback,
-                                            .ordering_key = log->ordering_key,
-                                            .held_while = log_dir_stalled_flag(log->dir)},
-                                    .log = log,
-                                    .base_offset = segment->base_offset,
-                                    .end_position = whole_pages_end(log, segment->size_bytes),
-                                    .size_bytes = take_counted_bytes(log)};
-    log_job_started(log);
-    workers_submit(log->env.syncers, &range->job);
 }
 
 /* Many logs can fill the backlog before any of them has a whole step. Their writers would then pause until
  * the next tick, although the disk is idle. */
 static bool is_writeback_due(const struct log *log, const struct disk_backlog *backlog)
 {
-    return disk_backlog_is_high(backlog) && (log->writeback.counted_bytes >= backlog->step_bytes ||
+    return disk_backlog_is_high(backlog) && (log->writeback.counted_bytes >= DISK_STEP_BYTES ||
                                              backlog->unqueued_bytes > backlog->limit_bytes / 2);
 }
 
@@ -156,5 +106,9 @@ int64_t writeback_count_seal(struct log *log, const struct segment *segment, int
         return 0;
     disk_backlog_note_appended(log_dir_backlog(log->dir), last_page_bytes);
     disk_backlog_add(log_dir_backlog(log->dir), work_bytes);
-    return last_page_bytes + work_bytes;
+    if (last_page_bytes < SEAL_REST_BYTES || !needs_writeback(log))
+        return last_page_bytes + work_bytes;
+    /* With small segments, most of the backlog is in last pages, which would occupy the syncers. */
+    writeback_queue_range(log, segment->base_offset, segment->size_bytes, last_page_bytes);
+    return work_bytes;
 }

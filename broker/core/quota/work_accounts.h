@@ -3,6 +3,7 @@
 #ifndef PENSTOCK_BROKER_CORE_QUOTA_WORK_ACCOUNTS_H
 #define PENSTOCK_BROKER_CORE_QUOTA_WORK_ACCOUNTS_H
 
+#include "broker/core/log/files/disk_backlog.h"
 #include "common/hashmap.h"
 #include "common/list.h"
 #include "common/os/work_step.h"
@@ -23,6 +24,7 @@ struct work_account {
     struct list ready;
     struct work_step step;
     uint64_t turn;
+    struct disk_pause disk_pause; /* if the work appends records */
 
     /* private */
     unsigned references;

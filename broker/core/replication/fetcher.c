@@ -74,9 +74,11 @@ struct fetcher {
     struct followed **requested; /* the partitions of the ListOffsets request, in its order */
     int32_t session_id;          /* 0 if there is no session yet */
     int32_t session_epoch;
-    int32_t closing_session_id; /* the previous session, which the next request closes; 0 if none */
-    int64_t pause_until_us;     /* after a connection failure, or for a saturated disk */
-    int64_t resume_us;          /* when to run again; INT64_MAX if only a metadata change wakes it */
+    int32_t closing_session_id;       /* the previous session, which the next request closes; 0 if none */
+    int64_t pause_until_us;           /* after a connection failure */
+    int64_t resume_us;                /* when to run again; INT64_MAX if only a metadata change wakes it */
+    struct disk_pause in_sync_pause;  /* stops all requests */
+    struct disk_pause catch_up_pause; /* holds the partitions with loads_disk */
     struct frame_ref *frame;
     struct fetched *fetched;
     unsigned fetched_count;
@@ -370,16 +372,20 @@ static void renew_throttled_holds(struct fetcher *fetcher, int64_t now_us)
 static void make_fetcher_request(struct fetcher *fetcher)
 {
     bool made = true;
-    int64_t now_us;
+    int64_t now_us = fetcher_now_us(fetcher);
+    int32_t held_ms = disk_pause_left_ms(&fetcher->catch_up_pause, now_us);
 
     arena_clear(fetcher->arena);
     fetcher->request_kind = NOTHING;
-    fetcher->resume_us = fetcher->pause_until_us;
-    if (fetcher->pause_until_us > fetcher_now_us(fetcher))
+    fetcher->resume_us = max_i64(fetcher->pause_until_us, fetcher->in_sync_pause.end_us);
+    if (fetcher->resume_us > now_us)
         return;
-    now_us = fetcher_now_us(fetcher);
     renew_throttled_holds(fetcher, now_us);
     followed_resume(&fetcher->set, now_us, &fetcher->resume_us);
+    if (held_ms > 0) {
+        followed_hold_for_disk(&fetcher->set, fetcher->catch_up_pause.end_us);
+        fetcher->resume_us = min_i64(fetcher->resume_us, fetcher->catch_up_pause.end_us);
+    }
     if (!list_is_empty(&fetcher->set.lost)) {
         fetcher->request_kind = fetcher->set.has_ends ? BEGINNINGS : ENDS;
         made = make_fetcher_list_offsets(fetcher, fetcher->set.has_ends ? TIME_EARLIEST : TIME_LATEST);
@@ -390,6 +396,9 @@ static void make_fetcher_request(struct fetcher *fetcher)
         forget_session(fetcher);
     fetcher->request_kind = RECORDS;
     made = make_fetch(fetcher);
+    /* A held partition returns only with the next request, so the others' long poll ends with the hold. */
+    if (fetcher->catch_up_pause.end_us > now_us && held_ms < fetcher->fetch.max_wait_ms)
+        fetcher->fetch.max_wait_ms = held_ms + 1;
     if (made && followed_is_empty(&fetcher->set))
         fetcher->request_kind = NOTHING;
 
@@ -460,21 +469,41 @@ static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
     followed->throttled_until_us = fetcher_now_us(fetcher) + wait_us;
 }
 
-/* The local disk may be behind. The whole fetcher then pauses, because a partition that paused alone would
- * also wait for the end of the other partitions' long poll. */
-static void pause_for_saturated_disk(struct fetcher *fetcher, struct partition *partition, size_t size_bytes)
+static bool is_replica_in_isr(const struct fetcher_env *fetching, const struct partition *partition)
 {
+    const struct metadata_image *image = metadata_acquire(fetching->metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &partition->topic_id);
+    const struct metadata_partition *assigned = topic != NULL && partition->index < topic->partition_count
+                                                    ? topic->partitions[partition->index]
+                                                    : NULL;
+    bool is_member =
+        assigned != NULL && metadata_ids_have(assigned->isr, assigned->isr_count, fetching->node_id);
+
+    metadata_release(image);
+    return is_member;
+}
+
+/* The local disk may be behind. Replicas that are catching up then pause as one producer would, and the other
+ * partitions go on. A replica in the ISR pauses later, and with the whole fetcher. So does one that has
+ * reached the high watermark: it joins the ISR with its next fetch, but would be behind again after a pause.
+ */
+static void pause_for_saturated_disk(struct fetcher *fetcher, struct followed *followed,
+                                     struct partition *partition, const struct follow_response *response)
+{
+    int64_t size_bytes = (int64_t)response->records_length;
     struct log_summary log;
-    int64_t pause_us, now_us;
+    int32_t pause_us;
 
     if (size_bytes == 0 || !partition_summarize_log(partition, &log))
         return;
-    pause_us = log_dir_pause_us(log.dir, DISK_FOLLOWER, (int64_t)size_bytes);
-    if (pause_us == 0)
-        return;
-    now_us = fetcher_now_us(fetcher);
-    fetcher->pause_until_us =
-        min_i64(max_i64(fetcher->pause_until_us, now_us) + pause_us, now_us + DISK_PAUSE_US_MAX);
+    pause_us = log_dir_pause_us(log.dir, DISK_PRODUCER, size_bytes);
+    followed->loads_disk = pause_us > 0 && log.offsets.end < response->high_watermark &&
+                           !is_replica_in_isr(fetcher->fetching, partition);
+    if (followed->loads_disk)
+        disk_pause_extend(&fetcher->catch_up_pause, fetcher_now_us(fetcher), pause_us);
+    else if (pause_us > 0)
+        disk_pause_extend(&fetcher->in_sync_pause, fetcher_now_us(fetcher),
+                          log_dir_pause_us(log.dir, DISK_FOLLOWER, size_bytes));
 }
 
 /* These errors are normal for a moment after an election or in a new topic. */
@@ -580,9 +609,9 @@ static void take_fetched_records(struct fetcher *fetcher, struct followed *follo
         followed->tiered.refused.owner = fetcher;
         outcome = FOLLOW_OUT_OF_RANGE;
     }
+    pause_for_saturated_disk(fetcher, followed, partition, &fetched->response);
     take_outcome(fetcher, followed, outcome);
     hold_throttled(fetcher, partition, fetched);
-    pause_for_saturated_disk(fetcher, partition, fetched->response.records_length);
 }
 
 /* The partition keeps fetching, with pauses, and so notices the end of the restart by itself. */

@@ -146,6 +146,20 @@ void followed_hold(struct followed_set *set, struct followed *followed, int64_t 
     put_in(&set->paused, followed);
 }
 
+void followed_hold_for_disk(struct followed_set *set, int64_t resume_us)
+{
+    struct list *lists[] = {&set->known, &set->due};
+
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        LIST_FOR_EACH (link, lists[i]) {
+            struct followed *followed = CONTAINER_OF(link, struct followed, link);
+
+            if (followed->loads_disk)
+                followed_hold(set, followed, resume_us);
+        }
+    }
+}
+
 void followed_pause(struct followed_set *set, struct followed *followed, int64_t now_us, int64_t pause_us)
 {
     int64_t own_us = (int64_t)PAUSE_MIN_US << (followed->failures < 20 ? followed->failures : 20);

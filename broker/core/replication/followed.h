@@ -28,6 +28,7 @@ struct followed {
     struct tiered_restart *restart; /* the last one, or NULL */
     bool is_moved;                  /* it is in `lost` because the leader has tiered its fetch offset */
     bool in_session;
+    bool loads_disk; /* at its last records, it was catching up on a saturated disk */
     bool is_offered; /* the other fetcher has been told to take it over */
 };
 
@@ -70,6 +71,8 @@ void followed_lose(struct followed_set *set, struct followed *followed);
 void followed_pause(struct followed_set *set, struct followed *followed, int64_t now_us, int64_t pause_us);
 /* Leaves the partition out of requests until resume_us. */
 void followed_hold(struct followed_set *set, struct followed *followed, int64_t resume_us);
+/* Holds the partitions with loads_disk. Those that have just received records will resume last. */
+void followed_hold_for_disk(struct followed_set *set, int64_t resume_us);
 /* Makes partitions due whose pause has ended. Sets *resume_us to the end of the next pause, or INT64_MAX
  * if there is none. */
 void followed_resume(struct followed_set *set, int64_t now_us, int64_t *resume_us);

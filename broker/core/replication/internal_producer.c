@@ -69,6 +69,7 @@ static enum kafka_error append_internal_batch(struct local_produce *local, struc
         reserve_leave();
         unpatch_batch(produce);
     }
+    produce->pause_us = append->pause_us;
     return error_of_append(append->outcome);
 }
 
@@ -123,6 +124,7 @@ void internal_produce(const struct internal_producer *producer, struct internal_
     if (exists)
         snprintf(produce->topic, sizeof produce->topic, "%s", topic->name);
     metadata_release(image);
+    produce->pause_us = 0;
     produce->local = (struct local_produce){.timeout_ms = INTERNAL_PRODUCE_TIMEOUT_MS,
                                             .append = append_internal_batch,
                                             .done = end_internal_append};

@@ -64,6 +64,10 @@ struct internal_produce {
      * a duplicate if the batch has a producer id and a sequence number. */
     void (*done)(struct internal_produce *produce, enum kafka_error error);
 
+    /* As in struct log_append, and set before internal_produce returns. If another broker leads, it is 0,
+     * because that broker mutes the connection. */
+    int32_t pause_us;
+
     /* private */
     struct local_produce local;
     struct peer_request request;

@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_BROKER_CORE_REQUEST_SESSION_H
 #define PENSTOCK_BROKER_CORE_REQUEST_SESSION_H
 
+#include "broker/core/log/files/disk_backlog.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/request_errors.h"
 #include "common/meter/durations.h"
@@ -21,7 +22,7 @@ struct session {
     struct sasl_session *auth; /* see sasl.h; NULL if the listener does not use SASL */
     /* closes the connection's share sessions (broker/core/api/share); NULL until it has sent a ShareFetch */
     struct share_connection *share;
-    int64_t disk_pause_end_us; /* monotonic; see slow_down_producer */
+    struct disk_pause disk_pause;
     /* what the client reports about itself, for operators; null until it has done so */
     struct str client_id;
     struct str software;

@@ -239,6 +239,10 @@ static void send_mirror_request(struct timer *timer)
     int64_t now_us = reactor_now_us(&fetcher->mirror->reactor), retry_us = INT64_MAX;
     bool is_wanted = false, lists = false, has_ids = true;
 
+    if (disk_pause_left_ms(&fetcher->mirror->disk_pause, now_us) > 0) {
+        schedule_fetcher(fetcher, fetcher->mirror->disk_pause.end_us);
+        return;
+    }
     LIST_FOR_EACH (link, &fetcher->tasks) {
         struct mirror_task *task = task_at(link);
         bool has_question = task->question != MIRROR_ASK_RECORDS;

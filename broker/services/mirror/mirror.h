@@ -7,6 +7,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_MIRROR_MIRROR_H
 #define PENSTOCK_BROKER_SERVICES_MIRROR_MIRROR_H
 
+#include "broker/core/log/files/disk_backlog.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/request/env.h"
 #include "common/buf.h"
@@ -50,11 +51,12 @@ struct mirror {
 
     struct mirror_plan *plan;
     struct timer plan_timer;
-    int64_t plan_due_us;   /* while that timer is armed */
-    struct list tasks;     /* struct mirror_task; see plan.h */
-    struct list fetchers;  /* see fetch.h */
-    int64_t notes_due_us;  /* when notes.c may write again */
-    bool has_reserved_ids; /* notes.c has asked for a block of producer ids since the start */
+    int64_t plan_due_us;          /* while that timer is armed */
+    struct list tasks;            /* struct mirror_task; see plan.h */
+    struct list fetchers;         /* see fetch.h */
+    int64_t notes_due_us;         /* when notes.c may write again */
+    bool has_reserved_ids;        /* notes.c has asked for a block of producer ids since the start */
+    struct disk_pause disk_pause; /* all fetchers pause together, as one producer's connection would */
 
     /* private */
     unsigned pending_count;

@@ -126,10 +126,8 @@ static void wait_for_room(struct mirror_task *task)
 
 static void wait_for_saturated_disk(struct mirror_task *task, int64_t copied_bytes)
 {
-    int32_t pause_us = log_dir_pause_us(task->dir, DISK_PRODUCER, copied_bytes);
-
-    if (pause_us >= 1000)
-        task->retry_us = reactor_now_us(&task->mirror->reactor) + pause_us;
+    disk_pause_extend(&task->mirror->disk_pause, reactor_now_us(&task->mirror->reactor),
+                      log_dir_pause_us(task->dir, DISK_PRODUCER, copied_bytes));
 }
 
 static void end_waiting(struct mirror_task *task)

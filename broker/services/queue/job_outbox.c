@@ -61,6 +61,7 @@ struct job_producer {
     struct mail start;
     struct user_job step;
     struct outbox_identity identity;
+    struct disk_pause disk_pause;
 
     /* the request that is under way */
     struct arena *arena;
@@ -231,15 +232,26 @@ static void submit_producer_step(struct job_producer *producer, int32_t delay_ms
     user_workers_submit(producer->outbox->workers, producer->user->name, delay_ms, &producer->step);
 }
 
+static int32_t take_job_pause_ms(struct job_producer *producer)
+{
+    int64_t now_us;
+
+    if (producer->attempt.pause_us == 0)
+        return 0;
+    now_us = clock_monotonic_us(producer->attempt.api->clock);
+    disk_pause_extend(&producer->disk_pause, now_us, producer->attempt.pause_us);
+    producer->attempt.pause_us = 0;
+    return disk_pause_left_ms(&producer->disk_pause, now_us);
+}
+
 /* The caller holds the lock, and this function releases it. */
 static void continue_job_producer(struct job_producer *producer)
 {
     struct job_outbox *outbox = producer->outbox;
     /* A producer stays during its pause, so that the user's next jobs wait for its end. */
-    int32_t pause_ms = (int32_t)(min_i64(producer->attempt.pause_us, DISK_PAUSE_US_MAX) / 1000);
+    int32_t pause_ms = take_job_pause_ms(producer);
     bool is_idle = producer->batch_count == 0 && list_is_empty(&producer->waiting) && pause_ms == 0;
 
-    producer->attempt.pause_us = 0;
     if (is_idle && !producer->is_abandoned)
         retire_job_producer(producer);
     if (is_idle && producer->identity.producer_id != 0 && outbox->spare_count < OUTBOX_SPARE_IDS_MAX)

@@ -568,6 +568,7 @@ static int64_t send_announced_batch(struct delivery *delivery)
     delivery->state = DELIVERY_SENDING;
     relay_task_begin(&delivery->task);
     internal_produce(&context->env, &delivery->produce);
+    relay_task_slow_down(&delivery->task, delivery->produce.pause_us);
     return TASK_NEVER;
 }
 

@@ -282,7 +282,7 @@ static void queue_due_tasks(struct relay_context *context, int64_t now_us)
     }
 }
 
-/* Returns NULL if no user may work now, and then lowers *next_us to when a quota allows one again. */
+/* Returns NULL if no user may work now, and then lowers *next_us to the end of the first pause. */
 static struct work_account *choose_relay_account(struct relay_context *context, int64_t now_us,
                                                  int64_t *next_us)
 {
@@ -290,15 +290,16 @@ static struct work_account *choose_relay_account(struct relay_context *context, 
 
     LIST_FOR_EACH (link, &context->active) {
         struct work_account *account = CONTAINER_OF(link, struct work_account, link);
+        int64_t resume_us =
+            max_i64(account->paused_until_us,
+                    now_us + disk_pause_left_ms(&account->disk_pause, now_us) * INT64_C(1000));
 
         if (account->used_us < context->used_us - CREDIT_US)
             account->used_us = context->used_us - CREDIT_US;
-        if (account->paused_until_us > now_us) {
-            if (account->paused_until_us < *next_us)
-                *next_us = account->paused_until_us;
-        } else if (chosen == NULL || account->used_us < chosen->used_us) {
+        if (resume_us > now_us)
+            *next_us = min_i64(*next_us, resume_us);
+        else if (chosen == NULL || account->used_us < chosen->used_us)
             chosen = account;
-        }
     }
     return chosen;
 }
@@ -355,6 +356,12 @@ static void end_task_append(struct pending_ack *ack, enum kafka_error error)
     relay_task_complete(task, error);
 }
 
+void relay_task_slow_down(struct relay_task *task, int32_t pause_us)
+{
+    if (pause_us > 0)
+        disk_pause_extend(&task->account->disk_pause, task_clock_us(task), pause_us);
+}
+
 enum kafka_error relay_task_append(struct relay_task *task, struct str batch, int64_t *ret_offset)
 {
     struct partition *partition = task->own.partition;
@@ -371,6 +378,7 @@ enum kafka_error relay_task_append(struct relay_task *task, struct str batch, in
     if (append.outcome != APPEND_OK)
         return error_of_append(append.outcome);
     *ret_offset = append.base_offset;
+    relay_task_slow_down(task, append.pause_us);
     relay_task_begin(task);
     task->acked = partition_ref(partition);
     task->ack = pending_ack_of(&append);

@@ -155,6 +155,9 @@ bool relay_task_defers_read(struct relay_task *task, struct batch_reader *reader
 /* Appends a batch to the owning partition in the task's leader epoch. On success an operation waits until the
  * ISR has it, and *ret_offset is its offset. After an error nothing was appended. */
 MUST_CHECK enum kafka_error relay_task_append(struct relay_task *task, struct str batch, int64_t *ret_offset);
+/* Takes the pause_us of an append. All tasks of the account pause together, as one connection would, so that
+ * many partitions get no more of a saturated disk than one. */
+void relay_task_slow_down(struct relay_task *task, int32_t pause_us);
 /* Reports a problem, which is logged if it is new. NULL clears it. `problem` is static. */
 void relay_task_report(struct relay_task *task, const char *problem);
 /* Reports a problem and pauses the task, longer each time until the problem is cleared. Returns that time. */

@@ -6,12 +6,13 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from tests.cluster.nodes import Broker, Cluster, eventually
 from tests.cluster.routes import PATIENCE_SECONDS, Routes, await_committed
 from tests.harness.batches import batch
 from tests.harness.penstock import run
-from tests.harness.saturation import MEGABYTE, PAUSE_SECONDS, SMALL_BACKLOG, fill
+from tests.harness.saturation import MEGABYTE, PAUSE_SECONDS, QUICK_CHECKPOINTS, SMALL_BACKLOG, Bystanders, fill
 
 SLOW = 3  # the node with the saturated disk
 LAG_SECONDS = 10
@@ -86,6 +87,27 @@ def it_leaves_the_isr_of_a_faster_topic_and_returns_with_its_disk() -> None:
     eventually(lambda: seconds_to_write(1, "bulk", MEGABYTE) < PAUSE_SECONDS)
 
 
+def a_replica_that_catches_up_pauses_alone() -> None:
+    slow = cluster.brokers[SLOW]
+    routes.create("history", [[1]], {"min.insync.replicas": "1"})
+    eventually(lambda: routes.to(1).list_offset("history", -1)[0] == 0, PATIENCE_SECONDS)
+    for _ in range(8):  # so few that the partition shares the connection of "small"
+        seconds_to_write(1, "history", MEGABYTE)
+    bystanders = Bystanders(slow, SLOW)
+    bystanders.saturate()
+    began = time.monotonic()
+    routes.ask_any("AlterPartitionReassignments", 0, {"timeoutMs": 30000, "topics": [
+        {"name": "history", "partitions": [{"partitionIndex": 0, "replicas": [1, SLOW]}]}]})
+    copy = Path(slow.dir, "history-0", "%020d.log" % 0)
+    eventually(lambda: copy.stat().st_size >= 3 * len(MEGABYTE), PATIENCE_SECONDS)
+    assert time.monotonic() - began > PAUSE_SECONDS
+    assert median_wait("beside a replica that is catching up", 3) < PAUSE_SECONDS
+    bystanders.check()
+    eventually(lambda: isr("history") == {1, SLOW}, PATIENCE_SECONDS)
+    slow.work()
+    eventually(lambda: seconds_to_write(1, "bulk", MEGABYTE) < PAUSE_SECONDS)
+
+
 def it_follows_a_new_leader_and_then_leads() -> None:
     saturate()
     seconds_to_write(1, "bulk", MEGABYTE, acks=1)  # begins a pause
@@ -113,7 +135,7 @@ def saturate() -> None:
 
 with Cluster(session_ms=9000) as cluster:
     for node in 1, 2, SLOW:
-        cluster.brokers[node] = Broker(cluster, node, ["replica.lag.time.max.ms=%d" % (LAG_SECONDS * 1000)], faults=node == SLOW)
+        cluster.brokers[node] = Broker(cluster, node, ["replica.lag.time.max.ms=%d" % (LAG_SECONDS * 1000), *QUICK_CHECKPOINTS], faults=node == SLOW)
         cluster.brokers[node].environment.update(SMALL_BACKLOG)
         cluster.brokers[node].start()
     routes = Routes(cluster)
@@ -125,4 +147,5 @@ with Cluster(session_ms=9000) as cluster:
         write_small(1)
         seconds_to_write(1, "bulk", batch([b"first"]))
     saturate()
-    run(a_paused_follower_stays_in_the_isr, it_leaves_the_isr_of_a_faster_topic_and_returns_with_its_disk, it_follows_a_new_leader_and_then_leads)
+    run(a_paused_follower_stays_in_the_isr, it_leaves_the_isr_of_a_faster_topic_and_returns_with_its_disk, a_replica_that_catches_up_pauses_alone,
+        it_follows_a_new_leader_and_then_leads)

@@ -52,7 +52,7 @@ def waiting_seals_slow_down_producers():
     broker = started("unsealed", SMALL_SEGMENTS)
     broker.fail("fdatasync", "/bulk-0/", "HOLD")
     fill(broker, "bulk")
-    check_slowed_until_the_disk_works(broker, producer(broker, "other", VALUE[:10000]))
+    check_slowed_until_the_disk_works(broker, producer(broker, "other"))
     broker.stop()
 
 

@@ -14,8 +14,8 @@
 #include "broker/core/api/data/produce_burst.h"
 #include "broker/core/api/data/produce_install.h"
 #include "broker/core/api/data/produce_outcome.h"
+#include "broker/core/api/data/produce_pause.h"
 #include "broker/core/api/data/produce_txn.h"
-#include "broker/core/log/files/disk_backlog.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/replication/internal_producer.h"
 #include "broker/core/request/call.h"
@@ -472,18 +472,6 @@ static bool has_error(const struct produce_response *response)
     return false;
 }
 
-/* The disk is behind, so the connection is muted as for a quota. The pauses of pipelined requests add up, and
- * a producer that writes little has served its pause before it sends again. */
-static void slow_down_producer(const struct call *call, int64_t pause_us)
-{
-    struct session *session = call->session;
-    int64_t now_us = clock_monotonic_us(call->env->clock);
-    int64_t left_us = min_i64(max_i64(session->disk_pause_end_us - now_us, 0) + pause_us, DISK_PAUSE_US_MAX);
-
-    session->disk_pause_end_us = now_us + left_us;
-    conn_mute(session->conn, left_us / 1000);
-}
-
 static void finish_produce(struct call *call)
 {
     struct produce *produce = call->state;
@@ -491,8 +479,7 @@ static void finish_produce(struct call *call)
     call->has_no_errors = !has_error(&produce->response);
     if (call->throttle.client != NULL)
         throttle_use(&call->throttle, QUOTA_PRODUCE, (int64_t)call->request_bytes);
-    if (produce->pause_us > 0 && call->session != NULL)
-        slow_down_producer(call, produce->pause_us);
+    produce_slow_down(call, produce->pause_us);
     if (produce->acks != 0) {
         if (!call->has_no_errors)
             produce_name_leaders(call, &produce->response);

@@ -1,5 +1,6 @@
 #include "broker/core/api/data/produce_install.h"
 
+#include "broker/core/api/data/produce_pause.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/metadata/image/clock_epoch.h"
 #include "broker/core/metadata/metadata.h"
@@ -32,33 +33,45 @@ struct installation {
     size_t checked_bytes;
     size_t appended_bytes;
     bool lacks_space;
+    int64_t pause_us; /* as in struct produce */
+    enum kafka_error error;
     struct pending_ack ack;
     enum kafka_error ack_error;
     struct metadata_leader_epoch epoch;
     struct metadata_op op;
 };
 
-static void end_installation(struct installation *install, enum kafka_error error)
+/* Thread: the call's loop. */
+static void respond_to_installation(struct call *call)
 {
-    struct call *call = install->call;
+    const struct installation *install = call->state;
     struct produce_response_topic_produce_response topic = {.topic_id = install->wanted.topic_id};
     struct produce_response_partition_produce_response part;
 
     CALL_RESPONSE(produce_response, response);
     message_init(&produce_response_partition_produce_response_schema, &part);
     part.index = install->wanted.partition;
-    part.error_code = error;
+    part.error_code = install->error;
     if (install->lacks_space)
         part.error_message = STR_LITERAL(LOG_DIR_FULL_TEXT);
-    part.base_offset = error == KAFKA_NONE ? install->ack.end_offset : -1;
+    part.base_offset = install->error == KAFKA_NONE ? install->ack.end_offset : -1;
     topic.partition_responses = &part;
     topic.partition_responses_count = response.responses_count = 1;
     response.responses = &topic;
-    partition_unref(install->partition);
-    user_memory_count_requests(call->principal, -(int64_t)call->request_bytes);
     if (call->throttle.client != NULL)
         throttle_use(&call->throttle, QUOTA_PRODUCE, (int64_t)call->request_bytes);
+    produce_slow_down(call, install->pause_us);
     call_respond(call, &response);
+}
+
+static void end_installation(struct installation *install, enum kafka_error error)
+{
+    struct call *call = install->call;
+
+    install->error = error;
+    partition_unref(install->partition);
+    user_memory_count_requests(call->principal, -(int64_t)call->request_bytes);
+    call_on_loop(call, respond_to_installation);
 }
 
 static void installed_epoch_raised(struct metadata_op *op)
@@ -167,7 +180,9 @@ static bool must_await_tier(struct partition *partition)
 static enum kafka_error append_installed(struct installation *install)
 {
     enum kafka_error error = partition_check_write(install->partition, true);
+    size_t size_bytes = install->checked_bytes - install->appended_bytes;
     enum append_outcome outcome;
+    struct log_summary log;
     struct log_offsets offsets;
 
     if (error != KAFKA_NONE)
@@ -178,8 +193,10 @@ static enum kafka_error append_installed(struct installation *install)
         return KAFKA_OFFSET_OUT_OF_RANGE;
     if (install->appended_bytes == 0 && install->checked_bytes > 0 && must_await_tier(install->partition))
         return KAFKA_THROTTLING_QUOTA_EXCEEDED;
-    outcome = partition_install(install->partition, install->bytes + install->appended_bytes,
-                                install->checked_bytes - install->appended_bytes, &install->ack);
+    outcome = partition_install(install->partition, install->bytes + install->appended_bytes, size_bytes,
+                                &install->ack);
+    if (outcome == APPEND_OK && partition_summarize_log(install->partition, &log))
+        install->pause_us += log_dir_pause_us(log.dir, DISK_PRODUCER, (int64_t)size_bytes);
     install->lacks_space = outcome == APPEND_NO_SPACE;
     install->appended_bytes = install->checked_bytes;
     install->wanted.known_end_offset = install->ack.end_offset; /* a new leader may cut the log meanwhile */

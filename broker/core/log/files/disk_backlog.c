@@ -6,21 +6,18 @@
 #define BACKLOG_MEMORY_DIVISOR 32
 #define BACKLOG_BYTES_MIN      (INT64_C(128) << 20)
 #define BACKLOG_BYTES_MAX      (INT64_C(2) << 30)
-/* A sync waits about four times for the disk's queue, and a controller's election needs several syncs. */
-#define DISK_STEP_US_MAX       100000
-/* A faster step has found its pages written already, and says nothing about the disk. */
-#define DISK_BYTES_PER_US_MAX  16384
 /* A connection gets this time for each byte if the backlog is twice its limit. */
 #define PAUSE_US_PER_BYTE      2.0
 /* The deletion of many empty partitions frees almost nothing, and must not stop the producers. */
 #define REMOVAL_BYTES_MIN      (INT64_C(32) << 10)
 
+static _Atomic int64_t disk_paused_us;
+
 void disk_backlog_init(struct disk_backlog *backlog, uint64_t memory_bytes)
 {
     *backlog =
         (struct disk_backlog){.limit_bytes = clamp_i64((int64_t)(memory_bytes / BACKLOG_MEMORY_DIVISOR),
-                                                       BACKLOG_BYTES_MIN, BACKLOG_BYTES_MAX),
-                              .step_bytes = DISK_STEP_BYTES_MIN};
+                                                       BACKLOG_BYTES_MIN, BACKLOG_BYTES_MAX)};
 }
 
 void disk_backlog_note_appended(struct disk_backlog *backlog, int64_t size_bytes)
@@ -33,19 +30,6 @@ void disk_backlog_note_appended(struct disk_backlog *backlog, int64_t size_bytes
 void disk_backlog_add(struct disk_backlog *backlog, int64_t size_bytes)
 {
     backlog->unwritten_bytes += size_bytes;
-}
-
-void disk_backlog_note_step(struct disk_backlog *backlog, int64_t size_bytes, int64_t duration_us)
-{
-    int64_t step_bytes = backlog->step_bytes;
-
-    if (duration_us > DISK_STEP_US_MAX)
-        step_bytes /= 2;
-    else if (duration_us < DISK_STEP_US_MAX / 2 && size_bytes >= step_bytes &&
-             size_bytes / DISK_BYTES_PER_US_MAX < duration_us)
-        step_bytes += DISK_STEP_BYTES_MIN;
-    step_bytes -= step_bytes % DISK_STEP_BYTES_MIN;
-    backlog->step_bytes = clamp_i64(step_bytes, DISK_STEP_BYTES_MIN, DISK_STEP_BYTES_MAX);
 }
 
 bool disk_backlog_is_high(const struct disk_backlog *backlog)
@@ -80,4 +64,25 @@ int32_t disk_backlog_pause_us(const struct disk_backlog *backlog, enum disk_writ
     excess = (double)excess_bytes / (double)backlog->limit_bytes;
     pause_us = excess * excess * PAUSE_US_PER_BYTE * (double)size_bytes;
     return pause_us < DISK_PAUSE_US_MAX ? (int32_t)pause_us : DISK_PAUSE_US_MAX;
+}
+
+void disk_pause_extend(struct disk_pause *pause, int64_t now_us, int64_t pause_us)
+{
+    int64_t from_us = max_i64(pause->end_us, now_us);
+    int64_t added_us = min_i64(pause_us, now_us + DISK_PAUSE_US_MAX - from_us);
+
+    if (added_us <= 0)
+        return;
+    pause->end_us = from_us + added_us;
+    disk_paused_us += added_us;
+}
+
+int32_t disk_pause_left_ms(const struct disk_pause *pause, int64_t now_us)
+{
+    return (int32_t)(clamp_i64(pause->end_us - now_us, 0, DISK_PAUSE_US_MAX) / 1000);
+}
+
+int64_t disk_pause_total_us(void)
+{
+    return disk_paused_us;
 }

@@ -9,16 +9,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DISK_STEP_BYTES_MIN (INT64_C(4) << 20)
-#define DISK_STEP_BYTES_MAX (INT64_C(64) << 20)
-#define DISK_PAUSE_US_MAX   2000000 /* far below the timeouts of requests and of the ISR */
+/* A sync waits behind the steps of writeback that the disk has been given, so they are small and few. */
+#define DISK_STEP_BYTES    (INT64_C(4) << 20)
+#define DISK_STEPS_AT_ONCE 4u
+#define DISK_PAUSE_US_MAX  2000000 /* far below the timeouts of requests and of the ISR */
 
 struct disk_backlog {
     int64_t limit_bytes;             /* constant */
     _Atomic int64_t unwritten_bytes; /* what waits for writeback or for a seal */
     _Atomic int64_t unqueued_bytes;  /* the part of unwritten_bytes that has no job yet */
     _Atomic int64_t unfreed_bytes;   /* how far the appends have outrun the removals while those were late */
-    _Atomic int64_t step_bytes;      /* how much one thread hands to the disk at a time */
     _Atomic bool has_late_removals;
 };
 
@@ -29,19 +29,31 @@ void disk_backlog_init(struct disk_backlog *backlog, uint64_t memory_bytes);
 void disk_backlog_note_appended(struct disk_backlog *backlog, int64_t size_bytes);
 /* Adds other work to the unwritten bytes. A negative size subtracts what is done or no longer needed. */
 void disk_backlog_add(struct disk_backlog *backlog, int64_t size_bytes);
-/* Adapts step_bytes to the time that a write of this size has taken. */
-void disk_backlog_note_step(struct disk_backlog *backlog, int64_t size_bytes, int64_t duration_us);
 /* Whether the backlog is so near its limit that writeback must not wait any longer. */
 bool disk_backlog_is_high(const struct disk_backlog *backlog);
 
 void disk_backlog_set_late_removals(struct disk_backlog *backlog, bool are_late);
 void disk_backlog_note_removed(struct disk_backlog *backlog, int64_t file_bytes);
 
-/* Followers are slowed down later than producers, so that they stay in sync on equal disks. */
+/* Replicas in the ISR are slowed down later, so that they stay in sync on equal disks. Every other writer
+ * counts as a producer. */
 enum disk_writer { DISK_PRODUCER, DISK_FOLLOWER };
 /* Returns the time that a connection should take for a write of this size: 0 up to the limit, and at most
  * DISK_PAUSE_US_MAX. */
 int32_t disk_backlog_pause_us(const struct disk_backlog *backlog, enum disk_writer writer,
                               int64_t size_bytes);
+
+/* The pause of one writer, such as a connection. It starts zeroed, and one thread at a time uses it. */
+struct disk_pause {
+    int64_t end_us; /* monotonic; the writer writes nothing before this time */
+};
+
+/* Adds a result of disk_backlog_pause_us, or a sum of them. The pauses of overlapping writes add up, to at
+ * most DISK_PAUSE_US_MAX from now. A writer that writes little has served its pause before its next write. */
+void disk_pause_extend(struct disk_pause *pause, int64_t now_us, int64_t pause_us);
+/* Rounds down, so a pause that is too short for a timer is served together with later ones. */
+int32_t disk_pause_left_ms(const struct disk_pause *pause, int64_t now_us);
+/* Returns the sum of all writers' pauses since the process started. */
+int64_t disk_pause_total_us(void);
 
 #endif

@@ -7,6 +7,7 @@
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 #include "common/os/memory.h"
+#include "common/os/workers.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -57,6 +58,7 @@ struct log_dir {
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
     struct disk_backlog backlog;
+    struct workers *_Atomic writeback_pool; /* NULL until it is needed */
     struct set_aside_totals set_aside;
     struct loss_list *losses;
     pthread_mutex_t syncs_lock;
@@ -238,6 +240,7 @@ void log_dir_close(struct log_dir *dir)
 {
     if (dir == NULL)
         return;
+    workers_free(dir->writeback_pool);
     if (dir->lock_fd >= 0) {
         log_dir_report_syncs(dir);
         dir->files->close(dir->lock_fd);
@@ -530,6 +533,21 @@ bool log_dir_appends_hang(const struct log_dir *dir)
 struct disk_backlog *log_dir_backlog(struct log_dir *dir)
 {
     return &dir->backlog;
+}
+
+struct workers *log_dir_writeback_pool(struct log_dir *dir)
+{
+    struct workers *pool;
+
+    if (dir->writeback_pool == NULL && workers_new("writeback", DISK_STEPS_AT_ONCE, &pool) == PST_OK)
+        dir->writeback_pool = pool;
+    return dir->writeback_pool;
+}
+
+void log_dir_drain_writeback(struct log_dir *dir)
+{
+    if (dir->writeback_pool != NULL)
+        workers_drain(dir->writeback_pool);
 }
 
 int32_t log_dir_pause_us(const struct log_dir *dir, enum disk_writer writer, int64_t size_bytes)

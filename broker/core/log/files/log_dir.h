@@ -18,6 +18,7 @@
 
 struct log_dir;
 struct set_aside_totals;
+struct workers;
 
 /* Creates the directory and its parents if they are missing, locks ".lock" and reads meta.properties.
  * Errors:
@@ -125,6 +126,10 @@ void log_dir_set_caching(struct log_dir *dir, bool caching);
 bool log_dir_appends_hang(const struct log_dir *dir);
 
 struct disk_backlog *log_dir_backlog(struct log_dir *dir); /* valid as long as `dir` */
+/* Returns the directory's threads for writeback, which the first call starts, or NULL if they cannot start.
+ * They end with `dir`. Only one thread at a time may call this. */
+struct workers *log_dir_writeback_pool(struct log_dir *dir);
+void log_dir_drain_writeback(struct log_dir *dir); /* waits until that pool is idle */
 /* Calls disk_backlog_pause_us. Returns 0 for NULL, and for a stalled directory, which no pause would help. */
 int32_t log_dir_pause_us(const struct log_dir *dir, enum disk_writer writer, int64_t size_bytes);
 

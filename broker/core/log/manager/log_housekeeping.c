@@ -229,7 +229,7 @@ static void watch_backlog(struct log_manager *manager, struct manager_dir *watch
     /* A large deletion or a stall on another disk can occupy all shared jobs. */
     if (manager->dir_count > 1 && backlog->unfreed_bytes > 0 && !log_dir_is_stalled(watched->dir))
         add_removal_job(manager, watched);
-    if (log_dir_pause_us(watched->dir, DISK_PRODUCER, DISK_STEP_BYTES_MIN) == 0 ||
+    if (log_dir_pause_us(watched->dir, DISK_PRODUCER, DISK_STEP_BYTES) == 0 ||
         now_ms(manager) < watched->next_saturation_report_ms)
         return;
     watched->next_saturation_report_ms = now_ms(manager) + SATURATION_REPORT_MS;

@@ -540,6 +540,8 @@ enum pst_status log_manager_shut_down(struct log_manager *manager)
     manager->cleaner = NULL;
     log_manager_settle(manager);
     workers_drain(manager->env.workers); /* finish the logs' jobs */
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        log_dir_drain_writeback(manager->dirs[i].dir);
     workers_drain(manager->env.syncers);
     if (!manager->has_begun)
         return leave_untouched(manager);

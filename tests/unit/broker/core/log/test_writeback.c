@@ -4,6 +4,7 @@
 #include "tests/harness/c/log_fixture.h"
 
 #include <errno.h>
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,7 +22,7 @@ static _Atomic int write_back_errno;
 
 static int note_write_back(const char *path, off_t offset, off_t length)
 {
-    if (offset == written_end && length <= DISK_STEP_BYTES_MIN && failing.fdatasync_calls == 0 &&
+    if (offset == written_end && length <= DISK_STEP_BYTES && failing.fdatasync_calls == 0 &&
         posix_files.write_back(path, offset, length) == 0)
         written_end += length;
     errno = write_back_errno;
@@ -53,10 +54,19 @@ static int tear_down(void **state)
 {
     (void)state;
     log_fixture_free(&fixture);
+    log_dir_drain_writeback(dir);
     assert_int_equal(backlog->unwritten_bytes, 0);
     assert_int_equal(backlog->unqueued_bytes, 0);
     log_dir_close(dir);
     return 0;
+}
+
+static void finish_jobs(void)
+{
+    workers_drain(fixture.workers);
+    if (files.write_back == note_write_back)
+        log_dir_drain_writeback(dir);
+    workers_drain(fixture.workers);
 }
 
 static void append_millions(int count)
@@ -64,7 +74,7 @@ static void append_millions(int count)
     while (count-- > 0) {
         log_fixture_append(&fixture, &(struct batch_spec){
                                          .count = 1, .value_bytes = 1000000, .timestamp_ms = FIXTURE_NOW_MS});
-        workers_drain(fixture.workers);
+        finish_jobs();
     }
 }
 
@@ -72,7 +82,7 @@ static void tick(int count)
 {
     while (count-- > 0) {
         log_tick(fixture.log);
-        workers_drain(fixture.workers);
+        finish_jobs();
     }
 }
 
@@ -106,8 +116,7 @@ static void nobody_pauses_for_bytes_that_the_disk_was_not_given(void **state)
 {
     (void)state;
     fixture.log->config.segment_bytes = 64 * MB;
-    backlog->limit_bytes = 8 * MB;
-    backlog->step_bytes = DISK_STEP_BYTES_MAX;
+    backlog->limit_bytes = MB;
     for (int i = 0; i < 20; i++) {
         append_millions(1);
         assert_int_equal(log_dir_pause_us(dir, DISK_PRODUCER, MB), 0);
@@ -119,7 +128,7 @@ static void a_segment_is_written_in_steps_before_its_seal_syncs_it(void **state)
     (void)state;
     write_back_errno = ENOSYS; /* the sync alone decides whether the records are on the disk */
     append_millions(12);
-    assert_int_equal(written_end, 10 * MB);
+    assert_int_equal(written_end, fixture.log->segments[0]->size_bytes);
     assert_int_equal(backlog->unwritten_bytes, 0);
     assert_int_equal(log_offsets(fixture.log).recovery_point, 11);
 }
@@ -214,17 +223,70 @@ static void followers_pause_later_and_nobody_for_a_stalled_disk(void **state)
     backlog->unwritten_bytes = 0;
 }
 
-static void the_step_follows_the_disk(void **state)
+static sem_t step_begun, step_may_end;
+
+static int fail_write_back_late(const char *path, off_t offset, off_t length)
+{
+    (void)path;
+    (void)offset;
+    (void)length;
+    sem_post(&step_begun);
+    sem_wait(&step_may_end);
+    errno = EIO;
+    return -1;
+}
+
+/* Ends with one step that hangs, and with further ranges and two seals behind it. */
+static void hang_in_a_step(void)
+{
+    sem_init(&step_begun, 0, 0);
+    sem_init(&step_may_end, 0, 0);
+    files.write_back = fail_write_back_late;
+    append_millions(25);
+    sem_wait(&step_begun);
+    assert_int_equal(failing.fdatasync_calls, 0);
+}
+
+static void end_the_step_without_its_log(void)
+{
+    fixture.log = NULL;
+    sem_post(&step_may_end);
+    log_dir_drain_writeback(dir);
+    assert_int_equal(sem_trywait(&step_begun), -1);
+}
+
+static void a_deletion_waits_for_no_step_and_no_seal(void **state)
 {
     (void)state;
-    for (int i = 0; i < 50; i++)
-        disk_backlog_note_step(backlog, backlog->step_bytes, 20); /* clean pages */
-    assert_int_equal(backlog->step_bytes, DISK_STEP_BYTES_MIN);
-    for (int64_t bytes_per_us = 1000; bytes_per_us > 100; bytes_per_us /= 3) {
-        for (int i = 0; i < 50; i++)
-            disk_backlog_note_step(backlog, backlog->step_bytes, backlog->step_bytes / bytes_per_us);
-        assert_in_range(backlog->step_bytes / bytes_per_us, 50000, 100000);
-    }
+    hang_in_a_step();
+    assert_int_equal(log_delete(fixture.log), PST_OK);
+    assert_int_equal(backlog->unwritten_bytes, DISK_STEP_BYTES);
+    assert_int_equal(failing.fdatasync_calls, 0);
+    end_the_step_without_its_log();
+}
+
+static void a_log_that_closes_during_a_step_finds_the_error_itself(void **state)
+{
+    (void)state;
+    hang_in_a_step();
+    failing.fdatasync_errno = EIO;
+    assert_int_equal(log_close(fixture.log), PST_OFFLINE);
+    end_the_step_without_its_log();
+}
+
+static void pauses_add_up_to_a_maximum_and_are_counted_once(void **state)
+{
+    int64_t before_us = disk_pause_total_us();
+    struct disk_pause pause = {0};
+
+    (void)state;
+    disk_pause_extend(&pause, 5000, 600);
+    assert_int_equal(disk_pause_left_ms(&pause, 5000), 0);
+    disk_pause_extend(&pause, 5000, 600);
+    assert_int_equal(disk_pause_left_ms(&pause, 5000), 1);
+    disk_pause_extend(&pause, 5000, INT32_MAX);
+    assert_int_equal(pause.end_us, 5000 + DISK_PAUSE_US_MAX);
+    assert_int_equal(disk_pause_total_us() - before_us, DISK_PAUSE_US_MAX);
 }
 
 /* Each connection could send 1 GB/s. The simulation runs in steps of 1 ms. */
@@ -265,7 +327,10 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(followers_pause_later_and_nobody_for_a_stalled_disk, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(the_step_follows_the_disk, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_deletion_waits_for_no_step_and_no_seal, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_log_that_closes_during_a_step_finds_the_error_itself, set_up,
+                                        tear_down),
+        cmocka_unit_test(pauses_add_up_to_a_maximum_and_are_counted_once),
         cmocka_unit_test(the_backlog_settles_for_any_disk_and_number_of_producers),
     };
 

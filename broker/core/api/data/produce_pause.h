@@ -1,0 +1,10 @@
+/* Slows down a connection that writes to a saturated disk. Thread: the call's loop. */
+#ifndef PENSTOCK_BROKER_CORE_API_DATA_PRODUCE_PAUSE_H
+#define PENSTOCK_BROKER_CORE_API_DATA_PRODUCE_PAUSE_H
+
+#include "broker/core/request/call.h"
+
+/* Mutes the connection as for a quota. pause_us is the sum of what the call's appends have asked for. */
+void produce_slow_down(const struct call *call, int64_t pause_us);
+
+#endif
