@@ -119,6 +119,11 @@ static void write_data_path(struct buf *to)
         metric_label(to, "method", str_of(methods[i]));
         metric_value(to, (int64_t)write_total_bytes((enum write_method)i));
     }
+    metric_family(to, "penstock_log_paused_seconds_total", "counter",
+                  "Time for which a saturated disk has paused writers, summed over producers, followers and "
+                  "the broker's own copies.");
+    metric_name(to, "penstock_log_paused_seconds_total");
+    metric_value_seconds(to, disk_pause_total_us());
     metric_single(to, "penstock_sendfile_bytes_total", "counter",
                   "Bytes of records that were served with sendfile.", (int64_t)transport_sendfile_bytes());
     metric_single(to, "penstock_log_windows", "gauge", "Partitions that have a mapped window for appends.",
