@@ -52,7 +52,10 @@ void tls_context_unref(struct tls_context *context); /* accepts NULL */
 
 /* Takes ownership of the socket and of the caller's reference to the context. `host` is copied; it is the
  * name or address that the server's certificate must have, or NULL on a server. If memory runs out, every
- * use of the transport fails. */
+ * use of the transport fails.
+ *
+ * A server lets the kernel encrypt where it can. A peer's request for a key update then ends the input, as if
+ * the peer had closed its side. */
 struct transport transport_tls(struct tls_context *context, int fd, const char *host);
 
 /* Times are seconds since 1970; INT64_MAX means never. */

@@ -47,10 +47,10 @@ int tls_allow_missing_ca_crl(int ok, X509_STORE_CTX *check);
 /* The socket of one connection. The owner zeroes it and sets `fd`. It also closes `fd` and frees `unsent`. */
 struct tls_socket {
     int fd;
-    bool collects;     /* set by the owner: records wait in `unsent` for tls_socket_flush, except with kTLS */
-    bool at_end;       /* the last read found the end of the stream */
-    struct buf unsent; /* encrypted; has memory only during a send, and while the socket is full */
-    struct iovec lent; /* see tls_socket_lend */
+    bool collects;      /* set by the owner: records wait in `unsent` for tls_socket_flush */
+    bool at_end;        /* the last read found the end of the stream */
+    struct buf unsent;  /* encrypted; has memory only during a send, and while the socket is full */
+    struct iovec lent;  /* see tls_socket_lend */
     bool is_ahead_lent; /* `ahead` points into lent memory, and not into `own` */
     const uint8_t *ahead;
     size_t ahead_bytes; /* read from the socket, but not yet by OpenSSL */

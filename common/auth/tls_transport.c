@@ -30,7 +30,7 @@ struct tls_stream {
     unsigned late_messages;  /* key updates and session tickets since the peer's last application data */
     int error;               /* the errno of a failure, which is permanent */
     bool established;        /* the handshake is done */
-    bool ended;              /* the peer has closed its side */
+    bool ended;              /* the peer has closed its side, or see owes_impossible_key_update */
     bool drained;            /* all bytes read from the socket are consumed, except a partial record */
     bool is_between_records; /* drained, and without a partial record */
     struct tls_socket socket;
@@ -213,6 +213,28 @@ static const char *tls_peer_name(const struct transport *transport)
     return stream == NULL ? NULL : stream->name;
 }
 
+/* ---- kernel TLS ---- */
+
+static bool kernel_encrypts(const struct tls_stream *stream)
+{
+    (void)stream; /* an OpenSSL without kTLS ignores the argument */
+    return BIO_get_ktls_send(SSL_get_wbio(stream->ssl));
+}
+
+/* The peer has asked this side to change its key, but the kernel would go on encrypting with the old one. So
+ * the input ends at that request: the earlier requests get their responses, and the peer sends the later ones
+ * again on a new connection. */
+static bool owes_impossible_key_update(const struct tls_stream *stream)
+{
+    return SSL_get_key_update_type(stream->ssl) != SSL_KEY_UPDATE_NONE && kernel_encrypts(stream);
+}
+
+/* Returns the socket itself, for sending. SSL_write would first announce a key that the kernel lacks. */
+static struct transport kernel_transport(const struct tls_stream *stream)
+{
+    return transport_plain(stream->socket.fd);
+}
+
 /* ---- receiving ---- */
 
 static bool is_stream_usable(const struct tls_stream *stream)
@@ -249,6 +271,8 @@ static ssize_t decrypt_records(struct tls_stream *stream, uint8_t *to, size_t ro
             stream->drained = stream->is_between_records = !has_unread_bytes(stream);
             if (stream->drained)
                 break;
+        } else if (owes_impossible_key_update(stream)) {
+            stream->ended = true;
         } else if (after_failure(stream, result, &wait) < 0) {
             if (stream->late_messages > LATE_MESSAGES_MAX)
                 stream_fail(stream, EPROTO);
@@ -355,23 +379,14 @@ static void look_for_alert(struct tls_stream *stream)
         keep_openssl_error(stream);
 }
 
-static bool kernel_encrypts(const struct tls_stream *stream)
-{
-    (void)stream; /* an OpenSSL without kTLS ignores the argument */
-    return BIO_get_ktls_send(SSL_get_wbio(stream->ssl));
-}
-
 /* Passes the next `length` bytes of the parts to OpenSSL. This and the next function fail with errno. */
 static bool encrypt_records(struct tls_stream *stream, struct send_cursor *parts, size_t length)
 {
     uint8_t gathered[TLS_RECORD_BYTES];
     enum transport_wait ignored;
-    bool is_for_kernel = kernel_encrypts(stream);
-    uint8_t *room =
-        buf_reserve(&stream->socket.unsent, is_for_kernel ? TLS_RECORD_BYTES : length + OVERHEAD_BYTES);
     int result = 1;
 
-    if (room == NULL) {
+    if (buf_reserve(&stream->socket.unsent, length + OVERHEAD_BYTES) == NULL) {
         stream_fail(stream, ENOMEM);
         return false;
     }
@@ -383,10 +398,6 @@ static bool encrypt_records(struct tls_stream *stream, struct send_cursor *parts
         size_t step = next_records(parts, length, gathered, &from);
         size_t written;
 
-        /* With kTLS, OpenSSL retries from the first call's address, despite
-         * SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER. `room` stays in place until the record has been sent. */
-        if (is_for_kernel)
-            from = memcpy(room, from, step);
         result = SSL_write_ex(stream->ssl, from, step, &written);
         length -= step;
     }
@@ -413,17 +424,20 @@ static ssize_t tls_send(struct transport *transport, const struct iovec *parts, 
     struct send_cursor left = {.at = parts, .count = count};
     size_t total = 0;
     size_t done = 0;
-    size_t batch_bytes;
 
     if (!is_stream_usable(stream))
         return -1;
-    batch_bytes = kernel_encrypts(stream) ? TLS_RECORD_BYTES : TLS_BATCH_BYTES;
+    if (kernel_encrypts(stream)) {
+        struct transport kernel = kernel_transport(stream);
+
+        return transport_send(&kernel, parts, count, false); /* `more` would leave a TLS record open */
+    }
     for (int i = 0; i < count; i++)
         total += parts[i].iov_len;
     parts_skip(&left, 0);
     while (done < total) {
         bool is_retry = stream->socket.unsent.length > 0;
-        size_t length = is_retry ? 1 : min_size(total - done, batch_bytes);
+        size_t length = is_retry ? 1 : min_size(total - done, TLS_BATCH_BYTES);
 
         if (is_retry)
             parts_skip(&left, length);
@@ -445,8 +459,7 @@ static ssize_t tls_send(struct transport *transport, const struct iovec *parts, 
 static ssize_t tls_send_file(struct transport *transport, int file, off_t position, size_t length)
 {
     struct tls_stream *stream = transport->state;
-    enum transport_wait ignored;
-    ssize_t sent;
+    struct transport kernel;
 
     if (!is_stream_usable(stream))
         return -1;
@@ -454,12 +467,8 @@ static ssize_t tls_send_file(struct transport *transport, int file, off_t positi
         errno = ENOSYS;
         return -1;
     }
-    ERR_clear_error();
-    errno = 0;
-    sent = SSL_sendfile(stream->ssl, file, position, length, 0);
-    if (sent < 0 && after_failure(stream, -1, &ignored) == 0)
-        stream_fail(stream, EPIPE);
-    return sent;
+    kernel = kernel_transport(stream);
+    return kernel.kind->send_file(&kernel, file, position, length);
 }
 
 /* ---- lifecycle ---- */
@@ -495,10 +504,10 @@ static void tls_close(struct transport *transport)
 
     if (stream != NULL) {
         ERR_clear_error();
-        if (stream->error != 0)
-            drain_before_close(transport->fd);
-        else if (stream->established)
+        if (stream->error == 0 && stream->established)
             SSL_shutdown(stream->ssl);
+        if (stream->error != 0 || owes_impossible_key_update(stream))
+            drain_before_close(transport->fd);
         ERR_clear_error();
         stream_free(stream);
     }

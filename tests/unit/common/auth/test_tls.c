@@ -792,11 +792,16 @@ static struct stranger meet_stranger(struct transport *broker, int version)
     return stranger;
 }
 
-static void leave_stranger(struct stranger *stranger, struct transport *broker)
+static void free_stranger(struct stranger *stranger)
 {
     SSL_free(stranger->ssl);
     SSL_CTX_free(stranger->context);
     close(stranger->fd);
+}
+
+static void leave_stranger(struct stranger *stranger, struct transport *broker)
+{
+    free_stranger(stranger);
     transport_close(broker);
 }
 
@@ -847,6 +852,36 @@ static void a_key_update_works_while_sending_is_blocked(void **state)
     }
     leave_stranger(&stranger, &broker);
     free(bytes);
+}
+
+static void a_key_update_ends_the_input_under_kernel_tls(void **state)
+{
+    struct transport broker;
+    struct stranger stranger;
+    char got[100];
+
+    (void)state;
+    pretends_kernel_tls = true;
+    stranger = meet_stranger(&broker, TLS1_3_VERSION);
+    pretends_kernel_tls = false;
+    if (kernel_has_key) {
+        assert_int_equal(SSL_key_update(stranger.ssl, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
+        assert_int_equal(SSL_write(stranger.ssl, "early", 5), 5);
+        assert_int_equal(SSL_key_update(stranger.ssl, SSL_KEY_UPDATE_REQUESTED), 1);
+        assert_int_equal(SSL_write(stranger.ssl, "late", 4), 4);
+        assert_int_equal(transport_receive(&broker, got, sizeof got), 5);
+        assert_true(transport_buffered(&broker) > 0);
+        assert_int_equal(transport_receive(&broker, got, sizeof got), 0);
+        send_text(&broker, "response");
+    }
+    transport_close(&broker);
+    if (kernel_has_key) {
+        assert_int_equal(read(stranger.fd, got, sizeof got), 10);
+        assert_memory_equal(got, "response\1\0", 10); /* the last two bytes are close_notify */
+    }
+    free_stranger(&stranger);
+    if (!kernel_has_key)
+        skip(); /* OpenSSL was built without kTLS */
 }
 
 /* The first request's length moves the key update and the second request across the end of each read. */
@@ -919,6 +954,7 @@ int main(void)
         cmocka_unit_test(a_damaged_record_ends_the_connection),
         cmocka_unit_test(renegotiation_is_refused),
         cmocka_unit_test(a_key_update_works_while_sending_is_blocked),
+        cmocka_unit_test(a_key_update_ends_the_input_under_kernel_tls),
         cmocka_unit_test(a_request_after_a_key_update_is_reported),
         cmocka_unit_test(a_peer_that_only_sends_key_updates_is_disconnected),
     };
