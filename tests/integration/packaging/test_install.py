@@ -135,6 +135,7 @@ def both_paths_of_the_daemon_work_in_each_layout():
 def the_unit_starts_what_was_installed():
     unit = read(TREE, "usr/lib/systemd/system/penstock.service")
     assert not re.search("@[A-Z]+@", unit) and "Type=notify\n" in unit, unit
+    assert {"cachestat", "mincore"} <= set(re.search(r"^SystemCallFilter=(.*)$", unit, re.M)[1].split())
     command = re.search(r"^ExecStart=(.*)$", unit, re.M).group(1).split()
     assert command[0] == "/usr/bin/penstockd" and "/etc/penstock/penstock.properties" in command, command
     command = [TREE + word if word.startswith("/usr") or word.startswith("/etc") else word for word in command]
