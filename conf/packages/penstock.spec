@@ -94,7 +94,7 @@ fi
 %attr(640,root,root) %config(noreplace) /etc/penstock/penstock.properties
 /usr/bin/penstock
 /usr/bin/penstockd
-%ghost /usr/sbin/penstockd
+%ghost %verify(not mode) /usr/sbin/penstockd
 /usr/lib/systemd/system/penstock.service
 /usr/lib/sysusers.d/penstock.conf
 %dir /usr/share/penstock

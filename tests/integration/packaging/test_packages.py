@@ -197,6 +197,7 @@ inside penstock --version
 inside /usr/bin/penstockd --version >&2
 inside /usr/sbin/penstockd -c /etc/penstock/penstock.properties --check-config
 test -e $ROOT/usr/lib64/libpenstock.so.0
+inside rpm --verify --nodeps penstock | grep bin/ || true
 inside rpm --erase penstock
 find $ROOT/usr/bin $ROOT/usr/sbin -name 'penstock*'
 """, PACKAGES=" ".join(make(VERSION, "rpm-files")))
