@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.harness.batches import batch, raw_batches
 from tests.harness.certificates import make_self_signed
 from tests.harness.client import Client, fetch_request, fetch_result, produce_request, produce_results
-from tests.harness.file_systems import counts_cached_pages
+from tests.harness.file_systems import command, counts_cached_pages
 from tests.harness.messages import ask, encode_request
 from tests.harness.penstock import BUILD, TMP, Broker, is_sanitized, left_out, run
 
@@ -23,6 +23,8 @@ REQUESTS, BATCH, FETCHED_BATCHES = 100, batch([b"v" * 25000]), 10
 FETCHED_BYTES = FETCHED_BATCHES * len(BATCH)
 HEADERS = 1000  # bytes of a request, of a response, and of the batches' headers that locate an offset
 SMALL_BATCH = batch([b"v" * 50] * 3)
+# Without cachestat, a fetch checks the page cache by reading samples: a byte for each 128 KB, and the last one.
+SAMPLING_CALLS = 0 if counts_cached_pages() else 9
 TRACE = Path(TMP, "trace")
 COPIES = {"recvfrom": "received", "recvmsg": "received", "sendto": "sent", "sendmsg": "sent", "pread64": "read", "preadv2": "read",
           "pwrite64": "written", "pwritev": "written", "pwritev2": "written", "sendfile": "sendfile"}
@@ -75,7 +77,7 @@ def encrypted_client() -> Client:
 
 def a_cached_fetch_copies_nothing() -> None:
     client = broker.client()
-    assert_at_most(cost_of(lambda: fetch(client)), calls=8.5, sendfile=1.03 * FETCHED_BYTES)
+    assert_at_most(cost_of(lambda: fetch(client)), calls=8.5 + SAMPLING_CALLS, sendfile=1.03 * FETCHED_BYTES)
 
 
 def the_next_fetch_of_a_consumer_reads_one_header() -> None:
@@ -84,7 +86,7 @@ def the_next_fetch_of_a_consumer_reads_one_header() -> None:
 
     def fetch_next() -> None:
         assert next(iter(raw_batches(client.fetch("small", last.end, max_bytes=20000)[2]))).end == last.end + 3
-    assert_at_most(cost_of(fetch_next), calls=8.5, read=70, sendfile=20000)
+    assert_at_most(cost_of(fetch_next), calls=8.5 + SAMPLING_CALLS, read=70, sendfile=20000)
 
 
 def consumers_at_the_tail_share_a_read() -> None:
@@ -108,7 +110,7 @@ def consumers_at_the_tail_share_a_read() -> None:
 
 def a_tls_fetch_reads_once_and_sends_many_records_with_a_call() -> None:
     client, once = encrypted_client(), 1.03 * FETCHED_BYTES
-    assert_at_most(cost_of(lambda: fetch(client)), calls=13, read=once, sent=once, sendfile=once)  # sendfile is for kernel TLS
+    assert_at_most(cost_of(lambda: fetch(client)), calls=13 + SAMPLING_CALLS, read=once, sent=once, sendfile=once)  # sendfile is for kernel TLS
     assert client.socket.cipher()[0] == "TLS_AES_128_GCM_SHA256"
 
 
@@ -121,8 +123,8 @@ if __name__ == "__main__":
     if is_sanitized():
         print("a sanitizer makes system calls of its own")
         sys.exit(77)
-    if not counts_cached_pages():
-        print("the limits hold only where the kernel counts cached pages")
+    if not counts_cached_pages() and command("stat", "-f", "-c", "%T", TMP) not in ("ext2/ext3", "xfs"):
+        print("where the kernel does not count cached pages, the limits hold only on ext4 and XFS")
         sys.exit(77)
     if not shutil.which("strace"):
         left_out("no strace on this machine")

@@ -2,7 +2,7 @@
 
 The broker has one event loop, one worker and one syncer, so one thread that hangs would stop all. The file operations
 of penstockd-faults hang for any user; fsfreeze needs root."""
-import contextlib, os, subprocess
+import contextlib, os, re, subprocess
 from pathlib import Path
 
 from tests.harness.admin import BROKER, alter
@@ -12,8 +12,10 @@ from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_n
 from tests.harness.mapping import produce_until_mapped
 from tests.harness.metrics import scrape
 from tests.harness.penstock import BUILD, TMP, Broker, left_to_root, run, wait_for
+from tests.harness.processes import thread_files
 
 STALL_MS = 1000
+ISOLATING_KERNEL = (6, 12)  # the oldest tested one on which a page fault locks only its own mapping
 PARTITIONS = 300  # more than a pool can have threads
 
 
@@ -185,23 +187,55 @@ def topics_are_deleted_beside_a_hanging_disk():
     broker.stop()
 
 
-def a_frozen_file_system():
+def disk_to_freeze(name):
+    """Returns None if this user cannot make one."""
     if no_mounts:
         return left_to_root(no_mounts)
     try:
-        disk = Disk("frozen", 128, "ext4")
+        return Disk(name, 128, "ext4")
     except Unavailable as why:
         return left_to_root(why)
 
-    @contextlib.contextmanager
-    def frozen():
-        command("fsfreeze", "-f", disk.path)
-        try:
-            yield
-        finally:
-            command("fsfreeze", "-u", disk.path)
 
-    only_the_stalled_directory_waits(Node("beside", disk.path + "/data"), frozen, can_evict=True)
+@contextlib.contextmanager
+def frozen(disk):
+    command("fsfreeze", "-f", disk.path)
+    try:
+        yield
+    finally:
+        command("fsfreeze", "-u", disk.path)
+
+
+def a_frozen_file_system():
+    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < ISOLATING_KERNEL:
+        print("left out: on this kernel, a mapped append that hangs can stop all threads")
+    elif disk := disk_to_freeze("frozen"):
+        only_the_stalled_directory_waits(Node("beside", disk.path + "/data"), lambda: frozen(disk), can_evict=True)
+
+
+def a_frozen_file_system_with_written_appends():
+    if disk := disk_to_freeze("frozen-written"):
+        broker = Node("writing", disk.path + "/data", "penstock.log.append.mode=write")
+        only_the_stalled_directory_waits(broker, lambda: frozen(disk), can_evict=True)
+
+
+def mapped_appends_go_on_after_a_thaw():
+    """This holds also on the kernels on which the whole broker hangs until then."""
+    if not (disk := disk_to_freeze("thawed")):
+        return
+    broker, sent = Node("mapping", disk.path + "/data", "penstock.log.dirs.stall.ms=600000").start(), []
+    broker.create("a", broker.slow_dir)
+    client = broker.client()
+    produce_until_mapped(broker, client, "a", sent)
+    with frozen(disk):
+        start_producing(client, "a", b"frozen")
+        wait_for(lambda: any(re.search(r"(?s)^Name:\tloop.*State:\tD", text) for text in thread_files(broker.process.pid, "status").values()),
+                 "the hanging append")
+    assert outcome(client) == 0
+    sent.append(b"frozen")
+    produce_until_mapped(broker, client, "a", sent)
+    assert broker.readiness()[0] == 200 and broker.restart().client().read_all("a") == sent
+    broker.stop()
 
 
 def an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards():
@@ -219,4 +253,5 @@ try:
 except Unavailable as why:
     no_mounts = str(why)
 run(calls_that_hang, producers_go_on_while_only_syncs_hang, topics_are_created_beside_a_hanging_disk,
-    topics_are_deleted_beside_a_hanging_disk, a_frozen_file_system, an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards)
+    topics_are_deleted_beside_a_hanging_disk, a_frozen_file_system, a_frozen_file_system_with_written_appends, mapped_appends_go_on_after_a_thaw,
+    an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards)
