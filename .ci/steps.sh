@@ -67,7 +67,7 @@ units_under_asan() {
 # ---- the release check: linters, compilers and sanitizers ----
 
 # A change of a Markdown file does not make these steps run again.
-without_manual=(clang tsan debian13 oldest musl combined accidents life operations chaos matrix streams librdkafka histories search endurance)
+without_manual=(clang tsan debian13 oldest musl kernel combined accidents life operations chaos matrix streams librdkafka histories search endurance)
 
 part style lint_style
 part lint lint_code
@@ -83,6 +83,7 @@ part oldest platform toolchain oldest
 part musl platform toolchain musl
 for name in oldest musl newest; do part "toolchains-$name" platform toolchain $name check; done
 shards arm64 4 emulated
+part kernel with_kernel_tls
 
 # Unlike gcc's warnings, clang's do not depend on optimization.
 with_clang() { packages develop && compile CC=clang CONFIG=debug BUILD=build/clang CFLAGS="-O0 -g0" $mold unit-bins; }
@@ -106,6 +107,9 @@ under_tsan() { packages develop && compile CONFIG=tsan $mold build/tsan/penstock
 without_services() { packages develop && check $asserting check-core; }
 platform() { packages develop && run "tests/platforms/$1" "${@:2}"; }
 emulated() { packages release && platform arm64 --shard "$1"; }
+
+# Debian 11's kernel was built without TLS, so Debian 12's is the oldest one that has it.
+with_kernel_tls() { packages develop cluster kernels && compile $asserting build/assertions/penstockd && run tests/platforms/kernel 6.1 tls; }
 
 # ---- the release check: clusters and histories ----
 

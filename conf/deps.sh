@@ -14,6 +14,7 @@
 #   --images           adds the tools of the images with a shell
 #   --deploy           adds what `make check-deploy` needs
 #   --release          adds the cross compiler and the packaging tools
+#   --kernels          adds the emulators for tests/platforms/kernel
 #   --print-libraries  prints the packages of the libraries
 #   --print-images     prints the packages of --images
 #   --print-missing    prints the packages that a build lacks
@@ -262,9 +263,10 @@ case $option in
 --images) install_debs $images ;;
 --deploy) install_debs $images $cluster debian-archive-keyring mmdebstrap procps python3-venv ;;
 --release) install_debs $images $release ;;
+--kernels) install_debs busybox-static debian-archive-keyring e2fsprogs qemu-system-arm qemu-system-x86 xfsprogs ;;
 --print-versions) each_row print_version ;;
 --print-missing) missing_debs $build python3 && echo ;;
 --print-images) echo $build $tests $images ;;
 --print-libraries) echo $libraries ;;
-*) sed -n '2,19s/^# \{0,1\}//p' "$0"; exit 2 ;;
+*) sed -n '2,20s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac

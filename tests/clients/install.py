@@ -183,6 +183,19 @@ def install_go():
         (["go", "build", "-mod=readonly", "-o", os.path.join(CACHE, "go") + os.sep, "./..."], folder))
 
 
+def install_encrypted_java():
+    INSTALL["java"]()
+    folder, source = os.path.join(CACHE, "encrypted-java"), os.path.join(HERE, "java", "Encrypted.java")
+    installed("encrypted-java", [source], [], (["javac", "-proc:none", "-cp", JAVA_FOLDER + "/libs/*", "-d", folder, source], None))
+
+
+def install_encrypted_go():
+    need_go("go")
+    folder = os.path.join(HERE, "go")
+    installed("encrypted-go", ["go/go.mod", "go/encrypted/main.go"], [(["go", "list", "-mod=readonly", "-deps", "./encrypted"], folder)],
+              (["go", "build", "-mod=readonly", "-o", os.path.join(CACHE, "encrypted-go") + os.sep, "./encrypted"], folder))
+
+
 def install_old_sarama():
     need_go("old")
     folder = os.path.join(HERE, "old")
@@ -270,6 +283,7 @@ def install_tiered_plugin():
 
 INSTALL = {name: Once(step) for name, step in (
     ("librdkafka", install_librdkafka), ("python", install_python), ("java", install_java), ("go", install_go),
+    ("encrypted-java", install_encrypted_java), ("encrypted-go", install_encrypted_go),
     ("old-sarama", install_old_sarama), ("ruby-kafka", install_ruby_kafka), ("streams-tests", install_streams_tests),
     ("tiered-plugin", install_tiered_plugin), ("spring", lambda: install_libraries("spring")), ("connect", lambda: install_libraries("connect")),
     ("node", install_node), ("platformatic", install_platformatic), ("librdkafka-tests", install_librdkafka_tests))}

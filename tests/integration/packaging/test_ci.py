@@ -16,7 +16,7 @@ part short note short
 shards long 2 note
 """
 # Scripts and habits use these names.
-STEPS = """style gcc clang lint asan core tsan debian13 oldest musl cluster combined chart browser operations life accidents clients streams kafka
+STEPS = """style gcc clang lint asan core tsan debian13 oldest musl kernel cluster combined chart browser operations life accidents clients streams kafka
     schemas librdkafka histories search endurance arm64 toolchains release scenarios chaos tiered deploy matrix""".split()
 
 
