@@ -14,7 +14,40 @@
 
 #include <stdlib.h>
 
-#define TOGETHER_MAX WRITE_PARTS_MAX /* the most batches in one write */
+#define TOGETHER_MAX  WRITE_PARTS_MAX /* the most batches in one write */
+
+/* A quota or a lack of inodes shows only in a failed write. The log then counts as full for this long. */
+#define NO_SPACE_US   1000000
+#define NO_SPACE_TEXT "no space left on the device"
+
+static bool append_is_progress(const struct log_append *append)
+{
+    return append->origin != APPEND_FROM_CLIENT || append->is_progress;
+}
+
+static bool has_room_for_append(const struct log *log, const struct log_append *append)
+{
+    if (!append_is_progress(append))
+        return log_dir_has_room(log->dir, LOG_CLAIM_CLIENT);
+    if (log->role == LOG_STANDALONE || log_dir_has_room(log->dir, LOG_CLAIM_CLUSTER_PROGRESS))
+        return true;
+    log_dir_note_stopped_progress(log->dir);
+    return false;
+}
+
+/* When a batch is refused for lack of room, the batches in flight behind it are out of sequence. On a
+ * sequence error, librdkafka raises its epoch and resends batches that other partitions have already stored.
+ */
+static void refuse_out_of_sequence(const struct log *log, struct log_append *append)
+{
+    if (!has_room_for_append(log, append))
+        append_refuse(append, APPEND_NO_SPACE, LOG_DIR_FULL_TEXT);
+    else if (clock_monotonic_us(log->env.clock) < log->no_space_until_us)
+        append_refuse(append, APPEND_NO_SPACE, NO_SPACE_TEXT);
+    else
+        append_refuse(append, APPEND_OUT_OF_ORDER_SEQUENCE,
+                      "the sequence number does not follow the producer's last batch");
+}
 
 /* Whether the transaction that the batch would open has ended since it was verified with the coordinator.
  * No marker would ever end it again. */
@@ -59,8 +92,7 @@ static bool check_producer(struct log *log, struct append_batch *batch)
         append->wait_for_flush = log->hidden_from < append->end_offset;
         return false;
     case PRODUCER_OUT_OF_ORDER_SEQUENCE:
-        append_refuse(append, APPEND_OUT_OF_ORDER_SEQUENCE,
-                      "the sequence number does not follow the producer's last batch");
+        refuse_out_of_sequence(log, append);
         return false;
     case PRODUCER_INVALID_EPOCH:
         append_refuse(append, APPEND_INVALID_PRODUCER_EPOCH, "the producer id has a newer epoch");
@@ -130,7 +162,7 @@ enum append_outcome append_fail(struct log *log, enum pst_status status, const c
         return APPEND_NOMEM;
     if (status == PST_NOSPACE) {
         log_dir_note_no_space(log->dir);
-        *ret_text = "no space left on the device";
+        *ret_text = NO_SPACE_TEXT;
         return APPEND_NO_SPACE;
     }
     if (status != PST_OFFLINE)
@@ -139,15 +171,12 @@ enum append_outcome append_fail(struct log *log, enum pst_status status, const c
     return APPEND_OFFLINE;
 }
 
-static bool append_is_progress(const struct log_append *append)
-{
-    return append->origin != APPEND_FROM_CLIENT || append->is_progress;
-}
-
 static void fail_write(struct log *log, struct log_append *append, enum pst_status status)
 {
     enum append_outcome outcome = append_fail(log, status, &append->text);
 
+    if (outcome == APPEND_NO_SPACE)
+        log->no_space_until_us = clock_monotonic_us(log->env.clock) + NO_SPACE_US;
     if (outcome == APPEND_NO_SPACE && append_is_progress(append))
         log_dir_note_stopped_progress(log->dir);
     append_refuse(append, outcome, append->text);
@@ -325,16 +354,6 @@ enum pst_status append_make_room(struct log *log, const struct record_batch_info
     if (status == PST_OK)
         atomic_store_explicit(&log->active_closed, false, memory_order_relaxed);
     return status;
-}
-
-static bool has_room_for_append(const struct log *log, const struct log_append *append)
-{
-    if (!append_is_progress(append))
-        return log_dir_has_room(log->dir, LOG_CLAIM_CLIENT);
-    if (log->role == LOG_STANDALONE || log_dir_has_room(log->dir, LOG_CLAIM_CLUSTER_PROGRESS))
-        return true;
-    log_dir_note_stopped_progress(log->dir);
-    return false;
 }
 
 /* Prepares the active segment for this batch. Returns false if the batch is refused because the disk is

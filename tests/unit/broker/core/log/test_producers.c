@@ -63,7 +63,9 @@ static void a_later_batch_does_not_overtake_a_refused_one(void **state)
     log_fixture_open(&fixture, true, 0);
     failing.pwritev_errno = ENOSPC;
     assert_int_equal(append_first(&fixture, 1, 6, false, 0), APPEND_NO_SPACE);
+    assert_int_equal(append_first(&fixture, 1, 9, false, 0), APPEND_NO_SPACE);
     failing.pwritev_errno = 0;
+    manual_clock_advance_ms(&fixture.clock, 1000);
     assert_int_equal(append_first(&fixture, 1, 9, false, 0), APPEND_OUT_OF_ORDER_SEQUENCE);
     assert_int_equal(append_first(&fixture, 2, 9, false, 0), APPEND_OK);
     assert_int_equal(append_first(&fixture, 1, 6, false, 0), APPEND_OK);
