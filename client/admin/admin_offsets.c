@@ -477,6 +477,21 @@ static bool add_remote_sizes(struct arena *arena, struct pst_log_dirs *result, c
     return true;
 }
 
+/* The last directory of `result` is the copy of `from`.  Returns false if memory runs out. */
+static bool add_deleted_bytes(struct arena *arena, struct pst_log_dirs *result,
+                              const struct describe_log_dirs_response_result *from)
+{
+    int64_t *bytes = arena_array(arena, result->dirs[result->count - 1].replica_count, sizeof *bytes);
+
+    if (bytes == NULL)
+        return false;
+    ((const int64_t **)(uintptr_t)result->deleted_bytes)[result->count - 1] = bytes;
+    for (int32_t i = 0; i < from->topics_count; i++)
+        for (int32_t k = 0; k < from->topics[i].partitions_count; k++)
+            *bytes++ = from->topics[i].partitions[k].deleted_bytes;
+    return true;
+}
+
 static pst_err_t request_log_dirs(struct pst_client *client, int32_t broker, bool lists_replicas,
                                   int64_t deadline_us, struct reply *ret, struct pst_error *error)
 {
@@ -501,15 +516,18 @@ static bool grow_dirs(struct arena *arena, struct pst_log_dirs *result, size_t c
 {
     struct pst_log_dir *dirs = arena_array(arena, result->count + count, sizeof *dirs);
     bool *cordoned = arena_array(arena, result->count + count, sizeof *cordoned);
+    const int64_t **deleted_bytes = arena_array(arena, result->count + count, sizeof *deleted_bytes);
 
-    if (dirs == NULL || cordoned == NULL)
+    if (dirs == NULL || cordoned == NULL || deleted_bytes == NULL)
         return false;
     if (result->count > 0) {
         memcpy(dirs, result->dirs, result->count * sizeof *dirs);
         memcpy(cordoned, result->cordoned, result->count * sizeof *cordoned);
+        memcpy(deleted_bytes, result->deleted_bytes, result->count * sizeof *deleted_bytes);
     }
     result->dirs = dirs;
     result->cordoned = cordoned;
+    result->deleted_bytes = deleted_bytes;
     return true;
 }
 
@@ -536,6 +554,7 @@ static pst_err_t collect_dirs(struct pst_client *client, const int32_t *brokers,
             dir->broker = brokers[i];
             ((bool *)(uintptr_t)result->cordoned)[result->count++] = response->results[k].is_cordoned;
             if (!copy_dir(arena, dir, &response->results[k]) ||
+                !add_deleted_bytes(arena, result, &response->results[k]) ||
                 !add_remote_sizes(arena, result, dir, &response->results[k]))
                 code = error_set_code(error, PST_ERR_NO_MEMORY);
         }

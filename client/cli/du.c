@@ -27,7 +27,9 @@ static const char usage[] =
     "\"mapped\" counts busy partitions that the broker writes through mapped memory.  -q omits the total.\n"
     "The first column is the size on the brokers' disks.  A tiered or backed-up topic also shows its size in "
     "the\n"
-    "bucket, and the size of the sealed segments that wait for their upload.\n";
+    "bucket, and the size of the sealed segments that wait for their upload.\n"
+    "\"already deleted\" is the part of the size that deleted records hold until their segments are "
+    "removed.\n";
 
 static const char examples[] = "  penstock du\n"
                                "  penstock du -p orders\n"
@@ -40,6 +42,7 @@ static const char examples[] = "  penstock du\n"
 struct du_row {
     char *name; /* the topic, or "topic-N" */
     uint64_t bytes;
+    uint64_t deleted_bytes; /* a part of `bytes` */
     uint64_t partitions;
     uint64_t mapped; /* partitions that are written through mapped memory */
     uint64_t remote_bytes;
@@ -133,13 +136,15 @@ static void count_remote_size(struct du *du, const struct pst_remote_size *size)
     row->backlog_bytes += (uint64_t)size->backlog_bytes;
 }
 
-static void count_partition(struct du *du, struct str topic, int32_t partition, uint64_t bytes, bool mapped)
+static void count_partition(struct du *du, struct str topic, int32_t partition, uint64_t bytes,
+                            uint64_t deleted_bytes, bool mapped)
 {
     struct du_row *row = row_of_partition(du, topic, partition);
 
     if (row == NULL)
         return;
     row->bytes += bytes;
+    row->deleted_bytes += deleted_bytes;
     row->partitions++;
     row->mapped += mapped;
 }
@@ -165,7 +170,8 @@ static bool query_broker_usage(struct du *du)
         }
         for (size_t k = 0; k < dir->replica_count; k++)
             count_partition(du, str_of(dir->replicas[k].topic), dir->replicas[k].partition,
-                            (uint64_t)dir->replicas[k].size_bytes, dir->replicas[k].mapped);
+                            (uint64_t)dir->replicas[k].size_bytes, (uint64_t)found->deleted_bytes[i][k],
+                            dir->replicas[k].mapped);
     }
     for (size_t i = 0; i < found->remote_size_count; i++)
         count_remote_size(du, &found->remote_sizes[i]);
@@ -233,7 +239,7 @@ static bool count_directory(struct du *du, const char *path)
             continue;
         partitions++;
         if (sum_files(dirfd(listing), entry->d_name, &bytes)) {
-            count_partition(du, topic, partition, bytes, false);
+            count_partition(du, topic, partition, bytes, 0, false);
         } else {
             cli_error(&du->cli, "%s/%s: %s", path, entry->d_name, strerror(errno));
             whole = false;
@@ -299,6 +305,8 @@ static void print_du_row(const struct du *du, const struct du_row *row)
         json_put_number(json, "partitions", (int64_t)row->partitions);
         if (du->directory_count == 0)
             json_put_number(json, "mapped", (int64_t)row->mapped);
+        if (row->deleted_bytes > 0)
+            json_put_number(json, "deleted_bytes", (int64_t)row->deleted_bytes);
         if (row->is_remote_unknown || row->remote_bytes > 0 || row->backlog_bytes > 0) {
             json_put_known(json, "remote_bytes", row->is_remote_unknown ? -1 : (int64_t)row->remote_bytes);
             json_put_number(json, "backlog_bytes", (int64_t)row->backlog_bytes);
@@ -312,6 +320,10 @@ static void print_du_row(const struct du *du, const struct du_row *row)
         printf("  (%llu partitions)", (unsigned long long)row->partitions);
     if (row->mapped > 0)
         printf("  %llu mapped", (unsigned long long)row->mapped);
+    if (row->deleted_bytes > 0) {
+        fputs("  already deleted: ", stdout);
+        du_print_size(du->whole_bytes, row->deleted_bytes);
+    }
     print_remote_sizes(du, row);
     putchar('\n');
 }
@@ -350,6 +362,7 @@ static int run_du(struct du *du)
     for (size_t i = 0; i < du->count; i++) {
         print_du_row(du, du->rows[i]);
         total.bytes += du->rows[i]->bytes;
+        total.deleted_bytes += du->rows[i]->deleted_bytes;
         total.partitions += du->rows[i]->partitions;
         total.mapped += du->rows[i]->mapped;
         total.remote_bytes += du->rows[i]->remote_bytes;

@@ -11,9 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char records_usage[] = "usage: penstock records delete TOPIC -p PARTITION -o OFFSET\n"
-                                    "\n"
-                                    "Deletes the records before an offset or a time.\n";
+#define HELD_BYTES_MS  5000
+#define HELD_BYTES_MIN 50000u /* less would be printed as 0.0 MB */
+
+static const char records_usage[] =
+    "usage: penstock records delete TOPIC -p PARTITION -o OFFSET\n"
+    "\n"
+    "Deletes the records before an offset or a time.  The broker frees only whole segments, so the command\n"
+    "says how much space the deleted records still hold.\n";
 
 static const char records_examples[] =
     "  penstock records delete orders -p 0 -o 1000\n"
@@ -95,6 +100,27 @@ static void print_record_deletion(const struct cli *cli, const struct pst_record
     }
 }
 
+/* The deletion has succeeded, so it is no error if the brokers do not tell this user their sizes. */
+static void note_held_bytes(const struct records_command *command)
+{
+    const struct pst_log_dirs *found;
+    uint64_t bytes = 0;
+
+    if (pst_describe_log_dirs(command->cli.client, -1, HELD_BYTES_MS, &found, NULL) != 0)
+        return;
+    for (size_t i = 0; i < found->count; i++)
+        for (size_t k = 0; k < found->dirs[i].replica_count; k++)
+            if (strcmp(found->dirs[i].replicas[k].topic, command->topic) == 0)
+                bytes += (uint64_t)found->deleted_bytes[i][k];
+    pst_result_free(found);
+    if (bytes >= HELD_BYTES_MIN)
+        cli_printf(stderr,
+                   "Deleted records of %s still hold %.1f MB.  A broker frees a segment when all its records "
+                   "are deleted,\n"
+                   "but keeps a partition's newest segment until it expires or the disk is full.\n",
+                   command->topic, (double)bytes / 1e6);
+}
+
 /* `ranges` is NULL unless the user has given a time. */
 static void send_record_deletions(struct records_command *command, const struct record_range *ranges)
 {
@@ -128,6 +154,8 @@ static void send_record_deletions(struct records_command *command, const struct 
     }
     if (has_any)
         warn_of_queue_record_deletion(&command->cli, command->topic);
+    if (has_any && !command->cli.quiet && !command->cli.json)
+        note_held_bytes(command);
     free(deletions);
 }
 

@@ -29,6 +29,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
                 IsMapped bool 2+ tag 1000 ignorable # a Penstock extension; other clients ignore it
                 RemoteBytes int64 2+ tag 1001 ignorable # in the object store; only the leader reports it; -1: not known yet
                 BacklogBytes int64 2+ tag 1002 ignorable # of sealed segments that the leader has not uploaded yet
+                DeletedBytes int64 2+ tag 1003 ignorable # at least this part of PartitionSize is below the log start
             }
         }
         TotalBytes int64 4+ default -1 ignorable

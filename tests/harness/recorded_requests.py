@@ -882,7 +882,8 @@ def describe_log_dirs(k):
                     if part in result:
                         result[part] = "<bytes>" if result[part] > 0 else result[part]
                 for replica in (replica for topic in result["topics"] for replica in topic["partitions"]):
-                    replica.pop("isMapped", None)  # a field that only Penstock has
+                    replica.pop("isMapped", None)  # only Penstock has these fields
+                    replica.pop("deletedBytes", None)
             k.note("DescribeLogDirs %d: %s" % (v, title), k.plain(response))
 
 

@@ -221,6 +221,23 @@ int64_t log_kept_bytes(const struct log *log, int64_t *ret_end_offset)
     return atomic_load(&log->kept_bytes);
 }
 
+int64_t log_deleted_bytes(struct log *log)
+{
+    int64_t bytes = 0;
+
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = 0; i < log->segment_count && log->segments[i]->base_offset < log->start_offset; i++) {
+        const struct segment *segment = log->segments[i];
+
+        if (log_end_of_segment(log, i) <= log->start_offset)
+            bytes += segment->size_bytes;
+        else if (segment->indexes_loaded)
+            bytes += segment_find(segment, log->start_offset);
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return bytes;
+}
+
 int64_t log_expired_bytes(struct log *log, const struct log_config *config)
 {
     struct expiry_search search = {.retention_ms = config->retention_ms, .is_estimate = true};

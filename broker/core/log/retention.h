@@ -1,4 +1,4 @@
-/* The parts of retention that only the log's manager and the tier need; log.h has the others. */
+/* The parts of retention that few callers need; log.h has the others. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_RETENTION_H
 #define PENSTOCK_BROKER_CORE_LOG_RETENTION_H
 
@@ -11,6 +11,10 @@ struct segment;
 /* Like log_retain, but reads only about 1 GB of segments without a summary. Sets *has_more if it has stopped
  * there, and never clears it. */
 unsigned log_retain_step(struct log *log, bool *has_more);
+
+/* Returns the bytes of the segments that lie below the log start. Of a segment that also has later records,
+ * it counts only as much as the index in memory shows. Any thread; never waits for the disk. */
+int64_t log_deleted_bytes(struct log *log);
 
 /* Whether the newest timestamp is in the future although the file was last written more than age_ms ago.
  * Blocks. */

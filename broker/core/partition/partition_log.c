@@ -8,6 +8,7 @@
 #include "broker/core/log/lookup/lookup.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/repair/lost_start.h"
+#include "broker/core/log/retention.h"
 #include "broker/core/log/upload/remote_source.h"
 #include "broker/core/partition/partition_internal.h"
 #include "common/minmax.h"
@@ -30,6 +31,19 @@ bool partition_summarize_log(struct partition *partition, struct log_summary *re
                                 .is_mapped = log_is_mapped(log)};
     partition_unpin_log(partition, pin);
     return true;
+}
+
+int64_t partition_deleted_bytes(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+    int64_t bytes;
+
+    if (log == NULL)
+        return 0;
+    bytes = log_deleted_bytes(log);
+    partition_unpin_log(partition, pin);
+    return bytes;
 }
 
 bool partition_log_config(struct partition *partition, struct log_config *ret)

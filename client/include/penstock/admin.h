@@ -388,6 +388,9 @@ struct pst_log_dirs {
     const struct pst_remote_size *remote_sizes; /* without the partitions whose sizes are both 0 */
     size_t remote_size_count;
     int64_t stray_bytes; /* of the records in folders of deleted or unknown partitions */
+    /* One array per directory, with one entry per replica: at least this part of its size_bytes belongs to
+     * deleted records, which stay until their segment is removed.  Only Penstock reports more than 0. */
+    const int64_t *const *deleted_bytes;
 };
 
 /* Describes the log directories of one broker, or of all brokers if `broker` is -1. */

@@ -27,6 +27,7 @@ struct listed_replica {
     struct str topic; /* in the arena */
     int32_t partition;
     int64_t size_bytes;
+    int64_t deleted_bytes;
     const struct log_dir *dir; /* NULL if the log is not open, and its folder has not been found */
     bool is_copy;              /* a future replica, being copied to this directory */
     bool is_mapped;
@@ -85,6 +86,7 @@ static void list_partition(struct partition *partition, void *arg)
         return;
     }
     replica.size_bytes = log.size_bytes;
+    replica.deleted_bytes = partition_deleted_bytes(partition);
     replica.end_offset = log.offsets.end;
     replica.dir = log.dir;
     replica.is_mapped = log.is_mapped;
@@ -178,6 +180,7 @@ static bool fill_dir_topics(const struct replica_list *list, const struct log_di
         }
         partitions->partition_index = replica->partition;
         partitions->partition_size = replica->size_bytes;
+        partitions->deleted_bytes = replica->deleted_bytes;
         partitions->is_future_key = replica->is_copy;
         partitions->is_mapped = replica->is_mapped;
         partitions->remote_bytes = replica->bucket.remote_bytes;
