@@ -300,6 +300,7 @@ enum kafka_error isr_handle_fetch(struct replication *replication, const struct 
     if (fetch->last_epoch >= 0 &&
         (log->last.epoch != fetch->last_epoch || log->last.end_offset < fetch->offset)) {
         *ret_diverging = log->last;
+        follower->start_offset = fetch->log_start_offset; /* a deletion does not wait for the truncation */
         return KAFKA_NONE;
     }
     if (fetch->offset > log->end_offset)

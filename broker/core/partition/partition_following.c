@@ -5,7 +5,9 @@
 #include "broker/core/log/truncation.h"
 #include "broker/core/partition/partition_internal.h"
 #include "broker/core/partition/partition_restart.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
+#include "common/os/reserve.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 
@@ -98,6 +100,7 @@ static void note_truncation(struct partition *partition, struct log *log)
 {
     pthread_mutex_lock(&partition->lock);
     isr_note_truncation(&partition->replication, log_offsets(log).end);
+    partition->history.tail.exists = false;
     pthread_mutex_unlock(&partition->lock);
 }
 
@@ -106,6 +109,12 @@ static enum follow_outcome restart_follower_log(struct partition *partition, str
 {
     enum pst_status status = log_restart_saving(log, offset, SET_ASIDE_OBSOLETE);
 
+    /* On a full disk the sweep would remove the folder at once, and deleting the records makes room. */
+    if (status == PST_NOSPACE) {
+        reserve_enter(log_dir_reserve(log_dir_of(log)), RESERVE_FOR_CLEANUP);
+        status = log_restart(log, offset);
+        reserve_leave();
+    }
     if (status != PST_OK)
         return truncation_failed(partition, offset, status);
     note_truncation(partition, log);
@@ -125,15 +134,79 @@ static enum follow_outcome copy_compacted_again(struct partition *partition, str
     return outcome;
 }
 
+/* A leader that has lost its first segments looks like one that has deleted them. Such a loss shows only
+ * after a restart of the leader, so the segments are saved once for each leader epoch. */
+static enum pst_status save_below_leader_start(struct log *log, int64_t leader_start)
+{
+    if (leader_start <= log_offsets(log).local_start)
+        return PST_OK;
+    log_retain(log); /* what this replica would delete by itself needs no saving */
+    if (leader_start <= log_offsets(log).local_start)
+        return PST_OK;
+    return log_save_segments(log, leader_start, SET_ASIDE_OBSOLETE);
+}
+
+static void adopt_start(const struct partition *partition, struct log *log, int64_t offset)
+{
+    int64_t start_offset;
+
+    if (offset > log_offsets(log).start && log_raise_start(log, offset, &start_offset) != PST_OK)
+        LOG_DEBUG("partition.start.failed", "topic=%s partition=%" PRId32 " offset=%" PRId64,
+                  partition->topic, partition->index,
+                  offset); /* the next response carries the offset again */
+}
+
+/* The leader has deleted all that the two logs had in common, so the whole log is obsolete. */
+static enum follow_outcome give_up_tail(struct partition *partition, struct log *log, int64_t offset,
+                                        int64_t leader_start)
+{
+    int64_t end_offset = log_offsets(log).end;
+    enum follow_outcome outcome = restart_follower_log(partition, log, leader_start);
+    struct logger_site site = {0}; /* the rate limit must not hide the offsets of any partition */
+
+    if (outcome == FOLLOW_CONTINUE)
+        logger_event(&site, LOGGER_WARN, "partition.tail.dropped",
+                     "topic=%s partition=%" PRId32 " from=%" PRId64 " end=%" PRId64
+                     " reason=\"the leader lacks these records and has deleted all before them, and the disk "
+                     "has no room for a copy\"",
+                     partition->topic, partition->index, offset, end_offset);
+    return outcome;
+}
+
+/* Keeps the tail, but deletes what the leader has deleted before it, which may make room for the next try. */
+static enum follow_outcome wait_with_tail(struct partition *partition, struct log *log,
+                                          struct waiting_tail tail, int64_t leader_start)
+{
+    int64_t start_offset = min_i64(leader_start, tail.offset);
+    enum pst_status status = save_below_leader_start(log, start_offset);
+
+    if (status != PST_OK && status != PST_NOSPACE)
+        return truncation_failed(partition, start_offset, status);
+    pthread_mutex_lock(&partition->lock);
+    partition->history.tail = tail;
+    if (isr_follow_high_watermark(&partition->replication, start_offset, log_offsets(log).end))
+        log_set_high_watermark(log, partition->replication.high_watermark); /* the start cannot pass it */
+    pthread_mutex_unlock(&partition->lock);
+    adopt_start(partition, log, start_offset);
+    return truncation_failed(partition, tail.offset, PST_NOSPACE);
+}
+
 /* Removes the records from `offset` on, which the leader does not have. */
-static enum follow_outcome truncate_follower_log(struct partition *partition, struct log *log, int64_t offset)
+static enum follow_outcome truncate_follower_log(struct partition *partition, struct log *log, int64_t offset,
+                                                 int32_t leader_epoch, int64_t leader_start)
 {
     struct replica_history history = history_of(partition);
     bool was_compacted = log_cleaned_offset(log) > offset;
-    enum pst_status status =
-        log_truncate_saving(log, offset, replica_history_judge_tail(&history, log_latest_epoch(log)));
+    enum set_aside_kind kind = replica_history_judge_tail(&history, log_latest_epoch(log));
+    enum pst_status status = log_truncate_saving(log, offset, kind);
     struct log_offsets offsets = log_offsets(log);
+    bool is_committed = kind == SET_ASIDE_COMMITTED || offset < offsets.high_watermark;
 
+    if (status == PST_NOSPACE && !is_committed && leader_start >= offset)
+        return give_up_tail(partition, log, offset, leader_start);
+    if (status == PST_NOSPACE)
+        return wait_with_tail(partition, log, (struct waiting_tail){true, leader_epoch, offset},
+                              leader_start);
     if (status != PST_OK)
         return truncation_failed(partition, offset, status);
     /* Truncation stopped at damage or reached the remote part, and may have dropped acknowledged records. */
@@ -184,8 +257,8 @@ static enum follow_outcome truncate_divergence(struct partition *partition, stru
     struct epoch_end ours;
 
     log_epoch_end(log, leaders.epoch, response->leader_epoch, &ours.epoch, &ours.end_offset);
-    return truncate_follower_log(partition, log,
-                                 isr_truncation_offset(&leaders, &ours, log_offsets(log).end));
+    return truncate_follower_log(partition, log, isr_truncation_offset(&leaders, &ours, log_offsets(log).end),
+                                 response->leader_epoch, response->log_start_offset);
 }
 
 static enum follow_outcome append_leader_records(struct partition *partition, struct log *log,
@@ -231,7 +304,6 @@ static void note_catching_up(struct partition *partition, const struct follow_re
 static void adopt_leader_offsets(struct partition *partition, struct log *log,
                                  const struct follow_response *response)
 {
-    int64_t start_offset;
     bool moved;
 
     atomic_store_explicit(&partition->leader_high_watermark, response->high_watermark, memory_order_relaxed);
@@ -242,11 +314,7 @@ static void adopt_leader_offsets(struct partition *partition, struct log *log,
     if (moved)
         log_set_high_watermark(log, partition->replication.high_watermark);
     pthread_mutex_unlock(&partition->lock);
-    if (response->log_start_offset > log_offsets(log).start &&
-        log_raise_start(log, response->log_start_offset, &start_offset) != PST_OK)
-        LOG_DEBUG("partition.start.failed", "topic=%s partition=%" PRId32 " offset=%" PRId64,
-                  partition->topic, partition->index,
-                  response->log_start_offset); /* the next response carries the offset again */
+    adopt_start(partition, log, response->log_start_offset);
     if (moved)
         partition_notify(partition);
 }
@@ -286,18 +354,6 @@ static bool may_miss_removal(struct partition *partition, struct log *log,
     history = history_of(partition);
     return config.compact && replica_history_may_miss_removal(&history, &config, offsets.end,
                                                               log_newest_time(log), wall_ms_of(partition));
-}
-
-/* A leader that has lost its first segments looks like one that has deleted them. Such a loss shows only
- * after a restart of the leader, so the segments are saved once for each leader epoch. */
-static enum pst_status save_below_leader_start(struct log *log, int64_t leader_start)
-{
-    if (leader_start <= log_offsets(log).local_start)
-        return PST_OK;
-    log_retain(log); /* what this replica would delete by itself needs no saving */
-    if (leader_start <= log_offsets(log).local_start)
-        return PST_OK;
-    return log_save_segments(log, leader_start, SET_ASIDE_OBSOLETE);
 }
 
 /* Applies a response in which the leader has found no divergence. */
@@ -348,9 +404,11 @@ static enum follow_outcome apply_leader_response(struct partition *partition, st
     enum follow_outcome outcome;
     bool accepts = false;
     bool is_new_leader;
+    int64_t tail_offset;
 
     pthread_mutex_lock(&partition->lock);
     is_new_leader = replica_history_is_new_leader(&partition->history, response->leader_epoch);
+    tail_offset = replica_history_waiting_tail(&partition->history, response->leader_epoch);
     if (partition->owner == response->owner)
         accepts = isr_follower_accepts(&partition->replication, response, log_offsets(log).end, &outcome);
     else
@@ -361,6 +419,9 @@ static enum follow_outcome apply_leader_response(struct partition *partition, st
     pthread_mutex_unlock(&partition->lock);
     if (!accepts)
         return outcome;
+    if (tail_offset >= 0)
+        return truncate_follower_log(partition, log, tail_offset, response->leader_epoch,
+                                     response->log_start_offset);
     if (response->diverging_epoch >= 0)
         return truncate_divergence(partition, log, response);
     return is_new_leader ? meet_leader(partition, log, response) : continue_log(partition, log, response);
@@ -393,13 +454,17 @@ enum follow_outcome partition_follow_out_of_range(struct partition *partition, c
     partition_begin_applying(partition);
     log = partition_pin_log(partition, &pin);
     if (log != NULL) {
+        struct replica_history history = history_of(partition);
+        int64_t tail_offset = replica_history_waiting_tail(&history, leader_epoch);
         int64_t end_offset = log_offsets(log).end;
 
         outcome = FOLLOW_BACK_OFF; /* the local end offset is in the leader's range by now */
         if (!follows(partition, owner, leader_epoch))
             outcome = FOLLOW_CONTINUE;
+        else if (tail_offset >= 0)
+            outcome = truncate_follower_log(partition, log, tail_offset, leader_epoch, leader_start);
         else if (leader_end < end_offset)
-            outcome = truncate_follower_log(partition, log, leader_end);
+            outcome = truncate_follower_log(partition, log, leader_end, leader_epoch, leader_start);
         else if (leader_start > end_offset)
             outcome = restart_follower_log(partition, log, leader_start);
         partition_unpin_log(partition, pin);

@@ -38,6 +38,11 @@ bool replica_history_is_new_leader(const struct replica_history *history, int32_
     return !history->has_agreed || history->agreed_epoch != leader_epoch;
 }
 
+int64_t replica_history_waiting_tail(const struct replica_history *history, int32_t leader_epoch)
+{
+    return history->tail.exists && history->tail.leader_epoch == leader_epoch ? history->tail.offset : -1;
+}
+
 bool replica_history_lost_election(const struct replica_history *history, int32_t last_epoch)
 {
     return history->unclean_epoch > 0 && last_epoch < history->unclean_epoch;

@@ -16,6 +16,14 @@ struct commit_bound {
     int64_t time_ms;
 };
 
+/* A truncation that waits for room. A leader forgets the epochs below its start, so its later responses may
+ * name a later offset, or no divergence at all. */
+struct waiting_tail {
+    bool exists;
+    int32_t leader_epoch; /* of the leader that lacks the tail */
+    int64_t offset;
+};
+
 /* All zeros is the state of a log that has just been opened. */
 struct replica_history {
     bool is_in_isr;        /* according to the metadata */
@@ -26,10 +34,13 @@ struct replica_history {
     int32_t copy_epoch;
     int64_t copy_began_ms; /* wall clock */
     struct commit_bound bound;
+    struct waiting_tail tail;
 };
 
 void replica_history_assign(struct replica_history *history, const struct metadata_partition *assigned,
                             int32_t node_id);
+/* Returns the first offset of the tail that waits for room under this leader, or -1. */
+int64_t replica_history_waiting_tail(const struct replica_history *history, int32_t leader_epoch);
 /* Records a response without a divergence, before its records are appended. */
 void replica_history_follow(struct replica_history *history, int32_t leader_epoch, bool log_is_empty,
                             int64_t now_ms);

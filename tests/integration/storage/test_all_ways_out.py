@@ -1,12 +1,15 @@
-"""Every full disk has a way out: all cases of harness/full_disks.py. Needs root.
+"""Every full disk has a way out: all cases of harness/full_disks.py and cluster/full_disks.py. Needs root.
 
     python3 -m tests.integration.storage.test_all_ways_out --release 0.7.0 'xfs-queue-*'"""
 import argparse
 import fnmatch
 import sys
 
+from tests.clients.install import Skip
+from tests.cluster.full_disks import CLUSTER_CASES, failing_cluster_cases
 from tests.harness.file_systems import Unavailable, enter_mount_namespace
 from tests.harness.full_disks import CASES, failing_cases
+from tests.harness.penstock import left_out
 from tests.harness.releases import build_commit
 
 parser = argparse.ArgumentParser(description=__doc__)
@@ -14,10 +17,16 @@ parser.add_argument("pattern", nargs="?", default="*")
 parser.add_argument("--release", help="run the daemon of this release")
 parser.add_argument("--seconds", type=int, default=60, help="the limit of each wait")
 options = parser.parse_args()
-names = fnmatch.filter(CASES, options.pattern)
+names, cluster_names = fnmatch.filter(CASES, options.pattern), fnmatch.filter(CLUSTER_CASES, options.pattern)
 try:
     enter_mount_namespace()
-    failed = failing_cases(names, build_commit(options.release) + "/penstockd" if options.release else "penstockd", options.seconds)
+    daemon = build_commit(options.release) + "/penstockd" if options.release else "penstockd"
+    failed = failing_cases(names, daemon, options.seconds)
+    try:
+        failed += failing_cluster_cases(cluster_names, daemon, options.seconds)
+        names += cluster_names
+    except Skip as why:
+        left_out("the clusters: %s" % why)
 except Unavailable as why:
     print(why)
     sys.exit(77)

@@ -168,11 +168,16 @@ static bool redirects_to_replica(struct fetch_part *part)
 static bool may_read(struct reader_part *reader_part)
 {
     struct fetch_part *part = CONTAINER_OF(reader_part, struct fetch_part, reader_part);
+    struct log_summary log;
 
     part->diverging = false;
     part->error = check_role(part);
     if (part->error == KAFKA_NONE)
         part->error = part->fetch->replica_id >= 0 ? note_replica(part) : check_divergence(part);
+    /* A follower that has no room for its truncation needs the log start to free some. */
+    if (part->diverging && part->fetch->replica_id >= 0 &&
+        partition_summarize_log(reader_part->partition, &log))
+        reader_part->read.offsets.start = log.offsets.start;
     return part->error == KAFKA_NONE && !part->diverging && !redirects_to_replica(part);
 }
 

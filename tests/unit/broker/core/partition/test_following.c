@@ -467,6 +467,111 @@ static void raise_leader_start(int64_t offset)
     assert_int_equal(log_raise_start(logs[assigned.leader].log, offset, &start), PST_OK);
 }
 
+/* A tail is copied into a folder whose name ends in "-delete" until it is complete. */
+static int open_without_room_for_copy(const char *path, int flags, mode_t mode)
+{
+    if (strstr(path, "-delete/") == NULL)
+        return failing_files.open(path, flags, mode);
+    errno = ENOSPC;
+    return -1;
+}
+
+static int mkdir_without_room(const char *path, mode_t mode)
+{
+    (void)path;
+    (void)mode;
+    errno = ENOSPC;
+    return -1;
+}
+
+static struct file_ops cramped_files;
+
+/* B leads and lacks the offsets 2 to 4. They are in A's only segment, and A has no room to copy them. */
+static void leave_a_with_a_tail(bool is_committed)
+{
+    cramped_files = failing_files;
+    cramped_files.open = open_without_room_for_copy;
+    logs[A].env.files = &cramped_files;
+    logs[A].config.segment_bytes = 1000;
+    restart(A, 0);
+    put_several(2);
+    catch_up();
+    assign(A, !is_committed);
+    put_several(3);
+    assign(B, false);
+    assert_int_equal(fetch(), FOLLOW_BACK_OFF);
+}
+
+static void assert_a_waits_with_start(int64_t start)
+{
+    assert_int_equal(fetch(), FOLLOW_BACK_OFF);
+    assert_int_equal(log_offsets(logs[A].log).start, start);
+    assert_int_equal(log_offsets(logs[A].log).end, 5);
+}
+
+static void an_uncertain_tail_waits_until_the_leaders_start_reaches_it(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(false);
+    restart(A, 0); /* its high watermark is then below the leader's start */
+    put("new", "leader");
+    raise_leader_start(1);
+    assert_a_waits_with_start(1);
+    raise_leader_start(2);
+    catch_up();
+    assert_int_equal(log_offsets(logs[A].log).start, 2);
+    assert_string_equal(value_of(A, "filler"), "none");
+    assert_string_equal(value_of(A, "new"), "leader");
+    assert_string_equal(saved(A, "uncertain"), "");
+}
+
+static void an_obsolete_log_goes_without_room_for_a_folder(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(false);
+    cramped_files.mkdir = mkdir_without_room;
+    put_several(5);
+    raise_leader_start(6);
+    catch_up();
+    assert_int_equal(log_offsets(logs[A].log).start, 6);
+    assert_int_equal(folder_count(A), 0);
+}
+
+static void a_committed_tail_waits_wherever_the_leader_starts(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(true);
+    put_several(5);
+    for (int64_t start = 2; start <= 6; start++) {
+        raise_leader_start(start);
+        assert_a_waits_with_start(2);
+    }
+    cramped_files.open = failing_files.open;
+    catch_up();
+    assert_string_equal(saved(A, "committed"), "2");
+}
+
+static void a_tail_from_before_an_unclean_election_waits_too(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(false);
+    assigned.unclean_epoch = assigned.leader_epoch;
+    assign(B, false);
+    raise_leader_start(2);
+    assert_a_waits_with_start(2);
+}
+
+static void a_waiting_tail_stays_if_the_next_leader_has_it(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(false);
+    assign(A, false);
+    catch_up();
+    assign(B, true);
+    catch_up();
+    assert_int_equal(log_offsets(logs[A].log).end, 5);
+}
+
 static void a_log_that_ends_before_the_leaders_start_is_set_aside(void **state)
 {
     (void)state;
@@ -548,6 +653,26 @@ static void a_full_disk_removes_only_obsolete_records(void **state)
     sweep(B, -1);
     assert_string_equal(saved(B, "obsolete"), "");
     assert_string_equal(saved(B, "uncertain"), "4");
+}
+
+static void obsolete_records_also_go_just_after_the_disk_was_full(void **state)
+{
+    int64_t total_bytes, free_bytes;
+
+    (void)state;
+    leave_b_behind();
+    log_dir_watch_space(dirs[B], INT64_MAX / 2, 200);
+    log_dir_watch_space(dirs[B], 0, 0);
+    assert_false(log_dir_is_full(dirs[B]));
+    raise_leader_start(4);
+    catch_up();
+    sweep(B, -1);
+    assert_string_equal(saved(B, "obsolete"), "");
+    for (int second = 0; second < 300; second++)
+        log_dir_watch_space(dirs[B], 0, 0);
+    assert_int_equal(log_dir_space(dirs[B], &total_bytes, &free_bytes), PST_OK);
+    if (free_bytes > total_bytes / 5)
+        assert_false(log_dir_reclaims_space(dirs[B]));
 }
 
 static void a_folder_name_fits_and_is_parsed(void **state)
@@ -966,6 +1091,12 @@ int main(void)
         PLAIN(a_clean_change_of_leader_keeps_nothing),
         PLAIN(without_space_the_replica_keeps_its_log),
         PLAIN(whole_segments_need_no_space),
+        PLAIN(an_uncertain_tail_waits_until_the_leaders_start_reaches_it),
+        PLAIN(an_obsolete_log_goes_without_room_for_a_folder),
+        PLAIN(a_committed_tail_waits_wherever_the_leader_starts),
+        PLAIN(a_tail_from_before_an_unclean_election_waits_too),
+        PLAIN(a_waiting_tail_stays_if_the_next_leader_has_it),
+        PLAIN(obsolete_records_also_go_just_after_the_disk_was_full),
         PLAIN(without_hard_links_what_is_left_of_the_segments_is_copied),
         PLAIN(after_an_io_error_the_records_are_still_in_the_log),
         PLAIN(a_log_that_ends_before_the_leaders_start_is_set_aside),
