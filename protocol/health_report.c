@@ -89,6 +89,10 @@ static const struct {
     [CHECK_PROGRESS_STOPPED] = {"progress_stopped", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
                                 "no free space at all, so commits, transactions and queues have stopped too: "
                                 "stop the program that fills the disk, and free space"},
+    [CHECK_CONTROLLER_UNREACHABLE] = {"controller_unreachable", HEALTH_LEVEL_AT_RISK, "broker cannot",
+                                      "brokers cannot",
+                                      "connect to a controller that votes, so a failover may fail: check the "
+                                      "firewall and the address that penstock cluster status names"},
     [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_AT_RISK, NULL, NULL,
                                 "requests have been failing with broker errors for a minute: see the "
                                 "broker's log"},

@@ -249,6 +249,7 @@ enum pst_status peers_start(const struct peers_settings *settings, struct peers 
     snprintf(peers->client_id, sizeof peers->client_id, CLIENT_ID_PREFIX "%" PRId64,
              settings->options->node_id);
     list_init(&peers->connections);
+    list_init(&peers->voter_probes);
     peers_controller_init(peers);
     for (unsigned kind = 0; kind < PEER_KINDS; kind++) {
         init_env(peers, kind);
@@ -282,6 +283,7 @@ static void close_peers(void *arg)
         return;
     peers->closed = true;
     peers_controller_close(peers);
+    peers_close_voter_probes(peers);
     while (hashmap_next(peers->brokers, &cursor, &key, &broker))
         free_peer_broker(broker, LINK_ERR_CLOSED, "closed");
     peer_connections_close(peers);

@@ -12,6 +12,7 @@
 
 struct certificates;
 struct controller_address;
+struct describe_quorum_response;
 struct describe_quorum_response_partition_data;
 struct peer_connection;
 struct peers;
@@ -151,6 +152,12 @@ void peers_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, in
  * PST_INVALID if the list of controllers is invalid or node.id belongs to a controller. */
 MUST_CHECK enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char *ret,
                                               size_t ret_size, struct buf *messages);
+
+/* Tries to connect to the voters that are due for it, and raises the condition CHECK_CONTROLLER_UNREACHABLE
+ * for those that keep failing although they vote. Call it every few seconds with a successful response of the
+ * active controller, of which `quorum` is a part. Both are borrowed for the call. Thread: peers. */
+void peers_probe_voters(struct peers *peers, const struct describe_quorum_response *response,
+                        const struct describe_quorum_response_partition_data *quorum);
 
 /* Called on the peers thread. `quorum` is valid only during the call. */
 typedef void (*quorum_reader)(void *arg, const struct describe_quorum_response_partition_data *quorum);

@@ -59,6 +59,7 @@ struct peers {
     struct list connections; /* all that are not closed */
     struct hashmap *brokers;
     struct peers_controller controller;
+    struct list voter_probes;
     bool closed; /* no more requests are sent */
     const struct broker_options *options;
 
@@ -106,5 +107,9 @@ void peer_connections_close(struct peers *peers); /* closes all with LINK_ERR_CL
 
 void peers_controller_init(struct peers *peers);
 void peers_controller_close(struct peers *peers); /* fails the requests with LINK_ERR_CLOSED */
+
+/* ---- voter_probes.c ---- */
+
+void peers_close_voter_probes(struct peers *peers);
 
 #endif

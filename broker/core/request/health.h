@@ -35,9 +35,10 @@ struct voters {
     _Atomic int current;
     _Atomic int behind;
     _Atomic int64_t counted_us; /* monotonic; 0: never */
-    int32_t epoch;              /* this and the next two belong to the peers thread */
+    int32_t epoch;              /* this and the next belong to the peers thread */
     int64_t epoch_seen_ms;
-    bool was_denied;
+    _Atomic bool was_denied;
+    int64_t asked_us;        /* monotonic; belongs to the caller of voters_watch */
     _Atomic bool is_copying; /* the control thread is to save the broker's copy of the metadata */
     int64_t copied_offset;   /* of the image that it has saved for that; control thread */
 };

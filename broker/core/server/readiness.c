@@ -80,8 +80,7 @@ void readiness_update(const struct api_env *api, struct health *health)
 
     if (metadata_is_standalone(api->metadata))
         return;
-    if (options_run_controller(api->options))
-        voters_watch(api, &health->voters);
+    voters_watch(api, &health->voters);
     image = metadata_acquire(api->metadata);
     health->membership = (int)find_membership(api, image, health);
     metadata_release(image);

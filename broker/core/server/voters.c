@@ -86,16 +86,20 @@ static void quorum_described(struct peer_request *peer, link_err_t error, const 
     const struct describe_quorum_response *response = body;
     const quorum_description *quorum = error == LINK_ERR_NONE ? description_in(response) : NULL;
     struct voters *voters = request->voters;
+    bool has_controller = options_run_controller(request->api->options);
 
     (void)text; /* the metadata observer logs the loss of the controllers */
     if (quorum != NULL && quorum->error_code == KAFKA_NONE) {
-        note_quorum(request->api, quorum, voters);
+        if (has_controller)
+            note_quorum(request->api, quorum, voters);
+        peers_probe_voters(request->api->peers, response, quorum);
     } else if (error == LINK_ERR_NONE && response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED &&
                !voters->was_denied) {
         voters->was_denied = true;
-        LOG_WARN("cluster.quorum_unknown", "reason=\"%s\"",
-                 "this node may not describe the quorum, so it does not become ready; add its user to "
-                 "super.users");
+        if (has_controller)
+            LOG_WARN("cluster.quorum_unknown", "reason=\"%s\"",
+                     "this node may not describe the quorum, so it does not become ready; add its user to "
+                     "super.users");
     }
     free(request);
     voters->is_asking = false;
@@ -139,6 +143,14 @@ static void keep_metadata_copy(const struct api_env *api, struct voters *voters)
     workers_submit(api->control, &copy->job);
 }
 
+/* A node without a controller works without the description, so it does not repeat a denied request. */
+static bool is_description_due(const struct api_env *api, const struct voters *voters, int64_t now_us)
+{
+    if (options_run_controller(api->options))
+        return !voters->has_own_caught_up || now_us - voters->counted_us >= WATCH_INTERVAL_US;
+    return !voters->was_denied && now_us - voters->asked_us >= WATCH_INTERVAL_US;
+}
+
 void voters_watch(const struct api_env *api, struct voters *voters)
 {
     int64_t now_us = clock_monotonic_us(api->clock);
@@ -146,7 +158,7 @@ void voters_watch(const struct api_env *api, struct voters *voters)
 
     if (api->hooks.is_controller_log_removed != NULL && api->hooks.is_controller_log_removed())
         keep_metadata_copy(api, voters);
-    if (voters->is_asking || (voters->has_own_caught_up && now_us - voters->counted_us < WATCH_INTERVAL_US))
+    if (voters->is_asking || !is_description_due(api, voters, now_us))
         return;
     request = malloc(sizeof *request);
     if (request == NULL)
@@ -165,6 +177,7 @@ void voters_watch(const struct api_env *api, struct voters *voters)
                                                  .partitions = &request->partition,
                                                  .partitions_count = 1}};
     voters->is_asking = true;
+    voters->asked_us = now_us;
     peers_send_to_controller(api->peers, CONNECTION_OTHERS, &request->peer);
 }
 

@@ -1,4 +1,5 @@
-/* Follows the state of the controller quorum, on a node that runs a controller itself. */
+/* Follows the state of the controller quorum. Every broker checks that it can connect to the voters, and a
+ * node that runs a controller also counts them. */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_VOTERS_H
 #define PENSTOCK_BROKER_CORE_SERVER_VOTERS_H
 
