@@ -142,7 +142,9 @@ def share_the_jobs(queues: Queues, commands: dict[str, list[str]], topic: str, g
 
 def slow_jobs_run_once(queues: Queues) -> None:
     """A second stands for the guide's minute."""
-    queues.cli("queues create mail --lock 5s")
+    # Killed workers keep their partitions until their sessions end, but all members share a single partition.
+    queues.cli("queues delete mail")
+    queues.cli("queues create mail --lock 5s -p 1")
     commands = workers_of_the_guide(queues, java="Thread.sleep(1000); ", python="import time; time.sleep(1); ",
                                     c="unsigned sleep(unsigned); sleep(1); ")
     for language, command in commands.items():
