@@ -54,7 +54,6 @@ static bool make_room_for_input(struct lines *lines)
 static bool check_unread_size(const struct lines *lines)
 {
     long long limit = lines->record_bytes_max + LINES_SPARE_BYTES;
-    bool has_cr;
 
     if (lines->unread_bytes > LINES_RECORD_BYTES_MAX) {
         fail_lines(lines, "too large for one record");
@@ -62,8 +61,9 @@ static bool check_unread_size(const struct lines *lines)
     }
     if ((long long)lines->unread_bytes <= limit)
         return true;
-    has_cr = lines->number == 0 && memchr(lines->unread, '\r', lines->unread_bytes) != NULL;
-    if (has_cr && lines->cr_advice == NULL) /* only the end of the input shows whether CR ends its lines */
+    /* Only the end of the input shows whether CR ends its lines, so the limit counts from the last CR. */
+    if (lines->number == 0 && lines->cr_advice == NULL &&
+        memrchr(lines->unread + lines->unread_bytes - limit, '\r', (size_t)limit) != NULL)
         return true;
     if (lines->record_bytes_max == 0)
         cli_error(lines->cli, "%s: line %llu has more than %lld bytes", lines->name,
@@ -124,14 +124,22 @@ void lines_take(struct lines *lines, size_t bytes)
     lines->unread_bytes -= bytes;
 }
 
-/* The whole input is unread and has no LF.  Returns whether it is text with several lines that end with CR.
- */
+/* No line end was found.  Returns whether the input so far is text with several lines that end with CR. */
 static bool has_cr_line_ends(const struct lines *lines)
 {
+    if (lines->number > 0 || lines->delimiter.at != NULL || lines->unread_bytes == 0)
+        return false;
     for (size_t i = 0; i < lines->unread_bytes; i++)
         if ((unsigned char)lines->unread[i] < ' ' && lines->unread[i] != '\r' && lines->unread[i] != '\t')
             return false;
     return memchr(lines->unread, '\r', lines->unread_bytes - 1) != NULL;
+}
+
+static void warn_of_cr_line_ends(const struct lines *lines)
+{
+    if (lines->cr_advice != NULL && !lines->cli->quiet && has_cr_line_ends(lines))
+        cli_error(lines->cli, "%s has CR but no LF, so it is one record; if CR ends its lines, %s",
+                  lines->name, lines->cr_advice);
 }
 
 enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_length)
@@ -150,18 +158,16 @@ enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_l
             searched = lines->unread_bytes - end.length;
         }
         result = lines_read_more(lines);
+        if (result == LINES_END || result == LINES_FAILED)
+            warn_of_cr_line_ends(lines);
         if (result == LINES_END && lines->unread_bytes > 0)
             break;
         if (result != LINES_MORE)
             return result;
     }
-    if (found == NULL && lines->number == 0 && lines->delimiter.at == NULL && has_cr_line_ends(lines)) {
-        lines->ends_with_cr = lines->cr_advice == NULL;
-        if (lines->ends_with_cr)
-            found = memchr(lines->unread, '\r', lines->unread_bytes);
-        else if (!lines->cli->quiet)
-            cli_error(lines->cli, "%s has CR but no LF, so it is one record; if CR ends its lines, %s",
-                      lines->name, lines->cr_advice);
+    if (found == NULL && lines->cr_advice == NULL && has_cr_line_ends(lines)) {
+        lines->ends_with_cr = true;
+        found = memchr(lines->unread, '\r', lines->unread_bytes);
     }
     *ret_line = lines->unread;
     *ret_length = found == NULL ? lines->unread_bytes : (size_t)(found - lines->unread);

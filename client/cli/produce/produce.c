@@ -601,10 +601,12 @@ static const char *advise_on_cr(const struct produce *produce)
 
 static int64_t largest_record_input(const struct produce *produce)
 {
-    bool is_converted = produce->cli.json || produce->input_format != NULL ||
-                        serializer_encodes(&produce->serializers.parts[RECORD_KEY]) ||
-                        serializer_encodes(&produce->serializers.parts[RECORD_VALUE]);
+    bool is_converted = produce->cli.json || produce->input_format != NULL;
 
+    /* A schema can encode a name of any length in one byte. */
+    if (serializer_encodes(&produce->serializers.parts[RECORD_KEY]) ||
+        serializer_encodes(&produce->serializers.parts[RECORD_VALUE]))
+        return LINES_RECORD_BYTES_MAX;
     return cli_setting_number(&produce->cli, "max.request.size") * (is_converted ? TEXT_FACTOR_MAX : 1);
 }
 

@@ -1,6 +1,7 @@
 """The command line refuses input past a limit quickly, and says so."""
 import json, os, subprocess
 
+from tests.harness.mock_registry import PATIENT, MockRegistry
 from tests.harness.penstock import TMP, Broker, run
 from tests.integration.cli.pipelines import QUICK_BROKER, SECONDS, await_message, command, fill, next_line, penstock, running
 
@@ -16,6 +17,7 @@ def an_endless_line_is_not_read_to_its_end():
                        ("produce endless -J -X max.request.size=10000", "max.request.size"), ("queues send endless-jobs", "max.request.size"),
                        ("users create ann", "line 1 has more"), ("groups reset-offsets endless --from-file -", "line 1 has more")):
         with open(os.path.join(TMP, "zeros"), "w+b", buffering=0) as zeros:
+            os.pwrite(zeros.fileno(), b"a\r", 0)  # a CR could end the first line, but the next is endless too
             zeros.truncate(64 * MIB)
             done = subprocess.run(command(line), stdin=zeros, capture_output=True, text=True, timeout=SECONDS)
             assert done.returncode == 1 and says in done.stderr and zeros.tell() < 20 * MIB, line
@@ -29,6 +31,20 @@ def a_long_line_passes_if_its_record_fits():
     assert b"1 record" in penstock(line + "-X message.max.bytes=25000000", b"x" * 20 * MIB)
     assert b'"records":1,' in penstock(line + "-J -X max.request.size=5000000", json.dumps({"payload": "\1" * 4 * MIB}).encode())
     assert b'"records":2000,' in penstock(line + "-J -X max.request.size=11000", b'{"payload":"%s"}\r' % (b"x" * 10000) * 2000)
+
+
+def a_text_may_be_far_larger_than_its_encoded_record():
+    fill("encoded")
+    registry, symbol = MockRegistry(), "S" * 500
+    schema = registry.add(json.dumps({"type": "array", "items": {"type": "enum", "name": "E", "symbols": [symbol]}}))
+    line = "produce encoded -X max.request.size=41000 -X %s -r %s --value-schema %d" % (PATIENT, registry.url, schema["id"])
+    penstock(line, json.dumps([symbol] * 40000).encode())
+    registry.stop()
+
+
+def a_large_text_with_cr_line_ends_gets_advice():
+    fill("returns")
+    penstock("produce returns", (b"x" * 1023 + b"\r") * 20000, status=1, says="if CR ends its lines, add -D")
 
 
 def a_name_that_fits_no_request_is_refused():
@@ -55,6 +71,7 @@ def a_running_producer_reports_each_new_refusal():
 
 try:
     run(an_endless_line_is_not_read_to_its_end, a_long_line_passes_if_its_record_fits, a_name_that_fits_no_request_is_refused,
+        a_text_may_be_far_larger_than_its_encoded_record, a_large_text_with_cr_line_ends_gets_advice,
         a_running_producer_reports_each_new_refusal)
     broker.stop()
 finally:
