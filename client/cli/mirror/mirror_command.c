@@ -8,7 +8,7 @@ static const char usage[] =
     "                               [--timeout DURATION] [--execute]\n"
     "       penstock mirror attach [TOPIC]... [--force] [--execute]\n"
     "\n"
-    "Experimental.  A broker with penstock.mirror.source copies the topics of another cluster, with\n"
+    "A broker with penstock.mirror.source copies the topics of another cluster, with\n"
     "the same offsets.  Without a TOPIC, each action takes all copies.\n"
     "\n"
     "status shows each copy's lag and problems.  Without a TOPIC, it also lists the source's ACLs and\n"

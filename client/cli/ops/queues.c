@@ -29,7 +29,6 @@ static const char usage[] =
     "       penstock queues redrive QUEUE [POSITION]...\n"
     "       penstock queues discard QUEUE (POSITION... | --all)\n"
     "\n"
-    "Experimental.\n"
     "A queue gives each job to one worker, and retries it if it fails.  A job that keeps failing becomes a\n"
     "dead letter, which redrive sends back.  create is safe to repeat.  Without a BODY, send takes each\n"
     "line of standard input as a job.  cancel removes jobs that are still delayed.\n"

@@ -18,12 +18,7 @@ NAMED_COMMAND = re.compile(r"(?:(?<![\w./-])|(?<=\\n|%s))(penstockd?) +(.*?)(?=[
 NOT_A_COMMAND = re.compile(r"penstock (bug|socket|bucket checks|of their release|profiles has|users for)\b")
 # For each experimental part of the README's table: its guides, as a page or a section, and its help, as a command or a flag.
 EXPERIMENTAL = {
-    "job queues": (["broker/docs/queues.md", "broker/docs/http-queue.md", "broker/docs/dead-letters.md"], ["queues"]),
-    "`--exec`": (["client/docs/command-line-reference.md#A command for each record"], ["consume --exec", "queues receive --exec"]),
-    "filtered topics": (["broker/docs/filtered-topics.md", "broker/docs/options.md#penstock.copy.of"], []),
-    "the mirror": (["broker/docs/mirroring.md"], ["mirror"]),
     "`undelete`": (["broker/docs/bucket-backup.md#Bring back a deleted topic"], ["undelete"]),
-    "`erase`": (["broker/docs/bucket-backup.md#Erase a topic sooner"], ["bucket erase"]),
 }
 
 
