@@ -143,8 +143,8 @@ bool recover_open_bucket(struct recover *recover)
     else if (status != PST_OK)
         return bucket_fail(&bucket->listed, &error);
     bucket->choice = (struct repair_rounds){&bucket->listed.index, &bucket->note, &bucket->checked};
-    return open_round_for(recover, &(struct uuid){0}, 0) !=
-           NULL; /* a useless bucket fails before any repair */
+    /* A useless bucket must fail before any repair. */
+    return open_round_for(recover, &(struct uuid){0}, 0) != NULL;
 }
 
 void recover_close_bucket(struct recover *recover)
@@ -227,8 +227,7 @@ bool recover_download(struct recover *recover, const char *name, const struct uu
     part.start = max_i64(whole->start, min_i64(offset - 1, history_local_start(whole)));
     for (size_t i = 0; i < part.log.object_count && part.log.objects[i].next_offset <= part.start; i++)
         part.object_bytes -= part.log.objects[i].log_bytes;
-    /* A tiered topic may not fit on the disk, so a log that is replaced as a whole begins after its objects.
-     */
+    /* A tiered topic may not fit on the disk, so a wholly replaced log begins after its objects. */
     if (download_to_scratch(recover, name, &part,
                             offset >= 0 || !bucket_topic_is_tiered(whole->bucket, whole->topic))) {
         *ret = &recover->bucket->downloaded;
@@ -240,13 +239,27 @@ bool recover_download(struct recover *recover, const char *name, const struct uu
     return false;
 }
 
+/* The data directory may be an old copy, which knows nothing of the broker's later rounds. */
+static bool are_rounds_heads(const struct bucket_contents *bucket)
+{
+    for (size_t i = 0; i < bucket->round_count; i++) {
+        struct run_id id = bucket->rounds[i].name.id;
+        const struct manifest_series *series = manifest_index_series_of(&bucket->index, id);
+
+        if (series == NULL || !manifest_series_is_head(series) || !run_id_equal(series->last->name.id, id))
+            return false;
+    }
+    return true;
+}
+
 /* A later run may have taken records without reaching the store. But every start appends to the metadata. */
 bool recover_download_is_final(const struct recover *recover, const struct data_dir *dir)
 {
     const struct partition_history *history = recover->bucket != NULL ? recover->bucket->history : NULL;
 
     return history != NULL && history->is_final && dir->clean && recover->metadata.image != NULL &&
-           history->bucket->metadata.offset == metadata_image_offset(recover->metadata.image);
+           history->bucket->metadata.offset == metadata_image_offset(recover->metadata.image) &&
+           are_rounds_heads(history->bucket);
 }
 
 void recover_drop_download(struct recover *recover)

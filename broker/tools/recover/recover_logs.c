@@ -485,8 +485,8 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
 
     opening.path = tree_path(check->backup_dir->path, check->name, path);
     opening.topic_id = check->topic_id;
-    if (has_unknown_end(check) &&
-        !is_final) { /* recovery then marks the copy, before it gets the partition's name */
+    /* If the end is unknown, recovery marks the copy before it gets the partition's name. */
+    if (has_unknown_end(check) && !is_final) {
         opening.folder = LOG_FOLDER_LOST;
         opening.clean = false;
     }
@@ -535,8 +535,7 @@ static void give_up_folder(const struct partition_check *check)
                        "its folder is missing, with all its records%s", effect_of_loss(check));
         return;
     }
-    /* The checkpoints come first, because with the old ones a start could take the empty folder for the log.
-     */
+    /* With the old checkpoints, a start could take the empty folder for the log. So they come first. */
     if (!opens_as_replica(recover))
         status = checkpoint_lost_log(check);
     tree_path(check->dir->path, check->name, path);
@@ -546,18 +545,6 @@ static void give_up_folder(const struct partition_check *check)
     if (recover_check(recover, status, path))
         recover_report(recover, RECOVER_GIVEN_UP, check->name, NULL,
                        "gave up all records; the partition starts empty in %s", check->dir->path);
-}
-
-/* A clean stop lists every log in the checkpoints, so a partition without an entry was never opened. After a
- * crash, the bucket may have the records of a partition that is newer than the checkpoints. A file that this
- * command has written may be incomplete too; it has no tags. */
-static bool was_never_opened(const struct partition_check *check)
-{
-    const struct offset_checkpoint *listed = check->dir->checkpoints[DATA_HIGH_WATERMARK];
-
-    return check->dir->clean && checkpointed_end(check) < 0 && !is_end_marked_unknown(check) &&
-           listed != NULL && offset_checkpoint_count(listed) > 0 &&
-           offset_checkpoint_entry(listed, 0).topic_tag != 0;
 }
 
 /* The folder has lost its segments, or give_up_folder has created it. In both cases the start can still get
@@ -641,7 +628,7 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
         else if (!exists)
             give_up_folder(&check);
         if (exists && recover->accepts_loss && has_bucket(recover) && !opens_as_replica(recover) &&
-            is_blank_partition(&check) && has_no_segments(&check) && !was_never_opened(&check))
+            is_blank_partition(&check) && has_no_segments(&check))
             leave_to_bucket(&check);
         else if (exists)
             check_records(&check);

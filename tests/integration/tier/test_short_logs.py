@@ -355,33 +355,51 @@ def test_the_round_of_a_clean_stop_replaces_lost_checkpoints() -> None:
         broker.kill()
 
 
-def with_unlisted_folder(name: str, record_count: int, is_clean: bool) -> BackedUpBroker:
-    """The folder of "t" and the checkpoints look as they do when the creation of that topic is interrupted."""
-    broker = BackedUpBroker(name, SETTINGS).start()
-    create(broker.client(), "earlier")
+def test_an_old_copy_does_not_trust_its_clean_stop() -> None:
+    broker = BackedUpBroker("old-copy", SETTINGS).start()
+    create(broker.client(), "t")
+    broker.fill("t", 5)
     broker.stop()
-    checkpoints = {file: file.read_bytes() for file in Path(broker.dir).glob("*checkpoint*")}
-    create(broker.start().client(), "t")
-    broker.fill("t", record_count)
+    shutil.copytree(broker.dir, broker.dir + ".copy")
+    assert produce_when_online(broker.start(), "t") == 5
     broker.stop()
-    if not is_clean:
-        broker.start().kill()
-    lose_files(broker, "t-0/[!p]*")
-    for file, content in checkpoints.items():
-        file.write_bytes(content)
-    return broker
+    shutil.rmtree(broker.dir)
+    os.rename(broker.dir + ".copy", broker.dir)
+    lose_files(broker, "*-offset-checkpoint", "t-0/0*")
+    broker.offline("recover", "--from", broker.url, broker.dir)
+    assert produce_when_online(broker.start(), "t") == AFTER_GAP
+    broker.kill()
 
 
-def test_a_partition_that_was_never_opened_needs_no_store() -> None:
-    broker = with_unlisted_folder("unopened", 0, is_clean=True)
-    os.rename(broker.bucket, broker.bucket + ".away")
+def test_a_clean_stop_can_hide_an_offline_partition_from_the_checkpoints() -> None:
+    broker = BackedUpBroker("offline-at-stop", SETTINGS).start()
+    create(broker.client(), "other")
+    create(broker.client(), "t")
+    values = broker.fill("t", 5)
+    broker.stop()
+    lose_files(broker, "*-offset-checkpoint")
+    Path(broker.dir, "t-0", "partition.metadata").write_text("damaged")
+    assert broker.start().client().produce("t", batch([b"refused"]))[0] == KAFKA_STORAGE_ERROR
+    broker.stop()
+    lose_files(broker, "t-0/*")
     broker.offline("recover", "--accept-loss", broker.dir)
-    assert broker.start().client().produce("t", batch([b"new"])) == (0, 0)
+    assert produce_when_online(broker.start(), "t") == AFTER_GAP and read_committed(broker.client(), "t") == [*values, b"new"]
     broker.kill()
 
 
 def test_a_crash_can_hide_a_young_partition_from_the_checkpoints() -> None:
-    broker = with_unlisted_folder("young", 5, is_clean=False)
+    """The folder of "t" and the checkpoints look as they do when the creation of that topic is interrupted."""
+    broker = BackedUpBroker("young", SETTINGS).start()
+    create(broker.client(), "earlier")
+    broker.stop()
+    checkpoints = {file: file.read_bytes() for file in Path(broker.dir).glob("*checkpoint*")}
+    create(broker.start().client(), "t")
+    broker.fill("t", 5)
+    broker.stop()
+    broker.start().kill()
+    lose_files(broker, "t-0/[!p]*")
+    for file, content in checkpoints.items():
+        file.write_bytes(content)
     broker.offline("recover", "--accept-loss", broker.dir)
     assert produce_when_online(broker.start(), "t") == AFTER_GAP and len(read_committed(broker.client(), "t")) == 6
     broker.kill()
@@ -519,6 +537,7 @@ run(test_a_killed_start_loses_nothing, test_an_emptied_folder_keeps_the_records_
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
     test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check,
     test_a_folder_without_segments_is_given_up_like_a_missing_one, test_recover_names_the_backup_for_a_folder_without_segments,
-    test_the_round_of_a_clean_stop_replaces_lost_checkpoints, test_a_partition_that_was_never_opened_needs_no_store,
+    test_the_round_of_a_clean_stop_replaces_lost_checkpoints, test_an_old_copy_does_not_trust_its_clean_stop,
+    test_a_clean_stop_can_hide_an_offline_partition_from_the_checkpoints,
     test_a_crash_can_hide_a_young_partition_from_the_checkpoints, test_the_advice_for_a_tiered_folder_does_not_contradict_itself,
     test_the_bucket_fills_a_gap_later, test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup)
