@@ -1,6 +1,7 @@
 """Follows the guide's steps for a deleted topic: stop its clients, undelete it, and start them again. See README.md."""
 import os
 import signal
+import subprocess
 from pathlib import Path
 
 from tests.clients.applications import SECONDS, Processes
@@ -11,7 +12,12 @@ from tests.harness import penstock
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
 
-PARTITIONS, EACH = 3, 10
+PRODUCERS = [
+    lambda *words: python("writer_aiokafka.py", *words),
+    lambda *words: go("franz-go", "write", *words),
+    lambda *words: java(os.path.join(HERE, "java", "Writer.java"), *words),
+]
+PARTITIONS, EACH = len(PRODUCERS), 10
 CONSUMERS = {
     "aiokafka": lambda *words: python("member_aiokafka.py", *words),
     "franz-go": lambda *words: go("franz-go", "member", *words),
@@ -20,35 +26,41 @@ CONSUMERS = {
 
 
 class Application(Processes):
-    """One consumer of each kind, with a group of its own."""
+    """Runs a consumer and a producer of each kind. Each consumer has its own group, and each producer its own partition."""
 
     def __init__(self, suite, broker: penstock.Broker, topic: str) -> None:
         super().__init__(suite)
         self.broker, self.topic, self.end_offset, self.start_count = broker, topic, 0, 0
         self.address = "127.0.0.1:%d" % broker.port
+        self.producers: list[subprocess.Popen] = []
 
-    def cli(self, *words: str, stdin: bytes = b"") -> None:
-        self.suite.output([os.path.join(penstock.BUILD, "penstock"), *words, "-b", self.address], stdin)
+    def cli(self, *words: str) -> None:
+        self.suite.output([os.path.join(penstock.BUILD, "penstock"), *words, "-b", self.address], b"")
 
     def send(self) -> None:
         """Each record's value is its offset."""
         values = b"".join(b"%d\n" % (self.end_offset + index) for index in range(EACH))
-        for partition in range(PARTITIONS):
-            self.cli("produce", "-t", self.topic, "-p", str(partition), stdin=values)
+        for producer in self.producers:
+            producer.stdin.write(values)
+            producer.stdin.flush()
         self.end_offset += EACH
 
     def start_all(self) -> None:
         self.start_count += 1
+        self.producers = [self.start(program(self.address, self.topic, str(index)), subprocess.PIPE) for index, program in enumerate(PRODUCERS)]
         for name, program in CONSUMERS.items():
             group = self.topic + "-" + name
             self.start(program(self.address, self.topic, group, os.path.join(self.suite.scratch, "%s.%d" % (group, self.start_count)), "classic", "-"))
 
-    def stop_all(self) -> None:
-        for process in self.running:
-            process.send_signal(signal.SIGTERM)
-        while self.running:
-            self.running[-1].wait(SECONDS)
-            self.running.pop()
+    def stop_consumers(self) -> None:
+        for consumer in [process for process in self.running if process not in self.producers]:
+            self.end(consumer, signal.SIGTERM)
+
+    def stop_producers(self) -> None:
+        for producer in self.producers:
+            producer.stdin.close()
+            assert producer.wait(SECONDS) == 0, producer.args
+            self.running.remove(producer)
 
     def has_committed_all(self, group: str) -> bool:
         coordinator = ask(self.broker.client(), "FindCoordinator", 3, {"key": group})
@@ -66,21 +78,23 @@ class Application(Processes):
 
 
 def groups_continue(suite, broker: penstock.Broker, url: str, replicas: int) -> None:
-    """At the first deletion, the consumers are running, and the topic is created again. At the second, they are behind."""
+    """At the first deletion, the clients are running, and the topic is created again. At the second, the consumers are behind."""
     with Application(suite, broker, "orders") as application:
         creation = "topics", "create", "orders", "--if-not-exists", "-p", str(PARTITIONS), "-r", str(replicas)
         application.cli(*creation)
-        application.send()
         application.start_all()
+        application.send()
         application.expect_each_record_once()
         for is_running in True, False:
             if not is_running:
-                application.stop_all()
+                application.stop_consumers()
                 application.send()
+                application.stop_producers()
             application.cli("topics", "delete", "orders")
             if is_running:
                 application.cli(*creation)
-                application.stop_all()
+                application.stop_consumers()
+                application.stop_producers()
             application.cli("undelete", url, "orders")
             application.start_all()
             application.send()
@@ -98,7 +112,7 @@ def prepared(suite) -> tuple[str, list[str]]:
 
 def on_one_node(suite) -> None:
     url, settings = prepared(suite)
-    suite.test("restarted consumers get each record once", groups_continue, suite, suite.broker(settings=settings).start(), url, 1)
+    suite.test("restarted clients write and read each record once", groups_continue, suite, suite.broker(settings=settings).start(), url, 1)
 
 
 def on_three_nodes(suite) -> None:
@@ -107,4 +121,4 @@ def on_three_nodes(suite) -> None:
     for node in nodes.brokers.values():
         suite.adopt(node, "n%d" % node.node_id)
     with nodes:
-        suite.test("restarted consumers get each record once", groups_continue, suite, nodes.brokers[1], url, 3)
+        suite.test("restarted clients write and read each record once", groups_continue, suite, nodes.brokers[1], url, 3)

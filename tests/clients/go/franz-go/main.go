@@ -2,10 +2,12 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -156,7 +158,24 @@ func share(bootstrap string) {
 	}
 }
 
+// write produces the lines of its standard input to one partition, and fails if one is not acknowledged.
+func write(bootstrap, topic, partition string) {
+	index, err := strconv.Atoi(partition)
+	trip.Check(err)
+	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	trip.Check(err)
+	defer client.Close()
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		record := &kgo.Record{Topic: topic, Partition: int32(index), Value: []byte(lines.Text())}
+		trip.Check(client.ProduceSync(context.Background(), record).FirstErr())
+	}
+}
+
 func main() {
+	if os.Args[1] == "write" {
+		write(os.Args[2], os.Args[3], os.Args[4])
+		return
+	}
 	if os.Args[1] == "share" {
 		share(os.Args[2])
 	}
