@@ -204,8 +204,7 @@ static bool erase_deleted_topics(const struct erase_command *command, struct era
     return true;
 }
 
-/* A worker's reason may quote its job. The share coordinator stores it among the states of all other queues.
- */
+/* A worker's reason may quote its job, and is stored among the states of all other queues. */
 static void report_remaining_reasons(const struct erase_command *command)
 {
     bool is_queue = false;
@@ -213,14 +212,12 @@ static void report_remaining_reasons(const struct erase_command *command)
     for (size_t i = 1; i < command->part_count; i++)
         is_queue |= command->parts[i].ids.count > 0;
     if (is_queue)
-        cli_error(
-            command->bucket->cli,
-            "the reasons that workers gave for failed jobs of %s stay in __share_group_state, until the "
-            "brokers have "
-            "deleted the segments that hold them and the rounds with those segments have expired; by "
-            "default, a "
-            "segment can go once it has reached 100 MiB, or its partition gets a write after seven days",
-            command->name);
+        cli_error(command->bucket->cli,
+                  "the reasons that workers gave for failed jobs of %s stay in __share_group_state, "
+                  "until the brokers have deleted the segments that hold them and the rounds with those "
+                  "segments have expired; by default, a segment can go once it has reached 100 MiB, "
+                  "or its partition gets a write after seven days",
+                  command->name);
 }
 
 static void report_what_is_left(const struct erase_command *command)

@@ -73,9 +73,8 @@ static void print_cluster_choice(const struct cluster_choice *choice, const char
         cli_printf(stderr, "%zu partition%s, last round at %s\n", last.partition_count,
                    last.partition_count == 1 ? "" : "s", when_format(last.time_ms, "an unknown time", when));
     else
-        cli_printf(
-            stderr,
-            "its partitions and last round are unknown; run penstock bucket describe with --cluster\n");
+        cli_printf(stderr, "its partitions and last round are unknown; "
+                           "run penstock bucket describe with --cluster\n");
 }
 
 static enum pst_status consider_cluster_folder(void *context, const struct store_entry *entry)

@@ -300,8 +300,8 @@ static void print_steps_after_restore(const struct restore *restore)
         puts("3. Retention and compaction are paused. To resume them, fill in the rehearsal's address:\n"
              "     " CLEANUP_RESUME_COMMAND " -b HOST:PORT");
     else
-        puts("3. Retention and compaction are paused. Check the topics' settings and what retention would "
-             "delete:\n"
+        puts("3. Retention and compaction are paused. "
+             "Check the topics' settings and what retention would delete:\n"
              "     penstock cluster defaults " CLEANUP_PAUSED_KEY "= --dry-run\n"
              "   Then resume them:\n"
              "     " CLEANUP_RESUME_COMMAND);

@@ -384,11 +384,10 @@ bool imported_positions_commit(const struct topic_import *import)
         cli_error(import->cli, "warning: restart the members of the group %s when this command has ended",
                   groups[i].positions[0]->group);
     if (import->needs_restarts)
-        cli_error(
-            import->cli,
-            "warning: the leader epochs of %s have begun again, so a running librdkafka or Java client may "
-            "stall on it until you restart that client",
-            import->name);
+        cli_error(import->cli,
+                  "warning: the leader epochs of %s have begun again, so a running librdkafka or Java "
+                  "client may stall on it until you restart that client",
+                  import->name);
     /* A removed member reads on until its next heartbeat, so the topic must not open before then. */
     for (size_t i = 0, pauses = 0; i < group_count; i++)
         while (groups[i].member_count > 0 && pauses++ < PAUSES_MAX &&

@@ -312,8 +312,8 @@ static void warn_of_resumed_cleanup(struct setting_loss *loss)
         cli_error(loss->cli, "warning: resuming the cleanup may delete records that could not be counted");
     if (loss->is_incomplete || loss->topic_count > 0)
         cli_error(loss->cli,
-                  "to keep the records, raise the retention first; to pause the cleanup again, run: penstock "
-                  "configs set -n %s " CLEANUP_PAUSED_KEY "=true",
+                  "to keep the records, raise the retention first; to pause the cleanup again, run: "
+                  "penstock configs set -n %s " CLEANUP_PAUSED_KEY "=true",
                   broker[0] == '\0' ? "default" : broker);
     else if (loss->cli->dry_run)
         cli_error(loss->cli, "no record is beyond its topic's retention");
