@@ -69,6 +69,7 @@ def during_a_response(listener, topic):
     with by_sendfile():
         client.send_request("Fetch", 6, fetch_request(topic, 0))
         wait_for(lambda: sendfile_bytes() > before, "the start of the response")
+        assert int(Path("/proc/net/tls_stat").read_text().split("TlsCurrTxSw")[1].split()[0]) > 0
         yield
         assert sendfile_bytes() - before < TOPIC_BYTES, "the sockets have taken the whole response"
         assert fetched_values(client) == VALUES
