@@ -7,7 +7,7 @@ Needs valgrind.  One connection sends small records one at a time, so the counts
 import argparse
 from typing import Any
 
-from tests.bench import callgrind
+from tests.bench.shared import callgrind
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.messages import ask

@@ -8,8 +8,8 @@ import os
 import time
 
 from tests import ROOT
-from tests.bench.brokers import Conditions, Penstock
-from tests.bench.tables import number, table
+from tests.bench.shared.brokers import Conditions, Penstock
+from tests.bench.shared.tables import number, table
 from tests.bench.tiered import random_batch, running, wait_until
 from tests.harness.admin import create
 from tests.harness.batches import batch

@@ -13,9 +13,9 @@ import statistics
 import sys
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Clock, Conditions
-from tests.bench.method import Failed, Series, add_arguments
-from tests.bench.tables import number, record, spread, table
+from tests.bench.shared.brokers import BENCH, Clock, Conditions
+from tests.bench.shared.method import Failed, Series, add_arguments
+from tests.bench.shared.tables import number, record, spread, table
 from tests.clients import install
 from tests.cluster import nodes
 from tests.cluster.combined import START_SECONDS, CombinedCluster, controller_pid
@@ -95,7 +95,7 @@ def main() -> int:
                 quorum.cluster.stop()
     print(text)
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "class archive figures", text, "tests/bench/class_archive.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "class archive figures", text, "tests/bench/class_archive.py")
     return 1 if series.failures else 0
 
 

@@ -8,9 +8,9 @@ Words select rows: library, command; produce, consume; 100B, 1000B; none, lz4, z
 import argparse, collections, itertools, os, random, re, statistics, subprocess, sys, time
 
 from tests import ROOT
-from tests.bench import tables
-from tests.bench.brokers import HERE, Conditions, build
 from tests.bench.handshakes import Encrypting, make_certificate
+from tests.bench.shared import tables
+from tests.bench.shared.brokers import BENCH, Conditions, build
 
 Case = collections.namedtuple("Case", "size variant partitions")
 CASE_WORDS = [("100B", "1000B"), ("none", "lz4", "zstd", "tls"), ("1p", "1000p")]
@@ -37,10 +37,10 @@ class Bench:
         self.command, self.sample = os.path.join(self.programs, "penstock"), sample_text()
         with open(self.path("sample"), "w") as f:
             f.write(self.sample)
-        load = os.path.join(HERE, "client/load.c")
+        load = os.path.join(BENCH, "client/load.c")
         for name, more in {"usage": [], "codec": [load, "-llz4", "-lzstd"], "rdkafka": [load, "-lrdkafka"],
                            "penstock": [load, "-L", self.programs, "-Wl,-rpath," + self.programs, "-lpenstock"]}.items():
-            program, errors = build.compiled(self.folder, name, ["-I", ROOT, os.path.join(HERE, "client", name + ".c"), *more])
+            program, errors = build.compiled(self.folder, name, ["-I", ROOT, os.path.join(BENCH, "client", name + ".c"), *more])
             if program is None:
                 sys.exit("The loads need librdkafka-dev, and libpenstock.so in the build:\n" + errors)
 
@@ -151,7 +151,7 @@ def main():
             bench.broker.kill()
     print(summary + "\n" + machine)
     if options.record:
-        tables.record(os.path.join(HERE, "client/README.md"), "client figures", "\n\n".join([machine, summary, details]), "tests/bench/client_cost.py")
+        tables.record(os.path.join(BENCH, "client/README.md"), "client figures", "\n\n".join([machine, summary, details]), "tests/bench/client_cost.py")
 
 
 main()

@@ -10,8 +10,8 @@ it little. Producer latency is measured alternately with and without a search, a
 import argparse, glob, http.client, json, os, statistics, subprocess, sys, threading, time
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Clock, Conditions, Penstock, Unavailable, evict
-from tests.bench.tables import number, record, table
+from tests.bench.shared.brokers import BENCH, Clock, Conditions, Penstock, Unavailable, evict
+from tests.bench.shared.tables import number, record, table
 from tests.clients import kafka
 
 POLL_S = 5  # the same interval as in broker/services/admin/console/api.js
@@ -176,7 +176,7 @@ def main():
             broker.stop()
     print(text + ("\nThis was a smoke test: the figures are meaningless." if options.quick else ""))
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "console figures", text, "tests/bench/console.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "console figures", text, "tests/bench/console.py")
 
 
 if __name__ == "__main__":

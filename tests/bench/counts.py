@@ -16,8 +16,8 @@ import subprocess
 from collections.abc import Callable
 
 from tests import ROOT
-from tests.bench import callgrind
-from tests.bench.tables import number, record, table
+from tests.bench.shared import callgrind
+from tests.bench.shared.tables import number, record, table
 from tests.harness.batches import batch
 from tests.harness.client import fetch_request, fetch_result, produce_request, produce_results
 from tests.harness.groups import GroupClient

@@ -9,9 +9,9 @@ import argparse, datetime, glob, json, os, random, struct, sys, time, urllib.req
 from urllib.parse import urlencode
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Clock, Conditions, Unavailable, evict
 from tests.bench.console import Failed, Searches, WatchedPenstock, cached_mb, penstock, produce_p99
-from tests.bench.tables import estimate, median, record, spread, table
+from tests.bench.shared.brokers import BENCH, Clock, Conditions, Unavailable, evict
+from tests.bench.shared.tables import estimate, median, record, spread, table
 from tests.harness.batches import varint
 from tests.harness.client import Client
 from tests.harness.mock_registry import MockRegistry, avro_text, framed, spaced_batch
@@ -154,7 +154,7 @@ def main() -> None:
             broker.stop()
     print(text + ("\nThis was a smoke test: the figures are meaningless." if options.quick else ""))
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "decoding figures", text, "tests/bench/decoding.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "decoding figures", text, "tests/bench/decoding.py")
 
 
 if __name__ == "__main__":

@@ -15,9 +15,9 @@ import urllib.request
 from collections.abc import Callable
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Conditions, Penstock, Unavailable, build, level_ground
-from tests.bench.method import Failed, Series, add_arguments
-from tests.bench.tables import record, spread, table
+from tests.bench.shared.brokers import BENCH, Conditions, Penstock, Unavailable, build, level_ground
+from tests.bench.shared.method import Failed, Series, add_arguments
+from tests.bench.shared.tables import record, spread, table
 from tests.clients import install, kafka
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch, parse_records
@@ -57,7 +57,7 @@ class Ours(Penstock):
     def __init__(self, program: str, conditions: Conditions) -> None:
         self.http_port = kafka.free_ports(1)[0]
         super().__init__("penstock", program, conditions, ["penstock.http.listener=http://127.0.0.1:%d" % self.http_port])
-        self.load, errors = build.compiled(conditions.folder, "delayed_load", [os.path.join(HERE, "delayed_load.c"), "-lrdkafka"])
+        self.load, errors = build.compiled(conditions.folder, "delayed_load", [os.path.join(BENCH, "generators/delayed_load.c"), "-lrdkafka"])
         if self.load is None:
             sys.exit("delayed_load.c does not compile; it needs librdkafka-dev:\n" + errors)
 
@@ -171,7 +171,7 @@ class RocketMQ:
         self.conditions, self.processes, self.topics, self.lead_ms = conditions, [], 0, 0
         self.home = os.path.join(conditions.folder, "rocketmq")
         self.jars = os.path.join(install.CACHE, "rocketmq")
-        pom, *sources = (os.path.join(HERE, "rocketmq", name) for name in ("pom.xml", "Timers.java", "NoReplication.java"))
+        pom, *sources = (os.path.join(BENCH, "generators/rocketmq", name) for name in ("pom.xml", "Timers.java", "NoReplication.java"))
         install.need("java", "javac", "mvn")
         install.installed("rocketmq", [pom, *sources], [(["mvn", "-B", "-q", "-f", pom, "dependency:copy-dependencies",
                                                           "-DoutputDirectory=" + self.jars + "/libs"], None)],
@@ -255,7 +255,7 @@ def measure_outage(options: argparse.Namespace) -> int:
         text += "\n\n" + series.describe(conditions)
     print(text)
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "outage figures", text, "tests/bench/delayed.py --outage")
+        record(os.path.join(BENCH, "DETAILS.md"), "outage figures", text, "tests/bench/delayed.py --outage")
     return 1 if series.failures else 0
 
 
@@ -297,7 +297,7 @@ def main() -> int:
         text = report(series, our_count, waiting) + "\n\n" + series.describe(conditions)
     print(text)
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "delayed figures", text, "tests/bench/delayed.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "delayed figures", text, "tests/bench/delayed.py")
     return 1 if series.failures else 0
 
 

@@ -22,13 +22,13 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from tests import ROOT
-from tests.bench import loads
-from tests.bench.brokers import Broker, Conditions, Penstock, floor_seconds, level_ground
-from tests.bench.method import Failed, Meter, Series, add_arguments
-from tests.bench.replay import FETCH_VERSION, PRODUCE_VERSION
-from tests.bench.tables import estimate, record, table
-from tests.bench.traffic import GROUPS, RECORD_BYTES, Traffic
-from tests.bench.workloads import QUICK_DIVISOR, RECENT_SECONDS, WORKLOADS, Driver, matching
+from tests.bench.generators import loads
+from tests.bench.generators.replay import FETCH_VERSION, PRODUCE_VERSION
+from tests.bench.shared.brokers import Broker, Conditions, Penstock, floor_seconds, level_ground
+from tests.bench.shared.method import Failed, Meter, Series, add_arguments
+from tests.bench.shared.tables import estimate, record, table
+from tests.bench.shared.traffic import GROUPS, RECORD_BYTES, Traffic
+from tests.bench.shared.workloads import QUICK_DIVISOR, RECENT_SECONDS, WORKLOADS, Driver, matching
 from tests.harness.batches import batch
 from tests.harness.client import Client, fetch_request, produce_request
 from tests.harness.messages import encode_request

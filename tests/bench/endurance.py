@@ -8,10 +8,10 @@ import argparse, concurrent.futures, contextlib, itertools, os, re, shutil, sock
 from pathlib import Path
 
 from tests import ROOT
-from tests.bench.brokers import Clock, Conditions
-from tests.bench.method import LOAD_ERRORS
-from tests.bench.production_setup import CLIENTS, PARTITIONS, PREFIX, Application, ProductionPenstock
-from tests.bench.tables import number, table
+from tests.bench.shared.brokers import Clock, Conditions
+from tests.bench.shared.method import LOAD_ERRORS
+from tests.bench.shared.production_setup import CLIENTS, PARTITIONS, PREFIX, Application, ProductionPenstock
+from tests.bench.shared.tables import number, table
 
 # A figure may grow by this share, or by its amount in NOISE if that is more.
 GROWTH_MAX = 0.1

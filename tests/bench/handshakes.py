@@ -8,7 +8,7 @@ broker's expensive work.  Completing the handshake would only measure the client
 import argparse, concurrent.futures, os, select, socket, subprocess, time
 
 from tests import ROOT
-from tests.bench.brokers import Conditions, Penstock
+from tests.bench.shared.brokers import Conditions, Penstock
 from tests.clients.kafka import free_ports
 from tests.harness.client import Client
 

@@ -12,9 +12,9 @@ import sys
 import time
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Conditions, Penstock
-from tests.bench.method import Failed, Meter, Series, add_arguments
-from tests.bench.tables import record, spread, table
+from tests.bench.shared.brokers import BENCH, Conditions, Penstock
+from tests.bench.shared.method import Failed, Meter, Series, add_arguments
+from tests.bench.shared.tables import record, spread, table
 from tests.harness.admin import GROUP, alter, create
 from tests.harness.batches import batch
 from tests.harness.client import Client
@@ -153,7 +153,7 @@ def main() -> int:
         text = report(series) + "\n\n" + series.describe(conditions)
     print(text)
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "HTTP queue figures", text, "tests/bench/http_queue.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "HTTP queue figures", text, "tests/bench/http_queue.py")
     return 1 if series.failures else 0
 
 

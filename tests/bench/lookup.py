@@ -9,8 +9,8 @@ A lookup's time is that of a request to the JSON API on an open connection, incl
 import argparse, glob, http.client, json, os, random, statistics, subprocess, sys, time
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Clock, Conditions, Penstock, Unavailable
-from tests.bench.tables import number, record, table
+from tests.bench.shared.brokers import BENCH, Clock, Conditions, Penstock, Unavailable
+from tests.bench.shared.tables import number, record, table
 from tests.clients import kafka
 
 FIRST_KEY = 10 ** 9  # so that all keys have the same length
@@ -84,7 +84,7 @@ def main() -> None:
             broker.stop()
     print(text + ("\nThis was a smoke test: the figures are meaningless." if options.quick else ""))
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "lookup figures", text, "tests/bench/lookup.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "lookup figures", text, "tests/bench/lookup.py")
 
 
 main()

@@ -8,7 +8,7 @@ Each mode gets a fresh file system on a loop device, whose counters give the byt
 load the script waits until every mapped window is released.  It exits with status 1 if a bound is exceeded."""
 import argparse, contextlib, glob, os, shutil, sys, time
 
-from tests.bench.tables import number, table
+from tests.bench.shared.tables import number, table
 from tests.harness import penstock
 from tests.harness.batches import batch
 from tests.harness.cgroups import MemoryCgroup

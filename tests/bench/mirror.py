@@ -20,10 +20,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests import ROOT
-from tests.bench import loads
-from tests.bench.brokers import HERE, Clock, Conditions, Penstock, level_ground
-from tests.bench.method import APPEND_WRITE, Failed, Series, add_arguments
-from tests.bench.tables import number, record, spread, table
+from tests.bench.generators import loads
+from tests.bench.shared.brokers import BENCH, Clock, Conditions, Penstock, level_ground
+from tests.bench.shared.method import APPEND_WRITE, Failed, Series, add_arguments
+from tests.bench.shared.tables import number, record, spread, table
 from tests.clients import install
 from tests.cluster import nodes
 from tests.cluster.scenarios.migration_steps import MIRROR_LIBS, install_mirror_maker
@@ -217,7 +217,7 @@ def measure(options: argparse.Namespace, conditions: Conditions, cleanup: contex
             figures(series), format(partitions, ","), number(memory), series.describe(conditions), format(options.records, ","),
             format(len(sample.data), ","))
         if options.record:
-            record(os.path.join(HERE, "README.md"), "mirror figures", text, "tests/bench/mirror.py")
+            record(os.path.join(BENCH, "README.md"), "mirror figures", text, "tests/bench/mirror.py")
     print(text)
     return series.failures
 

@@ -10,11 +10,11 @@ first.  A ratio is taken within each pair."""
 import argparse, collections, functools, itertools, os, sys, time
 
 from tests import ROOT
-from tests.bench import loads
-from tests.bench.brokers import Conditions, Penstock
-from tests.bench.method import APPEND_WRITE, Series, add_arguments
-from tests.bench.tables import estimate, median, record, table
-from tests.bench.workloads import STEADY, WORKLOADS, Driver, Workload, matching, rows
+from tests.bench.generators import loads
+from tests.bench.shared.brokers import Conditions, Penstock
+from tests.bench.shared.method import APPEND_WRITE, Series, add_arguments
+from tests.bench.shared.tables import estimate, median, record, table
+from tests.bench.shared.workloads import STEADY, WORKLOADS, Driver, Workload, matching, rows
 
 SECONDS_A_PASS = 3  # a workload is repeated within a pass for at least this long
 SHORTER = {"java": 2, "produce": 2, "latency": 3}  # divides the records of a slow kind of load

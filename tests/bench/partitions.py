@@ -18,8 +18,8 @@ import sys
 import time
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Clock, Conditions
-from tests.bench.tables import number, record, table
+from tests.bench.shared.brokers import BENCH, Clock, Conditions
+from tests.bench.shared.tables import number, record, table
 from tests.clients import install
 from tests.cluster import nodes
 from tests.harness import penstock
@@ -148,7 +148,7 @@ def main() -> None:
                                                        "{:,}".format(options.records))
     print(text)
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "partition figures", text, "tests/bench/partitions.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "partition figures", text, "tests/bench/partitions.py")
 
 
 if __name__ == "__main__":

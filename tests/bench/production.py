@@ -7,11 +7,11 @@
 import argparse, contextlib, functools, itertools, os, re, sys, time
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Clock, Conditions, Unavailable, level_ground
-from tests.bench.loads import profiled
-from tests.bench.method import Failed, Meter, Series, add_arguments, thread_seconds
-from tests.bench.production_setup import CLIENTS, PREFIX, Application, ProductionKafka, ProductionPenstock
-from tests.bench.tables import median, record, spread, table
+from tests.bench.generators.loads import profiled
+from tests.bench.shared.brokers import BENCH, Clock, Conditions, Unavailable, level_ground
+from tests.bench.shared.method import Failed, Meter, Series, add_arguments, thread_seconds
+from tests.bench.shared.production_setup import CLIENTS, PREFIX, Application, ProductionKafka, ProductionPenstock
+from tests.bench.shared.tables import median, record, spread, table
 
 LOADS = {"{}, {}, {:,}/s".format(client, kind, rate): (client, kind, rate)
          for rate in (1000, 10000) for client in CLIENTS for kind in ("commits", "transactions")}
@@ -128,7 +128,7 @@ def measure(options, conditions, cleanup):
             add_up(series, broker.name, rows)
         text = text_of(series, conditions, [broker.name for broker in brokers[1:]], rows, options.seconds)
         if options.record:
-            record(os.path.join(HERE, "README.md"), "production figures", text, "tests/bench/production.py")
+            record(os.path.join(BENCH, "README.md"), "production figures", text, "tests/bench/production.py")
     print(text)
     return series.failures
 

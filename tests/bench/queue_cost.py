@@ -16,10 +16,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Conditions, Penstock
 from tests.bench.http_queue import VALUE, Worker
-from tests.bench.method import Failed, Meter, Series, add_arguments
-from tests.bench.tables import median, record, table
+from tests.bench.shared.brokers import BENCH, Conditions, Penstock
+from tests.bench.shared.method import Failed, Meter, Series, add_arguments
+from tests.bench.shared.tables import median, record, table
 from tests.clients.kafka import free_ports
 from tests.harness import manual
 from tests.harness.penstock import wait_for
@@ -131,7 +131,7 @@ def servers(durability: str, build: str, redis_program: str, conditions: Conditi
 
 def install_bullmq(conditions: Conditions) -> str:
     """Returns its version."""
-    folder = shutil.copytree(Path(HERE, "bullmq"), Path(conditions.folder, "bullmq"))
+    folder = shutil.copytree(Path(BENCH, "generators/bullmq"), Path(conditions.folder, "bullmq"))
     subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--silent"], cwd=folder, check=True)
     return json.loads((folder / "package.json").read_text())["dependencies"]["bullmq"]
 
@@ -171,7 +171,7 @@ def main() -> int:
         text = report(series) + "\n\n" + series.describe(conditions)
     print(text)
     if options.record:
-        record(os.path.join(HERE, "README.md"), "BullMQ figures", text, "tests/bench/queue_cost.py")
+        record(os.path.join(BENCH, "README.md"), "BullMQ figures", text, "tests/bench/queue_cost.py")
     return 1 if series.failures else 0
 
 

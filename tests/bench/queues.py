@@ -10,9 +10,9 @@ import sys
 import time
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Broker, Conditions, Kafka, Penstock, Unavailable, build, level_ground
-from tests.bench.method import Failed, Meter, Series, add_arguments
-from tests.bench.tables import record, spread, table
+from tests.bench.shared.brokers import BENCH, Broker, Conditions, Kafka, Penstock, Unavailable, build, level_ground
+from tests.bench.shared.method import Failed, Meter, Series, add_arguments
+from tests.bench.shared.tables import record, spread, table
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.penstock import wait_for
@@ -120,7 +120,7 @@ def main() -> int:
     series = Series(options.quick, options.passes, options.minutes)
     with Conditions(tune=not options.quick) as conditions:
         load, errors = build.compiled(conditions.folder, "queues_load", [
-            os.path.join(HERE, "queues_load.c"), "-I", os.path.join(ROOT, "client/include"), "-L", programs, "-Wl,-rpath," + programs,
+            os.path.join(BENCH, "generators/queues_load.c"), "-I", os.path.join(ROOT, "client/include"), "-L", programs, "-Wl,-rpath," + programs,
             "-lpenstock", "-pthread"])
         if load is None:
             sys.exit("queues_load.c does not compile; it needs libpenstock.so in the build:\n" + errors)
@@ -145,9 +145,9 @@ def main() -> int:
         sizes, rules = (text + "\n\n" + series.describe(conditions) for text in (report(series), report_rules(series)))
     print(sizes, rules, sep="\n\n")
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "failing job figures", rules, "tests/bench/queues.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "failing job figures", rules, "tests/bench/queues.py")
     if options.record and not options.no_kafka:
-        record(os.path.join(HERE, "DETAILS.md"), "queue figures", sizes, "tests/bench/queues.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "queue figures", sizes, "tests/bench/queues.py")
     return 1 if series.failures else 0
 
 

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from functools import partial
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Broker, Clock, Conditions, Penstock
-from tests.bench.method import Failed, Series, add_arguments
-from tests.bench.tables import record, spread, table
+from tests.bench.shared.brokers import BENCH, Broker, Clock, Conditions, Penstock
+from tests.bench.shared.method import Failed, Series, add_arguments
+from tests.bench.shared.tables import record, spread, table
 from tests.clients.karapace import SETTINGS, Karapace
 from tests.harness.admin import create
 from tests.harness.batches import batch
@@ -143,7 +143,7 @@ def main() -> None:
         text = "%s\n\n%s" % (figures_table(series), series.describe(conditions))
     print(text)
     if options.record:
-        record(os.path.join(HERE, "README.md"), "registry figures", text, "tests/bench/registry.py --karapace PYTHON")
+        record(os.path.join(BENCH, "README.md"), "registry figures", text, "tests/bench/registry.py --karapace PYTHON")
     sys.exit(1 if series.failures else 0)
 
 

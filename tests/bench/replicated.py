@@ -24,9 +24,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from tests import ROOT
-from tests.bench.brokers import HERE, JIT_RECORDS_FACTOR, RDKAFKA_SETTINGS, SMALL_BATCHES, Conditions, build, level_ground
-from tests.bench.method import APPEND_WRITE, Failed, Meter, Series, add_arguments
-from tests.bench.tables import record, spread, table
+from tests.bench.shared.brokers import BENCH, JIT_RECORDS_FACTOR, RDKAFKA_SETTINGS, SMALL_BATCHES, Conditions, build, level_ground
+from tests.bench.shared.method import APPEND_WRITE, Failed, Meter, Series, add_arguments
+from tests.bench.shared.tables import record, spread, table
 from tests.clients import install
 from tests.cluster import nodes
 from tests.cluster.routes import Routes
@@ -235,7 +235,7 @@ def measure(part: str, options: argparse.Namespace, conditions: Conditions, rdka
         rows = (cost_table if part == "cost" else failures_table)(series, [three.name for three in clusters])
         text = "%s\n\n%s A pass has %s records." % (table(rows), series.describe(conditions), format(count, ","))
         if options.record:
-            record(os.path.join(HERE, "README.md"), "cluster %s figures" % part, text, "tests/bench/replicated.py " + part)
+            record(os.path.join(BENCH, "README.md"), "cluster %s figures" % part, text, "tests/bench/replicated.py " + part)
     print(text)
     return series.failures
 

@@ -21,8 +21,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Clock, Conditions, Kafka, evict
-from tests.bench.tables import number, record, table
+from tests.bench.shared.brokers import BENCH, Clock, Conditions, Kafka, evict
+from tests.bench.shared.tables import number, record, table
 from tests.harness import penstock
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch, raw_batches
@@ -311,7 +311,7 @@ def main() -> None:
         text = "%s\n\n%s; one pass." % (table([["", *columns], *lines]), conditions.describe())
     print(text)
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "scale figures", text, "tests/bench/scale.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "scale figures", text, "tests/bench/scale.py")
 
 
 if __name__ == "__main__":

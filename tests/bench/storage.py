@@ -8,8 +8,8 @@ machine has JDK 17 and Maven.  --scale 0.1 runs a tenth of every load.  DIR sele
 directory for temporary files)."""
 import argparse, functools, os, select, shutil, subprocess, tempfile, threading, time
 
-from tests.bench.brokers import Clock
-from tests.bench.method import Series
+from tests.bench.shared.brokers import Clock
+from tests.bench.shared.method import Series
 from tests.clients import install
 from tests.clients.kafka import Kafka
 from tests.harness import penstock

@@ -16,9 +16,9 @@ import subprocess
 import sys
 
 from tests import ROOT
-from tests.bench.brokers import HERE, Conditions, build
-from tests.bench.method import Series, add_arguments
-from tests.bench.tables import estimate, median, record, table
+from tests.bench.shared.brokers import BENCH, Conditions, build
+from tests.bench.shared.method import Series, add_arguments
+from tests.bench.shared.tables import estimate, median, record, table
 from tests.clients import install
 from tests.cluster import nodes
 from tests.harness import penstock
@@ -41,11 +41,11 @@ LOADS["slow-disks"] = LOADS["replicas"]
 def start_client(name, python, stack):
     if name == "Java":
         install.INSTALL["java"]()
-        command = install.java(os.path.join(HERE, "SyncedClient.java"))
+        command = install.java(os.path.join(BENCH, "generators/SyncedClient.java"))
     else:
         if not python:
             install.INSTALL["python"]()
-        command = [python or install.python("")[0], os.path.join(HERE, "synced_client.py")]
+        command = [python or install.python("")[0], os.path.join(BENCH, "generators/synced_client.py")]
     client = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     stack.callback(client.kill)
     return client
@@ -89,7 +89,7 @@ def compare(options, conditions, stack):
     if options.part == "transactions":
         programs[UNSYNCED] = programs[OURS]
     if options.part == "slow-disks":
-        library, errors = build.compiled(conditions.folder, "slow_sync.so", ["-shared", "-fPIC", os.path.join(HERE, "slow_sync.c")])
+        library, errors = build.compiled(conditions.folder, "slow_sync.so", ["-shared", "-fPIC", os.path.join(BENCH, "shared/slow_sync.c")])
         assert library, errors
         os.environ["LD_PRELOAD"] = library
     start = start_node if options.part == "transactions" else start_cluster
@@ -106,7 +106,7 @@ def compare(options, conditions, stack):
                 series.measure(name, row, functools.partial(run_load, clients, servers[name], row, load, TURN_SECONDS))
     text = "%s\n\n%s" % (table(list(result_rows(series, loads, list(servers)))), series.describe(conditions))
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "synced %s figures" % options.part, text, "tests/bench/synced.py " + options.part)
+        record(os.path.join(BENCH, "DETAILS.md"), "synced %s figures" % options.part, text, "tests/bench/synced.py " + options.part)
     print(text)
     return series.failures
 

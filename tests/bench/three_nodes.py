@@ -27,9 +27,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from tests import ROOT
-from tests.bench.brokers import DELETE_SOON, HERE, RDKAFKA_SETTINGS, Conditions, Penstock, build, level_ground
-from tests.bench.method import Failed, Meter, Series, add_arguments
-from tests.bench.tables import number, record, spread, table
+from tests.bench.shared.brokers import DELETE_SOON, BENCH, RDKAFKA_SETTINGS, Conditions, Penstock, build, level_ground
+from tests.bench.shared.method import Failed, Meter, Series, add_arguments
+from tests.bench.shared.tables import number, record, spread, table
 from tests.clients import install
 from tests.cluster import nodes
 from tests.cluster.combined import START_SECONDS, CombinedCluster, controller_pid, describe_quorum, signal_node, wait_for_replicas, write
@@ -391,7 +391,7 @@ def main() -> int:
                 three.cluster.stop()
     print(text)
     if options.record:
-        record(os.path.join(HERE, "README.md"), "combined %s figures" % options.part, text, "tests/bench/three_nodes.py " + options.part)
+        record(os.path.join(BENCH, "README.md"), "combined %s figures" % options.part, text, "tests/bench/three_nodes.py " + options.part)
     return 1 if series.failures else 0
 
 

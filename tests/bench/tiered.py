@@ -20,10 +20,11 @@ import time
 from collections.abc import Callable, Iterator
 
 from tests import ROOT
-from tests.bench import footprint, loads, replay
-from tests.bench.brokers import HERE, Broker, Clock, Conditions, Kafka, Penstock, level_ground
-from tests.bench.method import Failed, Meter, Series, add_arguments
-from tests.bench.tables import record, spread, table
+from tests.bench.generators import loads, replay
+from tests.bench.shared import footprint
+from tests.bench.shared.brokers import BENCH, Broker, Clock, Conditions, Kafka, Penstock, level_ground
+from tests.bench.shared.method import Failed, Meter, Series, add_arguments
+from tests.bench.shared.tables import record, spread, table
 from tests.clients import install
 from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import batch
@@ -342,7 +343,7 @@ def main() -> int:
         text, recorded = bench.report(), bench.report(with_other_build=False)
     print(text)
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "tiered figures", recorded, "tests/bench/tiered.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "tiered figures", recorded, "tests/bench/tiered.py")
     return 1 if bench.series.failures else 0
 
 

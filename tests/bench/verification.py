@@ -16,12 +16,12 @@ import time
 import urllib.request
 
 from tests import ROOT
-from tests.bench import loads, replay
-from tests.bench.brokers import HERE, SMALL_BATCHES, Clock, Conditions, Penstock
 from tests.bench.console import WatchedPenstock
-from tests.bench.method import Failed, Series, add_arguments
-from tests.bench.tables import estimate, median, record, table
-from tests.bench.workloads import RECENT_SECONDS
+from tests.bench.generators import loads, replay
+from tests.bench.shared.brokers import BENCH, SMALL_BATCHES, Clock, Conditions, Penstock
+from tests.bench.shared.method import Failed, Series, add_arguments
+from tests.bench.shared.tables import estimate, median, record, table
+from tests.bench.shared.workloads import RECENT_SECONDS
 from tests.cluster import nodes
 from tests.cluster.routes import Routes
 from tests.harness import penstock, share_client
@@ -143,7 +143,7 @@ def main() -> int:
 
     print(text([]))
     if options.record:
-        record(os.path.join(HERE, "DETAILS.md"), "verification figures", text(others), "tests/bench/verification.py")
+        record(os.path.join(BENCH, "DETAILS.md"), "verification figures", text(others), "tests/bench/verification.py")
     return 1 if series.failures else 0
 
 

@@ -5,9 +5,9 @@
 import argparse, functools, itertools, os, random, statistics, subprocess, sys, uuid
 
 from tests import ROOT
-from tests.bench.brokers import Conditions, build
-from tests.bench.method import Series, add_arguments
-from tests.bench.tables import median, record, spread, table
+from tests.bench.shared.brokers import Conditions, build
+from tests.bench.shared.method import Series, add_arguments
+from tests.bench.shared.tables import median, record, spread, table
 from tests.clients import install
 
 HERE = os.path.dirname(os.path.abspath(__file__))

@@ -1,8 +1,8 @@
 """The client loads that `run` applies to a broker."""
 import contextlib, json, os, re, subprocess, time
 
-from tests.bench.brokers import RDKAFKA_SETTINGS, build
-from tests.bench.method import Failed
+from tests.bench.shared.brokers import RDKAFKA_SETTINGS, build
+from tests.bench.shared.method import Failed
 from tests.clients import install
 from tests.harness.batches import batch
 from tests.harness.client import Client

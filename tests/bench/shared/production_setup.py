@@ -6,8 +6,8 @@ into a transaction. Java also has the kind `queue`, whose share consumer retries
 import functools, os, select, ssl, subprocess
 from pathlib import Path
 
-from tests.bench.brokers import HERE, Kafka, Penstock, Unavailable, build
-from tests.bench.method import Failed
+from tests.bench.shared.brokers import BENCH, Kafka, Penstock, Unavailable, build
+from tests.bench.shared.method import Failed
 from tests.clients import install, kafka
 from tests.harness.certificates import make_self_signed
 from tests.harness.stores import S3Mock, clean_environment
@@ -127,13 +127,13 @@ def compiled_application(client, folder, jvm):
         raise Unavailable(str(why)) from None
     if client == "librdkafka":
         [library] = Path(install.CACHE).glob("python/venv/lib/*/site-packages/confluent_kafka.libs/librdkafka*")
-        program, errors = build.compiled(folder, "application", [os.path.join(HERE, "applications/application.c"), library, "-pthread",
+        program, errors = build.compiled(folder, "application", [os.path.join(BENCH, "generators/applications/application.c"), library, "-pthread",
                                                                  "-Wl,-rpath,%s" % library.parent])
         if program is None:
             raise Unavailable("application.c does not compile (Debian: librdkafka-dev): " + errors[-400:])
         return [program]
-    subprocess.run(["javac", "-proc:none", "-cp", install.JAVA_FOLDER + "/libs/*", "-d", folder, os.path.join(HERE, "applications/Application.java")],
-                   check=True)
+    subprocess.run(["javac", "-proc:none", "-cp", install.JAVA_FOLDER + "/libs/*", "-d", folder,
+                    os.path.join(BENCH, "generators/applications/Application.java")], check=True)
     return install.java("Application", options=jvm, before=folder + ":")
 
 

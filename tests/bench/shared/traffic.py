@@ -10,10 +10,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.bench import events, loads, replay
-from tests.bench.brokers import Broker, evict, level_ground
-from tests.bench.method import Failed, Meter
-from tests.bench.workloads import QUICK_DIVISOR, RECENT_SECONDS, Driver
+from tests.bench.generators import events, loads, replay
+from tests.bench.shared.brokers import Broker, evict, level_ground
+from tests.bench.shared.method import Failed, Meter
+from tests.bench.shared.workloads import QUICK_DIVISOR, RECENT_SECONDS, Driver
 from tests.harness.client import Client
 from tests.harness.penstock import wait_for
 

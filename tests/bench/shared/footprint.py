@@ -1,7 +1,7 @@
 """Measures the memory and start-up time of an idle broker."""
 import os, statistics, time
 
-from tests.bench.brokers import Clock
+from tests.bench.shared.brokers import Clock
 from tests.harness.client import Client
 
 CONNECTIONS = 5000

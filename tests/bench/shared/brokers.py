@@ -2,12 +2,12 @@
 import functools, glob, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
 
 from tests import ROOT
-from tests.bench import warm_memory
+from tests.bench.shared import warm_memory
 from tests.clients import install, kafka
 from tests.harness import penstock
 from tests.harness.client import kafka_responds
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+BENCH = os.path.join(ROOT, "tests/bench")
 
 CONGESTION = "/proc/sys/net/ipv4/tcp_congestion_control"
 DELETE_SOON = "log.segment.delete.delay.ms=1000"  # one pass's data must not fill the disk or cause I/O in the next pass
@@ -214,7 +214,7 @@ class build:
     @staticmethod
     @functools.cache
     def floor(folder):
-        program, errors = build.compiled(folder, "floor", ["-std=c11", "-Wall", "-I", ROOT, os.path.join(HERE, "floor.c"),
+        program, errors = build.compiled(folder, "floor", ["-std=c11", "-Wall", "-I", ROOT, os.path.join(BENCH, "shared/floor.c"),
                                                            os.path.join(ROOT, "common/crc32c.c"), "-lssl", "-lcrypto"])
         if program is None:
             raise SystemExit(errors)
@@ -230,7 +230,7 @@ class build:
             return None, "Loads by penstock perf, some left out: no %s (Debian: librdkafka-dev)." % RDKAFKA_SOURCE
         for name in ("examples", "src"):
             os.makedirs(os.path.join(folder, name), exist_ok=True)
-        shutil.copy(os.path.join(HERE, "rdkafka/rd.h"), os.path.join(folder, "src/rd.h"))
+        shutil.copy(os.path.join(BENCH, "generators/rdkafka/rd.h"), os.path.join(folder, "src/rd.h"))
         open(os.path.join(folder, "src/rdtime.h"), "w").close()
         source = shutil.copy(RDKAFKA_SOURCE, os.path.join(folder, "examples"))
         program, errors = build.compiled(folder, "rdkafka_performance", ["-w", "-I" + os.path.join(folder, "src"), "-I/usr/include/librdkafka",

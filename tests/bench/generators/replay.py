@@ -8,8 +8,8 @@ import struct
 import time
 from collections.abc import Callable
 
-from tests.bench.loads import LOAD_SECONDS_MAX
-from tests.bench.method import Failed
+from tests.bench.generators.loads import LOAD_SECONDS_MAX
+from tests.bench.shared.method import Failed
 from tests.harness.batches import raw_batches
 from tests.harness.client import Client, fetch_request, produce_request
 from tests.harness.messages import encode_request

@@ -1,8 +1,8 @@
 """The method that all comparisons share: what counts as CPU time, when Kafka is warm, and how alternating passes are recorded."""
 import glob, os, re, subprocess, sys, time
 
-from tests.bench.brokers import Clock, Unavailable
-from tests.bench.tables import median, number, spread
+from tests.bench.shared.brokers import Clock, Unavailable
+from tests.bench.shared.tables import median, number, spread
 from tests.clients import install
 from tests.harness.client import Closed
 

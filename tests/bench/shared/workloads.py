@@ -1,9 +1,9 @@
 """The workloads of `run` and `modes.py`, and how one of them is measured."""
 import collections, contextlib, re, time
 
-from tests.bench import loads
-from tests.bench.brokers import level_ground
-from tests.bench.method import Meter
+from tests.bench.generators import loads
+from tests.bench.shared.brokers import level_ground
+from tests.bench.shared.method import Meter
 
 # consumed: the name of the row for reading the records back
 Workload = collections.namedtuple("Workload", "name kind size count what partitions settings consumed", defaults=(1, (), None))
