@@ -239,6 +239,32 @@ static void a_group_is_deleted_only_after_all_its_state(void **state)
     assert_null(group_find(fixture.shard, STR_LITERAL("g")));
 }
 
+static void a_group_knows_of_a_former_member_until_it_is_deleted(void **state)
+{
+    struct share_state_item item = {.topic_id =
+                                        metadata_topic_find(fixture.shard->image, STR_LITERAL("foo"))->id};
+    struct worker a = {.id = "a"};
+    struct step step;
+
+    (void)state;
+    assert_int_equal(beat(&a), KAFKA_NONE);
+    buf_reset(&fixture.log); /* the leave replaces all these records, so a compaction removes them */
+    leave(&a);
+    assert_true(the_group()->has_had_member);
+    restart_with_topics(&fixture);
+    assert_true(the_group()->has_had_member);
+
+    assert_int_equal(begin_change(&step, SHARE_CHANGE_DELETE_GROUP), KAFKA_NONE);
+    assert_int_equal(end_change(&step, 0), KAFKA_NONE);
+    step.change = (struct share_change){
+        .kind = SHARE_CHANGE_RESET, .group_id = STR_LITERAL("g"), .items = &item, .item_count = 1};
+    step.begun = fixture_run(&fixture, share_change_begin, &step.change, 0, NULL);
+    assert_int_equal(end_change(&step, 0), KAFKA_NONE);
+    assert_false(the_group()->has_had_member);
+    restart_with_topics(&fixture);
+    assert_false(the_group()->has_had_member);
+}
+
 static void an_empty_group_never_expires_and_keeps_its_type(void **state)
 {
     struct worker a = first_worker();
@@ -320,6 +346,7 @@ int main(void)
         TEST(members_and_partitions_survive_a_restart),
         TEST(a_restart_repeats_an_initialization_with_a_higher_epoch),
         TEST(a_group_is_deleted_only_after_all_its_state),
+        TEST(a_group_knows_of_a_former_member_until_it_is_deleted),
         TEST(an_empty_group_never_expires_and_keeps_its_type),
         TEST(a_deleted_topic_is_forgotten),
         TEST(members_stay_while_nothing_can_be_written),
