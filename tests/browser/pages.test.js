@@ -194,6 +194,17 @@ test('the Disk page shows the forecast and its cause, but only with the warning'
     await shows(page, 'full in about 12 hours, mostly from other files');
   }));
 
+test('the tiles of the Overview fill their rows at every width', () =>
+  browser.inPage('', async (page) => {
+    await shows(page, 'Disk free');
+    for (let width = 360; width <= 1920; width += 20) {
+      await page.setViewportSize({ width, height: 800 });
+      const holes = await page.locator('.numbers').evaluateAll((lists) =>
+        lists.map((list) => list.getBoundingClientRect().right - list.lastElementChild.getBoundingClientRect().right));
+      assert.ok(holes.length > 0 && Math.max(...holes) < 2, `a hole of ${Math.max(...holes)} pixels at a width of ${width}`);
+    }
+  }));
+
 test('the axis of an idle chart repeats no label', () =>
   browser.inPage('disk', async (page) => {
     await page.addInitScript(() => {
