@@ -38,6 +38,8 @@ struct broker_summary {
     const struct pst_broker_info *info; /* NULL if the broker is missing */
     uint64_t leader_count;
     uint64_t replicas;
+    uint64_t internal_leader_count; /* the parts of those two that belong to internal topics */
+    uint64_t internal_replicas;
 };
 
 struct differing_broker {
@@ -81,7 +83,8 @@ static struct broker_summary *find_broker_summary(struct cluster_state *status, 
     return &more[status->broker_count++];
 }
 
-static bool count_partition_replicas(struct cluster_state *status, const struct pst_partition_info *partition)
+static bool count_partition_replicas(struct cluster_state *status, const struct pst_partition_info *partition,
+                                     bool is_internal)
 {
     struct broker_summary *line;
 
@@ -91,6 +94,8 @@ static bool count_partition_replicas(struct cluster_state *status, const struct 
             return false;
         line->replicas++;
         line->leader_count += partition->replicas[i] == partition->leader;
+        line->internal_replicas += is_internal;
+        line->internal_leader_count += is_internal && partition->replicas[i] == partition->leader;
     }
     return true;
 }
@@ -113,7 +118,8 @@ static bool count_brokers(struct cluster_state *status)
     }
     for (size_t i = 0; i < status->topics->count; i++) {
         for (size_t k = 0; k < status->topics->topics[i].partition_count; k++) {
-            if (!count_partition_replicas(status, &status->topics->topics[i].partitions[k]))
+            if (!count_partition_replicas(status, &status->topics->topics[i].partitions[k],
+                                          status->topics->topics[i].internal))
                 return false;
         }
     }
@@ -370,22 +376,35 @@ static void print_broker_json(const struct broker_summary *line)
     json_line_end(stdout);
 }
 
+/* The last line counts only the users' partitions, so the internal ones stand apart here. */
+static void print_broker_text(const struct broker_summary *line)
+{
+    uint64_t replicas = line->replicas - line->internal_replicas;
+
+    if (line->info == NULL) {
+        printf("broker %" PRId32 "  MISSING  has %" PRIu64 " replicas", line->id, replicas);
+        if (line->internal_replicas > 0)
+            printf(", and %" PRIu64 " internal ones", line->internal_replicas);
+    } else {
+        cli_printf(stdout,
+                   "broker %" PRId32 "  %s:%" PRId32 "%s%s  leads %" PRIu64 " of its %" PRIu64 " replicas",
+                   line->id, line->info->host, line->info->port, line->info->rack != NULL ? "  rack " : "",
+                   line->info->rack != NULL ? line->info->rack : "",
+                   line->leader_count - line->internal_leader_count, replicas);
+        if (line->internal_replicas > 0)
+            printf(", and %" PRIu64 " of %" PRIu64 " internal ones", line->internal_leader_count,
+                   line->internal_replicas);
+    }
+    putchar('\n');
+}
+
 static void print_broker_summaries(const struct cluster_state *status)
 {
     for (size_t i = 0; i < status->broker_count; i++) {
-        const struct broker_summary *line = &status->brokers[i];
-
-        if (status->cli->json) {
-            print_broker_json(line);
-        } else if (line->info == NULL) {
-            printf("broker %" PRId32 "  MISSING  has %" PRIu64 " replicas\n", line->id, line->replicas);
-        } else {
-            cli_printf(
-                stdout,
-                "broker %" PRId32 "  %s:%" PRId32 "%s%s  leads %" PRIu64 " of its %" PRIu64 " replicas\n",
-                line->id, line->info->host, line->info->port, line->info->rack != NULL ? "  rack " : "",
-                line->info->rack != NULL ? line->info->rack : "", line->leader_count, line->replicas);
-        }
+        if (status->cli->json)
+            print_broker_json(&status->brokers[i]);
+        else
+            print_broker_text(&status->brokers[i]);
     }
 }
 
