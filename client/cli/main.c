@@ -8,6 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define EXPERIMENTAL " (experimental)"
+
 static const struct cli_command cli_commands[] = {
     {"produce", "send lines or files as records", cli_produce, "Send and read"},
     {"consume", "print records, optionally in a consumer group", cli_consume},
@@ -36,7 +38,7 @@ static const struct cli_command cli_commands[] = {
     {"perf", "measure throughput and latency", cli_perf},
     {"bucket", "describe and verify a bucket, without a broker", cli_bucket, "Back up and repair"},
     {"restore", "make a data directory from the backup in a bucket", cli_restore},
-    {"undelete", "bring a deleted topic back from the backup in a bucket", cli_undelete},
+    {"undelete", "bring a deleted topic back from the backup" EXPERIMENTAL, cli_undelete},
     {"recover", "examine and repair the data of a stopped broker", cli_recover},
     {"dump", "show segment, index, checkpoint and metadata files", cli_dump},
     {"profiles", "save the connection settings of a cluster under a name", cli_profiles, "Connect"},
@@ -44,30 +46,39 @@ static const struct cli_command cli_commands[] = {
     {NULL, NULL, NULL},
 };
 
-#define MAIN_USAGE "usage: penstock [OPTION]... COMMAND [ACTION] [ARGUMENT]...\n"
+#define MAIN_USAGE   "usage: penstock [OPTION]... COMMAND [ACTION] [ARGUMENT]...\n"
+#define MANUAL_PLACE "Manual: /usr[/local]/share/doc/penstock, or broker/docs in the source tree\n"
 
 static const char main_examples[] = "\nExamples:\n"
                                     "  penstock topics create orders -p 3\n"
                                     "  echo hello | penstock produce -t orders\n"
                                     "  penstock consume orders -o beginning -e\n";
 
-/* The text fits a terminal of 80 by 24 characters. */
-static void print_help(FILE *out)
+static void print_commands_by_task(FILE *out)
 {
-    fputs(MAIN_USAGE, out);
-    for (const struct cli_command *command = cli_commands; command->name != NULL; command++)
+    for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
         if (command->task != NULL)
             fprintf(out, "\n%-21s%s", command->task, command->name);
         else
             fprintf(out, ", %s", command->name);
-    fputs("\n\n"
+        if (strstr(command->summary, EXPERIMENTAL) != NULL)
+            fputs(EXPERIMENTAL, out);
+    }
+    fputc('\n', out);
+}
+
+/* The text fits a terminal of 80 by 24 characters. */
+static void print_help(FILE *out)
+{
+    fputs(MAIN_USAGE, out);
+    print_commands_by_task(out);
+    fputs("\n"
           "  -b HOST:PORT, --profile NAME   the broker (default: 127.0.0.1:9092)\n"
           "  -F FILE, -X KEY=VALUE          client settings, such as a login\n"
           "  -J, -q, -v                     print JSON, print less, print more\n"
           "  --dry-run                      show what would change, and change nothing\n"
           "\n"
-          "penstock COMMAND [ACTION] --help explains one command or action.\n"
-          "penstock help all describes all commands and the common options.\n",
+          "More help: penstock COMMAND [ACTION] --help, or penstock help all\n" MANUAL_PLACE,
           out);
     fputs(main_examples, out);
 }
@@ -82,11 +93,14 @@ static void print_long_help(bool shows_tasks)
             printf(" %s\n", command->task);
         printf("  %-12s %s\n", command->name, command->summary);
     }
+    if (!shows_tasks)
+        print_commands_by_task(stdout);
     puts("\npenstock status is short for penstock cluster status, and penstock version for --version.\n"
          "\nOptions of every command:");
     cli_print_common_flags(stdout);
     puts("\nExit status: 0 on success, 1 on failure, 2 for a wrong command line, and 3 if mirror finds a "
          "copy\nthat is only behind.");
+    fputs("\n" MANUAL_PLACE, stdout);
     fputs(main_examples, stdout);
 }
 
@@ -111,7 +125,8 @@ static int report_unknown_command(const char *word)
     if (text_starts_with(word, "backup"))
         fputs(
             ": a broker backs itself up with the settings penstock.tier.url and penstock.tier.backup=true.\n"
-            "penstock bucket checks the backup, and penstock restore and penstock undelete bring it back.",
+            "penstock bucket checks the backup, and penstock restore brings it back.\n"
+            "For one deleted topic, there is the experimental penstock undelete.",
             stderr);
     else if (guess != NULL)
         fprintf(stderr, ": did you mean %s?", guess);

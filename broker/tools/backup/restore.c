@@ -33,8 +33,8 @@ static const char usage[] =
     "The command only reads the bucket, and prints up to when each partition is complete.  The new broker\n"
     "continues the backup, unless you add --rehearse.  If the command is interrupted, run it again: it\n"
     "keeps what it has downloaded.  It changes nothing and exits with 1 if the directory is not empty, or\n"
-    "if objects are missing or a first backup is unfinished.  penstock undelete brings one topic back into\n"
-    "a running broker.\n"
+    "if objects are missing or a first backup is unfinished.  The experimental penstock undelete brings\n"
+    "one topic back into a running broker.\n"
     "\n" STORE_KEYS_HELP;
 
 static const char examples[] =
