@@ -29,7 +29,7 @@ static bool has_room_for_append(const struct log *log, const struct log_append *
 {
     if (!append_is_progress(append))
         return log_dir_has_room(log->dir, LOG_CLAIM_CLIENT);
-    if (log->role == LOG_STANDALONE || log_dir_has_room(log->dir, LOG_CLAIM_CLUSTER_PROGRESS))
+    if (log_has_room_for_progress(log))
         return true;
     log_dir_note_stopped_progress(log->dir);
     return false;

@@ -227,7 +227,7 @@ static enum pst_status undo_unsealed_gap(struct log *log)
 
 /* Shortens `rest` to the batches that the directory has room for. A leader's own batches come from a client,
  * so none of them may use the reserve. Those of a handover are markers, and may. The marker of a gap always
- * passes, because its log cannot free space before it. A single node leaves no room for a controller. */
+ * passes, because its log cannot free space before it. */
 static void spare_reserve(struct log *log, struct log_replicated *append, struct received_batches *rest)
 {
     bool is_from_client = append->is_own && append->writer != LOG_WRITER_HANDOVER;
@@ -238,8 +238,7 @@ static void spare_reserve(struct log *log, struct log_replicated *append, struct
         return;
     while (!is_from_client && next_received(&refused, &info) &&
            (append->is_internal || (info.attributes & RECORD_BATCH_CONTROL) != 0)) {
-        if (log->role != LOG_STANDALONE && !log_dir_has_room(log->dir, LOG_CLAIM_CLUSTER_PROGRESS) &&
-            !log_is_gap_marker(&info)) {
+        if (!log_has_room_for_progress(log) && !log_is_gap_marker(&info)) {
             log_dir_note_no_space(log->dir);
             break;
         }

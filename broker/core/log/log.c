@@ -893,3 +893,8 @@ void log_assert_segments(const struct log *log)
     for (unsigned i = 1; i < log->segment_count; i++)
         ASSERT(log->segments[i - 1]->base_offset < log->segments[i]->base_offset);
 }
+
+bool log_has_room_for_progress(const struct log *log)
+{
+    return log->role == LOG_STANDALONE || log_dir_has_room(log->dir, LOG_CLAIM_CLUSTER_PROGRESS);
+}

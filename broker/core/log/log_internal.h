@@ -319,6 +319,10 @@ unsigned log_close_synced_files(struct log *log, uint64_t used_until, int64_t sy
 /* Closes the files of all unreferenced segments, after a flush if necessary. Blocks. */
 void log_close_files(struct log *log);
 
+/* Whether the disk has room for a commit, a marker, a job state or a dead letter. A single node may use the
+ * whole reserve, because it leaves no room for a controller. Any thread; does not block. */
+bool log_has_room_for_progress(const struct log *log);
+
 /* Loads segments, epochs, producers and offsets from the directory (recovery.c). Call it before the log is
  * shared. */
 MUST_CHECK enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text);
