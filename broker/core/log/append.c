@@ -36,8 +36,7 @@ static bool has_room_for_append(const struct log *log, const struct log_append *
 }
 
 /* When a batch is refused for lack of room, the batches in flight behind it are out of sequence. On a
- * sequence error, librdkafka raises its epoch and resends batches that other partitions have already stored.
- */
+ * sequence error, librdkafka raises its epoch and resends batches that other partitions have stored. */
 static void refuse_out_of_sequence(const struct log *log, struct log_append *append)
 {
     if (!has_room_for_append(log, append))

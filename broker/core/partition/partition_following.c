@@ -146,14 +146,14 @@ static enum pst_status save_below_leader_start(struct log *log, int64_t leader_s
     return log_save_segments(log, leader_start, SET_ASIDE_OBSOLETE);
 }
 
+/* After a failure, the next response carries the offset again. */
 static void adopt_start(const struct partition *partition, struct log *log, int64_t offset)
 {
     int64_t start_offset;
 
     if (offset > log_offsets(log).start && log_raise_start(log, offset, &start_offset) != PST_OK)
         LOG_DEBUG("partition.start.failed", "topic=%s partition=%" PRId32 " offset=%" PRId64,
-                  partition->topic, partition->index,
-                  offset); /* the next response carries the offset again */
+                  partition->topic, partition->index, offset);
 }
 
 /* The leader has deleted all that the two logs had in common, so the whole log is obsolete. */

@@ -13,10 +13,9 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define PROBE_TIMEOUT_MS 10000
-#define PROBE_AGAIN_US                                                                                       \
-    INT64_C(10000000) /* after a success; a failed probe is repeated with the next call                      \
-                       */
+#define PROBE_TIMEOUT_MS     10000
+/* This pause follows a success. A failed probe is repeated with the next call. */
+#define PROBE_AGAIN_US       INT64_C(10000000)
 /* A starting controller fetches before it accepts connections. */
 #define UNREACHABLE_AFTER_US INT64_C(15000000)
 #define UNREACHABLE_FAILURES 3

@@ -234,14 +234,15 @@ static enum follow_outcome fetch(void)
 
     assert_true(partition_follow_position(partitions[node], &position));
     response = (struct follow_response){.leader_epoch = position.leader_epoch, .offset = position.offset};
-    response.error =
-        partition_handle_follower_fetch(partitions[assigned.leader],
-                                        &(struct follower_fetch){.replica_id = node,
-                                                                 .leader_epoch = position.leader_epoch,
-                                                                 .last_epoch = position.last_epoch,
-                                                                 .broker_epoch = -1,
-                                                                 .offset = position.offset},
-                                        &diverging);
+    response.error = partition_handle_follower_fetch(
+        partitions[assigned.leader],
+        &(struct follower_fetch){.replica_id = node,
+                                 .leader_epoch = position.leader_epoch,
+                                 .last_epoch = position.last_epoch,
+                                 .broker_epoch = -1,
+                                 .log_start_offset = position.log_start_offset,
+                                 .offset = position.offset},
+        &diverging);
     leaders = log_offsets(logs[assigned.leader].log);
     response.diverging_epoch = diverging.epoch;
     response.diverging_end_offset = diverging.end_offset;
@@ -486,14 +487,19 @@ static int mkdir_without_room(const char *path, mode_t mode)
 
 static struct file_ops cramped_files;
 
-/* B leads and lacks the offsets 2 to 4. They are in A's only segment, and A has no room to copy them. */
-static void leave_a_with_a_tail(bool is_committed)
+static void leave_a_no_room_for_copies(void)
 {
     cramped_files = failing_files;
     cramped_files.open = open_without_room_for_copy;
     logs[A].env.files = &cramped_files;
     logs[A].config.segment_bytes = 1000;
     restart(A, 0);
+}
+
+/* B leads and lacks the offsets 2 to 4. They are in A's only segment, and A has no room to copy them. */
+static void leave_a_with_a_tail(bool is_committed)
+{
+    leave_a_no_room_for_copies();
     put_several(2);
     catch_up();
     assign(A, !is_committed);
@@ -570,6 +576,64 @@ static void a_waiting_tail_stays_if_the_next_leader_has_it(void **state)
     assign(B, true);
     catch_up();
     assert_int_equal(log_offsets(logs[A].log).end, 5);
+}
+
+/* Up to 0.8.0, a diverging response has no log start. */
+static void a_tail_waits_if_the_leader_does_not_tell_its_start(void **state)
+{
+    struct follow_response response = {.leader_epoch = 1,
+                                       .offset = 5,
+                                       .diverging_epoch = 0,
+                                       .diverging_end_offset = 2,
+                                       .high_watermark = -1,
+                                       .log_start_offset = -1};
+
+    (void)state;
+    leave_a_with_a_tail(false);
+    assert_int_equal(partition_follow(partitions[A], &response), FOLLOW_BACK_OFF);
+    assert_a_waits_with_start(0);
+}
+
+static void a_tail_from_offset_0_is_linked_and_not_dropped(void **state)
+{
+    (void)state;
+    leave_a_no_room_for_copies();
+    put_several(3);
+    assign(B, false);
+    catch_up();
+    assert_string_equal(saved(A, "uncertain"), "0");
+}
+
+static void a_committed_tail_still_waits_after_a_restart(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(true);
+    raise_leader_start(2);
+    assert_a_waits_with_start(2);
+    restart(A, 5);
+    assert_a_waits_with_start(2);
+}
+
+static struct replica_broker all_alive(void *arg, int32_t broker_id)
+{
+    (void)arg;
+    (void)broker_id;
+    return (struct replica_broker){.epoch = 1};
+}
+
+static void a_deletion_does_not_wait_for_the_truncation(void **state)
+{
+    int64_t start;
+
+    (void)state;
+    leave_a_with_a_tail(true);
+    envs[B].replicas.find_broker = all_alive;
+    raise_leader_start(1);
+    for (int64_t reported = 0; reported <= 1; reported++) {
+        assert_a_waits_with_start(1);
+        assert_int_equal(partition_low_watermark(partitions[B], &start), KAFKA_NONE);
+        assert_int_equal(start, reported);
+    }
 }
 
 static void a_log_that_ends_before_the_leaders_start_is_set_aside(void **state)
@@ -1096,6 +1160,10 @@ int main(void)
         PLAIN(a_committed_tail_waits_wherever_the_leader_starts),
         PLAIN(a_tail_from_before_an_unclean_election_waits_too),
         PLAIN(a_waiting_tail_stays_if_the_next_leader_has_it),
+        PLAIN(a_tail_waits_if_the_leader_does_not_tell_its_start),
+        PLAIN(a_tail_from_offset_0_is_linked_and_not_dropped),
+        PLAIN(a_committed_tail_still_waits_after_a_restart),
+        PLAIN(a_deletion_does_not_wait_for_the_truncation),
         PLAIN(obsolete_records_also_go_just_after_the_disk_was_full),
         PLAIN(without_hard_links_what_is_left_of_the_segments_is_copied),
         PLAIN(after_an_io_error_the_records_are_still_in_the_log),
