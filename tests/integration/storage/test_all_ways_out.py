@@ -31,4 +31,4 @@ except Unavailable as why:
     print(why)
     sys.exit(77)
 print("%d of %d cases passed" % (len(names) - len(failed), len(names)))
-assert names and not failed, failed
+assert (names or cluster_names) and not failed, failed
