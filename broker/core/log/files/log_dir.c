@@ -50,6 +50,7 @@ struct log_dir {
     _Atomic int64_t free_inodes; /* at the last check */
     _Atomic int64_t free_bytes;  /* likewise */
     _Atomic int reclaim_checks;  /* how many checks with ample space end log_dir_reclaims_space */
+    _Atomic int recent_checks;   /* how many checks end log_dir_was_just_full */
     _Atomic bool stops_progress;
     _Atomic bool cordoned;
     _Atomic bool stalled;
@@ -400,9 +401,14 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
                   space.free_bytes, space.free_bytes - room_bytes);
     if (room_bytes >= dir->reserve_bytes / 10 && atomic_exchange(&dir->full, false))
         LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, space.free_bytes);
-    if (log_dir_is_full(dir))
+    if (log_dir_is_full(dir)) {
+        dir->recent_checks = RECLAIM_CHECKS;
         dir->reclaim_checks = RECLAIM_CHECKS;
-    else if (dir->reclaim_checks > 0 && space.free_bytes >= space.total_bytes / 10)
+        return;
+    }
+    if (dir->recent_checks > 0)
+        dir->recent_checks--;
+    if (dir->reclaim_checks > 0 && space.free_bytes >= space.total_bytes / 10)
         dir->reclaim_checks--;
 }
 
@@ -483,6 +489,11 @@ int64_t log_dir_spare_bytes(const struct log_dir *dir)
 bool log_dir_needs_cleanup(const struct log_dir *dir)
 {
     return dir != NULL && (log_dir_is_full(dir) || dir->free_inodes < LOG_DIR_INODES_MIN);
+}
+
+bool log_dir_was_just_full(const struct log_dir *dir)
+{
+    return log_dir_is_full(dir) || dir->recent_checks > 0;
 }
 
 bool log_dir_reclaims_space(const struct log_dir *dir)

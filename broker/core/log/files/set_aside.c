@@ -203,7 +203,7 @@ static bool folder_has_expired(const struct sweep *sweep, enum set_aside_kind ki
 {
     int64_t age_ms = sweep->now_ms - time_ms;
 
-    if (kind == SET_ASIDE_OBSOLETE && log_dir_reclaims_space(sweep->dir))
+    if (kind == SET_ASIDE_OBSOLETE && log_dir_was_just_full(sweep->dir))
         return true;
     if (kind != SET_ASIDE_COMMITTED && age_ms > SET_ASIDE_BRIEFLY_MS)
         return true;

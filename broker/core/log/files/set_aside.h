@@ -46,7 +46,7 @@ void set_aside_announce(struct log_dir *dir, const char *path, enum set_aside_ki
                         int64_t end_offset);
 
 /* Measures the folders in `dir`, and hands those to the trash that are older than retention_ms (-1: no
- * limit) or than their kind allows, or obsolete while `dir` reclaims space. One thread at a time for each
+ * limit) or than their kind allows, or obsolete if `dir` was just full. One thread at a time for each
  * directory. */
 void set_aside_sweep(struct log_dir *dir, struct trash *trash, int64_t retention_ms, int64_t now_ms);
 /* Whether the totals are above 0, so that a sweep may have work. Never blocks. */

@@ -20,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -40,6 +41,16 @@ static int32_t ids[REPLICAS] = {A, B};
 static int32_t isr[REPLICAS];
 static struct metadata_partition assigned;
 static int64_t merged_bytes; /* segment.bytes during a compaction; each segment keeps its last batch */
+static unsigned free_percent;
+
+/* The tests decide how much of a disk of 400 GB is free. */
+int statvfs(const char *path, struct statvfs *ret)
+{
+    (void)path;
+    *ret = (struct statvfs){.f_bsize = 4096, .f_frsize = 4096, .f_blocks = 100000000};
+    ret->f_bfree = ret->f_bavail = ret->f_blocks / 100 * free_percent;
+    return 0;
+}
 
 static int64_t now_ms(void)
 {
@@ -112,6 +123,7 @@ static void set_up_with(bool compact)
         .leader = A, .replica_count = REPLICAS, .isr_count = REPLICAS, .replicas = ids, .isr = isr};
     memcpy(isr, ids, sizeof isr);
     merged_bytes = BYTES_MAX;
+    free_percent = 50;
     for (int i = 0; i < REPLICAS; i++) {
         char *text = NULL;
 
@@ -721,8 +733,6 @@ static void a_full_disk_removes_only_obsolete_records(void **state)
 
 static void obsolete_records_also_go_just_after_the_disk_was_full(void **state)
 {
-    int64_t total_bytes, free_bytes;
-
     (void)state;
     leave_b_behind();
     log_dir_watch_space(dirs[B], INT64_MAX / 2, 200);
@@ -734,9 +744,23 @@ static void obsolete_records_also_go_just_after_the_disk_was_full(void **state)
     assert_string_equal(saved(B, "obsolete"), "");
     for (int second = 0; second < 300; second++)
         log_dir_watch_space(dirs[B], 0, 0);
-    assert_int_equal(log_dir_space(dirs[B], &total_bytes, &free_bytes), PST_OK);
-    if (free_bytes > total_bytes / 5)
-        assert_false(log_dir_reclaims_space(dirs[B]));
+    assert_false(log_dir_reclaims_space(dirs[B]));
+}
+
+/* If the leader has lost its first segments, the obsolete records are the last copy. */
+static void a_disk_that_stays_nearly_full_keeps_obsolete_records_again(void **state)
+{
+    (void)state;
+    free_percent = 9;
+    leave_b_behind();
+    log_dir_watch_space(dirs[B], INT64_MAX / 2, 200);
+    for (int second = 0; second < 300; second++)
+        log_dir_watch_space(dirs[B], 0, 0);
+    assert_true(log_dir_reclaims_space(dirs[B]));
+    raise_leader_start(4);
+    catch_up();
+    sweep(B, -1);
+    assert_string_equal(saved(B, "obsolete"), "0 1");
 }
 
 static void a_folder_name_fits_and_is_parsed(void **state)
@@ -1165,6 +1189,7 @@ int main(void)
         PLAIN(a_committed_tail_still_waits_after_a_restart),
         PLAIN(a_deletion_does_not_wait_for_the_truncation),
         PLAIN(obsolete_records_also_go_just_after_the_disk_was_full),
+        PLAIN(a_disk_that_stays_nearly_full_keeps_obsolete_records_again),
         PLAIN(without_hard_links_what_is_left_of_the_segments_is_copied),
         PLAIN(after_an_io_error_the_records_are_still_in_the_log),
         PLAIN(a_log_that_ends_before_the_leaders_start_is_set_aside),
