@@ -95,7 +95,8 @@ under_asan() {
     packages develop && compile CONFIG=asan $mold unit-bins && ulimit -n 1024 && "$@" --build build/asan --jobs $(($(nproc) + 1))
 }
 
-share_of_tests() { PENSTOCK_EARLIER_RELEASES=no run tests/run --shard "$@"; }
+# test_all_ways_out starts clusters without a network, so the controller's jars are downloaded first.
+share_of_tests() { packages cluster && compile $asserting controller && PENSTOCK_EARLIER_RELEASES=no run tests/run --shard "$@"; }
 
 beside_earlier_releases() {
     local tests
