@@ -1,5 +1,6 @@
 #include "broker/services/mirror/fetch.h"
 
+#include "broker/core/log/files/log_dir.h"
 #include "broker/services/mirror/jobs.h"
 #include "broker/services/mirror/source.h"
 #include "common/hashmap.h"
@@ -95,10 +96,16 @@ static struct mirror_task *task_at(struct list *link)
     return CONTAINER_OF(link, struct mirror_task, fetcher_link);
 }
 
+static bool pauses_for_disk(const struct mirror_task *task, int64_t now_us)
+{
+    return disk_pause_left_ms(&task->mirror->disk_pause, now_us) > 0 &&
+           log_dir_pause_us(task->dir, DISK_PRODUCER, PARTITION_BYTES) > 0;
+}
+
 static bool may_ask_for(struct mirror_fetcher *fetcher, struct mirror_task *task, int64_t now_us)
 {
     return task->stop == MIRROR_STOP_NONE && mirror_task_is_ready(task, now_us) &&
-           !mirror_jobs_use_dir(&fetcher->jobs, task->dir);
+           !mirror_jobs_use_dir(&fetcher->jobs, task->dir) && !pauses_for_disk(task, now_us);
 }
 
 /* ---- building requests ---- */
@@ -142,9 +149,11 @@ static void build_mirror_fetch(struct mirror_fetcher *fetcher)
     struct fetch_request_partition *partitions = arena_alloc(fetcher->arena, count * sizeof *partitions);
     struct fetch_request_topic *topics = arena_alloc(fetcher->arena, count * sizeof *topics);
     struct fetch_request_forgotten_topic *forgotten = arena_alloc(fetcher->arena, count * sizeof *forgotten);
+    int32_t pause_ms = disk_pause_left_ms(&fetcher->mirror->disk_pause, fetcher->sent_us);
 
     message_init(&fetch_request_schema, fetch);
-    fetch->max_wait_ms = POLL_MS;
+    /* A paused task returns only with the next request, so the others' long poll ends with the pause. */
+    fetch->max_wait_ms = pause_ms > 0 && pause_ms < POLL_MS ? pause_ms : POLL_MS;
     fetch->min_bytes = 1;
     fetch->max_bytes = response_bytes_share(fetcher->mirror);
     fetch->rack_id = STR_LITERAL("");
@@ -239,10 +248,8 @@ static void send_mirror_request(struct timer *timer)
     int64_t now_us = reactor_now_us(&fetcher->mirror->reactor), retry_us = INT64_MAX;
     bool is_wanted = false, lists = false, has_ids = true;
 
-    if (disk_pause_left_ms(&fetcher->mirror->disk_pause, now_us) > 0) {
-        schedule_fetcher(fetcher, fetcher->mirror->disk_pause.end_us);
-        return;
-    }
+    if (disk_pause_left_ms(&fetcher->mirror->disk_pause, now_us) > 0)
+        retry_us = fetcher->mirror->disk_pause.end_us;
     LIST_FOR_EACH (link, &fetcher->tasks) {
         struct mirror_task *task = task_at(link);
         bool has_question = task->question != MIRROR_ASK_RECORDS;

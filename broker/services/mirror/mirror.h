@@ -56,7 +56,7 @@ struct mirror {
     struct list fetchers;         /* see fetch.h */
     int64_t notes_due_us;         /* when notes.c may write again */
     bool has_reserved_ids;        /* notes.c has asked for a block of producer ids since the start */
-    struct disk_pause disk_pause; /* all fetchers pause together, as one producer's connection would */
+    struct disk_pause disk_pause; /* the tasks on saturated disks pause together, as one producer */
 
     /* private */
     unsigned pending_count;

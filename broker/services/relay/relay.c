@@ -164,6 +164,8 @@ static bool assign_task_account(struct relay_task *task, const struct task_key *
     struct str topic = str_of_bytes(from, sizeof *from);
     char anonymous[sizeof *from + 1] = {0}; /* differs from the account of links without a user */
 
+    if (!relay_task_set_writer(task, from))
+        return false;
     if (user == NULL)
         return relay_task_set_account(task, topic, NULL);
     if (!str_equal(user->principal.name, principal_anonymous.name))

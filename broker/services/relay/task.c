@@ -1,6 +1,7 @@
 #include "broker/services/relay/task.h"
 
 #include "broker/core/partition/append_error.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/services/relay/problems.h"
 #include "common/bug.h"
 #include "common/minmax.h"
@@ -9,6 +10,7 @@
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define BACKOFF_MS_MIN     10
 #define BACKOFF_MS_MAX     1000
@@ -116,6 +118,7 @@ static void continue_relay_task(struct relay_task *task)
         batch_reader_free(&task->reader);
         batch_reader_free(&task->due_reader);
         work_account_unref(task->account);
+        work_account_unref(task->writer);
         free(task);
     }
 }
@@ -170,6 +173,23 @@ struct relay_task *relay_task_new(const struct relay_task_kind *kind, struct rel
     list_init(&task->ready);
     relay_watch_set(&task->own, partition);
     return task;
+}
+
+bool relay_task_set_writer(struct relay_task *task, const struct uuid *source_id)
+{
+    struct log_summary log;
+    uintptr_t dir = partition_summarize_log(task->own.partition, &log) ? (uintptr_t)log.dir : 0;
+    char name[sizeof *source_id + sizeof dir];
+    struct work_account *writer;
+
+    memcpy(name, source_id, sizeof *source_id);
+    memcpy(name + sizeof *source_id, &dir, sizeof dir);
+    writer = work_account_get(task->context->accounts, str_of_bytes(name, sizeof name));
+    if (writer == NULL)
+        return false;
+    work_account_unref(task->writer);
+    task->writer = writer;
+    return true;
 }
 
 bool relay_task_set_account(struct relay_task *task, struct str name, const struct principal *user)
@@ -282,24 +302,37 @@ static void queue_due_tasks(struct relay_context *context, int64_t now_us)
     }
 }
 
-/* Returns NULL if no user may work now, and then lowers *next_us to the end of the first pause. */
-static struct work_account *choose_relay_account(struct relay_context *context, int64_t now_us,
-                                                 int64_t *next_us)
+/* Tasks that pause for a disk keep their places, so that they take turns. Lowers *next_us to the end of each
+ * pause that it passes, and returns NULL if all tasks pause. */
+static struct relay_task *first_unpaused_task(struct work_account *account, int64_t now_us, int64_t *next_us)
 {
-    struct work_account *chosen = NULL;
+    if (account->paused_until_us > now_us) {
+        *next_us = min_i64(*next_us, account->paused_until_us);
+        return NULL;
+    }
+    LIST_FOR_EACH (link, &account->ready) {
+        struct relay_task *task = CONTAINER_OF(link, struct relay_task, ready);
+
+        if (disk_pause_left_ms(&task->writer->disk_pause, now_us) == 0)
+            return task;
+        *next_us = min_i64(*next_us, task->writer->disk_pause.end_us);
+    }
+    return NULL;
+}
+
+/* Returns NULL if no task may work now, and then lowers *next_us to the end of the first pause. */
+static struct relay_task *choose_relay_task(struct relay_context *context, int64_t now_us, int64_t *next_us)
+{
+    struct relay_task *chosen = NULL;
 
     LIST_FOR_EACH (link, &context->active) {
         struct work_account *account = CONTAINER_OF(link, struct work_account, link);
-        int64_t resume_us =
-            max_i64(account->paused_until_us,
-                    now_us + disk_pause_left_ms(&account->disk_pause, now_us) * INT64_C(1000));
+        struct relay_task *task = first_unpaused_task(account, now_us, next_us);
 
         if (account->used_us < context->used_us - CREDIT_US)
             account->used_us = context->used_us - CREDIT_US;
-        if (resume_us > now_us)
-            *next_us = min_i64(*next_us, resume_us);
-        else if (chosen == NULL || account->used_us < chosen->used_us)
-            chosen = account;
+        if (task != NULL && (chosen == NULL || account->used_us < chosen->account->used_us))
+            chosen = task;
     }
     return chosen;
 }
@@ -308,19 +341,17 @@ int64_t relay_tasks_run(struct relay_context *context)
 {
     int64_t now_us = clock_monotonic_us(context->env.clock);
     const struct heap_node *first;
-    struct work_account *account;
     struct relay_task *task;
     int64_t next_us;
 
     queue_due_tasks(context, now_us);
     first = heap_first(&context->timers);
     next_us = first == NULL ? INT64_MAX : first->key;
-    account = choose_relay_account(context, now_us, &next_us);
-    if (account == NULL)
+    task = choose_relay_task(context, now_us, &next_us);
+    if (task == NULL)
         return next_us == INT64_MAX ? TASK_NEVER : (next_us - now_us + 999) / 1000;
-    if (context->used_us < account->used_us)
-        context->used_us = account->used_us;
-    task = CONTAINER_OF(account->ready.next, struct relay_task, ready);
+    if (context->used_us < task->account->used_us)
+        context->used_us = task->account->used_us;
     unschedule_relay_task(task);
     if (check_task_partitions(task))
         run_relay_step(task);
@@ -359,7 +390,7 @@ static void end_task_append(struct pending_ack *ack, enum kafka_error error)
 void relay_task_slow_down(struct relay_task *task, int32_t pause_us)
 {
     if (pause_us > 0)
-        disk_pause_extend(&task->account->disk_pause, task_clock_us(task), pause_us);
+        disk_pause_extend(&task->writer->disk_pause, task_clock_us(task), pause_us);
 }
 
 enum kafka_error relay_task_append(struct relay_task *task, struct str batch, int64_t *ret_offset)

@@ -85,6 +85,7 @@ struct relay_task {
     bool holds_outgoing; /* it has set outgoing_from in its own partition */
     bool awaits_plan;    /* it has seen settings that are newer than its route, so the next plan hurries it */
     struct work_account *account; /* a reference */
+    struct work_account *writer;  /* a reference; only its disk_pause is used */
     /* After a step, these are suspended if the task goes on at once or after an operation, and freed
      * otherwise. */
     struct batch_reader reader;
@@ -121,6 +122,9 @@ struct relay_task {
 struct relay_task *relay_task_new(const struct relay_task_kind *kind, struct relay_context *context,
                                   struct partition *partition, int32_t leader_epoch,
                                   const struct relay_route *route);
+/* The tasks with the same source topic and the same log directory count as one writer of a saturated disk.
+ * Call this before relay_task_set_account. Returns false if out of memory. */
+MUST_CHECK bool relay_task_set_writer(struct relay_task *task, const struct uuid *source_id);
 /* Makes the task take turns with the others of this name, and charges its work to the quota of `user`, who
  * may be NULL. Returns false if out of memory, or if the task has another name already. */
 MUST_CHECK bool relay_task_set_account(struct relay_task *task, struct str name,
@@ -155,7 +159,7 @@ bool relay_task_defers_read(struct relay_task *task, struct batch_reader *reader
 /* Appends a batch to the owning partition in the task's leader epoch. On success an operation waits until the
  * ISR has it, and *ret_offset is its offset. After an error nothing was appended. */
 MUST_CHECK enum kafka_error relay_task_append(struct relay_task *task, struct str batch, int64_t *ret_offset);
-/* Takes the pause_us of an append. All tasks of the account pause together, as one connection would, so that
+/* Takes the pause_us of an append. All tasks of the writer pause together, as one connection would, so that
  * many partitions get no more of a saturated disk than one. */
 void relay_task_slow_down(struct relay_task *task, int32_t pause_us);
 /* Reports a problem, which is logged if it is new. NULL clears it. `problem` is static. */
