@@ -420,6 +420,7 @@ static struct backup *new_backup(const struct backup_settings *settings)
     backup->sweep_job = (struct worker_job){.run = run_sweep_job, .ordering_key = 3};
     backup->repair_job = (struct worker_job){.run = run_repair_job, .ordering_key = 4};
     backup->repairs.settings = &backup->settings;
+    completion_init(&backup->repairs.stopping);
     backup->logs = backup_logs_new(&backup->settings);
     backup_writer_init(&backup->writer, &backup->settings, backup->logs);
     backup->sweeper =
@@ -508,6 +509,7 @@ void backup_finish(struct backup *backup)
     if (backup == NULL || backup->pool == NULL || !backup->is_on)
         return;
     backup->repairs.stop = true;
+    completion_signal(&backup->repairs.stopping);
     backup->final_stage = FINAL_UPLOADING;
     (void)workers_submit_unless_queued(backup->pool, &backup->watch_job);
     (void)workers_submit_unless_queued(backup->pool, &backup->write_job);
@@ -523,6 +525,7 @@ void backup_stop(struct backup *backup)
     if (backup == NULL)
         return;
     backup->repairs.stop = true;
+    completion_signal(&backup->repairs.stopping);
     store_cancel(tier_store(backup->settings.tier));
     workers_close(backup->pool);
     workers_close(backup->writer.uploaders);

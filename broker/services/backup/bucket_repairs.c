@@ -1,5 +1,6 @@
 #include "broker/services/backup/bucket_repairs.h"
 
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
@@ -11,6 +12,7 @@
 #include "broker/services/tier/tier_catalogs.h"
 #include "common/array.h"
 #include "common/minmax.h"
+#include "common/os/clock.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -45,6 +47,8 @@ struct bucket_supply {
     struct log_repair *repair;  /* NULL while a short log is extended */
     struct partition *extended; /* the partition of that log */
     struct store_error error;
+    struct disk_pause disk_pause;
+    struct completion *stopping;
 };
 
 /* ---- downloading. PST_BUSY stands for the store's error. ---- */
@@ -57,6 +61,22 @@ static struct log_gap missing_offsets(const struct bucket_supply *supply)
         return log_repair_missing(supply->repair);
     return (struct log_gap){partition_end_of(supply->extended, &end) ? end.offset : INT64_MAX,
                             manifest_log_saved_end(supply->reader.entry)};
+}
+
+/* A short log is synced before it is served again, so it has to wait for a saturated disk in any case. */
+static enum pst_status append_supplied_batches(struct bucket_supply *supply, uint8_t *bytes,
+                                               size_t size_bytes)
+{
+    enum append_outcome outcome = partition_install(supply->extended, bytes, size_bytes, NULL);
+    int64_t now_us = clock_monotonic_us(&real_clock);
+    struct log_summary log;
+
+    if (outcome == APPEND_OK && partition_summarize_log(supply->extended, &log)) {
+        disk_pause_extend(&supply->disk_pause, now_us,
+                          log_dir_pause_us(log.dir, DISK_PRODUCER, (int64_t)size_bytes));
+        (void)completion_wait_until(supply->stopping, supply->disk_pause.end_us);
+    }
+    return append_outcome_status(outcome);
 }
 
 static enum pst_status supply_missing_batches(struct entry_reader *reader, uint8_t *bytes, size_t size_bytes)
@@ -78,7 +98,7 @@ static enum pst_status supply_missing_batches(struct entry_reader *reader, uint8
     if (reached > missing.first && supply->repair != NULL)
         status = log_repair_add(supply->repair, bytes + from, size_bytes - from);
     else if (reached > missing.first)
-        status = append_outcome_status(partition_install(supply->extended, bytes, size_bytes, NULL));
+        status = append_supplied_batches(supply, bytes, size_bytes);
     return status == PST_CORRUPT || (status == PST_OK && missing_offsets(supply).first < reached)
                ? PST_INVALID
                : status;
@@ -178,6 +198,7 @@ static enum pst_status extend_from_bucket(struct bucket_repairs *repairs, struct
     if (!find_supplied_entry(supply, partition))
         return PST_BUSY;
     supply->extended = partition;
+    supply->stopping = &repairs->stopping;
     supply->repair = NULL;
     if (supply->reader.entry != NULL && manifest_log_saved_end(supply->reader.entry) >= end.offset) {
         partition_note_reached(partition, manifest_log_saved_end(supply->reader.entry));

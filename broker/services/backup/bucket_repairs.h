@@ -6,12 +6,14 @@
 #define PENSTOCK_BROKER_SERVICES_BACKUP_BUCKET_REPAIRS_H
 
 #include "broker/services/backup/backup_settings.h"
+#include "common/os/completion.h"
 
 #include <stddef.h>
 
-/* The owner sets the first field, and zeroes the rest. */
+/* The owner sets the first field, initializes the second, and zeroes the rest. */
 struct bucket_repairs {
     const struct backup_settings *settings;
+    struct completion stopping; /* signaled with `stop`, to end a pause */
     _Atomic bool stop;
     _Atomic bool has_repaired; /* any thread may clear it */
     /* private */

@@ -15,6 +15,7 @@ from tests.harness.groups import GroupClient
 from tests.harness.metrics import scrape
 from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, changed, flipped
+from tests.harness.saturation import FILL_COUNT, SMALL_BACKLOG, fill, paused_seconds
 from tests.harness.tiering import EARLIEST_PENDING, SMALL_SEGMENTS, value_at
 from tests.harness.transactions import Producer, read_committed
 
@@ -58,6 +59,21 @@ def test_lost_folders_come_back() -> None:
     assert not broker.has_logged("log.loss") and not broker.has_logged("backup.copy.kept") and broker.has_logged("backup.complete")
     broker.come_back()
     assert broker.values("tiered") == [*values["tiered"], b"new"]
+    broker.stop()
+
+
+def test_the_refill_pauses_for_a_saturated_disk() -> None:
+    broker = BackedUpBroker("saturated", SETTINGS, http=True, faults=True).start()
+    create(broker.client(), "t")
+    fill(broker, "t")
+    broker.stop()
+    lose_folder(broker, "t")
+    broker.environment |= SMALL_BACKLOG
+    broker.fail("write_back", "/t-0/", "HOLD")
+    broker.start().wait_for_event("backup.repaired")
+    assert paused_seconds(broker) >= 2
+    broker.work()
+    assert produce_when_online(broker, "t") == FILL_COUNT
     broker.stop()
 
 
@@ -540,4 +556,4 @@ run(test_a_killed_start_loses_nothing, test_an_emptied_folder_keeps_the_records_
     test_the_round_of_a_clean_stop_replaces_lost_checkpoints, test_an_old_copy_does_not_trust_its_clean_stop,
     test_a_clean_stop_can_hide_an_offline_partition_from_the_checkpoints,
     test_a_crash_can_hide_a_young_partition_from_the_checkpoints, test_the_advice_for_a_tiered_folder_does_not_contradict_itself,
-    test_the_bucket_fills_a_gap_later, test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup)
+    test_the_bucket_fills_a_gap_later, test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup, test_the_refill_pauses_for_a_saturated_disk)
