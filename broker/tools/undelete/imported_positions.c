@@ -353,7 +353,7 @@ bool imported_positions_commit(const struct topic_import *import)
     count = 0;
     for (size_t source = 0; source < import->mark.count; source++)
         for (size_t cursor = 0; hashmap_next(import->sources[source].positions, &cursor, NULL, &value);) {
-            struct source_position found[IMPORT_SOURCES_MAX];
+            struct source_position found[IMPORT_SOURCES_MAX] = {0};
             struct old_position *position = value;
             bool is_redrive = false;
 
