@@ -41,13 +41,6 @@ static struct mirror_task *get_planned(const struct mirror_plan *plan, const str
     return hashmap_get(plan->by_key, str_of_bytes(&key, sizeof key));
 }
 
-struct mirror_task *mirror_plan_find(const struct mirror *mirror, const struct uuid *topic_id, int32_t index)
-{
-    struct mirror_task *task = get_planned(mirror->plan, topic_id, index);
-
-    return task == NULL || task->is_retired ? NULL : task;
-}
-
 /* ---- this cluster's metadata ---- */
 
 static bool is_task_wanted(const struct mirror_task *task)

@@ -16,8 +16,6 @@ bool mirror_image_has_copy(const struct metadata_image *image);
 MUST_CHECK enum pst_status mirror_plan_new(struct mirror *mirror);
 /* Plans for a new mirror->image. `before` is the previous image, or NULL. */
 void mirror_plan_image(struct mirror *mirror, const struct metadata_image *before);
-/* Returns NULL if there is no such task. */
-struct mirror_task *mirror_plan_find(const struct mirror *mirror, const struct uuid *topic_id, int32_t index);
 /* Ends the requests and timers, and begins to store the last notes. */
 void mirror_plan_stop(struct mirror *mirror);
 /* Frees the tasks, once no work is pending. `arg` is the mirror. */

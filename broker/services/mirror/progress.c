@@ -16,8 +16,6 @@
 /* A question for the reactor. */
 struct progress_query {
     struct mirror *mirror;
-    const struct uuid *topic_id; /* with `partition`, for mirror_progress_find */
-    int32_t partition;
     struct mirror_progress *found;
     size_t count;
 };
@@ -131,33 +129,4 @@ enum pst_status mirror_progress_list(struct mirror *mirror, struct mirror_progre
     *ret = query.found;
     *ret_count = query.count;
     return *ret == NULL ? PST_NOMEM : PST_OK;
-}
-
-static void find_task_progress(void *arg)
-{
-    struct progress_query *query = arg;
-    struct mirror_task *task = mirror_plan_find(query->mirror, query->topic_id, query->partition);
-
-    if (task != NULL)
-        describe_task(task, &query->found[query->count++]);
-}
-
-bool mirror_progress_find(struct mirror *mirror, const struct uuid *topic_id, int32_t partition,
-                          struct mirror_progress *ret)
-{
-    struct progress_query query = {mirror, topic_id, partition, ret, 0};
-
-    reactor_run(&mirror->reactor, find_task_progress, &query);
-    return query.count > 0;
-}
-
-const char *mirror_task_state_name(enum mirror_task_state state)
-{
-    static const char *const names[] = {
-        [MIRROR_TASK_CHECKING] = "checking",   [MIRROR_TASK_COPYING] = "copying",
-        [MIRROR_TASK_WAITING] = "waiting",     [MIRROR_TASK_STOPPED] = "stopped",
-        [MIRROR_TASK_PROMOTING] = "promoting", [MIRROR_TASK_PROMOTED] = "promoted",
-    };
-
-    return names[state];
 }

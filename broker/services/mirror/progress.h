@@ -54,11 +54,5 @@ struct mirror_progress {
  * frees the array. Fails only with PST_NOMEM. */
 MUST_CHECK enum pst_status mirror_progress_list(struct mirror *mirror, struct mirror_progress **ret,
                                                 size_t *ret_count);
-/* Returns false if this broker has no task for the partition. */
-bool mirror_progress_find(struct mirror *mirror, const struct uuid *topic_id, int32_t partition,
-                          struct mirror_progress *ret);
-
-/* Returns a word in lower case, such as "copying". */
-const char *mirror_task_state_name(enum mirror_task_state state);
 
 #endif
