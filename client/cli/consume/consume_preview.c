@@ -34,17 +34,19 @@ static int64_t count_uncommitted_records(const struct cli *cli, const char *grou
     struct pst_error error;
     struct record_range *range =
         record_ranges_list(cli, name.topic, name.partition, 1, -1, CLI_TIMEOUT_MS, &error);
-    int64_t start, end, count;
+    struct pst_offset_query end = {
+        .topic = name.topic, .partition = name.partition, .timestamp_ms = PST_TIME_LATEST};
+    int64_t count;
 
     if (range == NULL || range->code != 0 ||
-        pst_watermarks(cli->client, name.topic, name.partition, CLI_TIMEOUT_MS, &start, &end, NULL) != 0 ||
+        pst_list_offsets(cli->client, &end, 1, CLI_TIMEOUT_MS, NULL) != 0 || end.outcome.code != 0 ||
         pst_group_offsets(cli->client, group, &name, 1, CLI_TIMEOUT_MS, &found, NULL) != 0 ||
         found->count != 1 || found->offsets->code != 0)
         count = RECORDS_UNKNOWN;
-    else if (found->offsets->offset >= start && found->offsets->offset <= range->end)
-        count = offset_gaps_count_records(&range->gaps, found->offsets->offset, end);
+    else if (found->offsets->offset >= range->start && found->offsets->offset <= range->end)
+        count = offset_gaps_count_records(&range->gaps, found->offsets->offset, end.offset);
     else if (strcmp(reset, "earliest") == 0)
-        count = offset_gaps_count_records(&range->gaps, start, end);
+        count = offset_gaps_count_records(&range->gaps, range->start, end.offset);
     else
         count = strcmp(reset, "latest") == 0 ? 0 : RECORDS_UNKNOWN;
     free(range);
