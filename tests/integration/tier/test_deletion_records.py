@@ -6,8 +6,9 @@ from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch, parse_batches
+from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.messages import ask
-from tests.harness.penstock import run, wait_for
+from tests.harness.penstock import left_to_root, run, wait_for
 from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
@@ -18,10 +19,11 @@ FILE = "penstock-deletions"
 EXACT, OF_LAST_ROUND = ({"billing": 2}, False), ({"billing": 1}, True)
 
 
-def during_an_outage(name: str, program: str = "") -> BackedUpBroker:
+def during_an_outage(name: str, program: str = "", disk: Disk | None = None) -> BackedUpBroker:
     """The last round has the group at 1, and the group has committed 2 since."""
     broker = BackedUpBroker(name, [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=3600000"], faults=not program)
     broker.program = program or broker.program
+    broker.dir = disk.path + "/data" if disk else broker.dir
     create(broker.start().client(), "t")
     broker.fill("t", 3)
     assert broker.groups().commit("billing", {("t", 0): 1}) == 0
@@ -68,6 +70,27 @@ def test_the_record_outlasts_a_kill_and_goes_with_an_erasure() -> None:
     broker.stop()
     broker.look("erase", "t", "--execute")
     assert not os.path.exists(record)
+
+
+def test_the_record_outlasts_a_power_cut_that_the_tombstone_survives() -> None:
+    """The group's entries are appended to the file. Once the tombstone is on the disk, they are the only copy of the position."""
+    try:
+        enter_mount_namespace()
+        disk = Disk("disk", 128, "ext4")
+    except Unavailable as why:
+        return left_to_root(str(why))
+    broker = during_an_outage("cut", disk=disk)
+    delete(broker)
+    wait_for(lambda: len(parse_batches(b"".join(broker.batches("__consumer_offsets")))) == 3, "two commits and the tombstone")
+    wait_for(lambda: b"billing" in Path(broker.dir, FILE).read_bytes(), "the group's entries")
+    broker.kill()
+    for segment in Path(broker.dir).glob("__consumer_offsets-*/*.log"):
+        with segment.open("rb") as file:
+            os.fsync(file.fileno())
+    disk.cut_power()
+    broker.lose_power()
+    assert planned(broker.start()) == EXACT
+    return broker.kill()
 
 
 def test_a_coordinator_that_was_killed_first_records_after_its_load() -> None:
@@ -250,7 +273,8 @@ def test_a_gap_that_release_0_7_has_left_is_not_taken_for_records() -> None:
     broker.kill()
 
 
-run(test_a_stalled_file_delays_only_the_first_deletion, test_a_gap_that_release_0_7_has_left_is_not_taken_for_records,
+run(test_the_record_outlasts_a_power_cut_that_the_tombstone_survives,
+    test_a_stalled_file_delays_only_the_first_deletion, test_a_gap_that_release_0_7_has_left_is_not_taken_for_records,
     test_the_record_outlasts_a_kill_and_goes_with_an_erasure, test_a_coordinator_that_was_killed_first_records_after_its_load,
     test_a_deletion_appends_to_the_file_and_a_torn_end_costs_no_earlier_one, test_the_next_save_makes_up_for_a_failed_append,
     test_a_deletion_waits_for_no_disk, test_a_damaged_file_stops_no_start, test_the_record_of_another_history_does_not_count,
