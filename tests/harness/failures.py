@@ -1,9 +1,8 @@
-"""Decides which failures of a test can never count as chance. tests/run gives the others a second try if it is asked to."""
+"""Finds the crashes and sanitizer reports of a test's programs, even if the test has not noticed them."""
 import re
 import signal
 import subprocess
 import sys
-from fnmatch import fnmatch
 from pathlib import Path
 
 CRASH_SIGNALS = {signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, signal.SIGFPE, signal.SIGTRAP, signal.SIGSYS}
@@ -11,17 +10,6 @@ CRASH_SIGNALS = {signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGILL, s
 CRASH = re.compile(r"^crash: .*|^penstock bug: .*|.*(ERROR|WARNING|SUMMARY): \w+Sanitizer.*|^\S+: runtime error: .*", re.M)
 # cmocka and the shells report a crash in these words. They are also ordinary text, so they count only after a failure.
 CRASH_IN_WORDS = re.compile(r"Test failed with exception: |Segmentation fault|Bus error|Illegal instruction|Floating point exception|\bAborted\b")
-# These tests exist to find lost records or open access, so any failure of theirs is such a finding.
-RECORD_TESTS = """*/log/* */partition/* *kill* *crash* *power_loss *_stop *_stops *_restarts *_disk *_disks */test_reserve *damage *losses *lost_*
-    */test_changed_bits *io_errors *syncs *synced* *moved_records */test_recover */test_set_aside *_repairs */test_short_logs */test_backup *restore*
-    *undelete* */test_deleted_topics *_faults */test_old_* *format_* *kafka_data *model *histories *exactly_once *transactions *switch* *compaction
-    */test_share_state */test_offsets *dead_letters */test_real_source *_storage""".split()
-ACCESS_TESTS = """security/* */acl/* */sasl/* */auth/* */security/* *access *permissions *_auth *security *ownership *logins *_sessions
-    */test_open_listeners""".split()
-# In any other test, the failed check decides. These words appear where a test reads records, or expects a refusal.
-FINDING = re.compile(r"read_all|read_committed|records|values|consume|batches|assert_exact|\blost|missing|acknowledged|violation|"
-                     r"AUTHORIZ|AUTHENTIC|DENIED|\b40[13]\b")
-FINDING_OF_HISTORIES = re.compile(r"^VIOLATION: .*|^    after \S+: (?!stuck: ).*", re.M)
 
 
 def report_crashes():
@@ -46,26 +34,6 @@ def find_crash(output, scratch):
     return next((found[0] for found in map(CRASH.search, suspects) if found), None)
 
 
-def failed_checks(output):
-    """Returns Python's tracebacks with their messages, and the lines of C at which cmocka's checks have failed."""
-    tracebacks = re.sub(r'(?m)^  File ".*', "", output.partition("Traceback (most recent call last):")[2])
-    tracebacks = re.sub(r"(?m)^    run\(.*", "", tracebacks)
-    places = re.findall(r"^\[   LINE   \] --- (tests/\S+?):(\d+)", output, re.M)
-    return "\n".join([tracebacks, *(line for path, number in places for line in Path(path).read_text().splitlines()[int(number) - 1:int(number)])])
-
-
-def reason_against_retry(name, status, output):
-    """Returns why this failure always counts, or None.
-
-    `status` is the exit status, or a text for a failure that the runner has found. A test that it had to kill could not report a crash."""
-    if isinstance(status, str):
-        return status
-    if status < 0 or CRASH_IN_WORDS.search(output):
-        return "a program has crashed"
-    if name.startswith(("sim/", "fuzz_")):
-        return "its input is the same each time"
-    if any(fnmatch(name.split()[0], pattern) for pattern in RECORD_TESTS + ACCESS_TESTS):
-        return "the test guards records or access"
-    if FINDING_OF_HISTORIES.search(output) or FINDING.search(failed_checks(output)):
-        return "the failed check is about records or access"
-    return None
+def may_have_crashed(status, output):
+    """`status` is a failed test's exit status, or a text for a failure that the runner has found. A test that it had to kill could not report a crash."""
+    return isinstance(status, str) or status < 0 or bool(CRASH_IN_WORDS.search(output))

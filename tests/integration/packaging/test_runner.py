@@ -1,4 +1,4 @@
-"""tests/run refuses stale programs, keeps tests apart, and gives a second try only to a failure that may be chance."""
+"""tests/run refuses stale programs, keeps tests apart, and gives a second try only to a listed test."""
 import os
 import shutil
 import subprocess
@@ -18,14 +18,15 @@ FAIL_ONCE = "mkdir failed-once || exit 0\n"
 class ToyProject:
     """A copy of tests/run whose test programs are shell scripts."""
 
-    def __init__(self, script, names=("unit/test_toy",), slow=""):
+    def __init__(self, script, names=("unit/test_toy",), slow="", second_tries="test_toy it fails on purpose\n"):
         self.root = Path(TMP, "toy-%d" % len(os.listdir(TMP)))
         shutil.copytree(Path(ROOT, "tests/harness"), self.root / "tests/harness", ignore=shutil.ignore_patterns("c", "faults"))
         for name in "run", "__init__.py":
             shutil.copy(Path(ROOT, "tests", name), self.root / "tests")
         (self.root / "protocol").symlink_to(Path(ROOT, "protocol"))
         sources = {"tests/%s.c" % name: "#!/bin/sh\n" + script for name in names}
-        for path, text in {"tests/slow.txt": slow, "tests/expected-skips.txt": "", "Makefile": MAKEFILE, **sources}.items():
+        lists = {"tests/slow.txt": slow, "tests/expected-skips.txt": "", "tests/second-tries.txt": second_tries if "unit/test_toy" in names else ""}
+        for path, text in {**lists, "Makefile": MAKEFILE, **sources}.items():
             (self.root / path).parent.mkdir(parents=True, exist_ok=True)
             (self.root / path).write_text(text)
         self.call("make", "BUILD=build", *("build/tests/" + name for name in names)).check_returncode()
@@ -73,22 +74,28 @@ def python_script(code):
     return "%s -c 'import subprocess, tests.harness.penstock\n%s'" % (sys.executable, code)
 
 
+def a_test_that_the_list_lacks_gets_no_second_try():
+    for name in "unit/test_txn_power_cut", "unit/other/test_toy", "sim/test_toy":
+        done = ToyProject(FAIL_ONCE + "false", ["unit/test_toy", name]).run_tests("--exact", "tests/%s.c" % name, PENSTOCK_RETRY="1")
+        assert done.returncode == 1 and done.stdout.endswith("0 passed, 1 failed, 0 skipped\n")
+
+
+def a_line_of_the_list_needs_a_test_and_a_reason():
+    for line, complaint in ("test_toy", "gives no reason"), ("test_* a pattern", "do not exist"):
+        done = ToyProject("true", second_tries=line).run_tests()
+        assert done.returncode == 1 and complaint in done.stderr
+
+
 def some_failures_get_no_second_try():
-    cases = [("unit/test_toy", "kill -SEGV $$"),
-             ("unit/test_toy", python_script('subprocess.run(["sh", "-c", "kill -SEGV $$"]); raise ConnectionResetError')),
-             ("unit/test_toy", python_script('subprocess.run(["sh", "-c", "exit 139"]); raise ConnectionResetError')),
-             ("unit/test_toy", "bash -c 'sh -c \"kill -SEGV \\$\\$\"; false'"),
-             ("unit/test_toy", python_script('assert False, "3 were lost"')),
-             ("unit/test_toy", "echo 'penstock bug: log.c:1: expected more' >$PENSTOCK_TMP/data.log; false"),
-             ("unit/test_toy", "echo '==1==ERROR: LeakSanitizer: detected memory leaks'; false"),
-             ("unit/test_toy", "echo 'log.c:1:2: runtime error: signed integer overflow'; false"),
-             ("unit/test_toy", "echo 'VIOLATION: missing: orders-0'; false"),
-             ("unit/test_toy", python_script('assert False, "read_all gave less"')),
-             ("unit/test_toy", python_script('assert False, "status is 200, and not 403"')),
-             ("unit/test_toy", "echo '[   LINE   ] --- tests/unit/test_toy.c:3: error: Failure!'; false # records"),
-             ("sim/test_toy", "false"), ("unit/test_power_loss", "false"), ("unit/test_permissions", "false")]
-    for name, script in cases:
-        done = ToyProject(FAIL_ONCE + script, [name]).run_tests(PENSTOCK_RETRY="1")
+    scripts = ["kill -SEGV $$",
+               python_script('subprocess.run(["sh", "-c", "kill -SEGV $$"]); raise ConnectionResetError'),
+               python_script('subprocess.run(["sh", "-c", "exit 139"]); raise ConnectionResetError'),
+               "bash -c 'sh -c \"kill -SEGV \\$\\$\"; false'",
+               "echo 'penstock bug: log.c:1: expected more' >$PENSTOCK_TMP/data.log; false",
+               "echo '==1==ERROR: LeakSanitizer: detected memory leaks'; false",
+               "echo 'log.c:1:2: runtime error: signed integer overflow'; false"]
+    for script in scripts:
+        done = ToyProject(FAIL_ONCE + script).run_tests(PENSTOCK_RETRY="1")
         assert done.returncode == 1 and "gets no second try" in done.stdout, script
     assert "gets no second try: still running" in ToyProject("exec tail -f /dev/null").run_tests("--timeout", "1", PENSTOCK_RETRY="1").stdout
 
@@ -120,7 +127,8 @@ def the_shards_have_each_test_once():
     assert toy.run_tests("--list", "--speed", "ci").stdout.split() == ["tests/unit/test_3.c"]
 
 
-run(a_stale_program_is_refused, the_flags_of_a_build_do_not_make_it_stale, one_failure_among_repetitions_fails_the_run,
+run(a_test_that_the_list_lacks_gets_no_second_try, a_line_of_the_list_needs_a_test_and_a_reason,
+    a_stale_program_is_refused, the_flags_of_a_build_do_not_make_it_stale, one_failure_among_repetitions_fails_the_run,
     a_test_that_passes_twice_alone_is_listed_and_passes, one_pass_alone_is_not_enough_and_a_second_try_must_be_asked_for,
     some_failures_get_no_second_try, a_crash_fails_a_test_that_has_not_noticed_it, each_test_has_its_own_network_unless_it_downloads,
     the_shards_have_each_test_once)
