@@ -8,15 +8,16 @@ ROW='%-26s %-7s %7s  %-10s  %-9s  %s\n'
 
 is_part() { [[ " ${parts[*]} " = *" $1 "* ]]; }
 allowed_seconds() { echo "${long_part_seconds[$1]:-$PART_SECONDS}"; }
-reads_manual() { [[ " ${without_manual[*]} " != *" ${1%%-*} "* ]]; }
 
-# Prints a hash of all files that git does not ignore, whether they are committed or not. The arguments exclude more.
-hash_files() {
-    git ls-files -z --cached --others --exclude-standard -- . ":!$RESULTS" "$@" | LC_ALL=C sort -zu | xargs -0 sha256sum 2>/dev/null |
-        sha256sum | cut -c1-12
+# Prints the parts of the gate for --release, and all others for --search.
+parts_of() {
+    local name in_gate
+    in_gate=" $(for name in "${gate[@]}"; do names_for "$name"; done | tr '\n' ' ')"
+    for name in "${parts[@]}"; do
+        if [[ $in_gate = *" $name "* ]]; then [ "$1" = --release ]; else [ "$1" = --search ]; fi || continue
+        echo "$name"
+    done
 }
-
-source_of() { if reads_manual "$1"; then hash_files; else hash_files ':!*.md'; fi; }
 
 # Prints the part's result, seconds, date, commit and source. A line that is absent or malformed counts as no result.
 result_of() {
@@ -30,7 +31,7 @@ result_of() {
 save_result() {
     local name text
     text=$(
-        echo "# .ci/run writes this file. A part is finished when it has passed on the present source, which is a hash of the files."
+        echo "# .ci/run writes this file. A part is finished when it has passed on the present source, which is a hash of the files that it depends on."
         printf "$ROW" "# part" result seconds date commit source
         for name in "${parts[@]}"; do
             if [ "$name" = "$1" ]; then
@@ -52,11 +53,13 @@ expected_seconds() {
 # Prints each part's rank, date, name and state. The ranks order the work, and 4 means that the part is finished.
 # A part that has failed on this very source comes last, because it would otherwise use up every short run.
 states_of() {
-    local name result date commit source now with_manual without_pages
-    with_manual=$(hash_files) without_pages=$(hash_files ':!*.md')
+    local name result date commit source now own shared
+    local -A sources
+    shared=$(shared_source)
     for name; do
         read -r result _ date commit source < <(result_of "$name")
-        if reads_manual "$name"; then now=$with_manual; else now=$without_pages; fi
+        own=$(own_tests "$name")
+        now=${sources[$own]:=$(source_from "$shared" "$own")}
         case $result-$source in
         "passed-$now") echo "4 $date $name passed" ;;
         "FAILED-$now") echo "3 $date $name FAILED on this source" ;;
@@ -67,21 +70,21 @@ states_of() {
     done
 }
 
-unfinished_parts() { states_of "${parts[@]}" | sort -s -k1,2 | awk '$1 != 4 { print $3 }'; }
+unfinished_parts() { states_of "${scope_parts[@]}" | sort -s -k1,2 | awk '$1 != 4 { print $3 }'; }
 
 print_progress() {
     local left name seconds=0
     mapfile -t left < <(unfinished_parts)
     for name in "${left[@]}"; do seconds=$((seconds + $(expected_seconds "$name"))); done
-    echo "$((${#parts[@]} - ${#left[@]})) of ${#parts[@]} parts have passed on this source."
-    [ ${#left[@]} = 0 ] || echo "The rest takes up to about $(((seconds + 59) / 60)) minutes. To go on, run .ci/run --release --minutes 60."
+    echo "$((${#scope_parts[@]} - ${#left[@]})) of ${#scope_parts[@]} parts have passed on this source."
+    [ ${#left[@]} = 0 ] || echo "The rest takes up to about $(((seconds + 59) / 60)) minutes. To go on, run .ci/run $scope --minutes 60."
 }
 
 # Fails if one of these parts is not finished.
 print_status() {
     local rank name state status=0
     while read -r rank _ name state; do
-        is_part "$name" || refuse "$name is a stage of CI, and only the parts of the release check have a status."
+        is_part "$name" || refuse "$name is no part, and only the parts of the release check have a status."
         (($(expected_seconds "$name") <= $(allowed_seconds "$name"))) ||
             state+="; it took over $(($(allowed_seconds "$name") / 60)) minutes, so split it in .ci/steps.sh"
         printf '%-26s %s\n' "$name" "$state"

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2317 # .ci/run reads the variables, and calls the functions by name
+# shellcheck shell=bash disable=SC2034,SC2154,SC2317 # .ci/run reads the variables, and calls the functions by name
 # The stages of CI, and the parts of the release check. .ci/run includes this file.
 #
 # A part takes at most 20 minutes on two CPUs, unless long_part_seconds gives it more. Its name is that of its step, alone or with a hyphen and a suffix.
@@ -49,9 +49,11 @@ slow_tests() {
         run tests/run --build build/assertions --command "tests/histories/operations/run --ci --jobs $jobs"
 }
 
-# The test has no network, so Java's clients and the controller's jars are downloaded first.
+# A test of tests/run has no network, so Java's clients and the controller's jars are downloaded before it starts a cluster.
+download_java() { packages cluster && run python3 -m tests.clients.install java && compile $asserting controller; }
+
 three_nodes() {
-    packages cluster && run python3 -m tests.clients.install java && compile $asserting controller test-programs &&
+    download_java && compile $asserting test-programs &&
         run tests/run --build build/assertions --command "tests/cluster/run --ci --combined --faults kill"
 }
 
@@ -64,18 +66,52 @@ units_under_asan() {
         run tests/run --build $build --jobs $(($(nproc) + 1)) --exact "${tests[@]}"
 }
 
+# ---- the release check: the gate, and what each result depends on ----
+
+# These steps and parts must pass on the released code, in six hours on two CPUs. All other parts are the search.
+gate=(ci gcc asan tsan core debian13 oldest musl kernel chart cluster combined accidents life operations tiered-faults matrix-java histories-model
+    seeds browser clients deploy-{docker,systemd} release scenarios-{upgrade,releases,release_cluster,mirror} scenarios-{1..3})
+
+# Prints git's pathspecs for a part's own tests, and for their data and programs. sources.sh adds the Python modules that these import.
+# The shards of a step have the same tests, because a new test moves others between them.
+own_tests() {
+    local suite="tests/unit tests/sim tests/fuzz tests/integration tests/slow.txt tests/expected-skips.txt tests/lint tests/mutants"
+    # The pattern *[!y] leaves out the Python files, which count only where they are imported.
+    local clients="tests/clients/*/* tests/clients/*[!y] :!tests/clients/run" histories=":(glob)tests/histories/*"
+    local cluster=":(glob)tests/cluster/* tests/cluster/accidents tests/cluster/chaos tests/cluster/lives tests/cluster/loads tests/cluster/release $clients $histories"
+    suite+=" tests/histories tests/clients/*.c"
+    case $1 in
+    clang | gcc-* | asan-* | tsan | core) echo "$suite" ;;
+    debian13 | oldest | musl | toolchains-* | arm64-* | kernel-oldest | release-daemon) echo "$suite tests/platforms" ;;
+    kernel-tls | release-*) echo "tests/platforms tests/deploy :!tests/deploy/test_* $clients" ;;
+    tiered-faults) echo tests/integration/tier/test_{upload_faults,power_loss}.py ;;
+    scenarios-[0-9]*) echo "$cluster tests/cluster/scenarios tests/browser :!*.test.js" ;;
+    chart | scenarios-* | *-scenarios) echo "$cluster $(sed -E 's|^scenarios||; s|test_[a-z0-9_]+|tests/cluster/scenarios/&.py|g' <<<"${commands[$1]}")" ;;
+    cluster-chaos | combined | accidents-* | life | chaos-* | tiered-chaos) echo "$cluster" ;;
+    operations | matrix-*) echo "$histories tests/histories/operations $clients" ;;
+    *-model) echo "$histories tests/histories/model" ;;
+    histories-*) echo "$histories tests/histories/kafka $clients" ;;
+    seeds | search-*) echo "$cluster tests/histories/operations tests/sim" ;;
+    browser) echo tests/browser ;;
+    clients-* | tiered-clients | kafka-* | schemas | streams-* | librdkafka-*)
+        echo "tests/clients tests/integration/*.[ch] tests/integration/security/test_secure_path.py tests/unit/protocol/decode"
+        ;;
+    deploy-*) echo "tests/deploy/test_${1#deploy-}.py tests/deploy/*/* tests/deploy/*[!y] $clients" ;;
+    endurance-*) echo "tests/bench $clients" ;;
+    *) echo . ;;
+    esac
+}
+
 # ---- the release check: linters, compilers and sanitizers ----
 
-# A change of a Markdown file does not make these steps run again.
-without_manual=(clang tsan debian13 oldest musl kernel combined accidents life operations chaos matrix streams librdkafka histories search endurance)
-
-part style lint_style
-part lint lint_code
+part ci all_stages
+shortcut style lint_style
+shortcut lint lint_code
 part clang with_clang
 shards gcc 2 with_packaged_daemon share_of_tests
 part gcc-releases with_packaged_daemon beside_earlier_releases
 shards asan 4 under_asan share_of_tests
-part asan-releases under_asan beside_earlier_releases
+shortcut asan-releases under_asan beside_earlier_releases
 part tsan under_tsan
 part core without_services
 part debian13 platform debian-13
@@ -83,7 +119,8 @@ part oldest platform toolchain oldest
 part musl platform toolchain musl
 for name in oldest musl newest; do part "toolchains-$name" platform toolchain $name check; done
 shards arm64 4 emulated
-part kernel with_kernel_tls
+part kernel-oldest under_oldest_kernel
+part kernel-tls with_kernel_tls
 
 # Unlike gcc's warnings, clang's do not depend on optimization.
 with_clang() { packages develop && compile CC=clang CONFIG=debug BUILD=build/clang CFLAGS="-O0 -g0" $mold unit-bins; }
@@ -95,8 +132,8 @@ under_asan() {
     packages develop && compile CONFIG=asan $mold unit-bins && ulimit -n 1024 && "$@" --build build/asan --jobs $(($(nproc) + 1))
 }
 
-# test_all_ways_out starts clusters without a network, so the controller's jars are downloaded first.
-share_of_tests() { packages cluster && compile $asserting controller && PENSTOCK_EARLIER_RELEASES=no run tests/run --shard "$@"; }
+# test_all_ways_out starts clusters.
+share_of_tests() { download_java && PENSTOCK_EARLIER_RELEASES=no run tests/run --shard "$@"; }
 
 beside_earlier_releases() {
     local tests
@@ -108,6 +145,8 @@ under_tsan() { packages develop && compile CONFIG=tsan $mold build/tsan/penstock
 without_services() { packages develop && check $asserting check-core; }
 platform() { packages develop && run "tests/platforms/$1" "${@:2}"; }
 emulated() { packages release && platform arm64 --shard "$1"; }
+
+under_oldest_kernel() { packages develop kernels && compile $asserting unit-bins && run tests/platforms/kernel 5.10 tests; }
 
 # Debian 11's kernel was built without TLS, so Debian 12's is the oldest one that has it.
 with_kernel_tls() { packages develop cluster kernels && compile $asserting build/assertions/penstockd && run tests/platforms/kernel 6.1 tls; }
@@ -140,6 +179,7 @@ shards matrix 8 operations --singles --pairs --jobs 4 --shard
 part histories-model model --seed 1 --histories 100
 part histories-kafka kafka_histories --histories 200 --shrink 1
 part histories-streams kafka_histories --streams --histories 150
+part seeds search_seeds --seed 1
 shards search 3 new_seeds
 
 cluster_run() { packages develop cluster && check check-cluster CLUSTER_ARGS="$*"; }
@@ -159,9 +199,12 @@ tiered_faults() {
         PENSTOCK_SEED=2 PENSTOCK_ROUNDS=18 run tests/run --build build/assertions tier/test_power_loss
 }
 
-new_seeds() {
+new_seeds() { search_seeds; }
+
+# shellcheck disable=SC2120 # the part `seeds` passes arguments
+search_seeds() {
     packages develop cluster && compile $asserting test-programs build/assertions/tests/sim/broker/test_histories &&
-        run tests/histories/search --seconds 600 --jobs $((($(nproc) + 1) / 2))
+        run tests/histories/search --seconds 600 --jobs $((($(nproc) + 1) / 2)) "$@"
 }
 
 # ---- the release check: other projects' programs, and the packages ----
@@ -178,7 +221,7 @@ shards librdkafka 3 librdkafka_tests
 for name in tests/deploy/test_*.py; do name=$(basename "$name" .py) && part "deploy-${name#test_}" deployed "$name"; done
 part endurance-hour on_packaged_daemon tests/bench/endurance.py
 part endurance-benchmark on_packaged_daemon tests/bench/production.py --quick
-declare -A long_part_seconds=([endurance-hour]=4500)
+declare -A long_part_seconds=([ci]=1500 [chaos-combined]=3600 [endurance-hour]=4500)
 part release-files release_files
 part release-install release_installed
 part release-daemon release_daemon

@@ -1,10 +1,15 @@
-# Runs all parts of the release check side by side: each night, on request, and for a release.
+# Runs the parts of the release check side by side: the gate for a tag, the search each week, and either on request.
 name: Release check
 
 on:
   schedule:
-    - cron: "47 2 * * *"
+    - cron: "47 2 * * 6"
   workflow_dispatch:
+    inputs:
+      search:
+        description: Run the search instead of the gate
+        type: boolean
+        default: false
   workflow_call:
 
 permissions:
@@ -20,8 +25,10 @@ jobs:
       - uses: actions/checkout@v7
       # A list that is empty or cut short would let a release pass without its checks, so both fail this step.
       - id: list
+        env:
+          SCOPE: ${{ (github.event_name == 'schedule' || inputs.search) && '--search' || '--release' }}
         run: |
-          names=$(.ci/run --release --list)
+          names=$(.ci/run "$SCOPE" --list)
           test -n "$names"
           parts=$(jq -cnR '[inputs]' <<<"$names")
           echo "parts=$parts" >>"$GITHUB_OUTPUT"
@@ -34,7 +41,8 @@ jobs:
     container:
       image: debian:12
       options: --privileged --init --volume /tmp
-    timeout-minutes: ${{ matrix.part == 'endurance-hour' && 100 || 45 }}
+    # The longest part takes an hour, and each job installs and builds first.
+    timeout-minutes: 100
     strategy:
       fail-fast: false
       matrix:

@@ -34,7 +34,9 @@ def unused_functions(path):
 
 
 def main():
-    in_ci = {test for line in output_of(".ci/run", "--release", "--dry-run") for test in tests_of(shlex.split(line))}
+    # The part `ci` only selects among the tests of other parts.
+    parts = [part for scope in ("--release", "--search") for part in output_of(".ci/run", scope, "--list") if part != "ci"]
+    in_ci = {test for line in output_of(".ci/run", "--dry-run", *parts) for test in tests_of(shlex.split(line))}
     files = [path for path in output_of("git", "ls-files") if TEST_FILE.search(path) and not path.startswith((".ci/", *NOT_TESTS))]
     problems = ["%s: no part of the release check runs this test; add it in .ci/steps.sh, or move it to where tests/run finds it" % test
                 for test in [*files, *SUITES, *LONG_SUITES] if test not in in_ci]

@@ -1,5 +1,6 @@
 """The release check remembers which parts have passed on which source, and only CI gives a test a second try."""
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -8,12 +9,15 @@ from tests import ROOT
 from tests.harness.penstock import TMP, left_out, run
 
 TOY_STEPS = """
-without_manual=(long)
+gate=(short long)
+own_tests() { case $1 in short) echo . ;; *) echo "tests/${1%-*}" ;; esac; }
 note() { echo "$1${PENSTOCK_RETRY:+ with retries}" >>build/ran && [ ! -e "build/break-$1" ]; }
 stage first note first
 stage second note second
 part short note short
 shards long 2 note
+part wide note wide
+shortcut strict all_stages
 """
 # Scripts and habits use these names.
 STEPS = """style gcc clang lint asan core tsan debian13 oldest musl kernel cluster combined chart browser operations life accidents clients streams kafka
@@ -45,10 +49,11 @@ def only_the_stages_of_ci_get_a_second_try():
     toy = ToyProject("retries")
     assert toy.ci() == (0, ["first with retries", "second with retries"]) and toy.results.read_text() == ""
     assert toy.output.endswith("2 passed, 0 failed\n")
-    assert toy.ci("--all") == (0, ["first with retries", "second with retries", "short", "1/2", "2/2"])
+    assert toy.ci("--all") == (0, ["first with retries", "second with retries", "short", "1/2", "2/2", "wide"])
+    assert toy.ci("strict") == (0, ["first", "second"]) and "strict" not in toy.results.read_text()
     assert toy.ci("long") == (0, ["1/2", "2/2"])
     (toy.root / "build/break-first").touch()
-    assert toy.ci() == (1, ["first with retries"])
+    assert toy.ci() == (1, ["first with retries"]) and toy.ci("strict") == (1, ["first"])
 
 
 def a_part_runs_again_when_its_source_has_changed():
@@ -61,7 +66,25 @@ def a_part_runs_again_when_its_source_has_changed():
     (toy.root / "new.c").write_text("not committed")
     assert toy.ci("--release", "--status") == (1, []) and toy.output.count("passed on other source") == 3
     assert toy.ci("--release") == (0, ["short", "1/2", "2/2"])
-    assert [line.split()[:2] for line in toy.results.read_text().splitlines()[2:]] == [["short", "passed"], ["long-1", "passed"], ["long-2", "passed"]]
+    assert [line.split()[:2] for line in toy.results.read_text().splitlines()[2:5]] == [["short", "passed"], ["long-1", "passed"], ["long-2", "passed"]]
+
+
+def a_result_depends_only_on_shared_files_and_on_its_own_tests():
+    toy = ToyProject("own")
+    long, wide = ["1/2", "2/2"], ["wide"]
+    for path, text, again in [("tests/harness/broker.py", "", long + wide),
+                              ("tests/long/run", "from tests.wide import (first,\n    second)\n", long),
+                              ("tests/wide/test_other.py", "", wide),
+                              ("tests/wide/second.py", "import tests.third\n", long + wide),
+                              ("tests/third.py", "", long + wide),
+                              ("tests/long/README.md", "", []),
+                              ("broker/docs/guides/picture.png", "", []),
+                              ("tests/harness/broker.py", "more", long + wide)]:
+        (toy.root / path).parent.mkdir(parents=True, exist_ok=True)
+        (toy.root / path).write_text(text)
+        subprocess.run(["git", "add", path], cwd=toy.root, env={"PATH": os.environ["PATH"]}, check=True)
+        assert toy.ci("--release")[1] + toy.ci("--search")[1] == ["short", *again], path
+    assert toy.ci("--search", "--status") == (0, []) and "1 of 1 parts" in toy.output
 
 
 def a_failed_part_stays_unfinished_and_does_not_hold_up_the_others():
@@ -102,14 +125,17 @@ def each_step_has_parts_and_each_part_has_a_line():
     def names(*words):
         return subprocess.run([".ci/run", "--list", *words], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.split()
     lines = [line.split()[0] for line in Path(ROOT, ".ci/release-check.txt").read_text().splitlines() if not line.startswith("#")]
-    assert sorted(names(*STEPS)) == sorted(names("--release"))
-    assert lines == names("--release"), "the next part that runs corrects the file; .ci/run style is the quickest"
+    parts = names("--release") + names("--search")
+    assert sorted(names(*STEPS, "ci", "seeds")) == sorted([*parts, "style", "lint"]) and names("asan-releases")
+    gate = re.search(r"(?m)^gate=\(([^)]*)\)", Path(ROOT, ".ci/steps.sh").read_text())[1].replace("\n", " ")
+    assert sorted(names(*subprocess.check_output(["bash", "-c", "echo " + gate], text=True).split())) == sorted(names("--release"))
+    assert sorted(lines) == sorted(parts), "the next part that runs corrects the file; .ci/run core is a quick one"
 
 
 if shutil.which("git"):
     run(only_the_stages_of_ci_get_a_second_try, a_part_runs_again_when_its_source_has_changed,
         a_failed_part_stays_unfinished_and_does_not_hold_up_the_others, a_run_begins_only_the_parts_that_fit_into_its_time,
-        a_missing_or_malformed_result_is_no_pass, wrong_arguments_run_nothing)
+        a_missing_or_malformed_result_is_no_pass, a_result_depends_only_on_shared_files_and_on_its_own_tests, wrong_arguments_run_nothing)
 else:
     left_out("the release check needs git")
 run(each_step_has_parts_and_each_part_has_a_line)
