@@ -92,8 +92,9 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
         stay_standalone(broker, settings.dir);
     settings.peers = broker->api.peers = broker->cluster.peers;
     broker->api.copy_limits = in_cluster(broker->cluster.peers) ? &broker->cluster.limits : NULL;
-    broker->config_context =
-        (struct broker_config_context){broker->options, &broker->file_options, broker->api.certificates};
+    broker->config_context = (struct broker_config_context){.options = broker->options,
+                                                            .file_options = &broker->file_options,
+                                                            .certificates = broker->api.certificates};
     config_rules_fill(&settings.rules, &broker->config_context);
     status = metadata_open(&settings, &broker->api.metadata, &text);
     if (status != PST_OK)

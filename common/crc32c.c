@@ -144,7 +144,8 @@ static uint64_t fold_factor(unsigned power)
 
 static struct fold_factors fold_factors(unsigned distance_bits)
 {
-    return (struct fold_factors){fold_factor(distance_bits + 64), fold_factor(distance_bits)};
+    return (struct fold_factors){.first = fold_factor(distance_bits + 64),
+                                 .second = fold_factor(distance_bits)};
 }
 
 static void make_fold_factors(void)

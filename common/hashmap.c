@@ -59,7 +59,8 @@ void *hashmap_get(const struct hashmap *map, struct str key)
 static enum pst_status grow_hashmap(struct hashmap *map)
 {
     size_t capacity = map->capacity == 0 ? CAPACITY_FIRST : map->capacity * 2;
-    struct hashmap bigger = {calloc(capacity, sizeof *bigger.slots), capacity, map->count};
+    struct hashmap bigger = {
+        .slots = calloc(capacity, sizeof *bigger.slots), .capacity = capacity, .count = map->count};
 
     if (bigger.slots == NULL)
         return PST_NOMEM;

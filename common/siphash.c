@@ -36,8 +36,10 @@ static inline void absorb(struct state *s, uint64_t word)
 
 struct hash128 siphash128(const uint64_t key[2], struct str s)
 {
-    struct state state = {key[0] ^ 0x736f6d6570736575u, key[1] ^ 0x646f72616e646f6du ^ 0xee,
-                          key[0] ^ 0x6c7967656e657261u, key[1] ^ 0x7465646279746573u};
+    struct state state = {.v0 = key[0] ^ 0x736f6d6570736575u,
+                          .v1 = key[1] ^ 0x646f72616e646f6du ^ 0xee,
+                          .v2 = key[0] ^ 0x6c7967656e657261u,
+                          .v3 = key[1] ^ 0x7465646279746573u};
     const char *at = s.at;
     size_t left = s.length;
     uint64_t word;

@@ -27,7 +27,8 @@ bool aborted_filter_reset(struct aborted_filter *filter, size_t count)
 
 void aborted_filter_add(struct aborted_filter *filter, int64_t producer_id, int64_t first_offset)
 {
-    filter->entries[filter->count++] = (struct aborted_entry){producer_id, first_offset, false};
+    filter->entries[filter->count++] =
+        (struct aborted_entry){.producer_id = producer_id, .first_offset = first_offset, .has_ended = false};
 }
 
 bool aborted_filter_read(struct aborted_filter *filter, const struct fetch_response_partition_data *data)
@@ -56,7 +57,8 @@ static int compare_aborted_entries(const void *a, const void *b)
 static struct aborted_entry *find_aborted_entry(const struct aborted_filter *filter,
                                                 const struct record_batch_info *batch)
 {
-    struct aborted_entry here = {batch->producer_id, batch->last_offset, false};
+    struct aborted_entry here = {
+        .producer_id = batch->producer_id, .first_offset = batch->last_offset, .has_ended = false};
     size_t low = 0;
     size_t high = filter->count;
 

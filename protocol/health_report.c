@@ -377,7 +377,8 @@ void health_report_add_replicas(struct health_report *report, struct replica_pro
 bool health_leader_is_offline(const struct replica_problem *problems, size_t count, struct str topic,
                               int32_t partition, int32_t leader)
 {
-    const struct replica_problem wanted = {CHECK_NO_LEADER, topic, partition, leader};
+    const struct replica_problem wanted = {
+        .check = CHECK_NO_LEADER, .topic = topic, .partition = partition, .broker = leader};
 
     return count > 0 && bsearch(&wanted, problems, count, sizeof wanted, compare_replica_problems) != NULL;
 }

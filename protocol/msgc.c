@@ -139,7 +139,7 @@ static int parse_number(const char *text, const char *what)
 /* Parses "none", "3", "3+" or "3-7". */
 static struct versions parse_versions(const char *text)
 {
-    struct versions versions = {1, 0};
+    struct versions versions = {.low = 1, .high = 0};
     char *end;
 
     if (strcmp(text, "none") == 0)
@@ -293,7 +293,7 @@ static void parse_field(struct message *message, struct type *type, int depth)
     if (type->field_count == FIELDS_MAX)
         fail(line_number, "more than %d fields", FIELDS_MAX);
     field = &type->fields[type->field_count++];
-    *field = (struct field){.line = line_number, .tag = -1, .null_versions = {1, 0}};
+    *field = (struct field){.line = line_number, .tag = -1, .null_versions = {.low = 1, .high = 0}};
     if (word_count - opens < 3)
         fail(line_number, "expected: Name type versions [null V] [tag N] [default X] [ignorable] [{]");
     copy_name(field->name, words[0], "field name");

@@ -16,7 +16,7 @@ static inline struct record_fields record_fields_of(struct str bytes)
 {
     const uint8_t *at = (const uint8_t *)bytes.at;
 
-    return (struct record_fields){at, at + bytes.length, false};
+    return (struct record_fields){.at = at, .end = at + bytes.length, .is_malformed = false};
 }
 
 static inline int64_t take_record_number(struct record_fields *fields, size_t bytes_max)

@@ -134,7 +134,8 @@ static enum pst_status finish_stream_cut(struct record_stream *stream)
 
 static struct record_fields stream_fields_at(const struct record_stream *stream, size_t position)
 {
-    return (struct record_fields){stream->at + position, stream->at + stream->length, false};
+    return (struct record_fields){
+        .at = stream->at + position, .end = stream->at + stream->length, .is_malformed = false};
 }
 
 /* Leaves out the value of the current record, whose key has its length at `key_at`, if it is too long. */
@@ -186,7 +187,8 @@ static enum pst_status read_stream_record(struct record_stream *stream, size_t k
         return status;
     if (stream->length < size)
         return PST_CORRUPT;
-    fields = (struct record_fields){stream->at + key_at, stream->at + size, false};
+    fields =
+        (struct record_fields){.at = stream->at + key_at, .end = stream->at + size, .is_malformed = false};
     status = take_record_rest(&fields, stream->cut_bytes > 0, ret);
     if (status != PST_OK)
         return status;

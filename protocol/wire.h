@@ -22,7 +22,7 @@ static inline struct wire_reader wire_reader_of(const void *bytes, size_t length
 {
     const uint8_t *at = bytes;
 
-    return (struct wire_reader){at, length == 0 ? at : at + length, PST_OK};
+    return (struct wire_reader){.at = at, .end = length == 0 ? at : at + length, .status = PST_OK};
 }
 
 static inline size_t wire_left(const struct wire_reader *r)

@@ -8,7 +8,9 @@ bool removing_setting_find(const char *key, struct removing_setting *ret)
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
         if (row->removal != REMOVES_NEVER &&
             (strcmp(row->name, key) == 0 || (row->option != NULL && strcmp(row->option, key) == 0))) {
-            *ret = (struct removing_setting){row->name, row->initial, config_keeps_fewer_records};
+            *ret = (struct removing_setting){.name = row->name,
+                                             .initial = row->initial,
+                                             .keeps_fewer_records = config_keeps_fewer_records};
             return true;
         }
     }

@@ -39,9 +39,11 @@ static bool take_list(struct group_collector *collector, const struct list_group
 
         if (!ARRAY_RESERVE(collector->groups, collector->capacity, collector->count + 1))
             return false;
-        collector->groups[collector->count++] = (struct pst_group_listing){
-            copy(collector->arena, from->group_id), copy(collector->arena, from->protocol_type),
-            copy(collector->arena, from->group_state), copy(collector->arena, from->group_type)};
+        collector->groups[collector->count++] =
+            (struct pst_group_listing){.group_id = copy(collector->arena, from->group_id),
+                                       .protocol_type = copy(collector->arena, from->protocol_type),
+                                       .state = copy(collector->arena, from->group_state),
+                                       .type = copy(collector->arena, from->group_type)};
     }
     return true;
 }

@@ -327,9 +327,12 @@ static void copy_producers(struct arena *arena, struct pst_partition_producers *
     for (size_t i = 0; states != NULL && i < count; i++) {
         const struct describe_producers_response_producer_state *source = &from->active_producers[i];
 
-        states[i] = (struct pst_producer_state){source->producer_id,       source->producer_epoch,
-                                                source->last_sequence,     source->last_timestamp,
-                                                source->coordinator_epoch, source->current_txn_start_offset};
+        states[i] = (struct pst_producer_state){.producer_id = source->producer_id,
+                                                .producer_epoch = source->producer_epoch,
+                                                .last_sequence = source->last_sequence,
+                                                .last_timestamp_ms = source->last_timestamp,
+                                                .coordinator_epoch = source->coordinator_epoch,
+                                                .transaction_start_offset = source->current_txn_start_offset};
     }
     to->producers = states;
     to->producer_count = states == NULL ? 0 : count;
@@ -441,12 +444,12 @@ static bool copy_dir(struct arena *arena, struct pst_log_dir *to,
         for (int32_t k = 0; k < from->topics[i].partitions_count; k++) {
             const struct describe_log_dirs_response_partition *source = &from->topics[i].partitions[k];
 
-            replicas[to->replica_count++] = (struct pst_replica_size){topic,
-                                                                      source->partition_index,
-                                                                      source->partition_size,
-                                                                      source->offset_lag,
-                                                                      source->is_future_key,
-                                                                      source->is_mapped};
+            replicas[to->replica_count++] = (struct pst_replica_size){.topic = topic,
+                                                                      .partition = source->partition_index,
+                                                                      .size_bytes = source->partition_size,
+                                                                      .offset_lag = source->offset_lag,
+                                                                      .future = source->is_future_key,
+                                                                      .mapped = source->is_mapped};
         }
     }
     return true;
@@ -470,8 +473,11 @@ static bool add_remote_sizes(struct arena *arena, struct pst_log_dirs *result, c
             const struct describe_log_dirs_response_partition *source = &from->topics[i].partitions[k];
 
             if (source->remote_bytes != 0 || source->backlog_bytes != 0)
-                sizes[result->remote_size_count++] = (struct pst_remote_size){
-                    replica->topic, replica->partition, source->remote_bytes, source->backlog_bytes};
+                sizes[result->remote_size_count++] =
+                    (struct pst_remote_size){.topic = replica->topic,
+                                             .partition = replica->partition,
+                                             .remote_bytes = source->remote_bytes,
+                                             .backlog_bytes = source->backlog_bytes};
         }
     }
     return true;

@@ -546,8 +546,10 @@ static pst_err_t copy_versions(const struct reply *reply, const struct pst_api_v
     for (size_t i = 0; i < count; i++) {
         const struct api *api = api_find(response->api_keys[i].api_key);
 
-        ranges[i] = (struct pst_api_range){response->api_keys[i].api_key, response->api_keys[i].min_version,
-                                           response->api_keys[i].max_version, api == NULL ? NULL : api->name};
+        ranges[i] = (struct pst_api_range){.key = response->api_keys[i].api_key,
+                                           .version_min = response->api_keys[i].min_version,
+                                           .version_max = response->api_keys[i].max_version,
+                                           .name = api == NULL ? NULL : api->name};
     }
     qsort(ranges, count, sizeof *ranges, compare_apis);
     result->broker = reply->broker;

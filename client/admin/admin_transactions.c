@@ -24,9 +24,11 @@ static pst_err_t take_transaction_listings(const struct reply *reply, struct are
         return error_set_code(error, response->error_code);
     for (int32_t i = 0; i < response->transaction_states_count; i++) {
         const struct list_transactions_response_transaction_state *from = &response->transaction_states[i];
-        const struct pst_transaction_listing listing = {arena_str_dup(arena, from->transactional_id),
-                                                        arena_str_dup(arena, from->transaction_state),
-                                                        from->producer_id, reply->broker};
+        const struct pst_transaction_listing listing = {
+            .transactional_id = arena_str_dup(arena, from->transactional_id),
+            .state = arena_str_dup(arena, from->transaction_state),
+            .producer_id = from->producer_id,
+            .coordinator = reply->broker};
 
         buf_append(listings, &listing, sizeof listing);
         if (listing.transactional_id == NULL || listing.state == NULL || listings->status != PST_OK)

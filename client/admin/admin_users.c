@@ -46,8 +46,8 @@ static bool copy_user(struct arena *arena, struct pst_user *to,
     if (credentials == NULL || to->name == NULL || to->text == NULL)
         return false;
     for (size_t i = 0; i < count; i++)
-        credentials[i] = (struct pst_credential){from->credential_infos[i].mechanism,
-                                                 from->credential_infos[i].iterations};
+        credentials[i] = (struct pst_credential){.mechanism = from->credential_infos[i].mechanism,
+                                                 .iterations = from->credential_infos[i].iterations};
     qsort(credentials, count, sizeof *credentials, compare_password_kinds);
     to->credentials = credentials;
     to->credential_count = count;

@@ -178,8 +178,10 @@ struct group_row *group_rows_get(struct group_rows *rows, const char *topic, int
         return NULL;
     memmove(&rows->rows[low + 1], &rows->rows[low], (rows->count - low) * sizeof *rows->rows);
     rows->count++;
-    rows->rows[low] = (struct group_row){
-        .topic = topic, .partition = partition, .offsets = {-1, -1, -1}, .leader_epoch = -1};
+    rows->rows[low] = (struct group_row){.topic = topic,
+                                         .partition = partition,
+                                         .offsets = {.committed = -1, .start = -1, .end = -1},
+                                         .leader_epoch = -1};
     return &rows->rows[low];
 }
 

@@ -186,7 +186,7 @@ static int64_t due_us(const struct perf *perf, int64_t index)
 
 static void sleep_until(int64_t time_us)
 {
-    struct timespec until = {time_us / 1000000, time_us % 1000000 * 1000};
+    struct timespec until = {.tv_sec = time_us / 1000000, .tv_nsec = time_us % 1000000 * 1000};
 
     if (time_us > cli_now_us())
         clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL);

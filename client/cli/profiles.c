@@ -41,7 +41,12 @@ struct profiles {
 };
 
 static const struct cli_flag flags[] = {
-    {0, "replace", NULL, CLI_SWITCH(struct profiles, replace), "save", "replace an existing profile"},
+    {.letter = 0,
+     .name = "replace",
+     .value = NULL,
+     .target = CLI_SWITCH(struct profiles, replace),
+     .verbs = "save",
+     .help = "replace an existing profile"},
 };
 
 static int report_profile_error(const struct cli *cli, const char *path)

@@ -31,7 +31,7 @@ static void fetch_offset_ranges(struct description *description)
 
     description->ranges = layout_array(layout, layout->row_count, sizeof *description->ranges);
     for (size_t i = 0; i < layout->row_count; i++)
-        description->ranges[i] = (struct offset_range){-1, -1};
+        description->ranges[i] = (struct offset_range){.start = -1, .end = -1};
     for (size_t next = 0; next < layout->row_count;) {
         size_t count = 0;
 
@@ -47,7 +47,7 @@ static void fetch_offset_ranges(struct description *description)
         for (size_t i = 0; i < count; i++)
             if (queries[i].outcome.code == 0 && queries[count + i].outcome.code == 0)
                 description->ranges[rows[i]] =
-                    (struct offset_range){queries[i].offset, queries[count + i].offset};
+                    (struct offset_range){.start = queries[i].offset, .end = queries[count + i].offset};
     }
 }
 

@@ -46,8 +46,8 @@ bool unfinished_add(struct unfinished *set, const struct pst_message *messages, 
             unfinished_remove_from(set, messages[0].offset);
             return false;
         }
-        set->ranges[set->end++] =
-            (struct unfinished_range){it->offset, it->offset, it->leader_epoch, it->generation};
+        set->ranges[set->end++] = (struct unfinished_range){
+            .first = it->offset, .last = it->offset, .epoch = it->leader_epoch, .generation = it->generation};
     }
     return true;
 }

@@ -416,7 +416,8 @@ static void apply_partition_metadata(struct topic *topic, const struct metadata_
     leader = &topic->leaders[from->partition_index];
     if (from->leader_epoch >= 0 && from->leader_epoch < leader->epoch)
         return; /* older than the epoch that another broker reported */
-    *leader = (struct leader){from->leader_id, from->leader_epoch, from->error_code};
+    *leader =
+        (struct leader){.node_id = from->leader_id, .epoch = from->leader_epoch, .error = from->error_code};
     if (from->error_code == KAFKA_LEADER_NOT_AVAILABLE)
         leader->node_id = -1;
 }
@@ -528,7 +529,7 @@ static void apply_topic_metadata(struct cluster *cluster, const struct metadata_
         if (leaders == NULL)
             return;
         for (int32_t i = topic->partition_count; i < from->partitions_count; i++)
-            leaders[i] = (struct leader){-1, -1, KAFKA_LEADER_NOT_AVAILABLE};
+            leaders[i] = (struct leader){.node_id = -1, .epoch = -1, .error = KAFKA_LEADER_NOT_AVAILABLE};
         topic->leaders = leaders;
         topic->partition_count = from->partitions_count;
     }

@@ -46,7 +46,8 @@ static enum pst_status run_login_callback(struct token_source *source, bool refu
                                           struct buf *reason)
 {
     const struct login_callback *callback = CONTAINER_OF(source, struct login_callback, source);
-    struct pst_login login = {callback->wants_token, PST_DENIED, token, reason};
+    struct pst_login login = {
+        .wants_token = callback->wants_token, .status = PST_DENIED, .secret = token, .reason = reason};
 
     callback->on_login(&login, refused, callback->arg);
     if (login.status == PST_DENIED)

@@ -200,7 +200,7 @@ static bool is_batch_selected(const struct batch *batch, enum batch_selection se
 void producer_fail_batches(struct pst_producer *producer, enum batch_selection selection, pst_err_t code,
                            const char *text)
 {
-    struct batch_result result = {code, text, -1, -1};
+    struct batch_result result = {.code = code, .text = text, .base_offset = -1, .append_time_ms = -1};
     struct list failed;
 
     list_init(&failed);

@@ -284,7 +284,7 @@ static void handle_batch_response(struct pst_producer *producer, struct batch *b
 
 static void complete_all_batches(struct sending *sending, pst_err_t code, const char *text)
 {
-    struct batch_result result = {code, text, -1, -1};
+    struct batch_result result = {.code = code, .text = text, .base_offset = -1, .append_time_ms = -1};
 
     for (size_t i = 0; i < sending->count; i++) {
         struct batch *batch = sending->batches[i];
@@ -332,8 +332,10 @@ static void take_produce_response(struct sending *sending, const struct produce_
             struct batch *batch =
                 take_batch(sending, &hint, topic->name, &topic->topic_id, version >= 13, part->index);
             char text[PST_ERROR_TEXT_BYTES];
-            struct batch_result result = {part->error_code, text, part->base_offset,
-                                          part->log_append_time_ms};
+            struct batch_result result = {.code = part->error_code,
+                                          .text = text,
+                                          .base_offset = part->base_offset,
+                                          .append_time_ms = part->log_append_time_ms};
 
             if (batch == NULL)
                 continue;
@@ -642,7 +644,8 @@ static void expire_batches(struct pst_producer *producer)
 
     while ((late = take_late(producer)) != NULL) {
         char text[PST_ERROR_TEXT_BYTES];
-        struct batch_result result = {PST_ERR_DELIVERY_TIMED_OUT, text, -1, -1};
+        struct batch_result result = {
+            .code = PST_ERR_DELIVERY_TIMED_OUT, .text = text, .base_offset = -1, .append_time_ms = -1};
         const char *obstacle = obstacle_of(producer, late);
 
         snprintf(text, sizeof text, "%s%s%.170s", pst_err_text(result.code),

@@ -277,7 +277,10 @@ void producer_metadata_changed(struct cluster_listener *listener)
         struct batch *batch = CONTAINER_OF(link, struct batch, link);
 
         producer_batch_finish(producer, batch,
-                              &(struct batch_result){batch->refusal, pst_err_text(batch->refusal), -1, -1});
+                              &(struct batch_result){.code = batch->refusal,
+                                                     .text = pst_err_text(batch->refusal),
+                                                     .base_offset = -1,
+                                                     .append_time_ms = -1});
     }
     producer_signal_progress(producer);
     producer_pump(producer);

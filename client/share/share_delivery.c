@@ -24,9 +24,10 @@ struct share_delivery *share_delivery_new(const struct share_fetch_response_part
     if (delivery == NULL)
         return NULL;
     for (size_t i = 0; i < count; i++)
-        delivery->ranges[i] = (struct share_acquired_range){from->acquired_records[i].first_offset,
-                                                            from->acquired_records[i].last_offset,
-                                                            from->acquired_records[i].delivery_count};
+        delivery->ranges[i] =
+            (struct share_acquired_range){.first = from->acquired_records[i].first_offset,
+                                          .last = from->acquired_records[i].last_offset,
+                                          .delivery_count = from->acquired_records[i].delivery_count};
     qsort(delivery->ranges, count, sizeof *delivery->ranges, compare_acquired_ranges);
     for (const struct share_acquired_range *range = delivery->ranges; range < delivery->ranges + count;
          range++) {

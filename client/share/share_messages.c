@@ -67,8 +67,10 @@ bool share_fetch_fill(struct share_fetch_request *to, const struct buf *targets,
         for (; acks_left > 0 && ack->partition == target[i].partition &&
                uuid_equal(&ack->topic_id, &topic->topic_id);
              acks_left--, ack++) {
-            *batch++ =
-                (struct share_fetch_request_acknowledgement_batch){ack->first, ack->last, &ack->type, 1};
+            *batch++ = (struct share_fetch_request_acknowledgement_batch){.first_offset = ack->first,
+                                                                          .last_offset = ack->last,
+                                                                          .acknowledge_types = &ack->type,
+                                                                          .acknowledge_types_count = 1};
             partition->acknowledgement_batches_count++;
         }
     }
@@ -99,8 +101,10 @@ bool share_acknowledge_fill(struct share_acknowledge_request *to, const struct b
                 (struct share_acknowledge_request_acknowledge_partition){ack[i].partition, &batch[i], 0};
             topic->partitions_count++;
         }
-        batch[i] = (struct share_acknowledge_request_acknowledgement_batch){ack[i].first, ack[i].last,
-                                                                            &ack[i].type, 1};
+        batch[i] = (struct share_acknowledge_request_acknowledgement_batch){.first_offset = ack[i].first,
+                                                                            .last_offset = ack[i].last,
+                                                                            .acknowledge_types = &ack[i].type,
+                                                                            .acknowledge_types_count = 1};
         partition->acknowledgement_batches_count++;
         to->is_renew_ack |= ack[i].type == PST_ACK_RENEW;
     }

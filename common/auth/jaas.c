@@ -197,7 +197,7 @@ static void set_option(struct jaas_module *module, struct str name, struct str v
 
     while (i < module->option_count && !str_equal(module->options[i].name, name))
         i++;
-    module->options[i] = (struct jaas_option){name, value};
+    module->options[i] = (struct jaas_option){.name = name, .value = value};
     if (i == module->option_count)
         module->option_count++;
 }

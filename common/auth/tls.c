@@ -378,7 +378,10 @@ enum pst_status tls_context_new_with_keys(const struct tls_settings *settings,
     atomic_init(&context->refs, 1);
     context->server = settings->server;
     context->any_host = settings->any_host;
-    context->expiry = (struct tls_expiry){INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX};
+    context->expiry = (struct tls_expiry){.certificate_s = INT64_MAX,
+                                          .crl_s = INT64_MAX,
+                                          .certificate_overdue_s = INT64_MAX,
+                                          .crl_overdue_s = INT64_MAX};
     context->socket = tls_socket_method();
     context->ssl = SSL_CTX_new(settings->server ? TLS_server_method() : TLS_client_method());
     if (context->socket != NULL && context->ssl != NULL) {

@@ -499,8 +499,8 @@ static enum pst_status read_lz4(struct decompressor *d, void *to, size_t room, s
 static enum pst_status read_zstd(struct decompressor *d, void *to, size_t room, size_t *ret_length)
 {
     for (;;) {
-        ZSTD_inBuffer in = {d->at, (size_t)(d->end - d->at), 0};
-        ZSTD_outBuffer out = {to, room, 0};
+        ZSTD_inBuffer in = {.src = d->at, .size = (size_t)(d->end - d->at), .pos = 0};
+        ZSTD_outBuffer out = {.dst = to, .size = room, .pos = 0};
         size_t hint;
 
         if (d->ended && in.size == 0)

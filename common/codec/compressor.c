@@ -153,12 +153,12 @@ static bool write_lz4_piece(struct compressor *c, struct str piece)
 
 static bool write_zstd_piece(struct compressor *c, struct str piece)
 {
-    ZSTD_inBuffer in = {piece.at, piece.length, 0};
+    ZSTD_inBuffer in = {.src = piece.at, .size = piece.length, .pos = 0};
     bool is_last = c->input_left == 0;
     size_t unwritten;
 
     do {
-        ZSTD_outBuffer out = {c->packed, PACKED_PIECE_BYTES, 0};
+        ZSTD_outBuffer out = {.dst = c->packed, .size = PACKED_PIECE_BYTES, .pos = 0};
 
         unwritten = ZSTD_compressStream2(c->zstd, &out, &in, is_last ? ZSTD_e_end : ZSTD_e_continue);
         if (ZSTD_isError(unwritten))

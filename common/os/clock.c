@@ -22,4 +22,4 @@ static int64_t real_monotonic_us(const struct clock *clock)
     return read_us(CLOCK_MONOTONIC);
 }
 
-const struct clock real_clock = {real_wall_ms, real_monotonic_us};
+const struct clock real_clock = {.wall_ms = real_wall_ms, .monotonic_us = real_monotonic_us};

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 static pthread_mutex_t conditions_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct list listed_conditions = {&listed_conditions, &listed_conditions};
+static struct list listed_conditions = {.next = &listed_conditions, .previous = &listed_conditions};
 
 static bool has_stopped_recurring(const struct condition *condition, int64_t now_us)
 {

@@ -11,7 +11,10 @@ static struct {
     pthread_mutex_t entry, lock;
     pthread_cond_t emptied;
     unsigned threads;
-} fork_guard = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0};
+} fork_guard = {.entry = PTHREAD_MUTEX_INITIALIZER,
+                .lock = PTHREAD_MUTEX_INITIALIZER,
+                .emptied = PTHREAD_COND_INITIALIZER,
+                .threads = 0};
 
 static void lock_fork_guard(void)
 {

@@ -28,7 +28,7 @@ void intact_ranges_add(struct intact_ranges *ranges, int64_t from, int64_t to)
         if (range->to - range->from < shortest->to - shortest->from)
             shortest = range;
     }
-    *shortest = (struct intact_range){from, to};
+    *shortest = (struct intact_range){.from = from, .to = to};
     pthread_mutex_unlock(&ranges->lock);
 }
 

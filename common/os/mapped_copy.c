@@ -100,7 +100,7 @@ struct copy {
 
 void mapped_store(void *destination, const void *source, size_t bytes)
 {
-    struct copy copy = {destination, source, bytes};
+    struct copy copy = {.to = destination, .from = source, .bytes = bytes};
     size_t done = 0;
 
 #ifdef __SSE2__
@@ -133,7 +133,7 @@ static void copy_to_mapping(void *context)
 
 bool mapped_copy(void *destination, const void *source, size_t bytes)
 {
-    struct copy copy = {destination, source, bytes};
+    struct copy copy = {.to = destination, .from = source, .bytes = bytes};
 
     return bytes == 0 || mapped_access(destination, bytes, copy_to_mapping, &copy);
 }

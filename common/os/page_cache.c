@@ -80,7 +80,9 @@ static struct page_range pages_of(int64_t position, size_t length)
         known_page_bytes = page_bytes = sysconf(_SC_PAGESIZE);
     first = position / page_bytes;
     last = (position + (int64_t)length - 1) / page_bytes;
-    return (struct page_range){first * page_bytes, (size_t)(last - first + 1), (size_t)page_bytes};
+    return (struct page_range){.position = first * page_bytes,
+                               .count = (size_t)(last - first + 1),
+                               .page_bytes = (size_t)page_bytes};
 }
 
 static bool are_resident(uint8_t *mapped, size_t count, size_t page_bytes)
@@ -129,7 +131,7 @@ static bool is_cached_in_other_layer(int fd, int64_t position, size_t length)
 /* Returns -1 if the kernel cannot count. */
 static int64_t count_cached_pages(int fd, int64_t position, size_t length)
 {
-    struct cache_range range = {(uint64_t)position, length};
+    struct cache_range range = {.position = (uint64_t)position, .length = length};
     struct cache_counts counts;
 
     return syscall(SYS_cachestat, fd, &range, &counts, 0) == 0 ? (int64_t)counts.cached : -1;

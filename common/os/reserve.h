@@ -28,7 +28,7 @@ struct reserve {
 };
 
 /* The last three fields for a broker's data directory, whose logs and metadata share one reserve. */
-#define DATA_DIR_RESERVE ".reserve", INT64_C(2) << 20, 16
+#define DATA_DIR_RESERVE .name = ".reserve", .bytes_max = INT64_C(2) << 20, .inodes = 16
 
 enum reserve_use {
     RESERVE_FOR_CLEANUP, /* work that frees space, or that an operator needs for it, may take everything */

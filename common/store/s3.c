@@ -388,8 +388,11 @@ static enum pst_status fetch_page(struct store *store, const struct store_listin
 static enum pst_status visit_entry(const struct s3 *s3, const struct store_listing *listing,
                                    const struct s3_page_entry *listed, struct store_error *error)
 {
-    struct store_entry entry = {listed->key, listed->is_folder, listed->size_bytes, listed->modified_ms,
-                                listed->is_archived};
+    struct store_entry entry = {.key = listed->key,
+                                .is_folder = listed->is_folder,
+                                .size_bytes = listed->size_bytes,
+                                .modified_ms = listed->modified_ms,
+                                .is_archived = listed->is_archived};
     struct str name;
 
     if (!str_take_prefix(&entry.key, s3->address.prefix) || !str_starts_with(entry.key, listing->prefix))

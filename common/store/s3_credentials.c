@@ -170,14 +170,17 @@ static enum pst_status prepare_instance(struct s3_credentials *credentials, stru
 }
 
 static const struct key_source web_identity = {
-    "the web identity", "check AWS_ROLE_ARN, AWS_WEB_IDENTITY_TOKEN_FILE and the role's trust policy",
-    prepare_web_identity};
+    .name = "the web identity",
+    .advice = "check AWS_ROLE_ARN, AWS_WEB_IDENTITY_TOKEN_FILE and the role's trust policy",
+    .prepare = prepare_web_identity};
 static const struct key_source container = {
-    "the container's endpoint", "check the role of the task or pod, and the variables AWS_CONTAINER_*",
-    prepare_container};
+    .name = "the container's endpoint",
+    .advice = "check the role of the task or pod, and the variables AWS_CONTAINER_*",
+    .prepare = prepare_container};
 static const struct key_source instance = {
-    "the instance metadata", "check that the instance has a role, and for a container a hop limit of 2",
-    prepare_instance};
+    .name = "the instance metadata",
+    .advice = "check that the instance has a role, and for a container a hop limit of 2",
+    .prepare = prepare_instance};
 
 /* --- the choice of a source --- */
 

@@ -134,7 +134,7 @@ enum pst_status properties_each(struct str text,
                                                       unsigned line),
                                 void *arg)
 {
-    struct cursor c = {text.at, text.at + text.length, 1};
+    struct cursor c = {.at = text.at, .end = text.at + text.length, .line = 1};
     char *key = malloc(text.length + 1); /* unescaping never makes a string longer */
     char *value = malloc(text.length + 1);
     enum pst_status status = key == NULL || value == NULL ? PST_NOMEM : PST_OK;

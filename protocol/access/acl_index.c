@@ -27,7 +27,8 @@ static struct str grant_name(const void *value)
     return ((const struct acl_grant *)value)->name;
 }
 
-static const struct persistent_map_kind grant_kind = {grant_name, grant_ref, grant_unref};
+static const struct persistent_map_kind grant_kind = {
+    .key_of = grant_name, .ref = grant_ref, .unref = grant_unref};
 
 /* ---- grantees ---- */
 
@@ -53,7 +54,8 @@ static struct str grantee_key(const void *value)
     return ((const struct acl_grantee *)value)->key;
 }
 
-static const struct persistent_map_kind grantee_kind = {grantee_key, grantee_ref, grantee_unref};
+static const struct persistent_map_kind grantee_kind = {
+    .key_of = grantee_key, .ref = grantee_ref, .unref = grantee_unref};
 
 /* Writes a grantee's key, up to the principal at its end. */
 static void begin_key(struct buf *key, int resource, struct str host)
@@ -149,7 +151,8 @@ static struct str acl_subnet_host(const void *value)
     return ((const struct acl_subnet *)value)->host;
 }
 
-static const struct persistent_map_kind subnet_kind = {acl_subnet_host, acl_subnet_ref, acl_subnet_unref};
+static const struct persistent_map_kind subnet_kind = {
+    .key_of = acl_subnet_host, .ref = acl_subnet_ref, .unref = acl_subnet_unref};
 
 /* If the host is a subnet, adds `by` (1 or -1) to its count of ACLs. */
 static enum pst_status count_subnet(struct acl_index *index, struct str host, int by)
@@ -224,7 +227,7 @@ static enum pst_status count_length(struct acl_grantee *grantee, size_t length, 
     if (lengths == NULL)
         return PST_NOMEM;
     memmove(&lengths[at + 1], &lengths[at], (grantee->length_count - at) * sizeof *lengths);
-    lengths[at] = (struct acl_prefix_length){(uint32_t)length, 1};
+    lengths[at] = (struct acl_prefix_length){.length = (uint32_t)length, .count = 1};
     grantee->lengths = lengths;
     grantee->length_count++;
     return PST_OK;

@@ -112,7 +112,8 @@ static struct covering_operations find_covering(const struct acl_rules *rules,
     unsigned count;
 
     if (is_super_user(rules, principal))
-        return (struct covering_operations){EVERY_OPERATION, EVERY_OPERATION, 0};
+        return (struct covering_operations){
+            .allowed = EVERY_OPERATION, .allowed_by_name = EVERY_OPERATION, .denied = 0};
     grantees = acl_index_find(&rules->index, principal, resource, &count);
     for (unsigned i = 0; i < count; i++) {
         for (unsigned cursor = 0; (grant = acl_next_covering(grantees[i], name, &cursor)) != NULL;) {

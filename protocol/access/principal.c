@@ -2,7 +2,8 @@
 
 #include <stdlib.h>
 
-struct principal principal_anonymous = {{"User", 4}, {"ANONYMOUS", 9}, {"", 0}, 0};
+struct principal principal_anonymous = {
+    .type = {"User", 4}, .name = {"ANONYMOUS", 9}, .host = {"", 0}, .references = 0};
 
 struct principal *principal_new(struct str type, struct str name, struct str host)
 {

@@ -21,13 +21,15 @@ static bool json_pair_reads(struct json_pair it);
 static bool reads_in_place(const struct json_pair *it, const struct json_node *reader,
                            const struct json_node *writer)
 {
-    return json_pair_reads((struct json_pair){it->walk, it->at, reader, writer, it->types});
+    return json_pair_reads((struct json_pair){
+        .walk = it->walk, .at = it->at, .reader = reader, .writer = writer, .types = it->types});
 }
 
 static bool reads_child(const struct json_pair *it, const struct field_path *at,
                         const struct json_node *reader, const struct json_node *writer)
 {
-    return json_pair_reads((struct json_pair){it->walk, at, reader, writer, JSON_TYPE_ANY});
+    return json_pair_reads((struct json_pair){
+        .walk = it->walk, .at = at, .reader = reader, .writer = writer, .types = JSON_TYPE_ANY});
 }
 
 static bool would_read(const struct json_pair *it, const struct json_node *reader,
@@ -36,7 +38,8 @@ static bool would_read(const struct json_pair *it, const struct json_node *reade
     bool reads;
 
     it->walk->trials++;
-    reads = json_pair_reads((struct json_pair){it->walk, it->at, reader, writer, types});
+    reads = json_pair_reads((struct json_pair){
+        .walk = it->walk, .at = it->at, .reader = reader, .writer = writer, .types = types});
     it->walk->trials--;
     return reads;
 }
@@ -405,7 +408,8 @@ static bool report_missing_branch(const struct json_pair *it, const struct json_
         if (tag != NULL) {
             DIFFER(it, "SUM_TYPE_NARROWED", "the branch %.*s of \"%.*s\" accepts less in %s than in %s",
                    STR_BRIEF(tag->text), STR_FORMAT(branches->name), READER(it), WRITER(it));
-            (void)json_pair_reads((struct json_pair){it->walk, it->at, branch, writer, type});
+            (void)json_pair_reads((struct json_pair){
+                .walk = it->walk, .at = it->at, .reader = branch, .writer = writer, .types = type});
             return false;
         }
         if ((json_schema_types(branch) & type) != 0) {
@@ -414,7 +418,8 @@ static bool report_missing_branch(const struct json_pair *it, const struct json_
         }
     }
     if (of_that_type == 1) /* names the field inside the branch */
-        return json_pair_reads((struct json_pair){it->walk, it->at, closest, writer, type});
+        return json_pair_reads((struct json_pair){
+            .walk = it->walk, .at = it->at, .reader = closest, .writer = writer, .types = type});
     return DIFFER(it, "SUM_TYPE_NARROWED", "no branch of \"%.*s\" in %s accepts every %s that %s allows",
                   STR_FORMAT(branches->name), READER(it), json_type_name(type), WRITER(it));
 }
@@ -587,8 +592,11 @@ bool json_schema_reads(const struct json_schema *reader, const struct json_schem
                        struct schema_reasons *reasons)
 {
     struct schema_walk walk = {.reasons = reasons};
-    bool reads = schema_walk_begin(&walk) &&
-                 json_pair_reads((struct json_pair){&walk, NULL, reader->root, writer->root, JSON_TYPE_ANY});
+    bool reads = schema_walk_begin(&walk) && json_pair_reads((struct json_pair){.walk = &walk,
+                                                                                .at = NULL,
+                                                                                .reader = reader->root,
+                                                                                .writer = writer->root,
+                                                                                .types = JSON_TYPE_ANY});
 
     return schema_walk_end(&walk, reads);
 }

@@ -235,7 +235,7 @@ static bool load_schema_texts(struct schema_loader *loader, const char *path, st
         if (!load_schema_reference(loader, reference, context))
             return false;
     }
-    loader->texts[loader->text_count++] = (struct schema_text){name, text};
+    loader->texts[loader->text_count++] = (struct schema_text){.name = name, .text = text};
     loader->kind = kind;
     return true;
 }

@@ -17,7 +17,8 @@ struct offset_gaps offset_gaps_listed(const struct list_offsets_response_partiti
     struct offset_gaps gaps = {0};
 
     for (int32_t i = 0; i < listed->gaps_count; i++)
-        offset_gaps_add(&gaps, (struct offset_gap){listed->gaps[i].first_offset, listed->gaps[i].end_offset});
+        offset_gaps_add(&gaps, (struct offset_gap){.first = listed->gaps[i].first_offset,
+                                                   .end = listed->gaps[i].end_offset});
     return gaps;
 }
 

@@ -208,7 +208,7 @@ static void negotiate(struct channel *channel, int16_t version)
                                   .encode = encode_api_versions,
                                   .done = negotiated,
                                   .release = negotiation_release};
-    channel->versions.apis[API_API_VERSIONS] = (struct api_range){version, version};
+    channel->versions.apis[API_API_VERSIONS] = (struct api_range){.low = version, .high = version};
     send_first(channel, exchange);
 }
 

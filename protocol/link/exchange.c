@@ -117,8 +117,10 @@ bool exchanges_expire(struct list *list, int64_t now_us, bool sent, const char *
 
 enum pst_status exchange_encode(struct exchange *exchange, const char *client_id)
 {
-    struct request_header header = {exchange->api_key, exchange->version, exchange->correlation_id,
-                                    str_of(client_id)};
+    struct request_header header = {.api_key = exchange->api_key,
+                                    .api_version = exchange->version,
+                                    .correlation_id = exchange->correlation_id,
+                                    .client_id = str_of(client_id)};
     struct buf *head = &exchange->head;
     enum pst_status status;
 

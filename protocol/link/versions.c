@@ -3,7 +3,7 @@
 void versions_read(struct versions *versions, const struct api_versions_response *response)
 {
     for (size_t i = 0; i < API_COUNT; i++)
-        versions->apis[i] = (struct api_range){0, -1};
+        versions->apis[i] = (struct api_range){.low = 0, .high = -1};
     versions->metadata_version = 0;
     for (int32_t i = 0; i < response->supported_features_count; i++) {
         if (str_equal_text(response->supported_features[i].name, "metadata.version"))
@@ -13,7 +13,8 @@ void versions_read(struct versions *versions, const struct api_versions_response
         const struct api_versions_response_api_version *range = &response->api_keys[i];
 
         if (range->api_key >= 0 && range->api_key < API_COUNT)
-            versions->apis[range->api_key] = (struct api_range){range->min_version, range->max_version};
+            versions->apis[range->api_key] =
+                (struct api_range){.low = range->min_version, .high = range->max_version};
     }
 }
 

@@ -41,8 +41,12 @@ enum kafka_error cluster_losses_add(struct cluster_losses *losses, int32_t broke
 {
     struct describe_log_dirs_request no_topics = {0};
     struct describe_log_dirs_response response;
-    const struct outgoing_request outgoing = {
-        broker, API_DESCRIBE_LOG_DIRS, LOSSES_DESCRIBE_VERSION, &no_topics, &response, losses->arena};
+    const struct outgoing_request outgoing = {.broker = broker,
+                                              .api_key = API_DESCRIBE_LOG_DIRS,
+                                              .version = LOSSES_DESCRIBE_VERSION,
+                                              .request = &no_topics,
+                                              .response = &response,
+                                              .arena = losses->arena};
     enum kafka_error error = losses->sender->send(losses->sender, &outgoing);
 
     if (error == KAFKA_NONE)
@@ -70,9 +74,12 @@ static enum kafka_error dismiss_at_broker(const struct cluster_losses *losses,
                                                          arena_array(losses->arena, count, sizeof(int64_t)),
                                                      .dismiss_losses_count = (int32_t)count};
     struct alter_replica_log_dirs_response response;
-    const struct outgoing_request outgoing = {
-        first->broker, API_ALTER_REPLICA_LOG_DIRS, LOSSES_DISMISS_VERSION, &request, &response,
-        losses->arena};
+    const struct outgoing_request outgoing = {.broker = first->broker,
+                                              .api_key = API_ALTER_REPLICA_LOG_DIRS,
+                                              .version = LOSSES_DISMISS_VERSION,
+                                              .request = &request,
+                                              .response = &response,
+                                              .arena = losses->arena};
     enum kafka_error error;
 
     if (request.dismiss_losses == NULL)

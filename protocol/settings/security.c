@@ -241,7 +241,7 @@ static enum pst_status find_user(const struct pst_config *config, struct arena *
         code = security_pick(config, passwords, 2, &password, error);
     if (code != PST_OK)
         return code;
-    *ret = (struct user){config->text[OPTION_USERNAME], config->text[OPTION_PASSWORD]};
+    *ret = (struct user){.name = config->text[OPTION_USERNAME], .password = config->text[OPTION_PASSWORD]};
     if (name == OPTION_JAAS)
         code = read_java_user(config, arena, ret, error);
     if (code != PST_OK)

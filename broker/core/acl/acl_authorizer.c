@@ -45,7 +45,8 @@ static struct acl_authorizer *authorizer_of(const struct authorizer *base)
 
 /* ---- deciding ---- */
 
-struct principal principal_monitor = {{"Broker", 6}, {"penstock-metrics", 16}, {"", 0}, 0};
+struct principal principal_monitor = {
+    .type = {"Broker", 6}, .name = {"penstock-metrics", 16}, .host = {"", 0}, .references = 0};
 
 uint32_t acl_authorizer_ask(const struct authorizer *base, enum acl_question question,
                             const struct principal *principal, enum acl_resource resource, struct str name)
@@ -316,7 +317,11 @@ enum pst_status acl_authorizer_new(const struct broker_options *options, struct 
     authorizer = calloc(1, sizeof *authorizer);
     if (authorizer == NULL)
         return PST_NOMEM;
-    authorizer->base = (struct authorizer){allows, operations_on, allows_any, allows_all, audit};
+    authorizer->base = (struct authorizer){.allows = allows,
+                                           .operations = operations_on,
+                                           .allows_any = allows_any,
+                                           .allows_all = allows_all,
+                                           .audit = audit};
     authorizer->options = options;
     authorizer->is_suspended_by_file = options->acls_suspended;
     authorizer->cache = acl_cache_new();

@@ -50,7 +50,8 @@ static enum kafka_error check_versions_request(const struct call *call)
 static bool fill_version_range(const struct call *call, const struct api_row *row,
                                struct api_versions_response_api_version *ret)
 {
-    *ret = (struct api_versions_response_api_version){row->key, row->version_min, row->version_max};
+    *ret = (struct api_versions_response_api_version){
+        .api_key = row->key, .min_version = row->version_min, .max_version = row->version_max};
     if (in_cluster(call->env->peers) && (row->flags & (API_FORWARDED | API_CHECKED)) != 0)
         forward_limit_versions(call->env->peers, row->key, &ret->min_version, &ret->max_version);
     return dispatch_is_served(row, call->env) && ret->min_version <= ret->max_version;

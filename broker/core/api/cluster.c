@@ -61,11 +61,14 @@ void api_fill_features(struct call *call, struct api_versions_response *response
 
         if (supported_features[i].level_min > 0 || call->version >= VERSION_OF_LEVEL_0)
             response->supported_features[response->supported_features_count++] =
-                (struct api_versions_response_supported_feature_key){name, supported_features[i].level_min,
-                                                                     supported_features[i].level_max};
+                (struct api_versions_response_supported_feature_key){
+                    .name = name,
+                    .min_version = supported_features[i].level_min,
+                    .max_version = supported_features[i].level_max};
         if (level > 0)
             response->finalized_features[response->finalized_features_count++] =
-                (struct api_versions_response_finalized_feature_key){name, level, level};
+                (struct api_versions_response_finalized_feature_key){
+                    .name = name, .max_version_level = level, .min_version_level = level};
     }
     response->finalized_features_epoch = metadata_seen_offset(call->env->metadata);
 }

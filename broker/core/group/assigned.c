@@ -15,7 +15,8 @@ static void keep_existing_partitions(const struct buf *items, const struct metad
         const struct metadata_topic *topic = metadata_topic_find_by_id(image, &item->topic_id);
 
         if (topic != NULL && item->partition >= 0 && item->partition < topic->partition_count)
-            to->items[to->count++] = (struct owned_partition){topic->id, item->partition, 0};
+            to->items[to->count++] =
+                (struct owned_partition){.topic_id = topic->id, .partition = item->partition, .epoch = 0};
     }
     partition_set_sort(to);
 }

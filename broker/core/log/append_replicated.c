@@ -43,7 +43,7 @@ static bool is_old_format(const uint8_t *at, size_t length)
  * therefore left out if the next batch contradicts it. */
 static size_t check_received(struct log_replicated *append, int64_t end_offset, int32_t latest_epoch)
 {
-    struct received_batches rest = {append->bytes, append->bytes + append->size_bytes};
+    struct received_batches rest = {.at = append->bytes, .end = append->bytes + append->size_bytes};
     const uint8_t *jumped = NULL; /* the previous batch, if it jumped ahead */
     int32_t epoch = NO_EPOCH;
     int64_t next_offset = 0;
@@ -118,7 +118,7 @@ static bool is_abort_marker(const uint8_t *bytes, const struct record_batch_info
 static int64_t measure_run(const struct log *log, const struct received_batches *rest,
                            const struct record_batch_info *first, unsigned *ret_aborts)
 {
-    struct received_batches next = {rest->at + first->size_bytes, rest->end};
+    struct received_batches next = {.at = rest->at + first->size_bytes, .end = rest->end};
     int64_t position = log_active(log)->size_bytes;
     struct record_batch_info info;
 
@@ -251,7 +251,7 @@ static void spare_reserve(struct log *log, struct log_replicated *append, struct
 
 void log_append_replicated(struct log *log, struct log_replicated *append)
 {
-    struct received_batches rest = {append->bytes, NULL};
+    struct received_batches rest = {.at = append->bytes, .end = NULL};
     struct record_batch_info first;
     enum pst_status status = PST_OK;
     bool flush = false;

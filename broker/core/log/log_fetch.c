@@ -96,7 +96,8 @@ static enum pst_status list_aborted_txns(struct log *log, int64_t offset, int64_
         if (txns == NULL)
             status = PST_NOMEM;
         for (unsigned i = 0; txns != NULL && i < found.count; i++)
-            txns[i] = (struct log_aborted_txn){found.txns[i].producer_id, found.txns[i].first_offset};
+            txns[i] = (struct log_aborted_txn){.producer_id = found.txns[i].producer_id,
+                                               .first_offset = found.txns[i].first_offset};
     }
     free(found.txns);
     if (status == PST_OK) {

@@ -928,13 +928,16 @@ static enum pst_status finish_opening(const struct scan *scan)
 
 enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text)
 {
-    struct scan scan = {
-        .log = log,
-        .opening = opening,
-        .bounds = {opening->log_start_checkpoint, max_i64(opening->recovery_point, 0), -1, -1},
-        .epoch = NO_EPOCH,
-        .snapshot_offset = -1,
-        .published_end = max_i64(max_i64(opening->recovery_point, 0), opening->high_watermark_checkpoint)};
+    struct scan scan = {.log = log,
+                        .opening = opening,
+                        .bounds = {.start_offset = opening->log_start_checkpoint,
+                                   .recovery_point = max_i64(opening->recovery_point, 0),
+                                   .sealed_end = -1,
+                                   .lost_offset = -1},
+                        .epoch = NO_EPOCH,
+                        .snapshot_offset = -1,
+                        .published_end =
+                            max_i64(max_i64(opening->recovery_point, 0), opening->high_watermark_checkpoint)};
     enum pst_status status;
 
     log->end.is_only_copy = !log->env.replicated || opening->is_only_replica;

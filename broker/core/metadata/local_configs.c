@@ -51,7 +51,7 @@ static void draft_set(struct draft *draft, struct str name, struct str value)
     if (there != NULL)
         there->value = value;
     else
-        draft->configs[draft->count++] = (struct metadata_config){name, value};
+        draft->configs[draft->count++] = (struct metadata_config){.name = name, .value = value};
 }
 
 static void draft_unset(struct draft *draft, struct str name)

@@ -37,7 +37,8 @@ bool metadata_quota_read(struct str frame, struct arena *arena, struct metadata_
     if (parts == NULL)
         return false;
     for (int32_t i = 0; i < record->entity_count; i++)
-        parts[i] = (struct metadata_quota_part){record->entity[i].entity_type, record->entity[i].entity_name};
+        parts[i] = (struct metadata_quota_part){.type = record->entity[i].entity_type,
+                                                .name = record->entity[i].entity_name};
     if (record->entity_count > 1)
         qsort(parts, (size_t)record->entity_count, sizeof *parts, str_compare_elements);
     *ret = (struct metadata_quota){parts, record->entity_count, record->key, record->value};
@@ -195,7 +196,8 @@ static void add_quota_change(struct local_write *write, const struct metadata_al
 
     message_init(&client_quota_record_schema, &record);
     for (int32_t i = 0; i < quota->part_count; i++)
-        entity[i] = (struct client_quota_record_entity_data){quota->parts[i].type, quota->parts[i].name};
+        entity[i] = (struct client_quota_record_entity_data){.entity_type = quota->parts[i].type,
+                                                             .entity_name = quota->parts[i].name};
     record.entity = entity;
     record.entity_count = quota->part_count;
     record.key = change->key;

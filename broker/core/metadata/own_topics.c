@@ -38,7 +38,7 @@ int16_t new_topic_replicas(const struct broker_options *options)
 static void add_own_config(struct own_topic_creation *creation, enum config_id which, const char *value)
 {
     creation->configs[creation->topic.config_count++] =
-        (struct metadata_config){str_of(config_rows[which].name), str_of(value)};
+        (struct metadata_config){.name = str_of(config_rows[which].name), .value = str_of(value)};
 }
 
 static void add_own_number(struct own_topic_creation *creation, enum config_id which, int64_t value)
@@ -133,9 +133,10 @@ static void own_topic_created(struct metadata_op *op)
         end_own_topic_creation(op);
         return;
     }
-    creation->configs[0] = (struct metadata_config){
-        extra_config_key(EXTRA_TOPIC_DEAD_LETTERS_ENABLE, &creation->topic.id, str_null(), creation->key),
-        STR_LITERAL("true")};
+    creation->configs[0] =
+        (struct metadata_config){.name = extra_config_key(EXTRA_TOPIC_DEAD_LETTERS_ENABLE,
+                                                          &creation->topic.id, str_null(), creation->key),
+                                 .value = STR_LITERAL("true")};
     *op = (struct metadata_op){.done = end_own_topic_creation};
     metadata_store_extra_configs(creation->wanted.metadata, creation->configs, 1, creation->arena, op);
 }

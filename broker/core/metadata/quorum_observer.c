@@ -512,7 +512,8 @@ struct observer_progress observer_get_progress(const struct observer *observer)
 {
     int64_t last_response_us = observer->last_response_us;
 
-    return (struct observer_progress){observer_now_us(observer) - last_response_us, observer->high_watermark};
+    return (struct observer_progress){.silence_us = observer_now_us(observer) - last_response_us,
+                                      .high_watermark = observer->high_watermark};
 }
 
 void observer_free(struct observer *observer)

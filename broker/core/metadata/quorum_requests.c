@@ -357,7 +357,11 @@ static void add_credential_change(struct alter_user_scram_credentials_request *b
     else
         body->upsertions[body->upsertions_count++] =
             (struct alter_user_scram_credentials_request_scram_credential_upsertion){
-                change->user, change->mechanism, change->iterations, change->salt, change->salted_password};
+                .name = change->user,
+                .mechanism = change->mechanism,
+                .iterations = change->iterations,
+                .salt = change->salt,
+                .salted_password = change->salted_password};
 }
 
 void quorum_alter_credentials(struct metadata *md, struct metadata_altered_credential *credentials,

@@ -258,7 +258,7 @@ static void read_variables_in_files(struct environment *environment)
             if (strcmp(environment->variables[k].name, name) == 0)
                 environment->variables[k].name = "";
         }
-        *variable = (struct variable){value == NULL ? "" : name, value == NULL ? "" : value};
+        *variable = (struct variable){.name = value == NULL ? "" : name, .value = value == NULL ? "" : value};
     }
 }
 
@@ -286,8 +286,8 @@ struct environment *environment_new(char *const *variables, struct broker_option
 
         if (equals != NULL)
             environment->variables[environment->count++] = (struct variable){
-                environment_text(environment, "%.*s", (int)(equals - variables[i]), variables[i]),
-                equals + 1};
+                .name = environment_text(environment, "%.*s", (int)(equals - variables[i]), variables[i]),
+                .value = equals + 1};
     }
     root = environment_get(environment, "PENSTOCK_IMAGE_ROOT");
     environment->is_image = root != NULL;

@@ -196,7 +196,7 @@ static void find_client_lists(const struct environment *environment, const char 
 static struct bitnami_users read_clients(struct environment *environment)
 {
     const char *names, *passwords;
-    struct bitnami_users users = {"", ""};
+    struct bitnami_users users = {.plain = "", .scram = ""};
     struct str password;
     struct str name;
 
@@ -232,12 +232,14 @@ static struct node_credentials find_node_credentials(struct environment *environ
         environment_get(environment, is_controller ? "KAFKA_CONTROLLER_USER" : "KAFKA_INTER_BROKER_USER");
 
     if (is_controller)
-        return (struct node_credentials){user != NULL ? user : "controller_user",
-                                         environment_get(environment, "KAFKA_CONTROLLER_PASSWORD")};
-    return (struct node_credentials){user != NULL ? user : "user",
-                                     strcasecmp(listener, inter_broker) == 0
-                                         ? environment_get(environment, "KAFKA_INTER_BROKER_PASSWORD")
-                                         : NULL};
+        return (struct node_credentials){.user = user != NULL ? user : "controller_user",
+                                         .password =
+                                             environment_get(environment, "KAFKA_CONTROLLER_PASSWORD")};
+    return (struct node_credentials){.user = user != NULL ? user : "user",
+                                     .password =
+                                         strcasecmp(listener, inter_broker) == 0
+                                             ? environment_get(environment, "KAFKA_INTER_BROKER_PASSWORD")
+                                             : NULL};
 }
 
 /* Whether a client has the name of the node's account.  Refuses two passwords for that name: one would

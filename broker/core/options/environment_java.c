@@ -71,8 +71,8 @@ static bool next_java_option(struct environment *environment, const char **rest,
     equals = strchr(word, '=');
     if (equals != NULL)
         *equals = '\0';
-    *ret =
-        (struct java_option){text_starts_with(word, "-D") ? word + 2 : "", equals == NULL ? "" : equals + 1};
+    *ret = (struct java_option){.property = text_starts_with(word, "-D") ? word + 2 : "",
+                                .value = equals == NULL ? "" : equals + 1};
     return true;
 }
 

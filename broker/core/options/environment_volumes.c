@@ -96,18 +96,18 @@ static struct dir_choice choose_data_dirs(struct environment *environment, const
     const char *named = environment->options->log_dirs;
 
     if (has_data(environment, own) && !has_data_in_log_dirs(environment))
-        return (struct dir_choice){own, "it has data"};
+        return (struct dir_choice){.dirs = own, .reason = "it has data"};
     if (named[0] != '\0')
-        return (struct dir_choice){named, "log.dirs names it"};
+        return (struct dir_choice){.dirs = named, .reason = "log.dirs names it"};
     for (size_t i = 0; i < VOLUME_COUNT; i++) {
         if (found[i].has_data)
-            return (struct dir_choice){found[i].data, "it has data"};
+            return (struct dir_choice){.dirs = found[i].data, .reason = "it has data"};
     }
     for (size_t i = 0; i < VOLUME_COUNT; i++) {
         if (found[i].is_mounted && found[i].data != NULL)
-            return (struct dir_choice){found[i].data, "it is on a volume"};
+            return (struct dir_choice){.dirs = found[i].data, .reason = "it is on a volume"};
     }
-    return (struct dir_choice){own, "it is the image's default"};
+    return (struct dir_choice){.dirs = own, .reason = "it is the image's default"};
 }
 
 /* Returns whether a data directory is `folder`, or with `or_below` inside it. One volume may have two paths.

@@ -95,7 +95,7 @@ static bool keep_providers(struct listener_tls *tls, const struct written_text *
 
         if (strncmp(from[i].key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) != 0)
             continue;
-        *to = (struct written_text){strdup(from[i].key), strdup(from[i].text)};
+        *to = (struct written_text){.key = strdup(from[i].key), .text = strdup(from[i].text)};
         tls->provider_count++;
         is_copied = to->key != NULL && to->text != NULL;
     }

@@ -259,10 +259,10 @@ enum pst_status options_keep_written(struct broker_options *options, const char 
 {
     struct written_text *old = find_written(options, key);
     struct written_text *grown = options->written;
-    struct written_text next = {NULL, NULL};
+    struct written_text next = {.key = NULL, .text = NULL};
 
     if (text != NULL) {
-        next = (struct written_text){strdup(key), strdup(text)};
+        next = (struct written_text){.key = strdup(key), .text = strdup(text)};
         if (old == NULL)
             grown = realloc(grown, (options->written_count + 1) * sizeof *grown);
         if (next.key == NULL || next.text == NULL || grown == NULL) {

@@ -334,7 +334,7 @@ static enum pst_status set_by_synonym(struct broker_options *options, size_t ind
 enum pst_status options_set(struct broker_options *options, const char *key, const char *value,
                             const char *where, struct buf *messages)
 {
-    const struct option_source source = {where, key, str_of(value)};
+    const struct option_source source = {.where = where, .key = key, .text = str_of(value)};
     const char *listener = listener_in(key);
     bool has_mechanism = false;
     const struct option_row *row =
@@ -415,7 +415,8 @@ enum pst_status options_set_written(struct broker_options *options, const char *
     size_t start;
 
     if (row != NULL && (row->flags & SECRET) == 0)
-        warn_of_mistake(options, row, &(struct option_source){where, key, str_of(value)}, messages);
+        warn_of_mistake(options, row,
+                        &(struct option_source){.where = where, .key = key, .text = str_of(value)}, messages);
     start = messages->length;
     status = options_set(options, key, converted != NULL ? converted : value, where, messages);
     if (status == PST_INVALID && converted == NULL && row != NULL && row->type == OPTION_TYPE_INT) {

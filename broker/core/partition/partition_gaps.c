@@ -64,7 +64,7 @@ static enum pst_status probe_for_gap(struct partition *partition, int64_t offset
 /* Looks for a gap that ends at the search's bottom, and lowers the bottom. Returns false if a read fails. */
 static bool lower_gap_search(struct partition *partition, struct gap_search *search, int64_t low)
 {
-    struct offset_gap gap = {search->bottom, search->bottom};
+    struct offset_gap gap = {.first = search->bottom, .end = search->bottom};
     int64_t offset = max_i64(gap.end - LOG_GAP_MIN_OFFSETS, low); /* even the smallest gap includes it */
 
     for (; low < gap.first; offset = low + (gap.first - low) / 2) {

@@ -215,12 +215,14 @@ bool partition_describe_log(struct partition *partition, struct replica_log *ret
     return true;
 }
 
-static const struct listed_offset no_offset = {-1, -1, -1};
+static const struct listed_offset no_offset = {.offset = -1, .timestamp_ms = -1, .leader_epoch = -1};
 
 static struct listed_offset offset_with_epoch(struct log *log, int64_t offset, int32_t current_epoch)
 {
-    return (struct listed_offset){offset, -1,
-                                  offset < log_offsets(log).end ? log_epoch_at(log, offset) : current_epoch};
+    return (struct listed_offset){.offset = offset,
+                                  .timestamp_ms = -1,
+                                  .leader_epoch = offset < log_offsets(log).end ? log_epoch_at(log, offset)
+                                                                                : current_epoch};
 }
 
 /* All below the local start is in the store, even before the partition has been listed. */
@@ -248,14 +250,17 @@ static enum pst_status list_log_offset(struct partition *partition, struct log *
 
     switch (timestamp) {
     case TIME_LATEST:
-        *ret = (struct listed_offset){end_offset, -1, current_epoch};
+        *ret =
+            (struct listed_offset){.offset = end_offset, .timestamp_ms = -1, .leader_epoch = current_epoch};
         return is_end_certain ? PST_OK : PST_AGAIN;
     case TIME_EARLIEST_LOCAL:
         *ret = offset_with_epoch(log, offsets.local_start, current_epoch);
         return PST_OK;
     case TIME_EARLIEST:
-        *ret = (struct listed_offset){offsets.start, -1,
-                                      offsets.start < offsets.end ? log_start_epoch(log) : current_epoch};
+        *ret = (struct listed_offset){.offset = offsets.start,
+                                      .timestamp_ms = -1,
+                                      .leader_epoch =
+                                          offsets.start < offsets.end ? log_start_epoch(log) : current_epoch};
         return PST_OK;
     case TIME_LATEST_TIERED:
     case TIME_EARLIEST_PENDING:

@@ -8,7 +8,7 @@
 
 /* Guards `queued_waits`. Only the pool's lock is taken under it, so a thread may unpin under any lock. */
 static pthread_mutex_t waits_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct list queued_waits = {&queued_waits, &queued_waits};
+static struct list queued_waits = {.next = &queued_waits, .previous = &queued_waits};
 static _Atomic unsigned unfinished_waits; /* written under waits_lock */
 static pthread_cond_t wait_finished = PTHREAD_COND_INITIALIZER;
 

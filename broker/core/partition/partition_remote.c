@@ -15,8 +15,11 @@
 /* Its `log` is NULL on a broker without a store. */
 static struct remote_range remote_range_of(struct partition *partition, const struct log_offsets *offsets)
 {
-    return (struct remote_range){partition->remote, partition->topic_id, partition->index, offsets->start,
-                                 offsets->local_start};
+    return (struct remote_range){.log = partition->remote,
+                                 .topic_id = partition->topic_id,
+                                 .partition = partition->index,
+                                 .start = offsets->start,
+                                 .end = offsets->local_start};
 }
 
 /* ---- by offset ---- */
@@ -88,7 +91,8 @@ static enum pst_status search_remote_time(const struct remote_source *source,
     status = wants_max ? source->find_max_time(range, timestamp_ms, &found)
                        : source->find_time(range, timestamp_ms, &found);
     if (status == PST_OK)
-        *ret = (struct listed_offset){found.offset, found.timestamp_ms, found.leader_epoch};
+        *ret = (struct listed_offset){
+            .offset = found.offset, .timestamp_ms = found.timestamp_ms, .leader_epoch = found.leader_epoch};
     return status == PST_AGAIN ? PST_BUSY : status;
 }
 

@@ -37,8 +37,10 @@ void replica_problems_add(struct replica_problems *problems, struct replica_prob
 static void note_replica_problem(const struct problem_search *search, const struct partition *partition,
                                  enum health_check check)
 {
-    replica_problems_add(search->problems, (struct replica_problem){check, partition_topic(partition),
-                                                                    partition->index, search->node_id});
+    replica_problems_add(search->problems, (struct replica_problem){.check = check,
+                                                                    .topic = partition_topic(partition),
+                                                                    .partition = partition->index,
+                                                                    .broker = search->node_id});
 }
 
 static void find_replica_problems(struct partition *partition, void *arg)

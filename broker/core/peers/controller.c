@@ -200,7 +200,7 @@ static void request_controller_versions(struct peers *peers)
 
 void peers_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, int16_t *high)
 {
-    struct api_range range = {0, -1};
+    struct api_range range = {.low = 0, .high = -1};
     bool known;
 
     pthread_mutex_lock(&peers->lock);

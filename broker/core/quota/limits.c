@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 /* Reserved values. A name hashes to one of them with a probability of about 1 in 2^126. */
-static const struct hash128 absent = {0, 0};
-static const struct hash128 any_name = {0, 1}; /* the default entity */
-static const struct hash128 an_address = {0, 2};
+static const struct hash128 absent = {.low = 0, .high = 0};
+static const struct hash128 any_name = {.low = 0, .high = 1}; /* the default entity */
+static const struct hash128 an_address = {.low = 0, .high = 2};
 
 static const char *const kind_keys[QUOTA_KINDS] = {
     [QUOTA_PRODUCE] = "producer_byte_rate",       [QUOTA_FETCH] = "consumer_byte_rate",
@@ -110,7 +110,7 @@ static bool hash_address_text(const struct limits *limits, struct str text, stru
 static bool entity_of(const struct limits *limits, const struct metadata_quota *quota,
                       struct quota_entity *ret)
 {
-    *ret = (struct quota_entity){absent, absent};
+    *ret = (struct quota_entity){.user = absent, .client_id = absent};
     for (int32_t i = 0; i < quota->part_count; i++) {
         const struct metadata_quota_part *part = &quota->parts[i];
         bool is_default = str_is_null(part->name);
@@ -204,7 +204,7 @@ void limits_of_client(const struct limits *limits, struct hash128 user, struct h
 
 struct quota_match limits_of_address(const struct limits *limits, const struct sockaddr_storage *peer)
 {
-    struct quota_entity own = {any_name, an_address};
+    struct quota_entity own = {.user = any_name, .client_id = an_address};
     struct quota_entity others = own;
     const struct entity_limits *entity;
 

@@ -260,7 +260,8 @@ void quota_client_note_wait(struct quota_client *client, enum quota_kind kind, i
 
 struct quota_waits quotas_waits(const struct quotas *quotas, enum quota_kind kind)
 {
-    return (struct quota_waits){atomic_load(&quotas->waits[kind]), atomic_load(&quotas->waits_ms[kind])};
+    return (struct quota_waits){.count = atomic_load(&quotas->waits[kind]),
+                                .ms = atomic_load(&quotas->waits_ms[kind])};
 }
 
 /* Converts to the unit of the limit. For QUOTA_REQUEST that is percent of a second. */

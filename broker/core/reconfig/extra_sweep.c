@@ -157,7 +157,8 @@ static void add_sweep_write(struct extra_sweep *sweep, struct str key, struct st
     const char *copy = arena_str_dup(sweep->arena, key);
 
     if (copy != NULL)
-        sweep->writes[sweep->write_count++] = (struct metadata_config){str_of_bytes(copy, key.length), value};
+        sweep->writes[sweep->write_count++] =
+            (struct metadata_config){.name = str_of_bytes(copy, key.length), .value = value};
     else
         sweep->is_tidy = false;
 }

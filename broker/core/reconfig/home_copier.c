@@ -179,11 +179,12 @@ static void take_home_step(struct home_copier *copier, enum home_step step, cons
         copier->op.error_text = "out of memory";
         end_home_step(&copier->op);
     } else if (step == HOME_WRITE_HOME) {
-        writes[0] = (struct metadata_config){str_of(row->name), value};
+        writes[0] = (struct metadata_config){.name = str_of(row->name), .value = value};
         metadata_store_configs(copier->metadata, row->resource, owner, writes, 1, arena, &copier->op);
     } else {
-        writes[0] = (struct metadata_config){note, value};
-        writes[1] = (struct metadata_config){str_of_bytes(note.at, work->entry.key.length), value};
+        writes[0] = (struct metadata_config){.name = note, .value = value};
+        writes[1] =
+            (struct metadata_config){.name = str_of_bytes(note.at, work->entry.key.length), .value = value};
         metadata_store_extra_configs(copier->metadata, writes, step == HOME_DROP_EXTRA ? 2 : 1, arena,
                                      &copier->op);
     }

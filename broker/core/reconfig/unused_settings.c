@@ -76,7 +76,7 @@ static void write_setting_note(struct unused_check *check, struct str key, enum 
 
     if (copy != NULL)
         check->writes[check->write_count++] =
-            (struct metadata_config){str_of_bytes(copy, note.length), value};
+            (struct metadata_config){.name = str_of_bytes(copy, note.length), .value = value};
 }
 
 static void remove_unused_setting(struct unused_check *check, const struct extra_entry *entry)
@@ -87,7 +87,7 @@ static void remove_unused_setting(struct unused_check *check, const struct extra
     LOG_INFO("configs.expired", "group=\"%s\" name=%s value=\"%s\" reason=offsets.retention.minutes",
              audit_escape(entry->group, &group), extra_config_rows[entry->which]->name,
              audit_escape(entry->value, &value));
-    check->writes[check->write_count++] = (struct metadata_config){entry->key, str_null()};
+    check->writes[check->write_count++] = (struct metadata_config){.name = entry->key, .value = str_null()};
     if (extra_config_rows[entry->which]->is_in_kafka)
         places = extra_config_places(check->image, entry->which, entry->group);
     for (int i = 0; i < EXTRA_NOTE_COUNT; i++) {

@@ -252,5 +252,6 @@ struct metadata_config position_note_build(const struct uuid *topic_id, const st
              note->change_number, note->copied.leader_epoch, note->copied.offset, note->examined.leader_epoch,
              note->examined.offset, note->filtered_partition, note->is_stopped ? "stopped" : "running");
     return (struct metadata_config){
-        copy_note_key(topic_id, &source->topic_id, "position", source->partition, key), str_of(value)};
+        .name = copy_note_key(topic_id, &source->topic_id, "position", source->partition, key),
+        .value = str_of(value)};
 }

@@ -76,7 +76,8 @@ enum pst_status copy_position_find_newest(struct partition *derived, const struc
 
     if (status != PST_OK)
         return status;
-    *ret = (struct newest_copies){-1, -1, -1, -1};
+    *ret = (struct newest_copies){
+        .of_source = -1, .of_other_partitions = -1, .of_other_topics = -1, .offset_in_other_topic = -1};
     for (unsigned i = 0; i < count; i++) {
         int64_t id = producers[i].producer_id;
         int64_t index = min_i64(partition_of_copy_producer(id, &source->topic_id),

@@ -213,8 +213,10 @@ static void send_envelope(struct forwarding *forwarding)
 void forward_request(struct forwarding *forwarding)
 {
     struct call *call = forwarding->call;
-    struct request_header header = {forwarding->api_key, forwarding->version, call->correlation_id,
-                                    call->client_id};
+    struct request_header header = {.api_key = forwarding->api_key,
+                                    .api_version = forwarding->version,
+                                    .correlation_id = call->correlation_id,
+                                    .client_id = call->client_id};
     const struct api *api = api_find(forwarding->api_key);
     struct buf frame;
 

@@ -108,8 +108,10 @@ static void take_leader_offsets(struct leaders *leaders, const struct leader_req
 void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api,
                           const struct principal *user)
 {
-    static const struct leader_work work = {API_LIST_OFFSETS, LEADER_OFFSETS_VERSION, build_offsets_request,
-                                            take_leader_offsets};
+    static const struct leader_work work = {.api_key = API_LIST_OFFSETS,
+                                            .version = LEADER_OFFSETS_VERSION,
+                                            .build = build_offsets_request,
+                                            .take = take_leader_offsets};
 
     offsets->api = api;
     offsets->reads_committed = false;

@@ -11,8 +11,11 @@
 
 static struct peer_access access_of_peer_call(const struct peer_call *call)
 {
-    return (struct peer_access){call->calls->api, call->calls->user, call->api_key, call->version,
-                                call->calls->skips_audit};
+    return (struct peer_access){.api = call->calls->api,
+                                .user = call->calls->user,
+                                .api_key = call->api_key,
+                                .version = call->version,
+                                .skips_audit = call->calls->skips_audit};
 }
 
 static void end_peer_call(struct peer_calls *calls)

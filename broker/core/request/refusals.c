@@ -280,7 +280,7 @@ static bool refuse_quotas(struct call *call, enum kafka_error error, void *to)
             return false;
         for (int32_t k = 0; k < entry->entity_count; k++)
             result->entity[k] = (struct alter_client_quotas_response_entity_data){
-                entry->entity[k].entity_type, entry->entity[k].entity_name};
+                .entity_type = entry->entity[k].entity_type, .entity_name = entry->entity[k].entity_name};
     }
     return true;
 }

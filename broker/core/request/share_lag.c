@@ -19,7 +19,7 @@ bool share_lag_init(struct share_lag *ret, struct str group_id, size_t capacity,
 
 void share_lag_add(struct share_lag *lag, const struct uuid *topic_id, int32_t partition)
 {
-    lag->ranges[lag->state.item_count] = (struct share_log_range){-1, -1};
+    lag->ranges[lag->state.item_count] = (struct share_log_range){.start = -1, .end = -1};
     lag->state.items[lag->state.item_count++] = (struct share_state_item){
         .topic_id = *topic_id, .partition = partition, .start_offset = -1, .delivery_complete_count = -1};
 }
@@ -43,7 +43,7 @@ static void want_share_log_range(struct share_lag_query *query, const struct sha
                                    &partition) != PST_OK)
         return;
     if (partition_check_leader(partition, -1) == KAFKA_NONE && partition_summarize_log(partition, &log))
-        *ret = (struct share_log_range){log.offsets.start, log.offsets.high_watermark};
+        *ret = (struct share_log_range){.start = log.offsets.start, .end = log.offsets.high_watermark};
     partition_unref(partition);
 }
 

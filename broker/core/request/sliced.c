@@ -82,7 +82,8 @@ void sliced_begin(struct call *call, struct sliced *sliced)
 /* Requests that have built more than this go on one at a time, so that their memory does not add up. */
 #define LARGE_STEPPED_BYTES (256u << 10)
 
-static struct list large_stepped = {&large_stepped, &large_stepped}; /* the first runs; control thread */
+static struct list large_stepped = {.next = &large_stepped,
+                                    .previous = &large_stepped}; /* the first runs; control thread */
 
 static void serve_step(struct call *call);
 

@@ -41,7 +41,7 @@ static const struct curve {
 };
 
 /* Stands for Ed25519 and Ed448, which share the algorithm name EdDSA. */
-static const struct curve edwards = {"OKP", NULL, 0};
+static const struct curve edwards = {.name = "OKP", .group = NULL, .coordinate_bytes = 0};
 
 static const struct algorithm {
     const char *name;

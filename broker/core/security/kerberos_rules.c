@@ -93,7 +93,7 @@ static bool split_kerberos_rule(struct str text, struct kerberos_rule *rule, str
 
 static enum pst_status parse_kerberos_rule(struct str text, struct kerberos_rule *rule, struct buf *reason)
 {
-    struct rule_patterns patterns = {str_null(), str_null(), str_null()};
+    struct rule_patterns patterns = {.filter = str_null(), .from = str_null(), .to = str_null()};
     enum pst_status status = PST_OK;
 
     rule->is_default = str_equal_text(text, "DEFAULT");

@@ -152,7 +152,8 @@ static void apply_commit_bound(const struct api_env *env, const struct absence_e
     if (partition_table_find_by_id(env->partition_table, &entry->topic_id, entry->partition, &partition) !=
         PST_OK)
         return;
-    partition_set_commit_bound(partition, (struct commit_bound){entry->absence.end_offset, entry->time_ms});
+    partition_set_commit_bound(
+        partition, (struct commit_bound){.offset = entry->absence.end_offset, .time_ms = entry->time_ms});
     partition_unref(partition);
 }
 

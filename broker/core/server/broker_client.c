@@ -127,7 +127,11 @@ static enum pst_status send_to_this_broker(const struct broker_client *client, i
 enum pst_status send_to_broker(const struct broker_client *client, int32_t broker_id, int16_t api_key,
                                int16_t version, const void *request, void *ret_response)
 {
-    struct peer_call call = {broker_id, api_key, version, request, .response = ret_response};
+    struct peer_call call = {.broker_id = broker_id,
+                             .api_key = api_key,
+                             .version = version,
+                             .request = request,
+                             .response = ret_response};
     struct peer_calls calls = {
         .api = client->api, .user = client->user, .at = &call, .count = 1, .timeout_ms = client->timeout_ms};
 

@@ -74,8 +74,8 @@ static void plan_setting(struct recorder_round *round, struct str name, struct s
         round->is_out_of_memory = true;
         return;
     }
-    round->writes[round->write_count++] =
-        (struct metadata_config){str_of(name_copy), value_copy == NULL ? str_null() : str_of(value_copy)};
+    round->writes[round->write_count++] = (struct metadata_config){
+        .name = str_of(name_copy), .value = value_copy == NULL ? str_null() : str_of(value_copy)};
 }
 
 /* A null value removes the record. */

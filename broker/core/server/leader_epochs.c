@@ -38,8 +38,10 @@ static void find_newer_log_epoch(struct partition *partition, void *arg)
              "topic=%s partition=%" PRId32 " metadata=%" PRId32 " records=%" PRId32
              " reason=\"the metadata is older than the records; a new leader epoch begins\"",
              partition->topic, partition->index, known, latest);
-    repair->at[repair->count++] = (struct metadata_leader_epoch){partition->topic_id, partition->index,
-                                                                 latest < INT32_MAX ? latest + 1 : latest};
+    repair->at[repair->count++] =
+        (struct metadata_leader_epoch){.topic_id = partition->topic_id,
+                                       .partition = partition->index,
+                                       .leader_epoch = latest < INT32_MAX ? latest + 1 : latest};
 }
 
 /* Returns the latest epoch of the source from which the filtered topic may have records, or -1. */
@@ -69,7 +71,8 @@ static void find_copied_partitions(struct epoch_repair *repair, const struct met
             continue;
         copied = find_copied_epoch(repair->partition_table, derived, partition);
         if (copied >= source->partitions[i]->leader_epoch && copied < INT32_MAX)
-            repair->at[repair->count++] = (struct metadata_leader_epoch){source->id, i, copied + 1};
+            repair->at[repair->count++] = (struct metadata_leader_epoch){
+                .topic_id = source->id, .partition = i, .leader_epoch = copied + 1};
         partition_unref(partition);
     }
 }
@@ -113,8 +116,8 @@ static void find_epoch_of_last_run(struct partition *partition, void *arg)
     epoch = topic->partitions[partition->index]->leader_epoch;
     epoch = metadata_clock_epoch(epoch < INT32_MAX ? epoch + 1 : epoch, repair->now_ms);
     if (current_epoch_of(repair->metadata, partition) < epoch)
-        repair->at[repair->count++] =
-            (struct metadata_leader_epoch){partition->topic_id, partition->index, epoch};
+        repair->at[repair->count++] = (struct metadata_leader_epoch){
+            .topic_id = partition->topic_id, .partition = partition->index, .leader_epoch = epoch};
 }
 
 static void report_epoch_failure(const char *reason)

@@ -494,8 +494,9 @@ static bool defer_replica_creation(struct replica_manager *replicas, const struc
 static unsigned add_replicas(struct replica_manager *replicas, const struct metadata_image *image,
                              const struct metadata_topic *topic, const struct metadata_topic *before)
 {
-    struct part_range all = {0, topic->partition_count};
-    struct part_range new = {before == NULL ? 0 : before->partition_count, topic->partition_count};
+    struct part_range all = {.from = 0, .to = topic->partition_count};
+    struct part_range new = {.from = before == NULL ? 0 : before->partition_count,
+                             .to = topic->partition_count};
 
     /* internal topics are created at once, because coordinators expect all their partitions */
     if (replicas->serving && !topic->internal && new.to - new.from > CREATED_PER_STEP) {
@@ -527,7 +528,8 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
     if (kafka_remote_logs_are_used(replicas->env, loading->image, name))
         return true;
     resolve_topic(replicas, loading->image, name, &config, &min_in_sync);
-    open_missing_logs(replicas, topic, (struct part_range){0, topic->partition_count}, NULL, &config, false);
+    open_missing_logs(replicas, topic, (struct part_range){.from = 0, .to = topic->partition_count}, NULL,
+                      &config, false);
     for (int32_t i = 0; i < topic->partition_count; i++) {
         struct log *log = log_manager_find(replicas->env->logs, name, i);
         struct partition *partition;
@@ -598,7 +600,7 @@ static void create_successor(const struct dropped_partition *dropped)
     struct partition *successor;
 
     if (topic != NULL && index < topic->partition_count && replicas->env->health->state != HEALTH_STOPPING)
-        create_replica_range(replicas, image, topic, (struct part_range){index, index + 1});
+        create_replica_range(replicas, image, topic, (struct part_range){.from = index, .to = index + 1});
     metadata_release(image);
     if (dropped->is_copied_again &&
         partition_table_find_by_id(replicas->env->partition_table, &dropped->partition->topic_id, index,

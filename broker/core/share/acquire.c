@@ -67,10 +67,11 @@ static struct wanted_run next_wanted_run(struct acquiring *acquiring, int64_t of
     if (acquiring->uses_notes)
         last = min_i64(last, share->notes.end - 1);
     if (span != NULL && max_i64(span->first, offset) <= last)
-        return (struct wanted_run){max_i64(span->first, offset), min_i64(span->last, last), span};
+        return (struct wanted_run){
+            .first = max_i64(span->first, offset), .last = min_i64(span->last, last), .span = span};
     if (acquiring->uses_notes || offset > flight->end || flight->end > last || in_flight_room(flight) <= 0)
         return (struct wanted_run){.first = NO_OFFSET};
-    return (struct wanted_run){flight->end, last, NULL};
+    return (struct wanted_run){.first = flight->end, .last = last, .span = NULL};
 }
 
 /* Records that have failed in half of their deliveries go out in ever smaller numbers, and alone at last, so

@@ -167,7 +167,7 @@ static struct header_scan scan_backlog(struct partition *source, int64_t from, i
     struct batch_reader reader =
         BATCH_READER(.partition = source, .view = VIEW_LAST_STABLE, .shows_expired = true, .may_block = true,
                      .reads_headers = true, .offset = from);
-    struct header_scan scan = {0, -1};
+    struct header_scan scan = {.records = 0, .timestamp_ms = -1};
     unsigned slices = 0;
 
     reader.end_offset = end;

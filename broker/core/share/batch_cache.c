@@ -59,7 +59,8 @@ static enum pst_status keep_cached_record(struct cached_batch *batch, const stru
     if (!ARRAY_RESERVE(batch->places, batch->place_capacity, batch->place_count + 1))
         return PST_NOMEM;
     batch->places[batch->place_count++] =
-        (struct record_place){(uint32_t)(reader->record.offset - batch->base_offset), (uint32_t)position};
+        (struct record_place){.offset_delta = (uint32_t)(reader->record.offset - batch->base_offset),
+                              .position = (uint32_t)position};
     return record_batch_builder_keep(batch->builder, &reader->record);
 }
 

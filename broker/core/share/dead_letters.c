@@ -129,19 +129,27 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
     snprintf(count, sizeof count, "%d", range->delivery_count);
     snprintf(message, sizeof message, "%s%s", cause_texts[range->cause], remark);
     uuid_format(&share->key.topic_id, topic_id);
-    headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_TOPIC), str_of(share->topic)};
-    headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_PARTITION), str_of(partition)};
-    headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_OFFSET), str_of(offset_text)};
-    headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_GROUP), share->group->id};
-    headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_COUNT), str_of(count)};
-    headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_MESSAGE), str_of(message)};
-    headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_TOPIC_ID), str_of(topic_id)};
+    headers[used++] =
+        (struct record_header){.key = STR_LITERAL(DEAD_LETTER_TOPIC), .value = str_of(share->topic)};
+    headers[used++] =
+        (struct record_header){.key = STR_LITERAL(DEAD_LETTER_PARTITION), .value = str_of(partition)};
+    headers[used++] =
+        (struct record_header){.key = STR_LITERAL(DEAD_LETTER_OFFSET), .value = str_of(offset_text)};
+    headers[used++] =
+        (struct record_header){.key = STR_LITERAL(DEAD_LETTER_GROUP), .value = share->group->id};
+    headers[used++] = (struct record_header){.key = STR_LITERAL(DEAD_LETTER_COUNT), .value = str_of(count)};
+    headers[used++] =
+        (struct record_header){.key = STR_LITERAL(DEAD_LETTER_MESSAGE), .value = str_of(message)};
+    headers[used++] =
+        (struct record_header){.key = STR_LITERAL(DEAD_LETTER_TOPIC_ID), .value = str_of(topic_id)};
     if (!str_is_null(range->reason))
-        headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_REASON), range->reason};
+        headers[used++] =
+            (struct record_header){.key = STR_LITERAL(DEAD_LETTER_REASON), .value = range->reason};
     /* Without a key and a value, a copy would look like a dead letter that only names its original. */
     if (is_copy && str_is_null(dead_letter.key) && str_is_null(dead_letter.value) &&
         dead_letter.header_count < headers_max)
-        headers[used++] = (struct record_header){STR_LITERAL(DEAD_LETTER_COPY), STR_LITERAL("true")};
+        headers[used++] =
+            (struct record_header){.key = STR_LITERAL(DEAD_LETTER_COPY), .value = STR_LITERAL("true")};
     status = record_batch_builder_copy(batch->builder, &dead_letter,
                                        &(struct header_changes){is_dead_letter_header, headers, used});
     if (status == PST_OK) {
@@ -491,8 +499,11 @@ static struct dead_letter_batch *dead_letter_batch_new(struct share_partition *s
          span = span_tree_marked(span->next, SPAN_ARCHIVING)) {
         if (!span->is_dirty)
             batch->ranges[batch->range_count++] =
-                (struct dead_letter_range){span->first, span->last, span->delivery_count,
-                                           (enum archive_cause)span->cause, span_reason(span)};
+                (struct dead_letter_range){.first = span->first,
+                                           .last = span->last,
+                                           .delivery_count = span->delivery_count,
+                                           .cause = (enum archive_cause)span->cause,
+                                           .reason = span_reason(span)};
     }
     batch->builder = batch->range_count == 0 ? NULL : record_batch_builder_new();
     if (batch->builder == NULL) {

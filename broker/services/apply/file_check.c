@@ -24,7 +24,7 @@ static void check_declared_settings(enum metadata_resource type, const struct ap
         const struct config_row *row = config_row_find(type, item->key);
 
         if (row == NULL || row->storage == STORAGE_KAFKA)
-            configs[own.count++] = (struct metadata_config){item->key, item->value};
+            configs[own.count++] = (struct metadata_config){.name = item->key, .value = item->value};
         else if (!config_value_is_valid(row, item->value, reason))
             return;
     }
@@ -54,8 +54,8 @@ static void check_declared_quota(const struct apply_item *item, struct arena *ar
     for (size_t i = 0; i < APPLY_ENTITY_PARTS; i++)
         if (!str_is_null(item->entity[i]))
             parts[quota.part_count++] = (struct metadata_quota_part){
-                str_of(apply_entity_types[i]),
-                str_equal_text(item->entity[i], "*") ? str_null() : item->entity[i]};
+                .type = str_of(apply_entity_types[i]),
+                .name = str_equal_text(item->entity[i], "*") ? str_null() : item->entity[i]};
     fault = metadata_quota_fault(&quota, arena);
     if (fault != NULL)
         buf_append_text(reason, fault);

@@ -16,8 +16,9 @@ enum pst_status bucket_forget(const struct manifest_index *index, struct run_id 
 {
     const struct manifest_series *series = manifest_index_series_of(index, id);
     struct uuid incarnation = uuid_random();
-    struct bucket_manifest empty = {.name = {{run_of_incarnation(&incarnation), 1}, 1, now_ms},
-                                    .header = {.node_id = -1, .is_empty = true}};
+    struct bucket_manifest empty = {
+        .name = {.id = {run_of_incarnation(&incarnation), 1}, .base = 1, .time_ms = now_ms},
+        .header = {.node_id = -1, .is_empty = true}};
     struct manifest_header *header = &empty.header;
     struct buf stored = {0};
     enum pst_status status;
@@ -116,7 +117,10 @@ static enum pst_status settle_series(struct erasure *erasure, const struct manif
 
 static bool spare_packed_part(struct erasure *erasure, const struct copy_part *part)
 {
-    struct spared_range range = {part->pack, part->pack_position, part->object.size_bytes, part->object.crc};
+    struct spared_range range = {.pack = part->pack,
+                                 .position = part->pack_position,
+                                 .size_bytes = part->object.size_bytes,
+                                 .crc = part->object.crc};
     struct str name = str_of_bytes(&part->pack, sizeof part->pack);
     struct spared_pack *pack = hashmap_get(erasure->packs, name);
 
@@ -260,8 +264,13 @@ enum pst_status bucket_erase_topic(const struct manifest_index *index, struct st
                                    const struct uuid *topic_id, const struct erasure_readers *readers,
                                    struct store_error *error)
 {
-    struct erasure erasure = {index,         topic_id,     error, hashmap_new(), PTHREAD_MUTEX_INITIALIZER,
-                              hashmap_new(), hashmap_new()};
+    struct erasure erasure = {.index = index,
+                              .topic_id = topic_id,
+                              .error = error,
+                              .erased = hashmap_new(),
+                              .lock = PTHREAD_MUTEX_INITIALIZER,
+                              .ranges = hashmap_new(),
+                              .packs = hashmap_new()};
     bool has_memory = erasure.erased != NULL && erasure.ranges != NULL && erasure.packs != NULL;
     enum pst_status status = has_memory ? PST_OK : manifests_lack_memory(error);
     struct str key;

@@ -60,8 +60,15 @@ enum pst_status bucket_flag_topic(const struct manifest_index *index, const char
 
 bool bucket_needs_init(struct bucket_needs *needs)
 {
-    *needs = (struct bucket_needs){hashmap_new(), hashmap_new(), hashmap_new(), false,        hashmap_new(),
-                                   hashmap_new(), hashmap_new(), hashmap_new(), hashmap_new()};
+    *needs = (struct bucket_needs){.partitions = hashmap_new(),
+                                   .packs = hashmap_new(),
+                                   .keys = hashmap_new(),
+                                   .has_every_segment = false,
+                                   .topics = hashmap_new(),
+                                   .dropped = hashmap_new(),
+                                   .stored = hashmap_new(),
+                                   .complete = hashmap_new(),
+                                   .segments = hashmap_new()};
     return needs->partitions != NULL && needs->packs != NULL && needs->keys != NULL &&
            needs->topics != NULL && needs->dropped != NULL && needs->stored != NULL &&
            needs->segments != NULL && needs->complete != NULL;
@@ -99,13 +106,14 @@ static bool add_needed_range(struct needed_partition *partition, int64_t from, i
         struct needed_range *range = &partition->ranges[i];
 
         if (from <= range->end && range->from <= end) {
-            *range = (struct needed_range){min_i64(from, range->from), max_i64(end, range->end)};
+            *range =
+                (struct needed_range){.from = min_i64(from, range->from), .end = max_i64(end, range->end)};
             return true;
         }
     }
     if (!ARRAY_RESERVE(partition->ranges, partition->capacity, partition->count + 1))
         return false;
-    partition->ranges[partition->count++] = (struct needed_range){from, end};
+    partition->ranges[partition->count++] = (struct needed_range){.from = from, .end = end};
     return true;
 }
 

@@ -59,8 +59,9 @@ static enum pst_status decode_bucket_note(struct str bytes, struct bucket_note *
     note.checked.id = read_noted_id(&reader);
     note.checked.time_ms = read_noted_number(&reader);
     note.checked.base = read_noted_number(&reader);
-    note.base = (struct manifest_name){
-        {note.checked.id.run, note.checked.base}, note.checked.base, read_noted_number(&reader)};
+    note.base = (struct manifest_name){.id = {note.checked.id.run, note.checked.base},
+                                       .base = note.checked.base,
+                                       .time_ms = read_noted_number(&reader)};
     note.dir_birth_ns =
         wire_left(&reader) > sizeof(uint32_t) ? read_noted_number(&reader) : 0; /* a later addition */
     if (reader.status != PST_OK || !backup_content_is_intact(bytes))

@@ -59,8 +59,8 @@ static struct log_gap missing_offsets(const struct bucket_supply *supply)
 
     if (supply->repair != NULL)
         return log_repair_missing(supply->repair);
-    return (struct log_gap){partition_end_of(supply->extended, &end) ? end.offset : INT64_MAX,
-                            manifest_log_saved_end(supply->reader.entry)};
+    return (struct log_gap){.first = partition_end_of(supply->extended, &end) ? end.offset : INT64_MAX,
+                            .end = manifest_log_saved_end(supply->reader.entry)};
 }
 
 /* A short log is synced before it is served again, so it has to wait for a saturated disk in any case. */
@@ -207,7 +207,7 @@ static enum pst_status extend_from_bucket(struct bucket_repairs *repairs, struct
             status = supply_from_bucket(supply, NULL);
         if (status == PST_OK && missing_offsets(supply).first > end.offset)
             report_repaired(repairs, supply, partition,
-                            (struct log_gap){end.offset, missing_offsets(supply).first});
+                            (struct log_gap){.first = end.offset, .end = missing_offsets(supply).first});
     }
     if (status == PST_OK)
         status = partition_settle_end(partition);
@@ -227,7 +227,7 @@ static enum pst_status repair_from_bucket(struct bucket_repairs *repairs, struct
                                           struct partition *partition, int64_t offset)
 {
     const struct repair_source source = {supply_from_bucket, supply, &repairs->stop};
-    struct log_gap gap = {0}, before = {-1, -1};
+    struct log_gap gap = {0}, before = {.first = -1, .end = -1};
     enum pst_status status;
 
     if (offset == LOST_END)

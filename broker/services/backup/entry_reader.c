@@ -72,8 +72,10 @@ static enum pst_status blame_store(struct entry_reader *reader, enum pst_status 
 
 static struct bucket_range slice_of_range(struct bucket_range range, int64_t index, uint32_t crc)
 {
-    return (struct bucket_range){range.key, range.position + index * SLICE_BYTES,
-                                 min_i64(range.size_bytes - index * SLICE_BYTES, SLICE_BYTES), crc};
+    return (struct bucket_range){.key = range.key,
+                                 .position = range.position + index * SLICE_BYTES,
+                                 .size_bytes = min_i64(range.size_bytes - index * SLICE_BYTES, SLICE_BYTES),
+                                 .crc = crc};
 }
 
 /* A range may have a gigabyte, and only its CRC covers the batches' offsets. So a long one is read twice, and
@@ -173,9 +175,10 @@ static enum pst_status read_entry_range(struct entry_reader *reader, struct buck
 
 enum pst_status entry_read_part(struct entry_reader *reader, const struct copy_part *part)
 {
-    return read_entry_range(reader,
-                            (struct bucket_range){reader->key_of_part(reader, part), part->pack_position,
-                                                  part->object.size_bytes, part->object.crc});
+    return read_entry_range(reader, (struct bucket_range){.key = reader->key_of_part(reader, part),
+                                                          .position = part->pack_position,
+                                                          .size_bytes = part->object.size_bytes,
+                                                          .crc = part->object.crc});
 }
 
 static enum pst_status read_entry_copy(struct entry_reader *reader)
@@ -223,8 +226,10 @@ enum pst_status entry_read_object(struct entry_reader *reader, const struct tier
          i++) {
         const struct tier_chunk *chunk = &ret_tail->chunks[i];
 
-        status = read_entry_range(reader,
-                                  (struct bucket_range){key, chunk->position, chunk->size_bytes, chunk->crc});
+        status = read_entry_range(reader, (struct bucket_range){.key = key,
+                                                                .position = chunk->position,
+                                                                .size_bytes = chunk->size_bytes,
+                                                                .crc = chunk->crc});
         if (status == PST_CORRUPT && reader->blames_store)
             store_fail(reader->error, status, DAMAGE_ADVICE,
                        "%s is damaged at offsets %" PRId64 " to %" PRId64, key.text, chunk->first_offset,

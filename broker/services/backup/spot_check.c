@@ -100,11 +100,12 @@ static enum pst_status read_segment_chunks(struct backup_writer *writer, struct 
 
     writer->spot_check.left_bytes -= REQUEST_BYTES;
     while (status == PST_OK && *chunk < tail.chunk_count) {
-        status =
-            compare_stored_crc(writer,
-                               (struct bucket_range){key, tail.chunks[*chunk].position,
-                                                     tail.chunks[*chunk].size_bytes, tail.chunks[*chunk].crc},
-                               error);
+        status = compare_stored_crc(writer,
+                                    (struct bucket_range){.key = key,
+                                                          .position = tail.chunks[*chunk].position,
+                                                          .size_bytes = tail.chunks[*chunk].size_bytes,
+                                                          .crc = tail.chunks[*chunk].crc},
+                                    error);
         if (status == PST_OK && ++*chunk < tail.chunk_count && !may_read_more(&writer->spot_check))
             status = PST_AGAIN;
     }
@@ -150,8 +151,10 @@ static void check_stored_part(struct backup_writer *writer, const struct copy_pa
         return;
     status = compare_stored_crc(
         writer,
-        (struct bucket_range){bucket_pack_key(writer->publisher.index.cluster_id, part->pack),
-                              part->pack_position, part->object.size_bytes, part->object.crc},
+        (struct bucket_range){.key = bucket_pack_key(writer->publisher.index.cluster_id, part->pack),
+                              .position = part->pack_position,
+                              .size_bytes = part->object.size_bytes,
+                              .crc = part->object.crc},
         &error);
     if (is_unreadable(status, &error) && run_ids_add(&writer->lost_packs, part->pack)) {
         report_replaced(error.text);

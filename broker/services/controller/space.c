@@ -15,7 +15,12 @@
 
 static struct reserve controller_reserve(const struct file_ops *files, const char *dir)
 {
-    return (struct reserve){files, dir, "controller.reserve", "reserve", RESERVE_BYTES_MAX, 0};
+    return (struct reserve){.files = files,
+                            .dir = dir,
+                            .event = "controller.reserve",
+                            .name = "reserve",
+                            .bytes_max = RESERVE_BYTES_MAX,
+                            .inodes = 0};
 }
 
 /* Only a write tells: a quota or a lack of inodes can refuse it, and root may use blocks that others cannot.

@@ -607,7 +607,7 @@ bool http_login_start_session(struct http_call *call, struct str user, struct st
         return false;
     }
     stamp = logins_password_stamp(env->logins, user);
-    if (!admit_request(exchange, &(struct login_form){user, password}))
+    if (!admit_request(exchange, &(struct login_form){.user = user, .password = password}))
         return false;
     if (stamp != logins_password_stamp(env->logins, user)) {
         respond_refused(exchange, true, "the password has just changed; log in again");

@@ -4,7 +4,7 @@
 
 static pthread_mutex_t slots_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t slot_released = PTHREAD_COND_INITIALIZER;
-static struct list taken_slots = {&taken_slots, &taken_slots};
+static struct list taken_slots = {.next = &taken_slots, .previous = &taken_slots};
 static uint64_t tickets_given, tickets_served; /* for http_slot_await */
 
 struct slot_use {

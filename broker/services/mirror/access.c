@@ -137,9 +137,17 @@ void mirror_access_describe(struct mirror *mirror, struct arena *arena,
                                                    .operation = ACL_ANY,
                                                    .permission_type = ACL_ANY};
     const struct describe_user_scram_credentials_request all_users = {0};
-    struct access_query query = {
-        mirror, arena, ret, .acls = {API_DESCRIBE_ACLS, 1, 3, &all_acls, .on_response = take_source_acls},
-        .users = {API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, &all_users, .on_response = take_source_users}};
+    struct access_query query = {mirror, arena, ret,
+                                 .acls = {.api_key = API_DESCRIBE_ACLS,
+                                          .version_min = 1,
+                                          .version_max = 3,
+                                          .body = &all_acls,
+                                          .on_response = take_source_acls},
+                                 .users = {.api_key = API_DESCRIBE_USER_SCRAM_CREDENTIALS,
+                                           .version_min = 0,
+                                           .version_max = 0,
+                                           .body = &all_users,
+                                           .on_response = take_source_users}};
 
     ret->source_acls_error_code = ret->source_users_error_code = KAFKA_NETWORK_EXCEPTION;
     if (mirror == NULL || mirror->source == NULL)

@@ -112,7 +112,7 @@ bool topic_ends_read(struct topic_batch *batch, const struct metadata_response *
         if (topics[i]->bounds == NULL)
             return false;
         for (int32_t k = 0; k < topics[i]->theirs->partitions_count; k++)
-            topics[i]->bounds[k] = (struct source_bounds){-1, -1, -1};
+            topics[i]->bounds[k] = (struct source_bounds){.start = -1, .end = -1, .cut = -1};
     }
     for (int32_t i = 0; count > 0 && i < listing->brokers_count; i++) {
         if (!ask_source_bounds(batch, listing->brokers[i].node_id, TIME_EARLIEST, topics, count) ||

@@ -193,7 +193,10 @@ static void add_unlisted_groups(struct mirror_groups *groups, struct group_round
         const struct known_group *known = value;
 
         if (known->round != groups->round)
-            group_round_add(round, (struct copied_group){id, -1, known->is_share, known->has_source_members});
+            group_round_add(round, (struct copied_group){.id = id,
+                                                         .source_broker = -1,
+                                                         .is_share = known->is_share,
+                                                         .has_source_members = known->has_source_members});
     }
 }
 
@@ -262,7 +265,10 @@ static bool remember_group(struct mirror_groups *groups, const struct copied_gro
         return false;
     }
     free(before);
-    *known = (struct known_group){groups->round, group->is_share, group->has_source_members, group->count};
+    *known = (struct known_group){.round = groups->round,
+                                  .is_share = group->is_share,
+                                  .has_source_members = group->has_source_members,
+                                  .count = group->count};
     for (size_t i = 0; i < group->count; i++)
         known->offsets[i] = group->offsets[i].history;
     return true;

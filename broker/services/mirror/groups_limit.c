@@ -25,9 +25,11 @@ static void take_copy_positions(struct group_round *round, int64_t asked_us,
 
         if (copy != NULL && metadata_has_partition(round->image, row->topic, row->partition_index))
             copy->positions[row->partition_index] = (struct copy_ends){
-                row->state == MIRROR_PARTITION_COPYING && row->high_watermark >= 0, row->high_watermark,
-                row->source_high_watermark,
-                row->source_age_ms < 0 ? -1 : asked_us - min_i64(row->source_age_ms, INT32_MAX) * 1000};
+                .is_copying = row->state == MIRROR_PARTITION_COPYING && row->high_watermark >= 0,
+                .high_watermark = row->high_watermark,
+                .source_high_watermark = row->source_high_watermark,
+                .source_asked_us =
+                    row->source_age_ms < 0 ? -1 : asked_us - min_i64(row->source_age_ms, INT32_MAX) * 1000};
     }
 }
 
@@ -52,8 +54,11 @@ static void ask_copy_positions(struct group_round *round, struct arena *arena)
         const struct metadata_broker *broker = metadata_broker_at(round->image, i);
 
         if (broker->id != api->node_id && !broker->fenced)
-            calls.at[calls.count++] = (struct peer_call){broker->id, API_DESCRIBE_LOG_DIRS,
-                                                         MIRROR_DESCRIBE_VERSION, &request, &responses[i]};
+            calls.at[calls.count++] = (struct peer_call){.broker_id = broker->id,
+                                                         .api_key = API_DESCRIBE_LOG_DIRS,
+                                                         .version = MIRROR_DESCRIBE_VERSION,
+                                                         .request = &request,
+                                                         .response = &responses[i]};
     }
     if (calls.count > 0)
         peer_calls_run(&calls, arena);

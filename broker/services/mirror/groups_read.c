@@ -93,7 +93,10 @@ static void list_groups_of_source_broker(struct group_round *round, int32_t brok
 {
     struct list_groups_request request = {0};
     struct list_groups_response response = {0};
-    struct source_query query = {{API_LIST_GROUPS, 0, 5, &request}, broker, .response = &response};
+    struct source_query query = {
+        {.api_key = API_LIST_GROUPS, .version_min = 0, .version_max = 5, .body = &request},
+        broker,
+        .response = &response};
 
     if (!query_source(round, &query) || response.error_code != KAFKA_NONE) {
         group_round_fail(round, "the source's broker %d has not listed its groups: %s", (int)broker,
@@ -133,7 +136,9 @@ bool source_lists_all_groups(struct group_round *round)
                                                .endpoint_type = 1};
     struct describe_cluster_response response = {0};
     struct source_query query = {
-        {API_DESCRIBE_CLUSTER, 0, 0, &request}, SOURCE_ANY_BROKER, .response = &response};
+        {.api_key = API_DESCRIBE_CLUSTER, .version_min = 0, .version_max = 0, .body = &request},
+        SOURCE_ANY_BROKER,
+        .response = &response};
 
     return query_source(round, &query) && response.error_code == KAFKA_NONE &&
            (response.cluster_authorized_operations & 1 << ACL_DESCRIBE) != 0;
@@ -221,8 +226,11 @@ static void read_single_group(struct group_round *round, struct copied_group *gr
 {
     struct offset_fetch_request request = {.group_id = group->id, .topics_count = -1};
     struct offset_fetch_response response;
-    struct source_query query = {{API_OFFSET_FETCH, FETCH_VERSION_OF_ALL_TOPICS, FETCH_VERSION_OF_GROUPS - 1,
-                                  &request, .prepare = prepare_single_fetch},
+    struct source_query query = {{.api_key = API_OFFSET_FETCH,
+                                  .version_min = FETCH_VERSION_OF_ALL_TOPICS,
+                                  .version_max = FETCH_VERSION_OF_GROUPS - 1,
+                                  .body = &request,
+                                  .prepare = prepare_single_fetch},
                                  group->source_broker,
                                  group->id,
                                  &response};
@@ -257,11 +265,13 @@ static void read_batch_of_groups(struct group_round *round, struct copied_group 
     struct offset_fetch_request_group wanted[GROUPS_PER_BATCH];
     struct offset_fetch_request request;
     struct offset_fetch_response response;
-    struct source_query query = {
-        {API_OFFSET_FETCH, FETCH_VERSION_OF_GROUPS, FETCH_VERSION_LAST_BY_NAME, &request},
-        groups[0].source_broker,
-        groups[0].id,
-        &response};
+    struct source_query query = {{.api_key = API_OFFSET_FETCH,
+                                  .version_min = FETCH_VERSION_OF_GROUPS,
+                                  .version_max = FETCH_VERSION_LAST_BY_NAME,
+                                  .body = &request},
+                                 groups[0].source_broker,
+                                 groups[0].id,
+                                 &response};
 
     message_init(&offset_fetch_request_schema, &request);
     request.groups = wanted;
@@ -298,7 +308,10 @@ static void read_source_share_group(struct group_round *round, struct copied_gro
     struct describe_share_group_offsets_request request = {.groups = &wanted, .groups_count = 1};
     struct describe_share_group_offsets_response response;
     struct source_query query = {
-        {API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, &request}, group->source_broker, group->id, &response};
+        {.api_key = API_DESCRIBE_SHARE_GROUP_OFFSETS, .version_min = 0, .version_max = 1, .body = &request},
+        group->source_broker,
+        group->id,
+        &response};
     const struct describe_share_group_offsets_response_group *found;
     size_t count = 0;
 

@@ -30,7 +30,7 @@ static void list_topic_defaults(void *arg)
         value = str_of(text.length == 0 ? "" : arena_str_dup(listing->arena, buf_view(&text)));
         listing->fits &= text.status == PST_OK && !str_is_null(value);
         response->mirror_defaults[response->mirror_defaults_count++] =
-            (struct describe_log_dirs_response_mirror_default){str_of(row->name), value};
+            (struct describe_log_dirs_response_mirror_default){.name = str_of(row->name), .value = value};
         buf_free(&text);
     }
 }

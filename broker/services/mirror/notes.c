@@ -137,10 +137,10 @@ struct shared_producers mirror_shared_producers(const struct mirror *mirror,
     if (!metadata_is_standalone(mirror->api->metadata) ||
         metadata_next_producer_id(image) < COUNTED_IDS_END || noted.length == 0 ||
         !str_parse_i64(noted, &id_end))
-        return (struct shared_producers){ALL_PRODUCER_IDS, 0};
+        return (struct shared_producers){.id_end = ALL_PRODUCER_IDS, .first_offset = 0};
     return (struct shared_producers){
-        min_i64(id_end, COUNTED_IDS_END),
-        max_i64(mirror_noted_offset(image, ATTACHED_PREFIX, topic_id, index), 0)};
+        .id_end = min_i64(id_end, COUNTED_IDS_END),
+        .first_offset = max_i64(mirror_noted_offset(image, ATTACHED_PREFIX, topic_id, index), 0)};
 }
 
 /* ---- writing ---- */

@@ -204,7 +204,7 @@ static void change_setting_note(struct settings_update *update, const char *key,
     update->has_failed |= key == NULL;
     if (update->has_failed)
         return;
-    update->changes[update->count++] = (struct metadata_config){str_of(key), str_of(value)};
+    update->changes[update->count++] = (struct metadata_config){.name = str_of(key), .value = str_of(value)};
     if (update->count == NOTES_PER_WRITE)
         write_setting_notes(update);
 }

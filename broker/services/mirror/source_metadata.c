@@ -142,13 +142,13 @@ static bool store_source_topic(struct mirror_source *source, const struct metada
     known->listing = source->listing_count;
     known->is_needed = is_named || (old != NULL && old->is_needed);
     for (size_t i = 0; i < count; i++)
-        known->partitions[i] = (struct source_partition){-1, -1};
+        known->partitions[i] = (struct source_partition){.leader = -1, .leader_epoch = -1};
     for (size_t i = 0; i < count; i++) {
         const struct metadata_response_partition *partition = &from->partitions[i];
 
         if (partition->partition_index >= 0 && (size_t)partition->partition_index < count)
-            known->partitions[partition->partition_index] =
-                (struct source_partition){partition->leader_id, partition->leader_epoch};
+            known->partitions[partition->partition_index] = (struct source_partition){
+                .leader = partition->leader_id, .leader_epoch = partition->leader_epoch};
     }
     if (hashmap_put(source->topics, from->name, known) != PST_OK) {
         free(known);

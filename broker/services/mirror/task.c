@@ -398,7 +398,8 @@ bool mirror_task_take_fetched(struct mirror_task *task, const struct fetch_respo
         task->question = MIRROR_ASK_START;
         return false;
     }
-    task->latest = (struct mirror_sample){high_watermark, sent_us, now_us};
+    task->latest =
+        (struct mirror_sample){.offset = high_watermark, .sent_us = sent_us, .received_us = now_us};
     task->source_epoch_max = (int32_t)max_i64(task->source_epoch_max, task->source_epoch);
     if (data != NULL) {
         task->source_start_offset = data->log_start_offset;

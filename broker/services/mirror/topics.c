@@ -783,8 +783,8 @@ static bool create_planned_topics(struct topic_batch *batch, struct topic_plan *
         for (size_t k = 0; k < FOLLOWED_COUNT; k++) {
             if (!str_is_null(plans[i].values[k]))
                 configs[created[used].config_count++] = (struct metadata_config){
-                    str_of(config_rows[described[k]].name),
-                    described[k] == TOPIC_MAX_MESSAGE_BYTES ? STR_LITERAL("0") : plans[i].values[k]};
+                    .name = str_of(config_rows[described[k]].name),
+                    .value = described[k] == TOPIC_MAX_MESSAGE_BYTES ? STR_LITERAL("0") : plans[i].values[k]};
         }
         used++;
     }
@@ -818,8 +818,8 @@ static bool close_planned_topics(const struct mirror_topics *topics, struct topi
             (room = arena_alloc(batch->arena, EXTRA_KEY_BYTES_MAX + MIRROR_SETTING_BYTES_MAX)) == NULL)
             return false;
         configs[used++] = (struct metadata_config){
-            extra_config_key(EXTRA_TOPIC_MIRROR, &plans[i].local_id, str_null(), room),
-            copying_value(topics, plans[i].listed, room + EXTRA_KEY_BYTES_MAX)};
+            .name = extra_config_key(EXTRA_TOPIC_MIRROR, &plans[i].local_id, str_null(), room),
+            .value = copying_value(topics, plans[i].listed, room + EXTRA_KEY_BYTES_MAX)};
     }
     if (!topic_batch_store_extras(batch, configs, used, &fault))
         return false;
@@ -878,7 +878,8 @@ static void find_copy_changes(const struct metadata_image *image, struct topic_p
         struct str name = str_of(config_rows[described[k]].name);
 
         if (!str_is_null(plan->values[k]) && !keeps_own_value(image, plan, k, metadata_config_get(own, name)))
-            settings[count++] = (struct metadata_config_change){name, plan->values[k], METADATA_CONFIG_SET};
+            settings[count++] = (struct metadata_config_change){
+                .name = name, .value = plan->values[k], .op = METADATA_CONFIG_SET};
     }
     if (count > 0) {
         changes->altered_plans[changes->altered_count] = plan;

@@ -243,7 +243,8 @@ static void begin_at_source_start(struct mirror_work *work, int64_t *end_offset)
     if (offset > *end_offset)
         work->outcome = partition_begin_mirrored(work->partition, work->leader_epoch, offset);
     if (work->outcome == APPEND_OK)
-        work->skipped = (struct mirror_range){*end_offset, work->source_start_offset};
+        work->skipped =
+            (struct mirror_range){.first_offset = *end_offset, .end_offset = work->source_start_offset};
     *end_offset = offset;
 }
 

@@ -142,9 +142,10 @@ static void add_cancelling_record(struct job_send *send, struct sent_job *sent, 
                                   int64_t below, struct key_identity identity)
 {
     snprintf(sent->cancel_below, sizeof sent->cancel_below, "%" PRId64, below);
-    sent->cancellation[0] = (struct record_header){STR_LITERAL(HEADER_CANCEL_ID), sent->job.id};
+    sent->cancellation[0] =
+        (struct record_header){.key = STR_LITERAL(HEADER_CANCEL_ID), .value = sent->job.id};
     sent->cancellation[1] =
-        (struct record_header){STR_LITERAL(HEADER_CANCEL_BELOW), str_of(sent->cancel_below)};
+        (struct record_header){.key = STR_LITERAL(HEADER_CANCEL_BELOW), .value = str_of(sent->cancel_below)};
     sent->record = &send->jobs[send->count];
     send->jobs[send->count++] = (struct outgoing_job){.topic = topic,
                                                       .identity = identity,

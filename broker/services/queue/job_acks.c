@@ -120,7 +120,8 @@ static bool add_local_ack(struct job_acks *acks, const struct job_ack *ack)
         request->parts = arena_array(acks->arena, acks->count, sizeof *request->parts);
     if (batch == NULL || request->parts == NULL)
         return false;
-    *batch = (struct ack_batch){ack->offset, ack->offset, &ack->type, 1};
+    *batch =
+        (struct ack_batch){.first = ack->offset, .last = ack->offset, .types = &ack->type, .type_count = 1};
     request->parts[request->part_count++] =
         (struct share_part){.key = ack->key, .acks = batch, .ack_count = 1, .lock_owner = ack->lock_owner};
     return true;
@@ -145,8 +146,11 @@ static struct share_acknowledge_request *add_ack_call(struct job_acks *acks, int
                                                   .release_delay_ms = acks->options.delay_ms,
                                                   .lock_ms = acks->options.lock_ms,
                                                   .reason = acks->options.reason};
-    acks->remote.at[acks->remote.count++] =
-        (struct peer_call){leader, API_SHARE_ACKNOWLEDGE, QUEUE_SHARE_VERSION, request, .response = response};
+    acks->remote.at[acks->remote.count++] = (struct peer_call){.broker_id = leader,
+                                                               .api_key = API_SHARE_ACKNOWLEDGE,
+                                                               .version = QUEUE_SHARE_VERSION,
+                                                               .request = request,
+                                                               .response = response};
     return request;
 }
 

@@ -479,7 +479,8 @@ static void receive_has_arrived(struct mail *mail)
 {
     struct job_receive *receive = CONTAINER_OF(mail, struct job_receive, mail);
     struct http_queues *queues = receive->call->admin->queues;
-    const struct member_name name = {receive->call->principal, receive->group, receive->topic};
+    const struct member_name name = {
+        .user = receive->call->principal, .group = receive->group, .topic = receive->topic};
     enum kafka_error error = KAFKA_BROKER_NOT_AVAILABLE;
 
     if (receive->accepted != NULL)

@@ -149,8 +149,11 @@ static struct produce_request *produce_request_for(struct produce_attempt *attem
         return NULL;
     *request =
         (struct produce_request){.acks = -1, .timeout_ms = INTERNAL_PRODUCE_TIMEOUT_MS, .topic_data = topics};
-    remote->at[remote->count++] =
-        (struct peer_call){leader, API_PRODUCE, ATTEMPT_PRODUCE_VERSION, request, .response = response};
+    remote->at[remote->count++] = (struct peer_call){.broker_id = leader,
+                                                     .api_key = API_PRODUCE,
+                                                     .version = ATTEMPT_PRODUCE_VERSION,
+                                                     .request = request,
+                                                     .response = response};
     return request;
 }
 

@@ -98,10 +98,11 @@ bool queue_job_read(struct json_reader *reader, struct arena *arena, struct queu
 
     read_job_fields(reader, &job);
     if (!str_is_null(job.id))
-        headers[job.header_count++] = (struct record_header){STR_LITERAL(HEADER_ID), job.id};
+        headers[job.header_count++] = (struct record_header){.key = STR_LITERAL(HEADER_ID), .value = job.id};
     if (job.delay_ms > 0) {
         delay = arena_printf(arena, "%lld", (long long)job.delay_ms);
-        headers[job.header_count++] = (struct record_header){STR_LITERAL(HEADER_DELAY_MS), str_of(delay)};
+        headers[job.header_count++] =
+            (struct record_header){.key = STR_LITERAL(HEADER_DELAY_MS), .value = str_of(delay)};
     }
     bytes = (size_t)job.header_count * sizeof *headers;
     job.headers = arena_alloc(arena, bytes);

@@ -166,7 +166,8 @@ int64_t examined_follow_filter(struct examined *examined, struct relay_task *tas
         examined->waits_since_us = examined->next_write_us = 0;
     }
     if (is_changed && !examined->has_passed_withheld && at.offset + 1 < examined->change_end) {
-        *ret = (struct filter_change){change.number, examined->change_end, change.old_filter};
+        *ret = (struct filter_change){
+            .number = change.number, .end_offset = examined->change_end, .old_filter = change.old_filter};
         return TASK_NOW;
     }
     now_us = clock_monotonic_us(task->context->env.clock);

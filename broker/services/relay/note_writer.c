@@ -55,7 +55,7 @@ static void write_waiting_notes(struct worker_job *job)
         hashmap_remove(writer->by_key, str_of(note->key));
         list_remove(&note->link);
         list_push_back(&writer->written, &note->link);
-        configs[count++] = (struct metadata_config){str_of(note->key), str_of(note->value)};
+        configs[count++] = (struct metadata_config){.name = str_of(note->key), .value = str_of(note->value)};
     }
     writer->is_busy = count > 0;
     pthread_mutex_unlock(&writer->lock);

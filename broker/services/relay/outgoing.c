@@ -225,9 +225,9 @@ static enum pst_status add_moved_record(struct record_batch_builder *builder,
              schedule_due_ms(&schedule, from->timestamp_ms, 0));
     snprintf(due, sizeof due, "%" PRId64, from->entry->due_ms);
     uuid_format(&batch->topic_id, topic_id);
-    added[0] = (struct record_header){STR_LITERAL(HEADER_MOVED_FROM), str_of(place)};
-    added[1] = (struct record_header){STR_LITERAL(HEADER_TOPIC_ID), str_of(topic_id)};
-    added[2] = (struct record_header){STR_LITERAL(HEADER_DELIVER_AT), str_of(due)};
+    added[0] = (struct record_header){.key = STR_LITERAL(HEADER_MOVED_FROM), .value = str_of(place)};
+    added[1] = (struct record_header){.key = STR_LITERAL(HEADER_TOPIC_ID), .value = str_of(topic_id)};
+    added[2] = (struct record_header){.key = STR_LITERAL(HEADER_DELIVER_AT), .value = str_of(due)};
     return record_batch_builder_copy(builder, record, &changes);
 }
 

@@ -194,7 +194,8 @@ static void plan_relay_task(struct relay *relay, const struct planned_link *link
                             int32_t source_partition)
 {
     const struct internal_producer *env = &relay->context.env;
-    struct task_key key = {link->owner->id, partition, source_partition};
+    struct task_key key = {
+        .topic_id = link->owner->id, .partition = partition, .source_partition = source_partition};
     struct planned_task *planned;
 
     if (in_cluster(env->peers) && link->owner->partitions[partition]->leader != env->node_id)
@@ -640,7 +641,8 @@ void relay_free(struct relay *relay)
 static void deliver_relay_query(struct mail *mail)
 {
     struct relay_query *query = CONTAINER_OF(mail, struct relay_query, mail);
-    struct task_key key = {query->partition->topic_id, query->partition->index, -1};
+    struct task_key key = {
+        .topic_id = query->partition->topic_id, .partition = query->partition->index, .source_partition = -1};
     const struct planned_task *planned = hashmap_get(query->relay->by_key, str_of_bytes(&key, sizeof key));
 
     query->status =
@@ -743,7 +745,7 @@ struct relay_status *relay_statuses(struct relay *relay, const struct uuid *topi
 bool relay_delivery_status(struct relay *relay, const struct uuid *topic_id, int32_t partition,
                            struct relay_status *ret)
 {
-    struct task_key key = {*topic_id, partition, -1};
+    struct task_key key = {.topic_id = *topic_id, .partition = partition, .source_partition = -1};
     const struct planned_task *planned;
 
     pthread_mutex_lock(&relay->lock);

@@ -40,7 +40,7 @@ static bool gather_schema_texts(struct gathering *gathering, const struct schema
             !gather_schema_texts(gathering, target, reference->name))
             return false;
     }
-    gathering->texts[gathering->count++] = (struct schema_text){name, version->text};
+    gathering->texts[gathering->count++] = (struct schema_text){.name = name, .text = version->text};
     return true;
 }
 

@@ -28,8 +28,8 @@ static void release_version_list(void *value)
     free(list);
 }
 
-static const struct persistent_map_kind list_kind = {key_of_version_list, hold_version_list,
-                                                     release_version_list};
+static const struct persistent_map_kind list_kind = {
+    .key_of = key_of_version_list, .ref = hold_version_list, .unref = release_version_list};
 
 static const struct version_list *find_version_list(const struct schema_state *state, enum schema_index index,
                                                     struct str key)
@@ -229,8 +229,8 @@ static void release_schema_setting(void *value)
         free(setting);
 }
 
-static const struct persistent_map_kind setting_kind = {key_of_schema_setting, hold_schema_setting,
-                                                        release_schema_setting};
+static const struct persistent_map_kind setting_kind = {
+    .key_of = key_of_schema_setting, .ref = hold_schema_setting, .unref = release_schema_setting};
 
 size_t size_of_schema_setting(const struct schema_setting *setting)
 {

@@ -27,7 +27,8 @@ static void check_tiered_partition(struct partition *partition, void *arg)
 
     if (partition_leader(partition) != scan->api->node_id || !tier_partition_status(partition, &status))
         return;
-    bucket_sizes_add(&health->sizes, (struct bucket_sizes){status.remote_bytes, status.backlog_bytes});
+    bucket_sizes_add(&health->sizes, (struct bucket_sizes){.remote_bytes = status.remote_bytes,
+                                                           .backlog_bytes = status.backlog_bytes});
     health->backlog_ms = max_i64(health->backlog_ms, status.backlog_ms);
     if (status.has_gap)
         store_health_fail(health, CHECK_REMOTE_MISSING,

@@ -49,7 +49,7 @@ static struct bucket_sizes tiered_sizes_of(struct partition *partition)
 
     if (!tier_partition_status(partition, &status))
         return (struct bucket_sizes){0};
-    return (struct bucket_sizes){status.remote_bytes, status.backlog_bytes};
+    return (struct bucket_sizes){.remote_bytes = status.remote_bytes, .backlog_bytes = status.backlog_bytes};
 }
 
 static const struct remote_storage tier_storage = {

@@ -33,7 +33,8 @@ static void add_counted_span(struct counted_spans *spans, const struct manifest_
                              int64_t end)
 {
     if (ARRAY_RESERVE(spans->at, spans->capacity, spans->count + 1))
-        spans->at[spans->count++] = (struct counted_span){log->topic_id, log->partition, first, end};
+        spans->at[spans->count++] = (struct counted_span){
+            .topic_id = log->topic_id, .partition = log->partition, .first = first, .end = end};
     else
         spans->lacks_memory = true;
 }

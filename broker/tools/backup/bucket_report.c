@@ -115,9 +115,13 @@ bool bucket_report_heads(const struct bucket_contents *bucket)
         const struct backup_version *version = &bucket->legacy.objects[i].object.version;
 
         if (legacy_is_head(&bucket->legacy, &bucket->legacy.objects[i]))
-            print_reported_head(bucket->cli, &(struct reported_head){legacy_head_id(version), "legacy", NULL,
-                                                                     version->node_id, 1, version->time_ms,
-                                                                     version->time_ms});
+            print_reported_head(bucket->cli, &(struct reported_head){.id = legacy_head_id(version),
+                                                                     .state = "legacy",
+                                                                     .host = NULL,
+                                                                     .node_id = version->node_id,
+                                                                     .round_count = 1,
+                                                                     .first_ms = version->time_ms,
+                                                                     .last_ms = version->time_ms});
     }
     for (size_t i = 0; i < bucket->index.series_count; i++) {
         const struct manifest_series *series = &bucket->index.series[i];

@@ -109,8 +109,11 @@ static enum pst_status follow_transaction(struct history_reading *reading, uint8
             free(txn);
             return PST_NOMEM;
         }
-        *txn = (struct unfinished_txn){
-            reading->history, {.producer_id = batch->producer_id, .txn_first_offset = -1}, -1, -1};
+        *txn =
+            (struct unfinished_txn){.history = reading->history,
+                                    .producer = {.producer_id = batch->producer_id, .txn_first_offset = -1},
+                                    .marker_offset = -1,
+                                    .marker_ms = -1};
     }
     if ((batch->attributes & RECORD_BATCH_CONTROL) != 0) {
         if (txn->producer.txn_first_offset >= 0 &&

@@ -118,7 +118,8 @@ static enum pst_status encode_restored_metadata(const struct restore_writer *wri
     if (topics == NULL)
         return PST_NOMEM;
     snprintf(generation, sizeof generation, "%" PRId64, files->bucket->generation);
-    restoration.setting = (struct metadata_config){STR_LITERAL(TIER_GENERATION_CONFIG), str_of(generation)};
+    restoration.setting =
+        (struct metadata_config){.name = STR_LITERAL(TIER_GENERATION_CONFIG), .value = str_of(generation)};
     restoration.topic_count = list_restored_topics(writer, topics);
     buf_init(&reason, METADATA_REASON_MAX);
     status = metadata_export_restored(files->bucket->metadata.image, &restoration, ret_id, out, &reason);
@@ -238,7 +239,8 @@ static enum pst_status note_delivering_producer(const struct restore_writer *wri
                                                 const struct partition_history *history,
                                                 const struct log_producer *producer)
 {
-    struct delivering_producer key = {history - writer->files->histories->at, producer->producer_id};
+    struct delivering_producer key = {.history_index = history - writer->files->histories->at,
+                                      .id = producer->producer_id};
 
     if ((key.id & ~PRODUCER_ID_OWN_MASK) != PRODUCER_IDS_LASTING || producer->last_sequence < 0)
         return PST_OK;
@@ -261,7 +263,8 @@ static bool delivery_may_be_lost(void *arg, const struct relay_progress *progres
         return true;
     target = hashmap_get(writer->first_histories, metadata_topic_name(topic));
     target += progress->target_partition;
-    key = (struct delivering_producer){target - writer->files->histories->at, progress->producer_id};
+    key = (struct delivering_producer){.history_index = target - writer->files->histories->at,
+                                       .id = progress->producer_id};
     next_sequence = (uintptr_t)hashmap_get(writer->next_sequences, str_of_bytes(&key, sizeof key));
     if (next_sequence > 0)
         return (int64_t)next_sequence <= progress->base_sequence;

@@ -178,8 +178,13 @@ void cluster_plan_format(const struct cluster_plan *plan, unsigned index, struct
     buf_init(ret, NODE_SETTINGS_BYTES_MAX);
     if (plan->certs[0] != '\0') {
         memcpy(certs.path, plan->certs, sizeof certs.path);
-        node_files_format(
-            &(struct node_files){&certs, &plan->nodes, &base, plan->meta.cluster_id, NULL, NULL}, index, ret);
+        node_files_format(&(struct node_files){.dir = &certs,
+                                               .nodes = &plan->nodes,
+                                               .base = &base,
+                                               .cluster_id = plan->meta.cluster_id,
+                                               .user = NULL,
+                                               .password = NULL},
+                          index, ret);
     } else {
         struct buf lines;
 

@@ -49,8 +49,8 @@ static enum pst_status keep_last_value(void *arg, const char *key, const char *v
 const char *node_settings_get(const struct buf *text, const char *key, char ret[PATH_MAX])
 {
     ret[0] = '\0';
-    if (text->length > 0 &&
-        properties_each(buf_view(text), keep_last_value, &(struct value_search){key, ret}) != PST_OK)
+    if (text->length > 0 && properties_each(buf_view(text), keep_last_value,
+                                            &(struct value_search){.key = key, .value = ret}) != PST_OK)
         abort(); /* a setting that only seems to be missing would be lost */
     return ret;
 }

@@ -75,8 +75,8 @@ static void note_export_marker(struct dump_export *export, const uint8_t *bytes,
         export->lacks_memory = true;
         return;
     }
-    export->markers[export->marker_count++] =
-        (struct export_marker){batch->producer_id, batch->base_offset, marker.commit};
+    export->markers[export->marker_count++] = (struct export_marker){
+        .producer_id = batch->producer_id, .offset = batch->base_offset, .commit = marker.commit};
 }
 
 /* Returns the marker that ends the batch's transaction, or NULL. */

@@ -17,7 +17,8 @@ int64_t count_folder_records(struct log *log)
         if (log_end_of_segment(log, i) - segment->base_offset < LOG_GAP_MIN_OFFSETS)
             continue;
         if (segment_find_batch(segment, segment->base_offset, &batch) >= 0 && log_is_gap_marker(&batch))
-            offset_gaps_add(&gaps, (struct offset_gap){segment->base_offset, batch.last_offset + 1});
+            offset_gaps_add(&gaps,
+                            (struct offset_gap){.first = segment->base_offset, .end = batch.last_offset + 1});
         if (segment->sealed)
             segment_close_files(segment);
     }

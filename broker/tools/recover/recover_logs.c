@@ -290,7 +290,7 @@ static enum pst_status settle_offline_end(const struct partition_check *check, s
 /* A start would do the same, but only once it has asked the bucket. */
 static enum pst_status give_up_end(struct partition_check *check, struct log *log)
 {
-    struct log_gap gap = {log_offsets(log).end, log_reached_offset(log)};
+    struct log_gap gap = {.first = log_offsets(log).end, .end = log_reached_offset(log)};
     enum pst_status status = settle_offline_end(check, log);
 
     if (status == PST_OK && gap.first < gap.end)
@@ -373,7 +373,7 @@ static const char *advice_for_short_end(const struct partition_check *check)
 static void report_short_end(struct partition_check *check, const struct scratch_log *scratch,
                              bool lacks_segments, bool has_lost_file)
 {
-    struct log_gap gap = {check->end_offset, checkpointed_end(check)};
+    struct log_gap gap = {.first = check->end_offset, .end = checkpointed_end(check)};
     struct recover *recover = check->recover;
     const char *advice = advice_for_short_end(check);
 

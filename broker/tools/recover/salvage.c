@@ -168,7 +168,7 @@ static enum pst_status find_twin(struct salvaging *run, const struct segment *se
     status = read_intact(run, run->backup, damaged.base_offset, range->gap.end, 1);
     if (status != PST_OK)
         return status;
-    *ret = (struct log_gap){run->first.base_offset, run->end_offset};
+    *ret = (struct log_gap){.first = run->first.base_offset, .end = run->end_offset};
     return run->first.crc == damaged.crc && run->length == damaged.size_bytes ? PST_OK : PST_NOT_FOUND;
 }
 
@@ -183,7 +183,8 @@ static enum pst_status plan_fill(struct salvaging *run, struct log_repair *surve
     bool is_compacted = gap.first < run->log->cleaned_offset;
     enum pst_status status;
 
-    *ret = (struct fill_plan){.copied = {gap.first, gap.first}, .is_whole = gap.first == gap.end};
+    *ret = (struct fill_plan){.copied = {.first = gap.first, .end = gap.first},
+                              .is_whole = gap.first == gap.end};
     if (run->backup == NULL || ret->is_whole || run->backup->start_offset >= gap.end)
         return PST_OK;
     /* At the start of the log, only the next batch can vouch for the backup. */
@@ -294,11 +295,11 @@ static void report_fill(const struct salvaging *run, struct log_gap gap, const s
     if (gap.first == gap.end)
         report_salvage(run, SALVAGE_HARMLESS, gap, is_done);
     if (gap.first < copied.first)
-        report_salvage(run, SALVAGE_LOST, (struct log_gap){gap.first, copied.first}, is_done);
+        report_salvage(run, SALVAGE_LOST, (struct log_gap){.first = gap.first, .end = copied.first}, is_done);
     if (copied.first < copied.end)
         report_salvage(run, SALVAGE_IN_BACKUP, copied, is_done);
     if (copied.end < gap.end)
-        report_salvage(run, SALVAGE_LOST, (struct log_gap){copied.end, gap.end}, is_done);
+        report_salvage(run, SALVAGE_LOST, (struct log_gap){.first = copied.end, .end = gap.end}, is_done);
 }
 
 static enum pst_status salvage_segment(struct salvaging *run, const struct segment *segment)
@@ -344,7 +345,8 @@ static bool find_marked_gap(struct segment *segment, int64_t offset, struct log_
 
     for (int64_t at = 0; segment_read_header(segment, at, segment->size_bytes, true, &batch) == PST_OK;
          at += batch.size_bytes) {
-        *ret = (struct log_bad_range){at, at, {next_offset, batch.base_offset}};
+        *ret = (struct log_bad_range){
+            .from = at, .to = at, .gap = {.first = next_offset, .end = batch.base_offset}};
         if (next_offset >= offset && log_is_gap_marker(&batch))
             return true;
         next_offset = batch.last_offset + 1;
@@ -379,11 +381,11 @@ static enum pst_status adopt_backup_epochs(struct salvaging *run, struct log_gap
     enum pst_status status = epochs == NULL ? PST_NOMEM : PST_OK;
 
     if (status == PST_OK)
-        status = add_epochs_of(epochs, own, (struct log_gap){0, gap.first}, INT32_MAX);
+        status = add_epochs_of(epochs, own, (struct log_gap){.first = 0, .end = gap.first}, INT32_MAX);
     if (status == PST_OK)
         status = add_epochs_of(epochs, run->backup->epochs, gap, epoch_cache_at(own, gap.end));
     if (status == PST_OK)
-        status = add_epochs_of(epochs, own, (struct log_gap){gap.end, INT64_MAX}, INT32_MAX);
+        status = add_epochs_of(epochs, own, (struct log_gap){.first = gap.end, .end = INT64_MAX}, INT32_MAX);
     if (status != PST_OK) {
         epoch_cache_free(epochs);
         return status;
@@ -422,7 +424,8 @@ static enum pst_status fill_marked_gap(struct salvaging *run, struct segment *se
                                        const struct log_bad_range *range)
 {
     int64_t first = max_i64(range->gap.first, max_i64(run->log->start_offset, run->backup->start_offset));
-    struct fill_plan plan = {.copied = {first, min_i64(range->gap.end, run->backup->end_offset)}};
+    struct fill_plan plan = {
+        .copied = {.first = first, .end = min_i64(range->gap.end, run->backup->end_offset)}};
     enum pst_status status;
 
     /* A backup from after the gap has nothing in it either. */
@@ -513,7 +516,8 @@ static enum pst_status restore_end(struct salvaging *run, int64_t *end_offset)
 
     if (differ_at(run, min_i64(gap.first, run->backup->end_offset) - 1)) {
         report_salvage(run, SALVAGE_DIVERGED,
-                       (struct log_gap){run->first.base_offset, run->backup->end_offset}, false);
+                       (struct log_gap){.first = run->first.base_offset, .end = run->backup->end_offset},
+                       false);
         return PST_OK;
     }
     /* The markers of the backup's open transactions may be among the records that stay lost. */

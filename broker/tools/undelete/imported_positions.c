@@ -60,8 +60,10 @@ static bool gather_source_positions(const struct topic_import *import, struct po
             status = history_read_batches(log, offset, &from->decided, stop_at_records, NULL, &error);
         if (status != PST_OK && status != PST_EOF)
             return bucket_fail(&from->bucket, &error);
-        ret[i] = (struct source_position){shift + log->start, shift + log->end,
-                                          offset < 0 ? -1 : shift + offset, status == PST_OK};
+        ret[i] = (struct source_position){.start = shift + log->start,
+                                          .end = shift + log->end,
+                                          .offset = offset < 0 ? -1 : shift + offset,
+                                          .is_finished = status == PST_OK};
     }
     return true;
 }
@@ -256,8 +258,8 @@ static size_t count_group_members(const struct topic_import *import, const char 
     if (removes && count > 0)
         members = calloc(count, sizeof *members);
     for (size_t i = 0; members != NULL && i < count; i++)
-        members[i] = (struct pst_member_removal){found->groups->members[i].member_id,
-                                                 found->groups->members[i].instance_id};
+        members[i] = (struct pst_member_removal){.member_id = found->groups->members[i].member_id,
+                                                 .instance_id = found->groups->members[i].instance_id};
     if (members != NULL)
         pst_remove_group_members(import->cli->client, group, members, count, CLI_TIMEOUT_MS, &error);
     free(members);
@@ -414,9 +416,11 @@ static bool add_live_group(const struct cli *cli, struct deleted_topic *live,
         return true;
     for (size_t i = 0; i < (key.is_share ? starts->count : commits->count); i++) {
         const struct pst_share_offset *start = key.is_share ? &starts->offsets[i] : NULL;
-        struct pst_group_offset one =
-            key.is_share ? (struct pst_group_offset){start->topic, start->partition, 0, start->start_offset}
-                         : commits->offsets[i];
+        struct pst_group_offset one = key.is_share ? (struct pst_group_offset){.topic = start->topic,
+                                                                               .partition = start->partition,
+                                                                               .code = 0,
+                                                                               .offset = start->start_offset}
+                                                   : commits->offsets[i];
 
         key.partition = one.partition;
         if (strcmp(one.topic, live->topic->name) == 0)

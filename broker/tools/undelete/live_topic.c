@@ -288,7 +288,7 @@ struct settings_change {
 
 static void change_setting(struct settings_change *change, const char *name, const char *value)
 {
-    change->at[change->count++] = (struct pst_setting){name, value};
+    change->at[change->count++] = (struct pst_setting){.name = name, .value = value};
 }
 
 static void alter_live_resource(const struct topic_import *import, int type, struct settings_change *change)
@@ -422,8 +422,12 @@ bool live_topic_delete(struct topic_import *import)
     struct pst_outcome outcome = {0};
     enum kafka_error error;
 
-    error = sender.base.send(&sender.base, &(struct outgoing_request){TO_CONTROLLER, API_DELETE_TOPICS, 6,
-                                                                      &request, &response, import->arena});
+    error = sender.base.send(&sender.base, &(struct outgoing_request){.broker = TO_CONTROLLER,
+                                                                      .api_key = API_DELETE_TOPICS,
+                                                                      .version = 6,
+                                                                      .request = &request,
+                                                                      .response = &response,
+                                                                      .arena = import->arena});
     if (error == KAFKA_NONE && response.responses_count == 1)
         outcome_set(&outcome, response.responses->error_code, response.responses->error_message);
     return check_live_call(import->cli, import->name, error, &sender.error, &outcome);

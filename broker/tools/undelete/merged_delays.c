@@ -91,13 +91,14 @@ enum pst_status merged_delays_copy(const struct merged_delays *delays, const str
                      schedule.moved_timestamp_ms);
         else
             snprintf(offset, sizeof offset, "%" PRId64, schedule.offset + delays->shift);
-        moved[changes.added_count++] = (struct record_header){str_of(names[schedule.action]), str_of(offset)};
+        moved[changes.added_count++] =
+            (struct record_header){.key = str_of(names[schedule.action]), .value = str_of(offset)};
     }
     if (schedule.cancel_below != INT64_MAX) { /* 0 stands for a cancellation without an effect */
         snprintf(below, sizeof below, "%" PRId64,
                  schedule.cancel_below > 0 ? schedule.cancel_below + delays->shift : 0);
         moved[changes.added_count++] =
-            (struct record_header){STR_LITERAL(HEADER_CANCEL_BELOW), str_of(below)};
+            (struct record_header){.key = STR_LITERAL(HEADER_CANCEL_BELOW), .value = str_of(below)};
     }
     return changes.added_count > 0 ? record_batch_builder_copy(builder, record, &changes)
                                    : record_batch_builder_keep(builder, record);

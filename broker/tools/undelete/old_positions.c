@@ -154,7 +154,9 @@ bool old_positions_read(struct deleted_topic *deleted)
         return inferred_positions_read(deleted);
     for (struct wire_reader rest = deleted_topic_entries(deleted); deletion_entry_next(&rest, &entry);) {
         struct position_key key = {entry.kind != DELETION_COMMIT, entry.name, entry.partition};
-        struct state_batch finished = {entry.offset, entry.last_offset, RECORD_ACKNOWLEDGED};
+        struct state_batch finished = {.first_offset = entry.offset,
+                                       .last_offset = entry.last_offset,
+                                       .delivery_state = RECORD_ACKNOWLEDGED};
         enum pst_status status = PST_OK;
 
         if (entry.kind == DELETION_FINISHED)

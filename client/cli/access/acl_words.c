@@ -196,9 +196,13 @@ void acl_args_free(struct acl_args *words)
 
 bool acls_report_flaw(const struct acls *acls, const char *verdict, const struct pst_acl *acl)
 {
-    const struct acl entry = {(int8_t)acl->resource,   (int8_t)acl->pattern, (int8_t)acl->operation,
-                              (int8_t)acl->permission, str_of(acl->name),    str_of(acl->principal),
-                              str_of(acl->host)};
+    const struct acl entry = {.resource = (int8_t)acl->resource,
+                              .pattern = (int8_t)acl->pattern,
+                              .operation = (int8_t)acl->operation,
+                              .permission = (int8_t)acl->permission,
+                              .name = str_of(acl->name),
+                              .principal = str_of(acl->principal),
+                              .host = str_of(acl->host)};
     const char *text = acl_warning(&entry);
     bool has_flaw = acl_flaw(&entry) != NULL;
 

@@ -223,7 +223,12 @@ int certs_run_for_nodes(struct certs *certs)
 {
     char password[PASSWORD_GENERATED_LENGTH + 1], new_id[UUID_TEXT_LENGTH + 1];
     struct node_list nodes;
-    struct node_files files = {&certs->dir, &nodes, &certs->old, certs->cluster_id, certs->user, password};
+    struct node_files files = {.dir = &certs->dir,
+                               .nodes = &nodes,
+                               .base = &certs->old,
+                               .cluster_id = certs->cluster_id,
+                               .user = certs->user,
+                               .password = password};
     struct uuid id = uuid_random();
     bool is_node, is_made;
 

@@ -321,7 +321,7 @@ static const struct cli_syntax syntax = {.command = "quotas",
 
 int cli_quotas(int argc, char **argv)
 {
-    struct quotas quotas = {.entity = {NULL, NULL, NULL}};
+    struct quotas quotas = {.entity = {.user = NULL, .client_id = NULL, .ip = NULL}};
     int code = cli_read(&quotas.cli, &syntax, argc, argv, &quotas);
 
     if (code == CLI_OK)

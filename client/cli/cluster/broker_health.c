@@ -37,8 +37,11 @@ static bool take_broker_answer(struct brokers_health *brokers, const struct brok
     for (size_t i = 0; i < health->problem_count; i++) {
         const struct pst_replica_problem *from = &health->problems[i];
 
-        problems[brokers->problem_count++] = (struct replica_problem){
-            health_check_named(str_of(from->check)), str_of(from->topic), from->partition, answer->broker};
+        problems[brokers->problem_count++] =
+            (struct replica_problem){.check = health_check_named(str_of(from->check)),
+                                     .topic = str_of(from->topic),
+                                     .partition = from->partition,
+                                     .broker = answer->broker};
     }
     for (size_t i = 0; i < health->dir_count; i++) {
         struct disk_facts disk = facts_of_dir(health, &health->dirs[i]);

@@ -56,8 +56,8 @@ static bool read_cordon(const struct cli *cli, int32_t id, struct cordon_setting
     if (!is_read)
         cli_report_code(cli, configs->resources->code, configs->resources->text, CORDON_KEY " of broker %d",
                         id);
-    *ret = (struct cordon_settings){is_set_for_broker(configs->resources, CORDON_KEY),
-                                    is_set_for_broker(configs->resources, DRAINED_KEY)};
+    *ret = (struct cordon_settings){.has_cordon = is_set_for_broker(configs->resources, CORDON_KEY),
+                                    .is_drained = is_set_for_broker(configs->resources, DRAINED_KEY)};
     pst_result_free(configs);
     return is_read;
 }

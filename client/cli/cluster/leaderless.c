@@ -210,5 +210,6 @@ struct leaderless_counts leaderless_print(struct layout *layout)
             without_candidate++;
         }
     }
-    return (struct leaderless_counts){count, incomparable, without_candidate};
+    return (struct leaderless_counts){
+        .all = count, .incomparable = incomparable, .without_candidate = without_candidate};
 }

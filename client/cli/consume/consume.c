@@ -65,7 +65,7 @@ bool consume_add_range(struct consume *consume, int64_t first, int64_t last)
         cli_error(&consume->cli, "out of memory");
         return false;
     }
-    consume->ranges[consume->range_count++] = (struct partition_range){first, last};
+    consume->ranges[consume->range_count++] = (struct partition_range){.first = first, .last = last};
     return true;
 }
 

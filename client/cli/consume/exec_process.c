@@ -102,7 +102,9 @@ static bool await_descendants(const sigset_t *signals, int64_t timeout_ms)
         if (left_us <= 0)
             return false;
         if (ended == 0)
-            sigtimedwait(signals, NULL, &(struct timespec){left_us / 1000000, left_us % 1000000 * 1000});
+            sigtimedwait(
+                signals, NULL,
+                &(struct timespec){.tv_sec = left_us / 1000000, .tv_nsec = left_us % 1000000 * 1000});
     }
     return true;
 }

@@ -41,8 +41,8 @@ static enum pst_status stop_at_setting(void *arg, const char *key, const char *v
 /* Returns true if the file has the setting, with a value that contains `part`. */
 static bool has_node_setting(const struct broker_file *file, const char *key, const char *part)
 {
-    return properties_each(buf_view(&file->text), stop_at_setting, &(struct setting_search){key, part}) ==
-           PST_EXISTS;
+    return properties_each(buf_view(&file->text), stop_at_setting,
+                           &(struct setting_search){.key = key, .part = part}) == PST_EXISTS;
 }
 
 bool node_files_share_ca(const struct broker_file *file)

@@ -127,7 +127,10 @@ static bool port_call(struct transport *transport, const struct request_header *
 static void probe_sasl(struct transport *transport, const char *mechanism, struct arena *arena,
                        struct port_traits *ret)
 {
-    const struct request_header header = {API_SASL_HANDSHAKE, 1, 2, STR_LITERAL("penstock-doctor")};
+    const struct request_header header = {.api_key = API_SASL_HANDSHAKE,
+                                          .api_version = 1,
+                                          .correlation_id = 2,
+                                          .client_id = STR_LITERAL("penstock-doctor")};
     struct sasl_handshake_request request = {.mechanism = str_of(mechanism)};
     struct sasl_handshake_response response;
     size_t length = 0;
@@ -172,7 +175,10 @@ static bool encrypt_port(int fd, struct transport *ret)
 void port_probe(const struct addrinfo *address, bool encrypted, const char *mechanism,
                 struct port_traits *ret)
 {
-    const struct request_header header = {API_API_VERSIONS, 0, 1, STR_LITERAL("penstock-doctor")};
+    const struct request_header header = {.api_key = API_API_VERSIONS,
+                                          .api_version = 0,
+                                          .correlation_id = 1,
+                                          .client_id = STR_LITERAL("penstock-doctor")};
     struct api_versions_request request;
     struct api_versions_response response;
     struct transport transport;

@@ -145,7 +145,7 @@ static int64_t count_lost_records(struct setting_loss *loss, const struct pst_re
     bool deletes = str_list_has(policy, STR_LITERAL("delete")),
          compacts = str_list_has(policy, STR_LITERAL("compact"));
     bool is_policy = strcmp(name, "cleanup.policy") == 0;
-    struct record_limits limits = {-1, -1};
+    struct record_limits limits = {.age_ms = -1, .bytes = -1};
 
     if (strcmp(name, "remote.storage.enable") == 0 ||
         (is_policy && compacts && !str_list_has(old, STR_LITERAL("compact"))))

@@ -22,8 +22,9 @@ static const char *name_for_type(const struct config_tool *tool, const char *plu
 
 static struct pst_quota_entity named_quota_entity(const struct config_tool *tool)
 {
-    return (struct pst_quota_entity){name_for_type(tool, "users"), name_for_type(tool, "clients"),
-                                     name_for_type(tool, "ips")};
+    return (struct pst_quota_entity){.user = name_for_type(tool, "users"),
+                                     .client_id = name_for_type(tool, "clients"),
+                                     .ip = name_for_type(tool, "ips")};
 }
 
 static bool can_have_passwords(const struct config_tool *tool)

@@ -168,7 +168,9 @@ static int list_consumer_groups(void *arg)
         for (size_t i = 0; i < tool->names.count; i++)
             width = tool_widen(width, tool->names.at[i]);
         width += 10;
-        print_listed_group(tool, width, &(struct pst_group_listing){"GROUP", "", "STATE", "TYPE"});
+        print_listed_group(tool, width,
+                           &(struct pst_group_listing){
+                               .group_id = "GROUP", .protocol_type = "", .state = "STATE", .type = "TYPE"});
     }
     for (size_t i = 0; i < tool->listed->count; i++)
         if (is_chosen_group(tool, &tool->listed->groups[i]))

@@ -14,8 +14,11 @@ struct member_widths {
 
 static struct member_widths measure_members(const struct pst_group_info *group)
 {
-    struct member_widths widths = {tool_widen(GROUP_COLUMN_WIDTH, group->group_id), GROUP_COLUMN_WIDTH,
-                                   GROUP_COLUMN_WIDTH, GROUP_COLUMN_WIDTH, 0};
+    struct member_widths widths = {.group = tool_widen(GROUP_COLUMN_WIDTH, group->group_id),
+                                   .id = GROUP_COLUMN_WIDTH,
+                                   .host = GROUP_COLUMN_WIDTH,
+                                   .client = GROUP_COLUMN_WIDTH,
+                                   .instance = 0};
 
     for (size_t i = 0; i < group->member_count; i++) {
         const struct pst_group_member *member = &group->members[i];
@@ -167,7 +170,10 @@ static void print_assignment_cells(const struct pst_group_member *member, int wi
 
 void group_table_members(const struct pst_group_info *group, bool is_verbose)
 {
-    static const struct pst_group_member heading = {"CONSUMER-ID", "GROUP-INSTANCE-ID", "CLIENT-ID", "HOST"};
+    static const struct pst_group_member heading = {.member_id = "CONSUMER-ID",
+                                                    .instance_id = "GROUP-INSTANCE-ID",
+                                                    .client_id = "CLIENT-ID",
+                                                    .host = "HOST"};
     struct member_widths widths = measure_members(group);
     int assignment_width = assignment_column_width(group);
 

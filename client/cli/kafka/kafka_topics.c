@@ -38,7 +38,8 @@ static bool take_topic_config(void *arg, const char *pair)
         cli_error(&tool->cli, "--config %s: expected KEY=VALUE, at most %d", name, TOOL_SETTINGS_MAX);
         return false;
     }
-    tool->settings[tool->setting_count++] = (struct pst_setting){name, tool_cut(&value, '\0')};
+    tool->settings[tool->setting_count++] =
+        (struct pst_setting){.name = name, .value = tool_cut(&value, '\0')};
     return true;
 }
 

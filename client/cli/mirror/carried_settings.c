@@ -59,10 +59,13 @@ static struct str send_carried_rows(struct carrier *carrier, const carried_row *
                     rows[i].resource_type, rows[i].resource_name, &configs[i], 0};
         resources[request.resources_count - 1].configs_count++;
     }
-    problem = mirror_view_send(carrier->cli,
-                               &(struct outgoing_request){carrier->broker->id, API_INCREMENTAL_ALTER_CONFIGS,
-                                                          VIEW_ALTER_VERSION, &request, &response,
-                                                          carrier->view->arena});
+    problem =
+        mirror_view_send(carrier->cli, &(struct outgoing_request){.broker = carrier->broker->id,
+                                                                  .api_key = API_INCREMENTAL_ALTER_CONFIGS,
+                                                                  .version = VIEW_ALTER_VERSION,
+                                                                  .request = &request,
+                                                                  .response = &response,
+                                                                  .arena = carrier->view->arena});
     for (int32_t i = 0; problem == NULL && i < response.responses_count; i++) {
         enum kafka_error error = response.responses[i].error_code;
         struct str text = response.responses[i].error_message;
@@ -143,8 +146,9 @@ static void remove_inherited_settings(struct carrier *carrier)
 
         for (int32_t k = 0; k < response->mirror_defaults_count; k++) {
             if (inherited_setting_goes(carrier->view, topic, k))
-                rows[count++] =
-                    (carried_row){PST_RESOURCE_TOPIC, topic->topic, response->mirror_defaults[k].name};
+                rows[count++] = (carried_row){.resource_type = PST_RESOURCE_TOPIC,
+                                              .resource_name = topic->topic,
+                                              .name = response->mirror_defaults[k].name};
             if (count == SETTINGS_PER_REQUEST) {
                 carry_rows(carrier, rows, count);
                 count = 0;
@@ -263,7 +267,12 @@ static void carry_links(struct carrier *carrier)
 static enum view_outcome carry_settings(const struct cli *cli, struct mirror_view *view, bool only_checks,
                                         bool is_current)
 {
-    struct carrier carrier = {cli, view, only_checks, is_current, mirror_view_planner(view), false};
+    struct carrier carrier = {.cli = cli,
+                              .view = view,
+                              .only_checks = only_checks,
+                              .is_current = is_current,
+                              .broker = mirror_view_planner(view),
+                              .must_retry = false};
 
     if (carrier.broker == NULL) {
         snprintf(view->problem, sizeof view->problem, "no broker reports the source's settings");

@@ -52,9 +52,12 @@ static struct freshness ask_for_freshness(const struct cli *cli, const struct ps
         struct describe_log_dirs_response response;
         int64_t asked_us = cli_now_us();
 
-        if (mirror_view_send(cli, &(struct outgoing_request){cluster->brokers[i].id, API_DESCRIBE_LOG_DIRS,
-                                                             MIRROR_DESCRIBE_VERSION, &request, &response,
-                                                             arena}) != NULL)
+        if (mirror_view_send(cli, &(struct outgoing_request){.broker = cluster->brokers[i].id,
+                                                             .api_key = API_DESCRIBE_LOG_DIRS,
+                                                             .version = MIRROR_DESCRIBE_VERSION,
+                                                             .request = &request,
+                                                             .response = &response,
+                                                             .arena = arena}) != NULL)
             found.has_no_source = true;
         else
             judge_freshness(cli, &response, asked_us, since_us, &found);

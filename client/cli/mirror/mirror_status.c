@@ -92,7 +92,8 @@ static struct unprotected_replica find_unprotected_replica(const struct status_r
 
             for (size_t i = 0; i < partition->replica_count; i++) {
                 if (partition->replicas[i] == run->older_brokers[older])
-                    return (struct unprotected_replica){partition->replicas[i], (int32_t)index};
+                    return (struct unprotected_replica){.broker = partition->replicas[i],
+                                                        .partition = (int32_t)index};
             }
         }
     }

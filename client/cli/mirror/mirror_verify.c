@@ -268,12 +268,16 @@ static bool verify_partitions(struct verification *run, const struct pst_topic_i
     bool are_equal = true;
 
     for (size_t i = 0; i < copy->partition_count && i < original->partition_count; i++) {
-        struct partition_check check = {
-            .readers[SIDE_SOURCE] = {run->source.client, copy->name, (int32_t)i,
-                                     original->partitions[i].leader},
-            .readers[SIDE_COPY] = {run->cli->client, copy->name, (int32_t)i, copy->partitions[i].leader},
-            .comparison.is_compacted = topic->is_compacted,
-            .failed = SIDE_COUNT};
+        struct partition_check check = {.readers[SIDE_SOURCE] = {.client = run->source.client,
+                                                                 .topic = copy->name,
+                                                                 .partition = (int32_t)i,
+                                                                 .leader = original->partitions[i].leader},
+                                        .readers[SIDE_COPY] = {.client = run->cli->client,
+                                                               .topic = copy->name,
+                                                               .partition = (int32_t)i,
+                                                               .leader = copy->partitions[i].leader},
+                                        .comparison.is_compacted = topic->is_compacted,
+                                        .failed = SIDE_COUNT};
 
         compare_partition(run, &check, is_promoted);
         are_equal &= report_partition_check(run, &check);

@@ -94,9 +94,12 @@ static enum view_outcome view_topics_and_brokers(const struct cli *cli, bool nee
 {
     struct metadata_request request = {.topics_count = -1};
     struct metadata_response response;
-    const char *problem =
-        mirror_view_send(cli, &(struct outgoing_request){TO_ANY_BROKER, API_METADATA, VIEW_METADATA_VERSION,
-                                                         &request, &response, view->arena});
+    const char *problem = mirror_view_send(cli, &(struct outgoing_request){.broker = TO_ANY_BROKER,
+                                                                           .api_key = API_METADATA,
+                                                                           .version = VIEW_METADATA_VERSION,
+                                                                           .request = &request,
+                                                                           .response = &response,
+                                                                           .arena = view->arena});
 
     if (problem != NULL)
         return retry_view(view, problem);
@@ -166,9 +169,12 @@ static enum view_outcome view_broker(const struct cli *cli, struct describe_log_
     struct describe_log_dirs_response *response = &broker->response;
 
     broker->asked_us = cli_now_us();
-    broker->problem = mirror_view_send(cli, &(struct outgoing_request){broker->id, API_DESCRIBE_LOG_DIRS,
-                                                                       MIRROR_DESCRIBE_VERSION, request,
-                                                                       response, view->arena});
+    broker->problem = mirror_view_send(cli, &(struct outgoing_request){.broker = broker->id,
+                                                                       .api_key = API_DESCRIBE_LOG_DIRS,
+                                                                       .version = MIRROR_DESCRIBE_VERSION,
+                                                                       .request = request,
+                                                                       .response = response,
+                                                                       .arena = view->arena});
     if (broker->problem == NULL && response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
         cli_error(cli, "you need DESCRIBE on the cluster");
         return VIEW_FAILED;
@@ -267,9 +273,12 @@ enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_vie
             return view_lacks_memory(cli);
     if (request.resources_count == 0)
         return VIEW_DONE;
-    problem = mirror_view_send(cli, &(struct outgoing_request){TO_ANY_BROKER, API_INCREMENTAL_ALTER_CONFIGS,
-                                                               VIEW_ALTER_VERSION, &request, &response,
-                                                               view->arena});
+    problem = mirror_view_send(cli, &(struct outgoing_request){.broker = TO_ANY_BROKER,
+                                                               .api_key = API_INCREMENTAL_ALTER_CONFIGS,
+                                                               .version = VIEW_ALTER_VERSION,
+                                                               .request = &request,
+                                                               .response = &response,
+                                                               .arena = view->arena});
     if (problem != NULL)
         return retry_view(view, problem);
     for (int32_t i = 0; i < response.responses_count; i++) {

@@ -58,13 +58,13 @@ static struct pst_acl *sorted_source_acls(struct arena *arena,
     for (int32_t i = 0; acls != NULL && i < source->source_acls_count; i++) {
         const struct describe_log_dirs_response_source_acl *acl = &source->source_acls[i];
 
-        acls[i] = (struct pst_acl){acl->resource_type,
-                                   acl->pattern_type,
-                                   arena_str_dup(arena, acl->resource_name),
-                                   arena_str_dup(arena, acl->principal),
-                                   arena_str_dup(arena, acl->host),
-                                   acl->operation,
-                                   acl->permission_type};
+        acls[i] = (struct pst_acl){.resource = acl->resource_type,
+                                   .pattern = acl->pattern_type,
+                                   .name = arena_str_dup(arena, acl->resource_name),
+                                   .principal = arena_str_dup(arena, acl->principal),
+                                   .host = arena_str_dup(arena, acl->host),
+                                   .operation = acl->operation,
+                                   .permission = acl->permission_type};
         if (acls[i].name == NULL || acls[i].principal == NULL || acls[i].host == NULL)
             return NULL;
     }

@@ -55,8 +55,8 @@ static bool build_keyed_batch(struct keyed_sender *sender, const struct pst_reco
     for (size_t i = 0; i < record->header_count; i++) {
         const struct pst_header *header = &record->headers[i];
 
-        headers[i] = (struct record_header){str_of_bytes(header->key, header->key_bytes),
-                                            str_of_bytes(header->value, header->value_bytes)};
+        headers[i] = (struct record_header){.key = str_of_bytes(header->key, header->key_bytes),
+                                            .value = str_of_bytes(header->value, header->value_bytes)};
     }
     settings.base_sequence =
         key_sequence_of(identity, key, value, headers, (int32_t)record->header_count, HEADER_DELAY_MS);

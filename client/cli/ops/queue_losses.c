@@ -38,7 +38,7 @@ static void warn_of_shorter_rule(const struct cli *cli, struct str queue, const 
     if (old_ms >= 0 && new_ms >= old_ms)
         return;
     count = records_count(cli, queue_topic_name(queue, row->topic, topic).at,
-                          &(struct record_limits){new_ms, -1}, NULL);
+                          &(struct record_limits){.age_ms = new_ms, .bytes = -1}, NULL);
     if (count == 0)
         return;
     if (count > 0)

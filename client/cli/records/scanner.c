@@ -157,7 +157,7 @@ static bool note_scanned_field(struct scanner *it, const struct format_piece *pi
 
     if (it->is_text && str_starts_with(piece[1].text, "\n") && str_ends_with(text, "\r"))
         text.length--;
-    *scanned_field_of(it, piece->code) = (struct scanned_field){it->at, text.length};
+    *scanned_field_of(it, piece->code) = (struct scanned_field){.start = it->at, .length = text.length};
     if (piece->code == 'R')
         *length = (int32_t)load_be32((const uint8_t *)text.at);
     else if (piece->code != 'K' && piece->code != 'S')

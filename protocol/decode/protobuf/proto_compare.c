@@ -34,7 +34,7 @@ static struct str path_of_member(struct proto_comparison *it, const struct proto
 static void queue_message_pair(struct proto_comparison *it, const struct proto_node *reader,
                                const struct proto_node *writer)
 {
-    const struct message_pair pair = {reader, writer};
+    const struct message_pair pair = {.reader = reader, .writer = writer};
     struct str key = str_of_bytes(&pair, sizeof pair);
 
     if (reader == writer || it->lacks_memory || hashmap_get(it->seen, key) != NULL)
@@ -283,7 +283,9 @@ enum proto_positions proto_compare_positions(const struct proto_schema *reader,
         const struct proto_node *read =
             node->role == PROTO_IS_MESSAGE ? proto_find_message(reader, node->full_name) : NULL;
         enum proto_positions result =
-            read == NULL ? worst : compare_nested_positions((struct message_pair){read, node}, skips_entries);
+            read == NULL ? worst
+                         : compare_nested_positions((struct message_pair){.reader = read, .writer = node},
+                                                    skips_entries);
 
         if (result > worst)
             worst = result;

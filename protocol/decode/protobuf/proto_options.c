@@ -33,7 +33,8 @@ struct option_scope {
 
 static struct option_scope inner_option_scope(const struct option_scope *scope, const struct proto_node *type)
 {
-    return (struct option_scope){scope->builder, scope->node, type, scope->depth + 1};
+    return (struct option_scope){
+        .builder = scope->builder, .node = scope->node, .type = type, .depth = scope->depth + 1};
 }
 
 const struct proto_option *proto_find_option(const struct proto_option *list, int32_t number)
@@ -309,7 +310,7 @@ static void interpret_option_list(const struct option_scope *scope, struct proto
 void proto_interpret_options(struct proto_builder *builder, struct proto_node *node)
 {
     const struct proto_builder *standard = builder->built_in != NULL ? builder->built_in : builder;
-    struct option_scope scope = {builder, node, NULL, 1};
+    struct option_scope scope = {.builder = builder, .node = node, .type = NULL, .depth = 1};
     const struct proto_option *part = node->options;
 
     if (part == NULL)

@@ -60,7 +60,8 @@ static void pop_proto_entries(struct proto_reader *reader, size_t height)
 
 static bool push_proto_entry(struct proto_reader *reader, const struct proto_item *item, uint32_t key)
 {
-    const struct proto_entry entry = {*item, key, (uint32_t)proto_stack_height(reader)};
+    const struct proto_entry entry = {
+        .item = *item, .key = key, .position = (uint32_t)proto_stack_height(reader)};
 
     buf_append(reader->stack, &entry, sizeof entry);
     return reader->stack->status == PST_OK || fail_proto(reader, "it has too many fields");
@@ -158,7 +159,7 @@ static struct proto_span take_proto_entries(const struct proto_reader *reader, s
 
     while (rest->from < rest->end && proto_entry_at(reader, rest->from)->key == key)
         rest->from++;
-    return (struct proto_span){from, rest->from};
+    return (struct proto_span){.from = from, .end = rest->from};
 }
 
 /* Returns the item that counts for a field that is not repeated: the last, or the default. */
@@ -317,7 +318,7 @@ static bool write_proto_repeated(struct proto_reader *reader, const struct proto
 
     emit_char(reader->to, is_map ? '{' : '[');
     for (size_t i = span.from; i < span.end; i++) {
-        struct proto_span one = {i, i + 1};
+        struct proto_span one = {.from = i, .end = i + 1};
         struct proto_item item = last_proto_item(reader, one);
 
         if (may_be_packed && item.wire == WIRE_SIZED) {
@@ -477,7 +478,7 @@ const char *proto_to_json(const struct proto_node *message, struct str bytes, st
         reader.schema = message->file->schema;
     buf_reset(scratch);
     if (!push_proto_entry(&reader, &(struct proto_item){.wire = WIRE_SIZED, .bytes = bytes}, 0) ||
-        !write_proto_message(&reader, message, (struct proto_span){0, 1}, 0))
+        !write_proto_message(&reader, message, (struct proto_span){.from = 0, .end = 1}, 0))
         return reader.problem;
     return to->status == PST_OK ? NULL : DECODE_TOO_LARGE;
 }

@@ -497,7 +497,8 @@ static void refuse_empty_statement(struct proto_lexer *lexer)
 static void parse_proto_oneof(struct proto_lexer *lexer, struct proto_node *message)
 {
     const struct field_place place = {
-        message, add_parsed_node(lexer, message, PROTO_IS_ONEOF, expect_proto_name(lexer))};
+        .parent = message,
+        .oneof = add_parsed_node(lexer, message, PROTO_IS_ONEOF, expect_proto_name(lexer))};
 
     expect_proto(lexer, "{");
     while (continues_before(lexer, "}")) {

@@ -81,11 +81,13 @@ static void plan_wanted_item(struct apply_plan *plan, const struct apply_item *i
     }
     if (is_impossible_rule(item, old) || wants_fewer_partitions(item, old) ||
         (item->replicas > 0 && item->replicas != old->replicas)) {
-        plan->changes[plan->count++] = (struct apply_change){APPLY_CONFLICT, item, old};
+        plan->changes[plan->count++] =
+            (struct apply_change){.action = APPLY_CONFLICT, .item = item, .old = old};
         plan->conflict_count++;
     }
     if (needs_change(item, old) && !is_impossible_rule(item, old))
-        plan->changes[plan->count++] = (struct apply_change){APPLY_CHANGE, item, old};
+        plan->changes[plan->count++] =
+            (struct apply_change){.action = APPLY_CHANGE, .item = item, .old = old};
 }
 
 /* Schema registries and other tools keep their state in topics that begin with an underscore. */

@@ -22,8 +22,12 @@ static bool list_groups_of_broker(struct apply_target *target, int32_t broker, s
     struct list_groups_request request = {0};
     struct list_groups_response response = {0};
     enum kafka_error error =
-        target->sender->send(target->sender, &(struct outgoing_request){broker, API_LIST_GROUPS, 3, &request,
-                                                                        &response, target->arena});
+        target->sender->send(target->sender, &(struct outgoing_request){.broker = broker,
+                                                                        .api_key = API_LIST_GROUPS,
+                                                                        .version = 3,
+                                                                        .request = &request,
+                                                                        .response = &response,
+                                                                        .arena = target->arena});
 
     for (int32_t i = 0; i < response.groups_count; i++)
         if (!add_group_name(target, response.groups[i].group_id, names))

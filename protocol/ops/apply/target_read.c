@@ -15,8 +15,12 @@
 bool apply_target_send(struct apply_target *target, int16_t api_key, int16_t version, void *request,
                        void *ret_response)
 {
-    const struct outgoing_request outgoing = {TO_CONTROLLER, api_key,      version,
-                                              request,       ret_response, target->arena};
+    const struct outgoing_request outgoing = {.broker = TO_CONTROLLER,
+                                              .api_key = api_key,
+                                              .version = version,
+                                              .request = request,
+                                              .response = ret_response,
+                                              .arena = target->arena};
     enum kafka_error error = target->sender->send(target->sender, &outgoing);
 
     if (error != KAFKA_NONE)
@@ -151,9 +155,13 @@ static bool read_target_acls(struct apply_target *target, struct apply_items *it
 
         for (int32_t k = 0; k < resource->acls_count; k++) {
             const struct describe_acls_response_acl_description *entry = &resource->acls[k];
-            const struct acl acl = {
-                resource->resource_type, resource->pattern_type, entry->operation, entry->permission_type,
-                resource->resource_name, entry->principal,       entry->host};
+            const struct acl acl = {.resource = resource->resource_type,
+                                    .pattern = resource->pattern_type,
+                                    .operation = entry->operation,
+                                    .permission = entry->permission_type,
+                                    .name = resource->resource_name,
+                                    .principal = entry->principal,
+                                    .host = entry->host};
 
             if (!apply_items_add(items, (struct apply_item){APPLY_ACL, .acl = acl}, &target->problem))
                 return false;

@@ -72,8 +72,12 @@ enum kafka_error mirror_status_request(struct mirror_status *status, int32_t bro
 {
     struct describe_log_dirs_request request = {.wants_mirror = true,
                                                 .wants_source_access = wants_source_access};
-    const struct outgoing_request outgoing = {
-        broker, API_DESCRIBE_LOG_DIRS, MIRROR_DESCRIBE_VERSION, &request, ret, status->arena};
+    const struct outgoing_request outgoing = {.broker = broker,
+                                              .api_key = API_DESCRIBE_LOG_DIRS,
+                                              .version = MIRROR_DESCRIBE_VERSION,
+                                              .request = &request,
+                                              .response = ret,
+                                              .arena = status->arena};
     enum kafka_error error = status->sender->send(status->sender, &outgoing);
 
     if (error == KAFKA_NONE)

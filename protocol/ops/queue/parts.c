@@ -55,7 +55,12 @@ bool queue_is_missing(struct queue_client *client, struct str name)
 bool queue_send(struct queue_client *client, int32_t broker, int16_t api_key, int16_t version, void *request,
                 void *ret_response)
 {
-    const struct outgoing_request outgoing = {broker, api_key, version, request, ret_response, client->arena};
+    const struct outgoing_request outgoing = {.broker = broker,
+                                              .api_key = api_key,
+                                              .version = version,
+                                              .request = request,
+                                              .response = ret_response,
+                                              .arena = client->arena};
     enum kafka_error error = client->sender->send(client->sender, &outgoing);
 
     return error == KAFKA_NONE ||

@@ -47,7 +47,12 @@ struct status_survey {
 static bool send_for_survey(struct status_survey *survey, int32_t broker, int16_t api_key, int16_t version,
                             void *request, void *response)
 {
-    const struct outgoing_request outgoing = {broker, api_key, version, request, response, survey->arena};
+    const struct outgoing_request outgoing = {.broker = broker,
+                                              .api_key = api_key,
+                                              .version = version,
+                                              .request = request,
+                                              .response = response,
+                                              .arena = survey->arena};
     enum kafka_error error;
 
     for (unsigned i = 0; i < survey->silent_count; i++) {

@@ -100,15 +100,15 @@ bool progress_has_room(const struct redrive_progress *progress, int64_t group)
 /* Returns the offsets [first, end) together with the runs that touch them, which it removes. */
 static struct group_position take_touching_runs(struct redrive_progress *progress, int64_t first, int64_t end)
 {
-    struct group_position joined = {progress_key_of_run(first), end};
+    struct group_position joined = {.group = progress_key_of_run(first), .offset = end};
     unsigned count = 0;
 
     for (unsigned i = 0; i < progress->ahead_count; i++) {
         const struct group_position entry = progress->ahead[i];
 
         if (is_run_touching(&entry, first, end))
-            joined = (struct group_position){min_i64(joined.group, entry.group),
-                                             max_i64(joined.offset, entry.offset)};
+            joined = (struct group_position){.group = min_i64(joined.group, entry.group),
+                                             .offset = max_i64(joined.offset, entry.offset)};
         else
             progress->ahead[count++] = entry;
     }
@@ -118,7 +118,7 @@ static struct group_position take_touching_runs(struct redrive_progress *progres
 
 void progress_advance(struct redrive_progress *progress, int64_t group, int64_t offset)
 {
-    struct group_position moved = {group, offset};
+    struct group_position moved = {.group = group, .offset = offset};
     unsigned count = 0;
 
     if (offset <= progress_position(progress, group) || !progress_has_room(progress, group))

@@ -119,8 +119,12 @@ void progress_group_leave(struct redrive_client *client)
     struct leave_group_request request = {
         .group_id = client->group, .member_id = STR_LITERAL(""), .members = &member, .members_count = 1};
     struct leave_group_response response;
-    const struct outgoing_request exchange = {
-        client->base.coordinator, API_LEAVE_GROUP, 3, &request, &response, client->base.scratch};
+    const struct outgoing_request exchange = {.broker = client->base.coordinator,
+                                              .api_key = API_LEAVE_GROUP,
+                                              .version = 3,
+                                              .request = &request,
+                                              .response = &response,
+                                              .arena = client->base.scratch};
 
     if (!str_is_null(client->member_id))
         client->host->sender->send(client->host->sender, &exchange);

@@ -29,7 +29,10 @@ static void *seen_value_of(const struct redrive_item *item)
 static bool remember_original(struct selection *selection, const struct redrive_item *item)
 {
     const struct dead_letter *origin = &item->origin;
-    const struct original_key key = {origin->topic_id, origin->offset, origin->partition, origin->has_copy};
+    const struct original_key key = {.topic_id = origin->topic_id,
+                                     .offset = origin->offset,
+                                     .partition = origin->partition,
+                                     .has_copy = origin->has_copy};
     struct hashmap **seen = selection->seen;
 
     if (!selection->finds_duplicates ||
@@ -50,8 +53,10 @@ static bool remember_original(struct selection *selection, const struct redrive_
 static bool has_other_dead_letter(const struct selection *selection, const struct redrive_item *item,
                                   bool has_copy)
 {
-    const struct original_key key = {item->origin.topic_id, item->origin.offset, item->origin.partition,
-                                     has_copy};
+    const struct original_key key = {.topic_id = item->origin.topic_id,
+                                     .offset = item->origin.offset,
+                                     .partition = item->origin.partition,
+                                     .has_copy = has_copy};
 
     for (size_t i = 0; i < 2 && selection->seen[i] != NULL; i++) {
         const void *value = hashmap_get(selection->seen[i], str_of_bytes(&key, sizeof key));

@@ -115,7 +115,8 @@ enum pst_status scheduled_record_keep(const struct record_check *check, const st
                                       struct record_batch_builder *builder)
 {
     char id[UUID_TEXT_LENGTH + 1] = "";
-    const struct record_header header = {STR_LITERAL(HEADER_TOPIC_ID), str_of_bytes(id, UUID_TEXT_LENGTH)};
+    const struct record_header header = {.key = STR_LITERAL(HEADER_TOPIC_ID),
+                                         .value = str_of_bytes(id, UUID_TEXT_LENGTH)};
     struct record_schedule schedule;
 
     schedule_read(record->raw_headers, &schedule);

@@ -60,8 +60,12 @@ static enum kafka_error ask_walk_leader(struct scheduled_walk *walk, int64_t off
         .name = walk->topic, .partitions = &partition, .partitions_count = 1};
     struct list_offsets_response response;
     struct list_offsets_request request;
-    const struct outgoing_request outgoing = {TO_LEADER, API_LIST_OFFSETS, SCHEDULED_VERSION,
-                                              &request,  &response,        walk->arena};
+    const struct outgoing_request outgoing = {.broker = TO_LEADER,
+                                              .api_key = API_LIST_OFFSETS,
+                                              .version = SCHEDULED_VERSION,
+                                              .request = &request,
+                                              .response = &response,
+                                              .arena = walk->arena};
     enum kafka_error error;
 
     message_init(&list_offsets_request_schema, &request);
@@ -203,12 +207,12 @@ static enum kafka_error send_walk_change(struct scheduled_walk *walk, int64_t du
     snprintf(offset, sizeof offset, "%" PRId64, walk->offset);
     snprintf(due, sizeof due, "%" PRId64, due_ms);
     if (str_is_null(walk->id))
-        headers[0] =
-            (struct record_header){str_of(cancels ? HEADER_CANCEL : HEADER_RESCHEDULE), str_of(offset)};
+        headers[0] = (struct record_header){.key = str_of(cancels ? HEADER_CANCEL : HEADER_RESCHEDULE),
+                                            .value = str_of(offset)};
     else
-        headers[0] =
-            (struct record_header){str_of(cancels ? HEADER_CANCEL_ID : HEADER_RESCHEDULE_ID), walk->id};
-    headers[1] = (struct record_header){STR_LITERAL(HEADER_DELIVER_AT), str_of(due)};
+        headers[0] = (struct record_header){.key = str_of(cancels ? HEADER_CANCEL_ID : HEADER_RESCHEDULE_ID),
+                                            .value = walk->id};
+    headers[1] = (struct record_header){.key = STR_LITERAL(HEADER_DELIVER_AT), .value = str_of(due)};
     return walk->produce(walk, headers, cancels ? 1 : 2, ret_offset);
 }
 

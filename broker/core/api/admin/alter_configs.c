@@ -56,8 +56,8 @@ static enum kafka_error check_broker_values(const struct call *call,
     for (int32_t i = 0; i < resource->change_count; i++) {
         if (resource->changes[i].op == METADATA_CONFIG_SET ||
             resource->changes[i].op == METADATA_CONFIG_APPEND)
-            configs[count++] =
-                (struct metadata_config){resource->changes[i].name, resource->changes[i].value};
+            configs[count++] = (struct metadata_config){.name = resource->changes[i].name,
+                                                        .value = resource->changes[i].value};
     }
     buf_init(&reason, REASON_BYTES_MAX);
     error =
@@ -155,12 +155,12 @@ static bool read_altered_resource(struct alteration *alteration, size_t index)
             const struct incremental_alter_configs_request_alterable_config *config =
                 &incremental->resources[index].configs[k];
 
-            changes[k] =
-                (struct metadata_config_change){config->name, config->value, config->config_operation};
+            changes[k] = (struct metadata_config_change){
+                .name = config->name, .value = config->value, .op = config->config_operation};
         } else {
-            changes[k] = (struct metadata_config_change){whole->resources[index].configs[k].name,
-                                                         whole->resources[index].configs[k].value,
-                                                         METADATA_CONFIG_SET};
+            changes[k] = (struct metadata_config_change){.name = whole->resources[index].configs[k].name,
+                                                         .value = whole->resources[index].configs[k].value,
+                                                         .op = METADATA_CONFIG_SET};
         }
     }
     return changes != NULL;

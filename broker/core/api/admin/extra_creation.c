@@ -85,8 +85,8 @@ static bool take_topic_extras(struct extra_creation *creation,
                                                          .change_count = want->configs_count,
                                                          .replace = true};
     for (int32_t i = 0; i < want->configs_count; i++) {
-        all[i] = (struct metadata_config_change){want->configs[i].name, want->configs[i].value,
-                                                 METADATA_CONFIG_SET};
+        all[i] = (struct metadata_config_change){
+            .name = want->configs[i].name, .value = want->configs[i].value, .op = METADATA_CONFIG_SET};
         if (!is_extra_topic_config(all[i].name))
             want->configs[kept++] = want->configs[i];
     }

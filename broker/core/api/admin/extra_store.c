@@ -13,8 +13,9 @@ static void log_extra_change(const struct call *call, const struct extra_change 
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
         if (change->is_changed[i])
             made[shown.change_count++] = (struct metadata_config_change){
-                str_of(extra_config_rows[i]->name), change->values[i],
-                str_is_null(change->values[i]) ? METADATA_CONFIG_DELETE : METADATA_CONFIG_SET};
+                .name = str_of(extra_config_rows[i]->name),
+                .value = change->values[i],
+                .op = str_is_null(change->values[i]) ? METADATA_CONFIG_DELETE : METADATA_CONFIG_SET};
     }
     change_log_configs(call, &shown);
 }
@@ -52,7 +53,8 @@ static bool add_extra_write(struct arena *arena, struct str key, struct str valu
 {
     const char *copy = arena_str_dup(arena, key);
 
-    writes->at[writes->count++] = (struct metadata_config){str_of_bytes(copy, key.length), value};
+    writes->at[writes->count++] =
+        (struct metadata_config){.name = str_of_bytes(copy, key.length), .value = value};
     return copy != NULL;
 }
 

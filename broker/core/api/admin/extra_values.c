@@ -123,7 +123,8 @@ static int32_t add_changes_of_homes(const struct extra_changes *changes,
             places = extra_config_places(changes->image, (enum extra_config)i, resource->name);
         home = config_places_due_home(&places);
         if (!str_is_null(home) && extra_config_is_valid((enum extra_config)i, home))
-            to[count++] = (struct metadata_config_change){str_of(row->name), home, METADATA_CONFIG_SET};
+            to[count++] = (struct metadata_config_change){
+                .name = str_of(row->name), .value = home, .op = METADATA_CONFIG_SET};
     }
     for (int32_t i = 0; i < resource->change_count; i++) {
         enum extra_config which = extra_config_find(resource->type, resource->changes[i].name);

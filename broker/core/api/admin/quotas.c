@@ -199,7 +199,8 @@ static bool prepare_quota(struct call *call, const struct alter_client_quotas_re
     if (parts == NULL || changes == NULL || keys == NULL)
         return false;
     for (int32_t i = 0; i < entry->entity_count; i++)
-        parts[i] = (struct metadata_quota_part){entry->entity[i].entity_type, entry->entity[i].entity_name};
+        parts[i] = (struct metadata_quota_part){.type = entry->entity[i].entity_type,
+                                                .name = entry->entity[i].entity_name};
     for (int32_t i = 0; i < entry->ops_count; i++) {
         changes[i] =
             (struct metadata_quota_change){entry->ops[i].key, entry->ops[i].value, entry->ops[i].remove};

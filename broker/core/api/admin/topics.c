@@ -56,7 +56,7 @@ static bool copy_configs(struct call *call, const struct create_topics_request_c
         return false;
     topic->configs = configs;
     for (int32_t i = 0; i < want->configs_count; i++) {
-        configs[i] = (struct metadata_config){want->configs[i].name, want->configs[i].value};
+        configs[i] = (struct metadata_config){.name = want->configs[i].name, .value = want->configs[i].value};
         if (str_is_null(want->configs[i].value)) {
             topic->error = KAFKA_INVALID_CONFIG;
             topic->error_text = arena_printf(call->arena, "Null value not supported for topic configs: %.*s",

@@ -66,7 +66,7 @@ static enum kafka_error find_partition_offset(struct partition *partition, int64
 {
     enum partition_view view =
         request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE : VIEW_HIGH_WATERMARK;
-    struct listed_offset found = {-1, -1, -1};
+    struct listed_offset found = {.offset = -1, .timestamp_ms = -1, .leader_epoch = -1};
     enum pst_status status = PST_OK;
 
     if (is_last_write_enough(partition, timestamp, request))
@@ -123,7 +123,8 @@ static enum kafka_error list_gaps(struct call *call, struct partition *partition
         return KAFKA_UNKNOWN_SERVER_ERROR;
     ret->gaps_count = gaps.count;
     for (int32_t i = 0; i < gaps.count; i++)
-        ret->gaps[i] = (struct list_offsets_response_gap){gaps.at[i].first, gaps.at[i].end};
+        ret->gaps[i] = (struct list_offsets_response_gap){.first_offset = gaps.at[i].first,
+                                                          .end_offset = gaps.at[i].end};
     return KAFKA_NONE;
 }
 

@@ -86,8 +86,10 @@ static void raise_installed_epoch(struct call *call)
     int64_t of_clock = metadata_clock_epoch(0, clock_wall_ms(call->env->clock));
 
     install->epoch = (struct metadata_leader_epoch){
-        install->wanted.topic_id, install->wanted.partition,
-        (int32_t)clamp_i64(install->wanted.leader_epoch, of_clock, of_clock + EPOCH_LEAD_MAX)};
+        .topic_id = install->wanted.topic_id,
+        .partition = install->wanted.partition,
+        .leader_epoch =
+            (int32_t)clamp_i64(install->wanted.leader_epoch, of_clock, of_clock + EPOCH_LEAD_MAX)};
     install->op.done = installed_epoch_raised;
     metadata_raise_leader_epochs(call->env->metadata, &install->epoch, 1, &install->op);
 }

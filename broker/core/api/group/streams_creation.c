@@ -30,7 +30,8 @@ struct creation_attempt {
 
 /* Only heartbeats of groups that lack topics take the lock. */
 static pthread_mutex_t attempts_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct list creation_attempts = {&creation_attempts, &creation_attempts}; /* oldest first */
+static struct list creation_attempts = {.next = &creation_attempts,
+                                        .previous = &creation_attempts}; /* oldest first */
 
 /* ---- sentences for the status ---- */
 

@@ -281,7 +281,8 @@ static void read_receipt_acks(const struct share_acknowledge_request *body, stru
 {
     struct share_part *part = request->parts;
 
-    request->options = (struct ack_options){body->release_delay_ms, body->lock_ms, body->reason};
+    request->options = (struct ack_options){
+        .delay_ms = body->release_delay_ms, .lock_ms = body->lock_ms, .reason = body->reason};
     for (int32_t t = 0; t < body->topics_count; t++) {
         for (int32_t p = 0; p < body->topics[t].partitions_count; p++, part++)
             part->lock_owner = (uint64_t)body->topics[t].partitions[p].lock_owner;

@@ -237,7 +237,7 @@ static void write_tombstones(struct shard *shard, struct group *group)
 static enum pst_status add_replayed_member(struct group *group, const struct group_metadata_value *value,
                                            const struct group_metadata_value_member_metadata *from)
 {
-    struct classic_offer offer = {value->protocol, from->subscription};
+    struct classic_offer offer = {.name = value->protocol, .metadata = from->subscription};
     struct classic_member_spec spec = {
         .id = from->member_id,
         .instance_id = from->group_instance_id,

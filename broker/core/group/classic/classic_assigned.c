@@ -14,8 +14,10 @@ static void append_classic_assignment(const struct consumer_protocol_assignment 
             metadata_topic_find(image, assignment->assigned_partitions[i].topic);
 
         for (int32_t k = 0; topic != NULL && k < assignment->assigned_partitions[i].partitions_count; k++) {
-            const struct owned_partition item = {topic->id, assignment->assigned_partitions[i].partitions[k],
-                                                 0};
+            const struct owned_partition item = {.topic_id = topic->id,
+                                                 .partition =
+                                                     assignment->assigned_partitions[i].partitions[k],
+                                                 .epoch = 0};
 
             buf_append(to, &item, sizeof item);
         }

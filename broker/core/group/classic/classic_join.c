@@ -84,7 +84,8 @@ static bool read_spec(const struct shard_request *request, struct classic_member
     if (offers == NULL)
         return false;
     for (int32_t i = 0; i < count; i++)
-        offers[i] = (struct classic_offer){join->protocols[i].name, join->protocols[i].metadata};
+        offers[i] =
+            (struct classic_offer){.name = join->protocols[i].name, .metadata = join->protocols[i].metadata};
     *ret = (struct classic_member_spec){.id = join->member_id,
                                         .instance_id = join->group_instance_id,
                                         .client_id = request->client_id,

@@ -51,8 +51,8 @@ enum pst_status assignor_collect(struct assignor_group *group, const struct assi
             if (table->owner[p] != NO_OWNER) {
                 struct partition_set *result = &group->members[table->owner[p]].result;
 
-                result->items[result->count++] =
-                    (struct owned_partition){group->topics[t].id, (int32_t)(p - table->first[t]), 0};
+                result->items[result->count++] = (struct owned_partition){
+                    .topic_id = group->topics[t].id, .partition = (int32_t)(p - table->first[t]), .epoch = 0};
             }
     return PST_OK;
 }

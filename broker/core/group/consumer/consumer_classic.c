@@ -102,7 +102,8 @@ static bool change_member(const struct joining *joining, struct consumer_member 
                                      .details_changed = true};
 
     for (int32_t i = 0; i < count && offers != NULL; i++)
-        offers[i] = (struct classic_offer){body->protocols[i].name, body->protocols[i].metadata};
+        offers[i] =
+            (struct classic_offer){.name = body->protocols[i].name, .metadata = body->protocols[i].metadata};
     if (offers == NULL)
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
     if (!str_is_null(body->group_instance_id))

@@ -48,8 +48,8 @@ static enum pst_status convert_member(const struct shard *shard, const struct cl
     if (offers == NULL)
         return PST_FULL;
     for (int32_t i = 0; i < member->offer_count; i++)
-        offers[i] = (struct classic_offer){keep_member_text(arena, member->offers[i].name),
-                                           keep_member_text(arena, member->offers[i].metadata)};
+        offers[i] = (struct classic_offer){.name = keep_member_text(arena, member->offers[i].name),
+                                           .metadata = keep_member_text(arena, member->offers[i].metadata)};
     ret->spec = (struct classic_member_spec){.id = keep_member_text(arena, member->id),
                                              .instance_id = keep_member_text(arena, member->instance_id),
                                              .client_id = keep_member_text(arena, member->client_id),
@@ -189,8 +189,8 @@ static bool describe_as_classic(const struct shard *shard, const struct consumer
             PST_OK)
         return false;
     for (int32_t i = 0; i < member->offer_count; i++)
-        offers[i] = (struct classic_offer){keep_member_text(arena, member->offers[i].name),
-                                           keep_member_text(arena, member->offers[i].metadata)};
+        offers[i] = (struct classic_offer){.name = keep_member_text(arena, member->offers[i].name),
+                                           .metadata = keep_member_text(arena, member->offers[i].metadata)};
     *spec = (struct classic_member_spec){.id = keep_member_text(arena, member->id),
                                          .instance_id = keep_member_text(arena, member->instance_id),
                                          .client_id = keep_member_text(arena, member->client_id),

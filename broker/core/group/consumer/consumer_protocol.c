@@ -29,7 +29,8 @@ static void add_embedded_partitions(struct partition_set *set, const struct meta
     const struct metadata_topic *topic = image == NULL ? NULL : metadata_topic_find(image, name);
 
     for (int32_t i = 0; i < count && topic != NULL; i++)
-        set->items[set->count++] = (struct owned_partition){topic->id, partitions[i], 0};
+        set->items[set->count++] =
+            (struct owned_partition){.topic_id = topic->id, .partition = partitions[i], .epoch = 0};
 }
 
 enum pst_status consumer_protocol_read_subscription(struct str bytes, const struct metadata_image *image,

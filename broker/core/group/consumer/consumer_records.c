@@ -64,7 +64,7 @@ void consumer_write_member(struct shard *shard, const struct consumer_member *me
     }
     for (int32_t i = 0; i < member->offer_count; i++)
         classic.supported_protocols[i] = (struct consumer_group_member_metadata_value_classic_protocol){
-            member->offers[i].name, member->offers[i].metadata};
+            .name = member->offers[i].name, .metadata = member->offers[i].metadata};
     member_write_record(shard, member->group, member->id, RECORD_CONSUMER_MEMBER,
                         &consumer_group_member_metadata_value_schema, &value);
 }
@@ -112,8 +112,10 @@ void consumer_write_current(struct shard *shard, const struct consumer_member *m
 void consumer_write_pattern(struct shard *shard, const struct consumer_group *consumer,
                             const struct consumer_pattern *pattern)
 {
-    struct consumer_group_regular_expression_value value = {
-        pattern->topics.names, (int32_t)pattern->topics.count, pattern->version, pattern->resolved_ms};
+    struct consumer_group_regular_expression_value value = {.topics = pattern->topics.names,
+                                                            .topics_count = (int32_t)pattern->topics.count,
+                                                            .version = pattern->version,
+                                                            .timestamp = pattern->resolved_ms};
 
     member_write_record(shard, consumer->group, pattern->text, RECORD_CONSUMER_REGEX,
                         &consumer_group_regular_expression_value_schema, &value);
@@ -216,8 +218,8 @@ static enum pst_status replay_member(struct shard *shard, struct consumer_member
         member->session_timeout_ms = classic->session_timeout_ms;
         offers = arena_array(shard->scratch, (size_t)classic->supported_protocols_count, sizeof *offers);
         for (int32_t i = 0; i < classic->supported_protocols_count && offers != NULL; i++)
-            offers[i] = (struct classic_offer){classic->supported_protocols[i].name,
-                                               classic->supported_protocols[i].metadata};
+            offers[i] = (struct classic_offer){.name = classic->supported_protocols[i].name,
+                                               .metadata = classic->supported_protocols[i].metadata};
         if (offers == NULL)
             return PST_NOMEM;
     }
@@ -256,8 +258,8 @@ static enum pst_status current_set(struct shard *shard, const current_topic *top
             bool has_epoch = topics[t].assignment_epochs_count == topics[t].partitions_count;
             int32_t epoch = has_epoch ? topics[t].assignment_epochs[p] : (int32_t)max_i64(member_epoch, 0);
 
-            ret->items[ret->count++] =
-                (struct owned_partition){topics[t].topic_id, topics[t].partitions[p], epoch};
+            ret->items[ret->count++] = (struct owned_partition){
+                .topic_id = topics[t].topic_id, .partition = topics[t].partitions[p], .epoch = epoch};
         }
     partition_set_sort(ret);
     return PST_OK;

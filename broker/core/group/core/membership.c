@@ -153,7 +153,7 @@ void group_write_record(struct shard *shard, const struct group *group, enum gro
 void member_write_record(struct shard *shard, const struct group *group, struct str member_id,
                          enum group_record type, const struct message_schema *schema, const void *value)
 {
-    struct consumer_group_member_metadata_key key = {group_id(group), member_id};
+    struct consumer_group_member_metadata_key key = {.group_id = group_id(group), .member_id = member_id};
 
     shard->frees_space |= is_share_group_record(type);
     shard_write(shard, (int16_t)type, &consumer_group_member_metadata_key_schema, &key, schema, 0, value);
@@ -167,7 +167,7 @@ enum pst_status membership_read_key(struct shard *shard, struct wire_reader *rea
     struct consumer_group_member_metadata_key key = {.member_id = str_null()};
     enum pst_status status = message_decode(schema, 0, reader, shard->scratch, &key);
 
-    *ret = (struct membership_key){key.group_id, key.member_id};
+    *ret = (struct membership_key){.group_id = key.group_id, .member_id = key.member_id};
     return status;
 }
 

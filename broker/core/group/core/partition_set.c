@@ -55,7 +55,7 @@ void partition_set_free(struct partition_set *set)
 const struct owned_partition *partition_set_find(const struct partition_set *set, const struct uuid *topic_id,
                                                  int32_t partition)
 {
-    struct owned_partition key = {*topic_id, partition, 0};
+    struct owned_partition key = {.topic_id = *topic_id, .partition = partition, .epoch = 0};
 
     return set->count == 0 ? NULL : bsearch(&key, set->items, set->count, sizeof *set->items, compare_items);
 }
@@ -127,8 +127,10 @@ struct topic_partitions *partition_set_by_topic(const struct partition_set *set,
     for (size_t i = 0; i < set->count; i++) {
         if (partition_set_begins_topic(set, i)) {
             topic = &topics[(*ret_count)++];
-            *topic =
-                (struct topic_partitions){set->items[i].topic_id, &numbers[i], &numbers[set->count + i], 0};
+            *topic = (struct topic_partitions){.topic_id = set->items[i].topic_id,
+                                               .partitions = &numbers[i],
+                                               .epochs = &numbers[set->count + i],
+                                               .count = 0};
         }
         topic->partitions[topic->count] = set->items[i].partition;
         topic->epochs[topic->count++] = set->items[i].epoch;
@@ -178,7 +180,8 @@ bool partition_set_of_field(const void *array, int32_t count, struct topic_layou
         struct topic_partitions topic = topic_of_field(array, t, layout);
 
         for (int32_t p = 0; p < topic.count; p++)
-            ret->items[ret->count++] = (struct owned_partition){topic.topic_id, topic.partitions[p], 0};
+            ret->items[ret->count++] = (struct owned_partition){
+                .topic_id = topic.topic_id, .partition = topic.partitions[p], .epoch = 0};
     }
     partition_set_sort(ret);
     return true;

@@ -26,8 +26,8 @@ static struct partition_set set_of_items(struct shard *shard, const struct share
         /* A topic may have been deleted during the change. */
         if ((choice == ITEMS_ALL || (choice == ITEMS_SUCCEEDED) == (item->error == KAFKA_NONE)) &&
             metadata_topic_find_by_id(shard->image, &item->topic_id) != NULL)
-            set.items[set.count++] =
-                (struct owned_partition){item->topic_id, as_topics ? 0 : item->partition, 0};
+            set.items[set.count++] = (struct owned_partition){
+                .topic_id = item->topic_id, .partition = as_topics ? 0 : item->partition, .epoch = 0};
     }
     partition_set_sort(&set);
     return set;

@@ -35,7 +35,8 @@ static void forget_lost_states(struct shard *shard, struct share_group *share,
         if (topic == NULL || !share_summary_is_blank(item))
             continue;
         check->on_loss(check, metadata_topic_name(topic), item->partition);
-        lost.items[lost.count++] = (struct owned_partition){item->topic_id, item->partition, 0};
+        lost.items[lost.count++] =
+            (struct owned_partition){.topic_id = item->topic_id, .partition = item->partition, .epoch = 0};
     }
     if (lost.count == 0)
         return;

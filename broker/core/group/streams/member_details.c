@@ -35,7 +35,8 @@ static enum pst_status update_member_tags(member_details *details,
     if (tags == NULL)
         return PST_FULL;
     for (size_t i = 0; i < count; i++)
-        tags[i] = (member_tag){heartbeat->client_tags[i].key, heartbeat->client_tags[i].value};
+        tags[i] =
+            (member_tag){.key = heartbeat->client_tags[i].key, .value = heartbeat->client_tags[i].value};
     qsort(tags, count, sizeof *tags, compare_member_tags);
     for (size_t i = 1; i < count; i++)
         if (str_equal(tags[i - 1].key, tags[i].key))

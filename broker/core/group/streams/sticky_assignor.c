@@ -198,8 +198,9 @@ static bool note_state_copies(struct sticky_plan *plan, struct stream_thread *th
         return false;
     for (int32_t i = 0; i < offsets->count; i++) {
         const task_offset *one = &offsets->items[i];
-        struct placed_task *task =
-            find_placed_task(plan, &(struct streams_task){one->subtopology_id, one->partition, 0});
+        struct placed_task *task = find_placed_task(
+            plan, &(struct streams_task){
+                      .subtopology = one->subtopology_id, .partition = one->partition, .epoch = 0});
 
         if (task != NULL) {
             links[i] = (struct state_copy){thread, one->offset, task->state_copies};
@@ -423,7 +424,7 @@ static enum pst_status collect_task_sets(const struct sticky_plan *plan)
 
         for (int32_t p = 0; p < sub->task_count; p++)
             append_to_holders(&plan->tasks[sub->first_task + (uint32_t)p],
-                              (struct streams_task){sub->id, p, 0});
+                              (struct streams_task){.subtopology = sub->id, .partition = p, .epoch = 0});
     }
     return PST_OK;
 }

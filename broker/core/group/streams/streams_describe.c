@@ -197,7 +197,8 @@ static void append_task_inputs(const struct topology *topology, const struct met
         const struct metadata_topic *topic = metadata_topic_find(image, inputs.items[i]->name);
 
         for (size_t k = 0; topic != NULL && k < count && tasks[k].partition < topic->partition_count; k++) {
-            struct owned_partition partition = {topic->id, tasks[k].partition, 0};
+            struct owned_partition partition = {
+                .topic_id = topic->id, .partition = tasks[k].partition, .epoch = 0};
 
             buf_append(to, &partition, sizeof partition);
         }

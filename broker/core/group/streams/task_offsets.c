@@ -10,8 +10,9 @@ static int compare_task_offsets(const void *left, const void *right)
 {
     const task_offset *a = left, *b = right;
 
-    return task_compare(&(struct streams_task){a->subtopology_id, a->partition, 0},
-                        &(struct streams_task){b->subtopology_id, b->partition, 0});
+    return task_compare(
+        &(struct streams_task){.subtopology = a->subtopology_id, .partition = a->partition, .epoch = 0},
+        &(struct streams_task){.subtopology = b->subtopology_id, .partition = b->partition, .epoch = 0});
 }
 
 enum pst_status task_offsets_of_request(const struct streams_group_heartbeat_request_task_offset *sent,

@@ -198,7 +198,8 @@ static bool flatten_task_entries(const void *array, int32_t count, struct task_l
 
         entry.id.length = min_size(entry.id.length, TOPOLOGY_ID_BYTES_MAX + 1);
         for (int32_t p = 0; p < entry.count; p++)
-            ret->items[ret->count++] = (struct streams_task){entry.id, entry.partitions[p], 0};
+            ret->items[ret->count++] =
+                (struct streams_task){.subtopology = entry.id, .partition = entry.partitions[p], .epoch = 0};
     }
     return true;
 }

@@ -117,8 +117,11 @@ enum pst_status offset_checkpoint_add_entry(struct offset_checkpoint *checkpoint
     if (!ARRAY_RESERVE(checkpoint->entries, checkpoint->capacity, checkpoint->count + 1))
         return PST_NOMEM;
     checkpoint->entries[checkpoint->count] =
-        (struct stored_entry){(uint32_t)checkpoint->names.length, (uint32_t)entry.topic.length,
-                              entry.topic_tag, entry.partition, entry.offset};
+        (struct stored_entry){.topic_at = (uint32_t)checkpoint->names.length,
+                              .topic_length = (uint32_t)entry.topic.length,
+                              .topic_tag = entry.topic_tag,
+                              .partition = entry.partition,
+                              .offset = entry.offset};
     buf_append_str(&checkpoint->names, entry.topic);
     if (checkpoint->names.status != PST_OK)
         return checkpoint->names.status;

@@ -10,8 +10,8 @@ struct index_queue {
 };
 
 static pthread_mutex_t cache_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct index_queue whole = {.entries = {&whole.entries, &whole.entries}};
-static struct index_queue samples = {.entries = {&samples.entries, &samples.entries}};
+static struct index_queue whole = {.entries = {.next = &whole.entries, .previous = &whole.entries}};
+static struct index_queue samples = {.entries = {.next = &samples.entries, .previous = &samples.entries}};
 
 static size_t queue_bytes_max(void)
 {

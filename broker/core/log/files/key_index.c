@@ -193,7 +193,7 @@ static enum pst_status load_run_entries(const struct key_index *index, const str
     is_valid = is_valid && next == run->count;
     for (const uint8_t *entry = bytes + entry_place(run, 0); is_valid && entry < bytes + length;
          entry += ENTRY_BYTES)
-        *to++ = (struct key_entry){load_be32(entry), load_be32(entry + 4)};
+        *to++ = (struct key_entry){.hash = load_be32(entry), .position = load_be32(entry + 4)};
     free(bytes);
     return is_valid ? PST_OK : PST_CORRUPT;
 }

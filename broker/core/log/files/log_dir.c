@@ -185,7 +185,8 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     dir->path = str_dup(str_of(path));
     if (dir->path == NULL)
         goto fail;
-    dir->reserve = (struct reserve){files, dir->path, "log.dir.reserve", DATA_DIR_RESERVE};
+    dir->reserve =
+        (struct reserve){.files = files, .dir = dir->path, .event = "log.dir.reserve", DATA_DIR_RESERVE};
     error = make_dirs(files, path);
     if (error != 0) {
         status = pst_status_of_errno(error);

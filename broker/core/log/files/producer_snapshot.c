@@ -72,7 +72,11 @@ enum pst_status producer_snapshot_load(struct producer_state *state, const struc
     enum pst_status status;
 
     do {
-        struct snapshot_walk walk = {NULL, dir_path, offset_min, offset_max, -1};
+        struct snapshot_walk walk = {.removes_with = NULL,
+                                     .dir_path = dir_path,
+                                     .offset_min = offset_min,
+                                     .offset_max = offset_max,
+                                     .newest = -1};
         char path[PATH_BYTES];
 
         producer_state_clear(state);
@@ -88,5 +92,10 @@ enum pst_status producer_snapshot_load(struct producer_state *state, const struc
 enum pst_status producer_snapshot_remove(const struct file_ops *files, const char *dir_path, int64_t from,
                                          int64_t to)
 {
-    return folder_each(dir_path, visit_snapshot, &(struct snapshot_walk){files, dir_path, from, to - 1, -1});
+    return folder_each(dir_path, visit_snapshot,
+                       &(struct snapshot_walk){.removes_with = files,
+                                               .dir_path = dir_path,
+                                               .offset_min = from,
+                                               .offset_max = to - 1,
+                                               .newest = -1});
 }

@@ -293,8 +293,10 @@ static const struct remembered_batch *newest_batch(const struct producer *produc
 
 static struct remembered_batch remembered_batch_of(const struct record_batch_info *batch)
 {
-    return (struct remembered_batch){batch->last_offset, batch->max_timestamp_ms, last_sequence_of(batch),
-                                     batch->last_offset_delta};
+    return (struct remembered_batch){.last_offset = batch->last_offset,
+                                     .timestamp_ms = batch->max_timestamp_ms,
+                                     .last_sequence = last_sequence_of(batch),
+                                     .offset_delta = batch->last_offset_delta};
 }
 
 static void remember(struct producer *producer, const struct remembered_batch *batch)
@@ -480,8 +482,10 @@ enum producer_verdict producer_state_check(struct producer_state *state,
             return PRODUCER_OK;
         known = find_duplicate(producer, batch);
         if (known != NULL) {
-            *ret_duplicate = (struct producer_duplicate){known->last_offset - known->offset_delta,
-                                                         known->last_offset, known->timestamp_ms};
+            *ret_duplicate =
+                (struct producer_duplicate){.base_offset = known->last_offset - known->offset_delta,
+                                            .last_offset = known->last_offset,
+                                            .timestamp_ms = known->timestamp_ms};
             return PRODUCER_DUPLICATE;
         }
     }
@@ -671,8 +675,11 @@ enum pst_status producer_state_update_marker(struct producer_state *state,
     if (!marker->commit) {
         int64_t next_open = first_open_of_others(state, producer->id);
 
-        *ret_aborted = (struct aborted_txn){producer->id, producer->txn->first_offset, batch->last_offset,
-                                            next_open < 0 ? batch->last_offset + 1 : next_open};
+        *ret_aborted =
+            (struct aborted_txn){.producer_id = producer->id,
+                                 .first_offset = producer->txn->first_offset,
+                                 .last_offset = batch->last_offset,
+                                 .last_stable_offset = next_open < 0 ? batch->last_offset + 1 : next_open};
         *ret_is_aborted = true;
     }
     producer->txn->last_offset = batch->last_offset;
@@ -862,7 +869,8 @@ static_assert(sizeof(struct snapshot_earlier_batch) == 32, "on-disk format");
 
 static void snapshot_entry_write(const struct producer *producer, struct snapshot_entry *to)
 {
-    static const struct remembered_batch none = {-1, 0, NO_SEQUENCE, 0};
+    static const struct remembered_batch none = {
+        .last_offset = -1, .timestamp_ms = 0, .last_sequence = NO_SEQUENCE, .offset_delta = 0};
     const struct remembered_batch *newest = newest_batch(producer);
 
     if (newest == NULL)
@@ -942,10 +950,10 @@ static enum pst_status entry_load(struct producer_state *state, const struct sna
                                   int64_t now_ms)
 {
     struct remembered_batch batch = {
-        (int64_t)load_be64(&from->last_offset),
-        (int64_t)load_be64(&from->timestamp),
-        (int32_t)load_be32(&from->last_sequence),
-        (int32_t)load_be32(&from->offset_delta),
+        .last_offset = (int64_t)load_be64(&from->last_offset),
+        .timestamp_ms = (int64_t)load_be64(&from->timestamp),
+        .last_sequence = (int32_t)load_be32(&from->last_sequence),
+        .offset_delta = (int32_t)load_be32(&from->offset_delta),
     };
     int64_t producer_id = (int64_t)load_be64(&from->producer_id);
     int64_t txn_first_offset = (int64_t)load_be64(&from->txn_first_offset);
@@ -978,10 +986,10 @@ static enum pst_status earlier_batches_load(struct producer_state *state, struct
     for (size_t left = bytes.length / sizeof *from; left > 0; left--, from++) {
         struct producer *producer = find_producer(state, (int64_t)load_be64(&from->producer_id));
         struct remembered_batch batch = {
-            (int64_t)load_be64(&from->last_offset),
-            (int64_t)load_be64(&from->timestamp),
-            (int32_t)load_be32(&from->last_sequence),
-            (int32_t)load_be32(&from->offset_delta),
+            .last_offset = (int64_t)load_be64(&from->last_offset),
+            .timestamp_ms = (int64_t)load_be64(&from->timestamp),
+            .last_sequence = (int32_t)load_be32(&from->last_sequence),
+            .offset_delta = (int32_t)load_be32(&from->offset_delta),
         };
 
         if (batch.last_offset < 0 || !stored_batch_is_valid(&batch))

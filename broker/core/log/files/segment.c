@@ -334,8 +334,9 @@ static struct indexed_batch indexed_batch_at(const struct segment *segment, uint
 {
     const struct offset_index_entry *entry = &segment->offsets[index];
 
-    return (struct indexed_batch){load_be32(entry->position.bytes),
-                                  segment->base_offset + load_be32(entry->relative_offset.bytes)};
+    return (struct indexed_batch){.position = load_be32(entry->position.bytes),
+                                  .last_offset =
+                                      segment->base_offset + load_be32(entry->relative_offset.bytes)};
 }
 
 int64_t segment_find_with_next(const struct segment *segment, int64_t offset, struct indexed_batch *ret_next)

@@ -56,7 +56,8 @@ enum pst_status text_file_save(const struct file_ops *files, const char *dir_pat
 enum pst_status text_file_save_at_start(const struct file_ops *files, const char *data_dir, const char *name,
                                         struct buf *text)
 {
-    const struct reserve reserve = {files, data_dir, "log.dir.reserve", DATA_DIR_RESERVE};
+    const struct reserve reserve = {
+        .files = files, .dir = data_dir, .event = "log.dir.reserve", DATA_DIR_RESERVE};
     enum pst_status status;
 
     reserve_enter(&reserve, RESERVE_FOR_CLEANUP);

@@ -437,7 +437,7 @@ static enum pst_status find_first(const struct txn_index *index, unsigned count,
 enum pst_status txn_index_find(const struct txn_index *index, int64_t offset, int64_t end_offset,
                                struct txn_index_found *found)
 {
-    struct search search = {offset, end_offset, found, PST_OK};
+    struct search search = {.offset = offset, .end_offset = end_offset, .found = found, .status = PST_OK};
     unsigned count = txn_index_count(index);
     unsigned from = 0;
     enum pst_status status = find_first(index, count, offset, !found->must_not_wait, &from);

@@ -276,7 +276,10 @@ static struct part *list_parts(struct log *log, unsigned *ret_count)
         struct segment *segment = log->segments[i];
 
         segment_ref(segment);
-        parts[i] = (struct part){segment, segment->size_bytes, log_end_of_segment(log, i), i + 1 < count};
+        parts[i] = (struct part){.segment = segment,
+                                 .size_bytes = segment->size_bytes,
+                                 .end_offset = log_end_of_segment(log, i),
+                                 .sealed = i + 1 < count};
     }
     pthread_mutex_unlock(&log->state_lock);
     *ret_count = count;

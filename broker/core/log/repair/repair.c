@@ -417,7 +417,8 @@ enum pst_status log_repair_survey(struct log_repair *repair, struct log_bad_rang
         if (status == PST_OK && !ARRAY_RESERVE(*ret, capacity, *ret_count + 1))
             status = PST_NOMEM;
         if (status == PST_OK)
-            (*ret)[(*ret_count)++] = (struct log_bad_range){repair->gap_from, repair->gap_to, repair->gap};
+            (*ret)[(*ret_count)++] =
+                (struct log_bad_range){.from = repair->gap_from, .to = repair->gap_to, .gap = repair->gap};
     }
     segment_unref(indexed);
     return status == PST_EOF ? PST_OK : status;
@@ -440,7 +441,8 @@ struct log_gap log_repair_missing(const struct log_repair *repair)
 {
     int64_t first = max_i64(repair->next_offset, repair->log_start);
 
-    return (struct log_gap){first < repair->gap.end ? first : repair->gap.end, repair->gap.end};
+    return (struct log_gap){.first = first < repair->gap.end ? first : repair->gap.end,
+                            .end = repair->gap.end};
 }
 
 /* A repair leaves the reserve alone. It begins only if the whole file fits, so that its attempts do not fill

@@ -118,14 +118,15 @@ struct window_plan append_rate_plan(const struct append_rate *rate, const struct
     int64_t small = max_i64(max_i64(dirty, bytes_per_second(rate) / 2), max_i64(appends, WINDOW_BYTES_MIN));
 
     if (most < WINDOW_BYTES_MIN)
-        return (struct window_plan){WINDOW_NONE, 0, 0};
+        return (struct window_plan){.kind = WINDOW_NONE, .ahead_bytes = 0, .dirty_bytes = 0};
     if (!terms->may_map || !(terms->map_always || mapping_pays(rate, terms))) {
         if (may_be_large && reaches(dirty, 2 * HUGE_PAGE_BYTES, terms->current == WINDOW_ALLOCATED))
-            return (struct window_plan){WINDOW_ALLOCATED, large, 0};
-        return (struct window_plan){WINDOW_NONE, 0, 0};
+            return (struct window_plan){.kind = WINDOW_ALLOCATED, .ahead_bytes = large, .dirty_bytes = 0};
+        return (struct window_plan){.kind = WINDOW_NONE, .ahead_bytes = 0, .dirty_bytes = 0};
     }
     /* Huge pages are all writable: the first store to a read-only one would split its mapping. */
     if (may_be_large && reaches(dirty, HUGE_PAGE_BYTES, terms->current == WINDOW_HUGE_PAGES))
-        return (struct window_plan){WINDOW_HUGE_PAGES, large, large};
-    return (struct window_plan){WINDOW_SMALL_PAGES, min_i64(small, most), min_i64(dirty, most)};
+        return (struct window_plan){.kind = WINDOW_HUGE_PAGES, .ahead_bytes = large, .dirty_bytes = large};
+    return (struct window_plan){
+        .kind = WINDOW_SMALL_PAGES, .ahead_bytes = min_i64(small, most), .dirty_bytes = min_i64(dirty, most)};
 }

@@ -41,8 +41,10 @@ static struct retention_pair retention_pair_of(enum config_id local, enum config
                                                const struct metadata_configs *own,
                                                const struct broker_options *options)
 {
-    return (struct retention_pair){config_rows[local].name, config_rows[total].name,
-                                   config_number(local, own, options), config_number(total, own, options)};
+    return (struct retention_pair){.local_name = config_rows[local].name,
+                                   .total_name = config_rows[total].name,
+                                   .local = config_number(local, own, options),
+                                   .total = config_number(total, own, options)};
 }
 
 static bool local_retention_fits(const struct retention_pair *pair, struct buf *reason)

@@ -132,9 +132,11 @@ static void add_link_ends(const struct metadata_image *image, const struct extra
 
     if (other.length == 0)
         return;
-    ends->at[ends->count++] = (struct link_end){other, entry->which, owner, owner, !copies};
+    ends->at[ends->count++] = (struct link_end){
+        .topic = other, .which = entry->which, .owner = owner, .other = owner, .is_incoming = !copies};
     if (str_is_null(entry->group))
-        ends->at[ends->count++] = (struct link_end){owner, entry->which, owner, other, copies};
+        ends->at[ends->count++] = (struct link_end){
+            .topic = owner, .which = entry->which, .owner = owner, .other = other, .is_incoming = copies};
 }
 
 struct home_links {

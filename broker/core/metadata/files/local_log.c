@@ -216,7 +216,9 @@ enum pst_status local_log_append(struct local_log *log, struct str batches, int6
     log->grown_bytes += (int64_t)batches.length;
     log->end_offset = end_offset;
     synced_end_save(log->files, log->folder,
-                    (struct synced_end){log->segment_base, log->segment.bytes, log->epoch});
+                    (struct synced_end){.segment_base = log->segment_base,
+                                        .segment_bytes = log->segment.bytes,
+                                        .epoch = log->epoch});
     return log->offline ? PST_IO : PST_OK;
 }
 
@@ -316,7 +318,7 @@ static enum pst_status new_segment(struct local_log *log)
 enum pst_status local_log_put_copy(struct local_log *log, struct str content)
 {
     struct local_copy copy = {.id = {log->end_offset, log->epoch},
-                              .position = {log->segment_base, log->segment.bytes},
+                              .position = {.base = log->segment_base, .bytes = log->segment.bytes},
                               .snapshot = content,
                               .batches = STR_LITERAL("")};
     enum pst_status status = check_local_home(log);
@@ -503,7 +505,8 @@ enum pst_status local_log_open(const struct local_log_settings *settings, const 
         return PST_NOMEM;
     log->settings = *settings;
     log->files = settings->files;
-    log->reserve = (struct reserve){log->files, settings->dir, "metadata.reserve", DATA_DIR_RESERVE};
+    log->reserve = (struct reserve){
+        .files = log->files, .dir = settings->dir, .event = "metadata.reserve", DATA_DIR_RESERVE};
     log->segment.fd = log->copy.fd = -1;
     log->end_offset = scan->end_offset;
     log->epoch = scan->epoch;

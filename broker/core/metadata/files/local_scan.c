@@ -100,7 +100,8 @@ static struct end_evidence read_end_evidence(struct local_scan *scan, const char
     /* A later start may have found a shorter segment and appended to it, but has not left it empty. */
     evidence.is_synced_last = synced.epoch >= evidence.epoch;
     if (evidence.is_synced_last || (log->count == 0 && synced.segment_base >= log->snapshot_id.offset))
-        evidence.synced = (struct segment_position){synced.segment_base, synced.segment_bytes};
+        evidence.synced =
+            (struct segment_position){.base = synced.segment_base, .bytes = synced.segment_bytes};
     return evidence;
 }
 

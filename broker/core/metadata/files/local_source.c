@@ -240,7 +240,7 @@ static enum pst_status read_listed_metadata(struct local_source *source, const c
         status = load_source_file(source, folder, entries[i]->d_name, &file);
         if (status == PST_OK)
             status = read_source_batches(source, entries[i]->d_name, file, base,
-                                         (struct segment_position){base, 0});
+                                         (struct segment_position){.base = base, .bytes = 0});
         source->has_tail = !str_is_null(file);
     }
     return status;

@@ -141,7 +141,7 @@ static void shift_configs(struct metadata_configs *configs, unsigned from, unsig
 
 enum pst_status configs_entry_put(struct metadata_configs *configs, struct str name, struct str value)
 {
-    struct metadata_config config = {name, value};
+    struct metadata_config config = {.name = name, .value = value};
     bool there;
     unsigned at = configs_entry_index(configs, name, &there);
 

@@ -104,8 +104,8 @@ static enum pst_status list_topic_changes(struct image_change *change)
     if (change->topic_changes == NULL)
         return PST_NOMEM;
     while (hashmap_next(change->topics, &cursor, &key, &unused)) {
-        struct metadata_topic_change one = {persistent_map_find(&change->base->topics_by_id, key),
-                                            persistent_map_find(&change->next->topics_by_id, key)};
+        struct metadata_topic_change one = {.before = persistent_map_find(&change->base->topics_by_id, key),
+                                            .after = persistent_map_find(&change->next->topics_by_id, key)};
 
         if (one.before == one.after)
             continue;
@@ -179,8 +179,8 @@ static enum pst_status list_record_changes(struct image_change *change)
     if (change->record_changes == NULL)
         return PST_NOMEM;
     while (hashmap_next(change->opaque, &cursor, &key, &unused)) {
-        struct metadata_record_change one = {key, opaque_value(change->base, key),
-                                             opaque_value(change->next, key)};
+        struct metadata_record_change one = {
+            .key = key, .before = opaque_value(change->base, key), .after = opaque_value(change->next, key)};
 
         if (!str_equal(one.before, one.after))
             change->record_changes[change->delta.record_count++] = one;
@@ -202,8 +202,8 @@ static enum pst_status list_broker_changes(struct image_change *change)
     if (change->broker_changes == NULL)
         return PST_NOMEM;
     while (i < base->broker_count || k < next->broker_count) {
-        struct metadata_broker_change one = {i < base->broker_count ? base->brokers[i] : NULL,
-                                             k < next->broker_count ? next->brokers[k] : NULL};
+        struct metadata_broker_change one = {.before = i < base->broker_count ? base->brokers[i] : NULL,
+                                             .after = k < next->broker_count ? next->brokers[k] : NULL};
 
         if (one.before != NULL && one.after != NULL && one.before->id != one.after->id) {
             if (one.before->id < one.after->id)

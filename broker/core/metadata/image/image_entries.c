@@ -281,8 +281,13 @@ static struct str acl_entry_key(const void *value)
     return str_of_bytes(record.at + at, record.length - at);
 }
 
-const struct persistent_map_kind topics_by_name_kind = {topic_entry_name, topic_entry_ref, topic_entry_unref};
-const struct persistent_map_kind topics_by_id_kind = {topic_entry_id, topic_entry_ref, topic_entry_unref};
-const struct persistent_map_kind configs_kind = {configs_entry_key, configs_entry_ref, configs_entry_unref};
-const struct persistent_map_kind opaque_kind = {opaque_entry_key, opaque_entry_ref, opaque_entry_unref};
-const struct persistent_map_kind acls_kind = {acl_entry_key, opaque_entry_ref, opaque_entry_unref};
+const struct persistent_map_kind topics_by_name_kind = {
+    .key_of = topic_entry_name, .ref = topic_entry_ref, .unref = topic_entry_unref};
+const struct persistent_map_kind topics_by_id_kind = {
+    .key_of = topic_entry_id, .ref = topic_entry_ref, .unref = topic_entry_unref};
+const struct persistent_map_kind configs_kind = {
+    .key_of = configs_entry_key, .ref = configs_entry_ref, .unref = configs_entry_unref};
+const struct persistent_map_kind opaque_kind = {
+    .key_of = opaque_entry_key, .ref = opaque_entry_ref, .unref = opaque_entry_unref};
+const struct persistent_map_kind acls_kind = {
+    .key_of = acl_entry_key, .ref = opaque_entry_ref, .unref = opaque_entry_unref};

@@ -132,13 +132,13 @@ static enum pst_status apply_partition_record(struct image_change *change, const
 {
     const struct partition_record *r = message;
     bool directories = r->directories_count == r->replicas_count && r->replicas_count > 0;
-    struct partition_counts counts = {r->replicas_count,
-                                      r->isr_count,
-                                      r->removing_replicas_count,
-                                      r->adding_replicas_count,
-                                      count_of(r->eligible_leader_replicas_count),
-                                      count_of(r->last_known_elr_count),
-                                      directories};
+    struct partition_counts counts = {.replicas = r->replicas_count,
+                                      .isr = r->isr_count,
+                                      .removing = r->removing_replicas_count,
+                                      .adding = r->adding_replicas_count,
+                                      .eligible = count_of(r->eligible_leader_replicas_count),
+                                      .last_eligible = count_of(r->last_known_elr_count),
+                                      .directories = directories};
     struct metadata_partition *p;
 
     (void)value;
@@ -220,13 +220,13 @@ static enum pst_status apply_partition_change(struct image_change *change, const
                  replicas.count, r->directories_count);
         return PST_CORRUPT;
     }
-    counts = (struct partition_counts){replicas.count,
-                                       isr.count,
-                                       removing.count,
-                                       adding.count,
-                                       eligible.count,
-                                       last.count,
-                                       old->directories != NULL || r->directories_count > 0};
+    counts = (struct partition_counts){.replicas = replicas.count,
+                                       .isr = isr.count,
+                                       .removing = removing.count,
+                                       .adding = adding.count,
+                                       .eligible = eligible.count,
+                                       .last_eligible = last.count,
+                                       .directories = old->directories != NULL || r->directories_count > 0};
     p = partition_entry_new(&counts);
     if (p == NULL)
         return PST_NOMEM;
@@ -262,9 +262,13 @@ static enum pst_status clear_eligible(struct image_change *change, const struct 
 
         if (old == NULL || old->eligible_count + old->last_eligible_count == 0)
             continue;
-        counts = (struct partition_counts){
-            old->replica_count,      old->isr_count, old->removing_count, old->adding_count, 0, 0,
-            old->directories != NULL};
+        counts = (struct partition_counts){.replicas = old->replica_count,
+                                           .isr = old->isr_count,
+                                           .removing = old->removing_count,
+                                           .adding = old->adding_count,
+                                           .eligible = 0,
+                                           .last_eligible = 0,
+                                           .directories = old->directories != NULL};
         p = partition_entry_new(&counts);
         if (p == NULL)
             return PST_NOMEM;
@@ -411,9 +415,10 @@ static enum pst_status put_broker(struct image_change *change, const struct regi
     for (int32_t i = 0; i < r->end_points_count; i++) {
         const struct register_broker_record_broker_endpoint *from = &r->end_points[i];
 
-        broker->endpoints[i] =
-            (struct metadata_endpoint){moved(broker, value, from->name), moved(broker, value, from->host),
-                                       from->port, from->security_protocol};
+        broker->endpoints[i] = (struct metadata_endpoint){.name = moved(broker, value, from->name),
+                                                          .host = moved(broker, value, from->host),
+                                                          .port = from->port,
+                                                          .security_protocol = from->security_protocol};
     }
     if (r->log_dirs_count > 0)
         memcpy(broker->directories, r->log_dirs, (size_t)r->log_dirs_count * sizeof(struct uuid));

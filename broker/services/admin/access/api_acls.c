@@ -208,8 +208,10 @@ static void note_acl_result(struct acl_outcome *outcome, int32_t index, enum kaf
                             struct str text)
 {
     if (error != KAFKA_NONE && outcome->failed++ == 0)
-        *outcome =
-            (struct acl_outcome){1, index, error, text.length > 0 ? text : str_of(kafka_error_text(error))};
+        *outcome = (struct acl_outcome){.failed = 1,
+                                        .first = index,
+                                        .error = error,
+                                        .text = text.length > 0 ? text : str_of(kafka_error_text(error))};
 }
 
 static void respond_acl_failure(struct http_call *call, const struct acl_outcome *outcome, int32_t count,

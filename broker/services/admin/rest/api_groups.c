@@ -87,7 +87,8 @@ static bool measure_rows(struct http_call *call, struct group_row **rows, size_t
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        names[i] = (struct group_name){rows[i]->group->group_id, rows[i]->group->group_type};
+        names[i] =
+            (struct group_name){.id = rows[i]->group->group_id, .protocol = rows[i]->group->group_type};
         rows[i]->lags = &lags[i];
     }
     return group_lag_read(call, names, (int32_t)count, lags);
@@ -219,7 +220,7 @@ static bool read_group(struct http_call *call, struct group_view *view, struct g
         http_kafka_problem(call, view->error, view->error_text, NULL);
         return false;
     }
-    if (!group_lag_read(call, &(struct group_name){view->name, view->protocol}, 1, lags))
+    if (!group_lag_read(call, &(struct group_name){.id = view->name, .protocol = view->protocol}, 1, lags))
         return false;
     if (lags->error == KAFKA_NONE)
         return true;

@@ -9,8 +9,8 @@
 static pthread_once_t turns_once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards both lists */
 static pthread_cond_t turns_changed;
-static struct list running = {&running, &running};
-static struct list waiting = {&waiting, &waiting};
+static struct list running = {.next = &running, .previous = &running};
+static struct list waiting = {.next = &waiting, .previous = &waiting};
 
 static void init_turns(void)
 {

@@ -101,8 +101,10 @@ static bool build_delivery_request(struct leaders *leaders, const struct leader_
 
 static void survey_deliveries(struct delivery_survey *survey, const struct principal *user)
 {
-    static const struct leader_work work = {API_LIST_OFFSETS, LEADER_OFFSETS_VERSION, build_delivery_request,
-                                            add_leader_deliveries};
+    static const struct leader_work work = {.api_key = API_LIST_OFFSETS,
+                                            .version = LEADER_OFFSETS_VERSION,
+                                            .build = build_delivery_request,
+                                            .take = add_leader_deliveries};
     struct str name = metadata_topic_name(survey->topic);
 
     leaders_begin(&survey->leaders, &work, survey->api, user);
@@ -115,7 +117,9 @@ static void survey_deliveries(struct delivery_survey *survey, const struct princ
         else if (leader == survey->api->node_id)
             add_local_delivery(survey, i);
         else
-            leaders_add(&survey->leaders, &(struct leader_item){leader, i, name, .variant = TIME_EARLIEST});
+            leaders_add(&survey->leaders,
+                        &(struct leader_item){
+                            .leader = leader, .partition = i, .topic = name, .variant = TIME_EARLIEST});
     }
     if (!leaders_run(&survey->leaders))
         snprintf(survey->missing, sizeof survey->missing, "this broker is out of memory");

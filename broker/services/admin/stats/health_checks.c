@@ -106,8 +106,10 @@ static void take_broker_health(struct health_scan *scan, const struct peer_call 
         const struct describe_log_dirs_response_problem *from = &response->replica_problems[i];
 
         replica_problems_add(&scan->problems,
-                             (struct replica_problem){health_check_named(from->check), from->topic,
-                                                      from->partition_index, call->broker_id});
+                             (struct replica_problem){.check = health_check_named(from->check),
+                                                      .topic = from->topic,
+                                                      .partition = from->partition_index,
+                                                      .broker = call->broker_id});
     }
 }
 

@@ -29,7 +29,8 @@ struct descriptor_use descriptors_in_use(void)
     struct rlimit limit;
     bool is_limited = getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
 
-    return (struct descriptor_use){count_descriptors(), is_limited ? (int64_t)limit.rlim_cur : -1};
+    return (struct descriptor_use){.count = count_descriptors(),
+                                   .limit = is_limited ? (int64_t)limit.rlim_cur : -1};
 }
 
 /* Ignores short bursts, because a loading coordinator returns errors for a moment. */

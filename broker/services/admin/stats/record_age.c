@@ -41,8 +41,8 @@ static bool read_batch_facts(struct partition *partition, int64_t offset, struct
     if (is_known) {
         bool is_marker = (reader.batch.attributes & RECORD_BATCH_CONTROL) != 0;
 
-        *ret =
-            (struct batch_facts){reader.batch.max_timestamp_ms, is_marker ? reader.batch.last_offset + 1 : 0};
+        *ret = (struct batch_facts){.timestamp_ms = reader.batch.max_timestamp_ms,
+                                    .after_marker = is_marker ? reader.batch.last_offset + 1 : 0};
     }
     batch_reader_free(&reader);
     return is_known;
@@ -75,8 +75,8 @@ struct next_record record_find_next(struct partition *partition, int64_t offset,
     for (int i = 0; i <= MARKERS_SKIPPED_MAX && offset < end && find_batch_facts(partition, offset, &facts);
          i++) {
         if (facts.after_marker == 0)
-            return (struct next_record){offset, facts.timestamp_ms};
+            return (struct next_record){.offset = offset, .timestamp_ms = facts.timestamp_ms};
         offset = facts.after_marker;
     }
-    return (struct next_record){offset < end ? offset : end, -1};
+    return (struct next_record){.offset = offset < end ? offset : end, .timestamp_ms = -1};
 }

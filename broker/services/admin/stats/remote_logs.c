@@ -57,7 +57,10 @@ void remote_broker_bytes(const struct api_env *api, const struct principal *user
 
     calls.count = responses == NULL || calls.at == NULL ? 0 : count;
     for (size_t i = 0; i < calls.count; i++)
-        calls.at[i] = (struct peer_call){ids[i], API_DESCRIBE_LOG_DIRS, DIRS_VERSION, &all_topics,
+        calls.at[i] = (struct peer_call){.broker_id = ids[i],
+                                         .api_key = API_DESCRIBE_LOG_DIRS,
+                                         .version = DIRS_VERSION,
+                                         .request = &all_topics,
                                          .response = &responses[i]};
     peer_calls_run(&calls, arena);
     for (size_t i = 0; i < count; i++) {
@@ -96,7 +99,8 @@ static void note_leader_size(void *request, struct str topic,
         if (remote->logs != NULL)
             remote->logs[index].bytes = replica->partition_size;
         if (remote->bucket != NULL)
-            remote->bucket[index] = (struct bucket_sizes){replica->remote_bytes, replica->backlog_bytes};
+            remote->bucket[index] = (struct bucket_sizes){.remote_bytes = replica->remote_bytes,
+                                                          .backlog_bytes = replica->backlog_bytes};
     }
 }
 
@@ -135,7 +139,9 @@ static void want_remote_sizes(const struct api_env *api, struct remote_topic *re
         bool lacks_bucket = remote->bucket != NULL && remote->bucket[i].remote_bytes < 0;
 
         if ((lacks_bytes || lacks_bucket) && leader != METADATA_NO_LEADER && leader != api->node_id)
-            leaders_add(sizes, &(struct leader_item){leader, i, metadata_topic_name(remote->topic),
+            leaders_add(sizes, &(struct leader_item){.leader = leader,
+                                                     .partition = i,
+                                                     .topic = metadata_topic_name(remote->topic),
                                                      .result = remote});
     }
 }
@@ -154,7 +160,7 @@ static bool read_own_bucket_sizes(const struct api_env *api, struct arena *arena
             remote->bucket[i] = bucket_sizes_of(api, partition);
             partition_unref(partition);
         } else if (api->hooks.remote != NULL) {
-            remote->bucket[i] = (struct bucket_sizes){-1, -1};
+            remote->bucket[i] = (struct bucket_sizes){.remote_bytes = -1, .backlog_bytes = -1};
         }
     }
     return remote->bucket != NULL;
@@ -185,8 +191,10 @@ static bool mark_remote_logs(const struct api_env *api, struct arena *arena, str
 bool remote_logs_read(const struct api_env *api, const struct principal *user, struct arena *arena,
                       struct remote_topic *topics, size_t count, unsigned details)
 {
-    static const struct leader_work work = {API_DESCRIBE_LOG_DIRS, DIRS_VERSION, build_sizes_request,
-                                            take_leader_sizes};
+    static const struct leader_work work = {.api_key = API_DESCRIBE_LOG_DIRS,
+                                            .version = DIRS_VERSION,
+                                            .build = build_sizes_request,
+                                            .take = take_leader_sizes};
     struct leader_offsets offsets;
     struct leaders sizes;
 

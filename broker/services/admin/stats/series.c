@@ -461,10 +461,12 @@ static double days_until_full(double free_bytes, double bytes_per_s)
 static const struct disk_filler *disk_filler_of(double used, double logged)
 {
     static const struct disk_filler topics = {
-        "topics", "The broker's topics cause most of the growth, so shorten their retention or add space"};
-    static const struct disk_filler others = {"other_files",
-                                              "Most of the growth is not in the broker's topics, so look for "
-                                              "other programs that write to the disk"};
+        .name = "topics",
+        .advice = "The broker's topics cause most of the growth, so shorten their retention or add space"};
+    static const struct disk_filler others = {
+        .name = "other_files",
+        .advice = "Most of the growth is not in the broker's topics, so look for "
+                  "other programs that write to the disk"};
 
     return logged * 2 >= used ? &topics : &others;
 }
@@ -474,7 +476,8 @@ static struct disk_forecast forecast_disks(const struct series *series)
 {
     const double *free_bytes = series->values[SERIES_FREE_BYTES];
     const double *log_bytes = series->values[SERIES_LOG_BYTES];
-    struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
+    struct disk_forecast forecast = {
+        .used_bytes_per_s = NAN, .log_bytes_per_s = NAN, .full_in_days = NAN, .filler = NULL};
     uint64_t first = series->steps > SERIES_STEPS ? series->steps - SERIES_STEPS : 0;
     uint64_t last = series->steps - 1;
     double seconds, free_now;
@@ -500,7 +503,8 @@ static struct disk_forecast forecast_disks(const struct series *series)
 
 struct disk_forecast series_disk_forecast(struct series *series)
 {
-    struct disk_forecast forecast = {NAN, NAN, NAN, NULL};
+    struct disk_forecast forecast = {
+        .used_bytes_per_s = NAN, .log_bytes_per_s = NAN, .full_in_days = NAN, .filler = NULL};
 
     if (series == NULL)
         return forecast;

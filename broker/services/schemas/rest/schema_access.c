@@ -37,12 +37,13 @@ static struct subject_topics topics_of_subject(struct str subject)
     struct str topic, end;
 
     if (dash == NULL)
-        return (struct subject_topics){subject, subject};
+        return (struct subject_topics){.own = subject, .of_record = subject};
     topic = str_of_bytes(subject.at, (size_t)(dash - subject.at));
     end = str_of_bytes(dash + 1, subject.length - topic.length - 1);
     if (str_equal_text(end, "key") || str_equal_text(end, "value"))
-        return (struct subject_topics){topic, topic};
-    return (struct subject_topics){subject, topic, looks_like_record_name(end)};
+        return (struct subject_topics){.own = topic, .of_record = topic};
+    return (struct subject_topics){
+        .own = subject, .of_record = topic, .may_be_record = looks_like_record_name(end)};
 }
 
 static bool acls_say(const struct schema_call *call, enum acl_question question, enum acl_operation operation,

@@ -91,8 +91,10 @@ static enum pst_status add_chunk_batch(struct object_part *part, const uint8_t *
         return PST_CORRUPT;
     if (!ARRAY_RESERVE(part->batches, part->batch_capacity, part->batch_count + 1))
         return PST_NOMEM;
-    part->batches[part->batch_count++] =
-        (struct chunk_batch){batch.last_offset + 1, batch.max_timestamp_ms, *position, batch.size_bytes};
+    part->batches[part->batch_count++] = (struct chunk_batch){.next_offset = batch.last_offset + 1,
+                                                              .max_timestamp_ms = batch.max_timestamp_ms,
+                                                              .position = *position,
+                                                              .size_bytes = batch.size_bytes};
     *position += batch.size_bytes;
     return PST_OK;
 }

@@ -35,7 +35,8 @@ static unsigned list_remote_aborts(const struct tier_tail *tail, int64_t offset,
 
         if (txn->first_offset < end_offset) {
             if (to != NULL)
-                to[count] = (struct log_aborted_txn){txn->producer_id, txn->first_offset};
+                to[count] = (struct log_aborted_txn){.producer_id = txn->producer_id,
+                                                     .first_offset = txn->first_offset};
             count++;
         }
         if (txn->last_stable_offset >= end_offset)

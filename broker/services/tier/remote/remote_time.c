@@ -30,7 +30,9 @@ static enum pst_status search_records_by_time(struct time_search *search, const 
         if (record.offset < search->range->start)
             continue;
         if (record.timestamp_ms >= search->wanted_ms) {
-            search->found = (struct timed_record){record.offset, record.timestamp_ms, batch.leader_epoch};
+            search->found = (struct timed_record){.offset = record.offset,
+                                                  .timestamp_ms = record.timestamp_ms,
+                                                  .leader_epoch = batch.leader_epoch};
             break;
         }
         search->passed_ms = max_i64(search->passed_ms, record.timestamp_ms);
