@@ -141,7 +141,8 @@ struct loop_counts loop_counts(const struct loop *loop)
 
 struct loop_traffic loop_traffic(const struct loop *loop, unsigned listener)
 {
-    return (struct loop_traffic){loop->traffic[listener].received_bytes, loop->traffic[listener].sent_bytes};
+    return (struct loop_traffic){.received_bytes = loop->traffic[listener].received_bytes,
+                                 .sent_bytes = loop->traffic[listener].sent_bytes};
 }
 
 void loop_deliver_late(struct loop *loop)

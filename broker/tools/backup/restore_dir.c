@@ -40,7 +40,7 @@ static bool holds_unfinished_restore(const char *path)
 static bool fits_empty_directory(const char *name)
 {
     static const char *const names[] = {".", "..", ".lock", "lost+found", (META_PROPERTIES_FILE ".tmp")};
-    static const struct reserve reserve = {NULL, NULL, NULL, DATA_DIR_RESERVE};
+    static const struct reserve reserve = {DATA_DIR_RESERVE};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         if (strcmp(name, names[i]) == 0)
