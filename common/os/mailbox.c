@@ -1,15 +1,22 @@
 #include "common/os/mailbox.h"
 
-#include <poll.h>
+#include "common/bug.h"
+
+#include <errno.h>
+#include <linux/futex.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+/* The receiver sets `is_waiting` and then reads `newest`, and a sender does the reverse. All four accesses
+ * are sequentially consistent, so at least one thread sees the other's change. */
 struct mailbox {
     _Atomic(struct mail *) newest; /* a stack: any thread pushes, and the receiver takes it all */
-    int fd;
+    _Atomic uint32_t is_waiting;   /* the futex of mailbox_wait */
+    int fd;                        /* -1 if the receiver uses mailbox_wait */
 };
 
 enum pst_status mailbox_new(struct mailbox **ret)
@@ -18,6 +25,18 @@ enum pst_status mailbox_new(struct mailbox **ret)
 
     if (box == NULL)
         return PST_NOMEM;
+    box->fd = -1;
+    *ret = box;
+    return PST_OK;
+}
+
+enum pst_status mailbox_new_with_fd(struct mailbox **ret)
+{
+    struct mailbox *box;
+    enum pst_status status = mailbox_new(&box);
+
+    if (status != PST_OK)
+        return status;
     box->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (box->fd < 0) {
         free(box);
@@ -55,25 +74,28 @@ void mailbox_free(struct mailbox *box, void (*discard)(struct mail *mail))
         discard(mail);
         mail = next;
     }
-    close(box->fd);
+    if (box->fd >= 0)
+        close(box->fd);
     free(box);
+}
+
+static void wake_receiver(struct mailbox *box)
+{
+    if (box->fd >= 0)
+        (void)eventfd_write(box->fd, 1); /* the counter has 64 bits, so it never fills up */
+    else if (atomic_exchange(&box->is_waiting, 0))
+        (void)syscall(SYS_futex, &box->is_waiting, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
 }
 
 void mailbox_post(struct mailbox *box, struct mail *mail)
 {
     struct mail *newest = atomic_load_explicit(&box->newest, memory_order_relaxed);
-    uint64_t one = 1;
 
     do {
         mail->next = newest;
-    } while (!atomic_compare_exchange_weak_explicit(&box->newest, &newest, mail, memory_order_release,
-                                                    memory_order_relaxed));
-    /* If the mailbox was empty, the receiver may be asleep. The eventfd counter cannot overflow. */
-    if (newest == NULL) {
-        ssize_t written = write(box->fd, &one, sizeof one);
-
-        (void)written;
-    }
+    } while (!atomic_compare_exchange_weak(&box->newest, &newest, mail));
+    if (newest == NULL)
+        wake_receiver(box);
 }
 
 int mailbox_fd(const struct mailbox *box)
@@ -84,11 +106,8 @@ int mailbox_fd(const struct mailbox *box)
 unsigned mailbox_deliver(struct mailbox *box)
 {
     unsigned count = 0;
-    uint64_t counter;
-    ssize_t got = read(box->fd, &counter, sizeof counter); /* read first, so later posts wake again */
     struct mail *mail = take_in_order(box);
 
-    (void)got;
     while (mail != NULL) {
         struct mail *next = mail->next;
 
@@ -101,7 +120,18 @@ unsigned mailbox_deliver(struct mailbox *box)
 
 bool mailbox_wait(struct mailbox *box, int timeout_ms)
 {
-    struct pollfd poll_fd = {.fd = box->fd, .events = POLLIN};
+    const struct {
+        long seconds, nanoseconds; /* on a 32-bit machine, the C library's timespec may be wider */
+    } timeout = {.seconds = timeout_ms / 1000, .nanoseconds = timeout_ms % 1000 * 1000000L};
+    long result = 0;
 
-    return poll(&poll_fd, 1, timeout_ms) > 0;
+    BUG_ON(box->fd >= 0);
+    if (timeout_ms == 0)
+        return atomic_load(&box->newest) != NULL;
+    atomic_store(&box->is_waiting, 1);
+    if (atomic_load(&box->newest) == NULL)
+        result = syscall(SYS_futex, &box->is_waiting, FUTEX_WAIT_PRIVATE, 1, timeout_ms < 0 ? NULL : &timeout,
+                         NULL, 0);
+    atomic_store(&box->is_waiting, 0);
+    return result == 0 || errno != ETIMEDOUT;
 }

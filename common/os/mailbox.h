@@ -1,8 +1,8 @@
-/* A message queue with many senders and one receiving thread, which is woken through an eventfd.
+/* A message queue with many senders and one receiving thread.
  *
  * The sender embeds a struct mail in its message. deliver(mail) runs on the receiving thread and takes
- * ownership of the message. Each sender's messages arrive in the order posted. The eventfd is written only
- * if the mailbox was empty. */
+ * ownership of the message. Each sender's messages arrive in the order posted. A sender wakes the
+ * receiver only if the mailbox was empty. */
 #ifndef PENSTOCK_COMMON_OS_MAILBOX_H
 #define PENSTOCK_COMMON_OS_MAILBOX_H
 
@@ -17,17 +17,22 @@ struct mail {
 
 struct mailbox;
 
+/* For a receiver that sleeps in mailbox_wait. */
 MUST_CHECK enum pst_status mailbox_new(struct mailbox **ret);
+/* For a receiver that sleeps in epoll, and watches mailbox_fd there. */
+MUST_CHECK enum pst_status mailbox_new_with_fd(struct mailbox **ret);
 /* Passes undelivered mail to `discard` instead of delivering it. If `discard` is NULL, the mail is
  * dropped. */
 void mailbox_free(struct mailbox *box, void (*discard)(struct mail *mail));
 /* Any thread.  Never blocks, never fails. */
 void mailbox_post(struct mailbox *box, struct mail *mail);
-/* Receiver only. Returns a descriptor that becomes readable when there is mail. */
+/* Receiver only. Returns an eventfd that is never read, which saves a system call for each wake-up. The
+ * receiver must therefore watch it edge-triggered, and call mailbox_deliver after each event. */
 int mailbox_fd(const struct mailbox *box);
 /* Receiver only. Delivers everything posted before the call, and returns the count. */
 unsigned mailbox_deliver(struct mailbox *box);
-/* Receiver only. Waits up to `timeout_ms` (-1: forever) for mail. Returns false on timeout. */
+/* Receiver only. Waits up to `timeout_ms` (-1: forever) for mail. Returns false on timeout. It may
+ * return early, with an empty mailbox. */
 bool mailbox_wait(struct mailbox *box, int timeout_ms);
 
 #endif

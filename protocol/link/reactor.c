@@ -77,10 +77,10 @@ static void *reactor_main(void *arg)
 
 enum pst_status reactor_start(struct reactor *reactor)
 {
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
+    struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.ptr = NULL};
     enum pst_status status;
 
-    status = mailbox_new(&reactor->box);
+    status = mailbox_new_with_fd(&reactor->box);
     if (status != PST_OK)
         return status;
     reactor->tasks = blocking_tasks_new(reactor->box);

@@ -1,5 +1,6 @@
 #include "broker/core/net/loop_internal.h"
 
+#include "broker/core/net/epoll_base.h"
 #include "common/bug.h"
 #include "common/os/assertions.h"
 #include "common/os/thread.h"
@@ -71,13 +72,14 @@ enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop 
     list_init(&loop->sockets);
     loop_conns_init(loop);
     loop->read_buffer = aligned_alloc(LOOP_READ_ALIGNMENT, LOOP_READ_BYTES);
-    loop->base = event_base_new();
+    loop->base = epoll_base_new(0);
     if (loop->read_buffer == NULL || loop->base == NULL)
         goto fail;
-    status = mailbox_new(&loop->box);
+    status = mailbox_new_with_fd(&loop->box);
     if (status != PST_OK)
         goto fail;
-    event_assign(&loop->box_event, loop->base, mailbox_fd(loop->box), EV_READ | EV_PERSIST, on_mail, loop);
+    event_assign(&loop->box_event, loop->base, mailbox_fd(loop->box), EV_READ | EV_ET | EV_PERSIST, on_mail,
+                 loop);
     event_assign(&loop->timer_event, loop->base, -1, 0, on_loop_timer, loop);
     if (event_add(&loop->box_event, NULL) != 0 || !loop_coalescing_init(loop)) {
         status = PST_IO;

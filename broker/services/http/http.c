@@ -1,3 +1,4 @@
+#include "broker/core/net/epoll_base.h"
 #include "broker/core/options/environment.h"
 #include "broker/core/options/listeners.h"
 #include "broker/core/reconfig/option_rules.h"
@@ -253,19 +254,22 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
 
 static enum pst_status prepare_http(struct http_server *server)
 {
-    enum pst_status status = mailbox_new(&server->box);
+    enum pst_status status = mailbox_new_with_fd(&server->box);
 
     /* The pools of the queue and the registry start with their first request. */
     for (unsigned i = 0; i < HTTP_ON_QUEUE && status == PST_OK && !server->settings.is_registry_only; i++)
         status = http_start_pool(server, (enum http_executor)i);
     if (status != PST_OK)
         return status;
-    server->base = event_base_new();
+    /* libevent starts and stops watching a socket for each response. With the change list, it tells the
+     * kernel only the result of a turn. That would fail for a duplicated descriptor, and the server has none.
+     */
+    server->base = epoll_base_new(EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
     server->http = server->base == NULL ? NULL : evhttp_new(server->base);
     if (server->http == NULL)
         return PST_NOMEM;
     server->box_event =
-        event_new(server->base, mailbox_fd(server->box), EV_READ | EV_PERSIST, on_http_mail, server);
+        event_new(server->base, mailbox_fd(server->box), EV_READ | EV_ET | EV_PERSIST, on_http_mail, server);
     server->own_mail_event = event_new(server->base, -1, 0, on_own_http_mail, server);
     server->connections = http_connections_new(server->base, &real_clock, server->connections_max);
     server->users = http_users_new();

@@ -1,6 +1,7 @@
 #include "tests/sim/broker/scheduler.h"
 
 #include "common/bug.h"
+#include "common/os/mailbox.h"
 #include "tests/sim/node/lockstep.h"
 
 #include <errno.h>
@@ -13,6 +14,7 @@
 REDIRECTED(pthread_create);
 REDIRECTED(pthread_join);
 REDIRECTED(poll);
+REDIRECTED(mailbox_wait);
 REDIRECTED(sem_wait);
 REDIRECTED(sem_post);
 
@@ -23,7 +25,8 @@ static struct thread {
     void *arg;
     sem_t turn;
     const void *object;
-    struct pollfd polled; /* without events unless the thread waits for a descriptor */
+    struct pollfd polled;    /* without events unless the thread waits for a descriptor */
+    struct mailbox *awaited; /* NULL unless the thread waits for mail */
     int64_t deadline_us;
     bool was_woken;
     bool is_never_preempted;
@@ -67,6 +70,9 @@ static void wake_polling_threads(void)
     nfds_t count = 0;
 
     FOR_EACH_THREAD (thread) {
+        if (thread->state == THREAD_WAITING && thread->awaited != NULL &&
+            __real_mailbox_wait(thread->awaited, 0))
+            wake(thread);
         if (thread->state == THREAD_WAITING && thread->polled.events != 0) {
             owners[count] = thread;
             fds[count++] = thread->polled;
@@ -144,6 +150,7 @@ bool scheduler_wait(const void *object, int64_t deadline_us)
     current->was_woken = false;
     switch_threads();
     current->polled.events = 0;
+    current->awaited = NULL;
     return current->was_woken;
 }
 
@@ -151,6 +158,13 @@ bool scheduler_wait_for_fd(int fd, short events, int64_t deadline_us)
 {
     current->polled = (struct pollfd){.fd = fd, .events = events};
     return scheduler_wait(NULL, deadline_us);
+}
+
+bool __wrap_mailbox_wait(struct mailbox *box, int timeout_ms)
+{
+    current->awaited = box;
+    return scheduler_wait(NULL, timeout_ms < 0 ? NEVER : now_us() + timeout_ms * MS) ||
+           __real_mailbox_wait(box, 0);
 }
 
 void scheduler_sleep(int64_t duration_us)

@@ -3,14 +3,18 @@
 #include "common/list.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/epoll.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #define SENDERS          4
+#define PATIENCE_MS      30000
 #define MAILS_PER_SENDER 5000
 
 struct test_mail {
@@ -67,6 +71,81 @@ static void every_mail_of_every_sender_arrives_once_and_in_order(void **state)
         assert_int_equal(received[i], MAILS_PER_SENDER);
     }
     assert_int_equal(mailbox_deliver(box), 0);
+    mailbox_free(box, NULL);
+}
+
+/* Each sender waits for the delivery of its mail. So the mailbox is often empty, and no later mail can make
+ * up for a lost wake-up. */
+struct waiting_sender {
+    struct mail mail;
+    struct mailbox *box;
+    sem_t delivered;
+    pthread_t thread;
+};
+
+static void confirm(struct mail *mail)
+{
+    sem_post(&CONTAINER_OF(mail, struct waiting_sender, mail)->delivered);
+}
+
+static void *send_one_at_a_time(void *arg)
+{
+    struct waiting_sender *sender = arg;
+
+    for (unsigned i = 0; i < MAILS_PER_SENDER; i++) {
+        mailbox_post(sender->box, &sender->mail);
+        while (sem_wait(&sender->delivered) != 0)
+            continue;
+    }
+    return NULL;
+}
+
+/* Waits in `poller`, or in mailbox_wait if that is -1. */
+static void serve_waiting_senders(struct mailbox *box, int poller, unsigned count)
+{
+    static struct waiting_sender waiting[SENDERS];
+    struct epoll_event event;
+
+    for (unsigned i = 0; i < count; i++) {
+        waiting[i] = (struct waiting_sender){.mail = {.deliver = confirm}, .box = box};
+        sem_init(&waiting[i].delivered, 0, 0);
+        assert_int_equal(pthread_create(&waiting[i].thread, NULL, send_one_at_a_time, &waiting[i]), 0);
+    }
+    for (unsigned total = 0; total < count * MAILS_PER_SENDER; total += mailbox_deliver(box))
+        assert_true(poller < 0 ? mailbox_wait(box, PATIENCE_MS)
+                               : epoll_wait(poller, &event, 1, PATIENCE_MS) != 0);
+    for (unsigned i = 0; i < count; i++) {
+        pthread_join(waiting[i].thread, NULL);
+        sem_destroy(&waiting[i].delivered);
+    }
+}
+
+static void a_waiting_receiver_misses_no_wake_up(void **state)
+{
+    struct mailbox *box;
+
+    (void)state;
+    assert_int_equal(mailbox_new(&box), PST_OK);
+    serve_waiting_senders(box, -1, 1);
+    serve_waiting_senders(box, -1, SENDERS);
+    assert_false(mailbox_wait(box, 1));
+    mailbox_free(box, NULL);
+}
+
+static void a_receiver_in_epoll_misses_no_wake_up(void **state)
+{
+    struct epoll_event event = {.events = EPOLLIN | EPOLLET};
+    int poller = epoll_create1(EPOLL_CLOEXEC);
+    struct mailbox *box;
+
+    (void)state;
+    assert_int_equal(mailbox_new_with_fd(&box), PST_OK);
+    assert_int_equal(epoll_ctl(poller, EPOLL_CTL_ADD, mailbox_fd(box), &event), 0);
+    serve_waiting_senders(box, poller, 1);
+    serve_waiting_senders(box, poller, SENDERS);
+    (void)epoll_wait(poller, &event, 1, 0); /* the last mail may have been delivered before its wake-up */
+    assert_int_equal(epoll_wait(poller, &event, 1, 0), 0);
+    close(poller);
     mailbox_free(box, NULL);
 }
 
@@ -134,6 +213,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_mail_of_every_sender_arrives_once_and_in_order),
+        cmocka_unit_test(a_waiting_receiver_misses_no_wake_up),
+        cmocka_unit_test(a_receiver_in_epoll_misses_no_wake_up),
         cmocka_unit_test(an_empty_box_is_not_readable),
         cmocka_unit_test(mail_posted_while_delivering_waits_for_the_next_time_and_wakes),
         cmocka_unit_test(freeing_hands_undelivered_mail_to_discard),
