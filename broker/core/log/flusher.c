@@ -9,6 +9,7 @@
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/lost_end.h"
 #include "common/minmax.h"
+#include "common/os/mail_batch.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -200,13 +201,16 @@ static void flush_job(struct worker_job *job)
     int64_t end = 0;
     enum pst_status status = sync_to_end(log, &end);
     struct log_flush_waiter *served = NULL, *lost = NULL;
+    struct mail_batch mail;
     bool again;
 
     pthread_mutex_lock(&log->flush_lock);
     take_waiters(log, status == PST_OK ? end : INT64_MAX, &served, &lost);
     pthread_mutex_unlock(&log->flush_lock);
+    mail_batch_begin(&mail); /* an event loop wakes once for all its producers and consumers */
     complete_waiters(served, status);
     complete_waiters(lost, PST_OUT_OF_RANGE);
+    mail_batch_end(&mail);
     pthread_mutex_lock(&log->flush_lock);
     again = log->flush_waiters != NULL;
     job->may_use_spare = is_flush_awaited(log);

@@ -3,6 +3,7 @@
 #include "broker/core/net/epoll_base.h"
 #include "common/bug.h"
 #include "common/os/assertions.h"
+#include "common/os/mail_batch.h"
 #include "common/os/thread.h"
 #include "common/os/time_slice.h"
 
@@ -208,7 +209,7 @@ bool loop_is_current(const struct loop *loop)
 
 void loop_post(struct loop *loop, struct mail *mail)
 {
-    mailbox_post(loop->box, mail);
+    mail_batch_post(loop->box, mail);
 }
 
 void loop_timer_init(struct loop_timer *timer, void (*expired)(struct loop_timer *timer))

@@ -32,7 +32,7 @@ void loop_free(struct loop *loop);
 
 unsigned loop_index(const struct loop *loop);
 bool loop_is_current(const struct loop *loop);        /* true on the loop's own thread */
-void loop_post(struct loop *loop, struct mail *mail); /* any thread */
+void loop_post(struct loop *loop, struct mail *mail); /* any thread; see mail_batch_post */
 
 /* ---- a loop that is stuck; call these from one other thread ---- */
 

@@ -1,6 +1,7 @@
 #include "common/os/mailbox.h"
 
 #include "common/list.h"
+#include "common/os/mail_batch.h"
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -93,7 +94,11 @@ static void *send_one_at_a_time(void *arg)
     struct waiting_sender *sender = arg;
 
     for (unsigned i = 0; i < MAILS_PER_SENDER; i++) {
-        mailbox_post(sender->box, &sender->mail);
+        struct mail_batch batch;
+
+        mail_batch_begin(&batch);
+        (i % 2 == 0 ? mailbox_post : mail_batch_post)(sender->box, &sender->mail);
+        mail_batch_end(&batch);
         while (sem_wait(&sender->delivered) != 0)
             continue;
     }
@@ -187,6 +192,38 @@ static void mail_posted_while_delivering_waits_for_the_next_time_and_wakes(void 
     mailbox_free(box_of_reposter, NULL);
 }
 
+static void a_batch_wakes_each_receiver_once_and_delays_no_other_mail(void **state)
+{
+    enum { BOXES = MAIL_BATCH_BOXES + 1, MAILS = 3 };
+    struct test_mail mails[BOXES][MAILS], other = {.mail = {.deliver = receive}, .sender = 1};
+    struct mailbox *boxes[BOXES];
+    struct mail_batch batch;
+
+    (void)state;
+    for (unsigned b = 0; b < BOXES; b++)
+        assert_int_equal(mailbox_new_with_fd(&boxes[b]), PST_OK);
+    mail_batch_begin(&batch);
+    for (unsigned i = 0; i < MAILS; i++) {
+        for (unsigned b = 0; b < BOXES; b++) {
+            mails[b][i] = (struct test_mail){.mail = {.deliver = receive}, .number = i};
+            mail_batch_post(boxes[b], &mails[b][i].mail);
+        }
+    }
+    received[1] = 0;
+    mailbox_post(boxes[0], &other.mail);
+    assert_int_equal(mailbox_deliver(boxes[0]), 1);
+    mail_batch_end(&batch);
+    for (unsigned b = 0; b < BOXES; b++) {
+        uint64_t wake_ups;
+
+        assert_int_equal(read(mailbox_fd(boxes[b]), &wake_ups, sizeof wake_ups), sizeof wake_ups);
+        assert_int_equal(wake_ups, b == 0 ? 2 : 1);
+        received[0] = 0;
+        assert_int_equal(mailbox_deliver(boxes[b]), MAILS);
+        mailbox_free(boxes[b], NULL);
+    }
+}
+
 static unsigned discarded;
 
 static void discard(struct mail *mail)
@@ -217,6 +254,7 @@ int main(void)
         cmocka_unit_test(a_receiver_in_epoll_misses_no_wake_up),
         cmocka_unit_test(an_empty_box_is_not_readable),
         cmocka_unit_test(mail_posted_while_delivering_waits_for_the_next_time_and_wakes),
+        cmocka_unit_test(a_batch_wakes_each_receiver_once_and_delays_no_other_mail),
         cmocka_unit_test(freeing_hands_undelivered_mail_to_discard),
     };
 
