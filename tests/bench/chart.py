@@ -29,6 +29,10 @@ def readme():
     for start, sentence in SENTENCES.items():
         (cells,) = (cells for title, *cells in rows if title.startswith(start))
         lines.append("- " + sentence % tuple(cells))
+    benchmarks = pathlib.Path(ROOT, "tests/bench/README.md").read_text(encoding="utf-8")
+    ratio = re.search(r"(?s)<!-- production figures.*?\| all loads together \|[^\n]*\| ([\d.]+) \(", benchmarks)[1]
+    lines.append("- [With TLS and syncs](tests/bench/README.md#the-production-set-up), and without PGO, "
+                 "the broker needs **%.0f %% of Kafka's CPU time**." % (100 * float(ratio)))
     text, count = re.subn(r"(?s)(<!-- figures: .*? -->\n).*?(<!-- end of figures -->)", lambda old: old[1] + "\n".join(lines) + "\n" + old[2],
                           README.read_text(encoding="utf-8"))
     assert count == 1, "README.md lacks the comments around its figures"
