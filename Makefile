@@ -345,7 +345,7 @@ $(IMAGE_PROGRAMS):
 
 # The manuals quote --help, so a cross build needs programs that run on this machine.
 NATIVE_PROGRAMS ?= $(BUILD)
-$(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker/docs/options.md tests/clients/example.c
+$(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker/docs/reference/generated/options.md tests/clients/example.c
 	$(call say,MAN)
 	$(Q)conf/man/make.sh $(NATIVE_PROGRAMS) $(BUILD)/man
 
@@ -601,13 +601,13 @@ conf/penstock.properties.check: $(BUILD)/penstockd $(BUILD)/penstock
 	@conf/man/reference.py --check $(BUILD)
 	@$(BUILD)/penstockd --sample-config | cmp - conf/penstock.properties || \
 	    { echo "conf/penstock.properties does not match options.def: run make conf"; exit 1; }
-	@conf/helm/values_page.py | cmp - broker/docs/chart-values.md || { echo "broker/docs/chart-values.md is out of date: run make conf"; exit 1; }
+	@conf/helm/values_page.py | cmp - broker/docs/reference/generated/chart-values.md || { echo "broker/docs/reference/generated/chart-values.md is out of date: run make conf"; exit 1; }
 
 .PHONY: conf
 conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.properties and the manual's generated pages
 	conf/man/reference.py $(BUILD)
 	$(BUILD)/penstockd --sample-config > conf/penstock.properties
-	conf/helm/values_page.py > broker/docs/chart-values.md
+	conf/helm/values_page.py > broker/docs/reference/generated/chart-values.md
 
 .PHONY: site
 site: ## build the manual as a site with navigation and search, in build/site/html

@@ -103,7 +103,7 @@ AREAS = {
     "packaging": Area("Makefile client/*.in conf/*.* conf/Dockerfile conf/man conf/packages", "integration/packaging */test_library.py"),
     "monitoring": Area("conf/grafana conf/prometheus", "*/test_metrics.py */test_promtool.py"),
     "chart": Area("conf/helm", "*/test_release_chart.py"),
-    "manual": Area("README.md */docs", "*/test_docs.py */test_migration_guide.py"),
+    "manual": Area("README.md */docs conf/mirrormaker", "*/test_docs.py */test_migration_guide.py"),
     "simulations": Area("tests/sim", "sim"),
     "faults": Area("tests/harness/faults", "*/test_io_errors.py */test_route_allocations.py */test_upload_faults.py */test_directory_store.py"),
     "runner": Area("tests/run tests/*.txt tests/lint .ci", "*/test_selection.py */test_runner.py */test_ci.py */test_layout_rules.py"),

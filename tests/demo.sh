@@ -60,4 +60,4 @@ say "  echo hello | $build/penstock produce -t greetings"
 say "  $build/penstock consume -t greetings -o beginning -e"
 say
 say "Kafka clients then connect to 127.0.0.1:9092, and the web console is at http://127.0.0.1:9644."
-say "broker/docs/getting-started.md has the next steps."
+say "broker/docs/start/getting-started.md has the next steps."

@@ -13,7 +13,7 @@ render() {
     cat <<'END'
 #
 # Clients in any namespace start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything.
-# The Helm chart sets up TLS and users; see broker/docs/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
+# The Helm chart sets up TLS and users; see broker/docs/operate/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
 END
     helm template penstock "$here/penstock" --set "secured=false,$1" | sed '1d; /^# Source: /d; /^$/d; /\/\(chart\|managed-by\|version\): /d'
 }

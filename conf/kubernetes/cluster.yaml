@@ -5,7 +5,7 @@
 # The cluster needs three workers to survive the loss of one. With fewer it runs, but its pods share machines.
 #
 # Clients in any namespace start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything.
-# The Helm chart sets up TLS and users; see broker/docs/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
+# The Helm chart sets up TLS and users; see broker/docs/operate/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
 # Only the nodes may reach the ports that they use among themselves.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -3,7 +3,7 @@
 # The image comes from `make image`: load it into your registry and name it here.
 #
 # Clients in any namespace start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything.
-# The Helm chart sets up TLS and users; see broker/docs/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
+# The Helm chart sets up TLS and users; see broker/docs/operate/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
 # Each pod has its own settings. A pod that is not listed here does not start.
 apiVersion: v1
 kind: ConfigMap

@@ -22,7 +22,7 @@ usage() {
 
 # The sections of the option reference, without Markdown's links and backquotes.
 options() {
-    sed -e '/^## /,$!d' -e '/^$/d' -e 's/\[\([^]]*\)\](#[^)]*)/\1/g' -e 's/`//g' "$here/../../broker/docs/options.md" | literal | awk '
+    sed -e '/^## /,$!d' -e '/^$/d' -e 's/\[\([^]]*\)\](#[^)]*)/\1/g' -e 's/`//g' "$here/../../broker/docs/reference/generated/options.md" | literal | awk '
         sub(/^## /, "") { printf "%s.Ss %s\n.Bl -tag -width indent\n", (NR > 1 ? ".El\n" : ""), $0; next }
         sub(/^### /, "") { print ".It Cm " $0; next }
         /^Default: / { print ".br" }

@@ -13,7 +13,8 @@ PATHS = ("/metrics/partitions", "/metrics")
 
 HEAD = """# Metrics and alerts
 
-[Monitoring](monitoring.md) shows how to scrape these metrics. `/metrics/partitions` has further series for each partition, so you may want to scrape it
+[Monitoring](../../operate/monitor.md) shows how to scrape these metrics.
+`/metrics/partitions` has further series for each partition, so you may want to scrape it
 less often than `/metrics`. Counters begin at 0 when the broker starts.
 """
 

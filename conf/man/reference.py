@@ -48,7 +48,7 @@ SECTIONS = {
 
 OPTIONS_HEAD = """# Option reference
 
-This page lists every broker option and topic setting. [Configuration](configuration.md) explains how to set them, and
+This page lists every broker option and topic setting. [Configuration](../../operate/configure.md) explains how to set them, and
 [Kafka settings](kafka-settings.md) covers the keys of Apache Kafka that are not listed here.
 
 | Mark | Meaning |
@@ -63,13 +63,13 @@ This page lists every broker option and topic setting. [Configuration](configura
 COMMANDS_HEAD = """# Command reference
 
 This page holds the text of `penstock help all` and of `penstock COMMAND --help` for every command.
-[The command line](command-line.md) is the guide.
+[The command line](../../develop/command-line.md) is the guide.
 """
 
 CLIENT_SETTINGS_HEAD = """# Client settings
 
-These settings configure the [`penstock` command](command-line.md) (`-X KEY=VALUE` or `-F FILE`) and the
-[C library](c-library.md) (`pst_config_set`).
+These settings configure the [`penstock` command](../../develop/command-line.md) (`-X KEY=VALUE` or `-F FILE`) and the
+[C library](../../../../client/docs/c-library.md) (`pst_config_set`).
 
 ## Settings
 """
@@ -169,9 +169,12 @@ def main() -> None:
     parser.add_argument("--check", action="store_true")
     parser.add_argument("build")
     arguments = parser.parse_args()
-    for name, generate in (("broker/docs/options.md", options_page), ("client/docs/commands.md", commands_page),
-                           ("client/docs/client-settings.md", client_settings_page), ("broker/docs/metrics.md", metrics_page),
-                           ("broker/docs/http-routes.md", routes_page), ("broker/docs/log-events.md", log_events_page)):
+    for name, generate in (("broker/docs/reference/generated/options.md", options_page),
+                           ("broker/docs/reference/generated/commands.md", commands_page),
+                           ("broker/docs/reference/generated/client-settings.md", client_settings_page),
+                           ("broker/docs/reference/generated/metrics.md", metrics_page),
+                           ("broker/docs/reference/generated/http-routes.md", routes_page),
+                           ("broker/docs/reference/generated/log-events.md", log_events_page)):
         text = NOTICE + "\n" + generate(arguments.build)
         if not arguments.check:
             (ROOT / name).write_text(text, encoding="utf-8")

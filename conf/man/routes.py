@@ -10,8 +10,8 @@ API = json.loads((Path(__file__).resolve().parents[2] / "broker/services/admin/r
 
 HEAD = """# HTTP routes
 
-These routes are below `/api/v1`. [JSON API](json-api.md) has examples, and `/api/v1/openapi.json` also describes every response.
-The same port serves [health checks](monitoring.md#health), [metrics](metrics.md) and the [schema registry](schema-registry.md).
+These routes are below `/api/v1`. [JSON API](../../develop/json-api.md) has examples, and `/api/v1/openapi.json` also describes every response.
+The same port serves [health checks](../../operate/monitor.md#health), [metrics](metrics.md) and the [schema registry](../../develop/schemas.md).
 """
 
 

@@ -89,6 +89,7 @@ fi
 %doc /usr/share/doc/penstock/README.md
 %doc /usr/share/doc/penstock/broker
 %doc /usr/share/doc/penstock/client
+%doc /usr/share/doc/penstock/conf
 %doc /usr/share/doc/penstock/penstock.properties
 %dir /etc/penstock
 %attr(640,root,root) %config(noreplace) /etc/penstock/penstock.properties

@@ -1,7 +1,7 @@
 # Scrapes Penstock's metrics.  Replace 127.0.0.1:9644 with your brokers.
 #
 # If Kafka clients authenticate, Prometheus must too, as a user with DESCRIBE on the cluster.  Add this to both jobs
-# (broker/docs/http-access.md has the commands that create the user):
+# (broker/docs/operate/secure-a-broker.md has the commands that create the user):
 #
 #   scheme: https
 #   tls_config: {ca_file: /etc/prometheus/penstock-ca.pem}

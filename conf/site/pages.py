@@ -14,7 +14,8 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 INDEX = "broker/docs/README.md"
 FOLDERS = ("broker/docs", "client/docs")
-LINK = re.compile(r"\[([^][]+)\]\(([\w./-]+)(#[^)]*)?\)")
+OTHER_PAGES = ("README.md", "conf/mirrormaker/README.md", "conf/packages/INSTALL.md")
+LINK = re.compile(r"(?<!RULE:)\[([^][]+)\]\(([\w./-]+)(#[^)]*)?\)")
 
 
 def target(page: str, link: re.Match[str]) -> str:
@@ -31,7 +32,7 @@ def navigation() -> list[dict[str, Any]]:
 def with_source_links(page: str, text: str, source_url: str) -> str:
     def replace(link: re.Match[str]) -> str:
         path = target(page, link)
-        if path == "README.md" or path.startswith(FOLDERS):
+        if path in OTHER_PAGES or path.startswith(FOLDERS):
             return link[0]
         return f"[{link[1]}]({source_url}/{path}{link[3] or ''})" if source_url else f"{link[1]} (`{path}` in the source tree)"
 
@@ -59,7 +60,9 @@ def main(folder: Path, source_url: str = "") -> None:
     shutil.rmtree(pages, ignore_errors=True)
     for name in FOLDERS:
         shutil.copytree(ROOT / name, pages / name)
-    shutil.copy(ROOT / "README.md", pages)
+    for name in OTHER_PAGES:
+        (pages / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / name, pages / name)
     for path in pages.rglob("*.md"):
         text = re.sub(r"(?m)^ *<!--.*-->\n", "", path.read_text(encoding="utf-8"))
         path.write_text(with_wide_lists(with_source_links(str(path.relative_to(pages)), text, source_url)), encoding="utf-8")

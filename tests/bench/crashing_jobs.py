@@ -28,7 +28,7 @@ start();"""
 
 def measure(broker: Broker, lock_ms: int, seed: int, restart_ms: int | None) -> None:
     program, log = Path(TMP, "worker.mjs"), Path(TMP, "runs")
-    source = next(block.text for block in manual.blocks("broker/docs/http-queue.md") if "tested by" in block.notes)
+    source = manual.read("broker/docs/develop/examples/worker.mjs")
     source = source.replace("console.log(body);", WORK)
     if restart_ms is not None:
         source = IMITATION % (*source.replace("process.exit(9)", "life.abort()").split("\n", 1), restart_ms)

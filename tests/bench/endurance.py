@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Runs the broker of broker/docs/production.md for an hour, and fails unless its memory, descriptors, files and bucket level off.
+"""Runs the broker of broker/docs/operate/production.md for an hour, and fails unless its memory, descriptors, files and bucket level off.
 
 Java and librdkafka applications with transactions, and a queue, run all the time. Other applications come and go with their topics, groups and
 connections. Whatever the broker keeps for days by default expires within minutes here, so the first third of the run fills it. The last third is

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Measures the broker of broker/docs/production.md under whole applications, beside Apache Kafka with the same security and syncs.
+"""Measures the broker of broker/docs/operate/production.md under whole applications, beside Apache Kafka with the same security and syncs.
 
   tests/bench/production.py --record                                        the table goes into tests/bench/README.md
   tests/bench/production.py --no-kafka --also old=/tmp/penstockd            beside another build

@@ -47,7 +47,7 @@ class QueueServer:
     def __init__(self, broker: Penstock, folder: str) -> None:
         self.http, self.process, self.program = broker.server, broker.process, Path(folder, "worker.mjs")
         self.queue = create_queue(self.http, self.QUEUE).join()
-        self.program.write_text(next(block.text for block in manual.blocks("broker/docs/http-queue.md") if "tested by" in block.notes))
+        self.program.write_text(manual.read("broker/docs/develop/examples/worker.mjs"))
 
     def connect(self, stack: contextlib.ExitStack, ready: selectors.BaseSelector, is_sender: bool) -> QueueWorker:
         client = QueueWorker(self.http.http_port, self.QUEUE)

@@ -1,4 +1,4 @@
-"""Runs the programs of broker/docs/connect.md, each on a broker of its own. Only the broker's port is changed."""
+"""Runs the programs of broker/docs/start/connect.md, each on a broker of its own. Only the broker's port is changed."""
 import os, pathlib, subprocess
 
 from tests.clients.install import CACHE, HERE, INSTALL, QUICK_JVM, Failure, java, python, tail
@@ -42,7 +42,7 @@ def prints_its_record(suite, client, prepare, greetings="", expected="hello"):
     address, output = "127.0.0.1:%d" % broker.port, pathlib.Path(suite.scratch, client + ".out")
 
     def save(words, name):
-        (text,) = (block.text for block in manual.blocks("broker/docs/connect.md") if words in block.text)
+        (text,) = (block.text for block in manual.blocks("broker/docs/start/connect.md") if words in block.text)
         manual.write(os.path.join(suite.scratch, name), text.replace("127.0.0.1:9092", address))
         return os.path.join(suite.scratch, name)
 

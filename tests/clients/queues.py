@@ -94,11 +94,11 @@ def workers_of_the_guide(queues: Queues, **first_steps: str) -> dict[str, list[s
     calls = {"java": "System.out.println(", "python": "print(", "c": "return printf("}
     names = {"java": "Worker.java", "python": "worker.py", "c": "worker.c"}
     paths = {language: os.path.join(queues.suite.scratch, name) for language, name in names.items()}
-    for block in (*manual.blocks("broker/docs/queues.md"), *manual.blocks("broker/docs/queue-reference.md")):
-        if block.language in paths:
-            call = calls[block.language]
-            assert call in block.text
-            manual.write(paths[block.language], block.text.replace(call, first_steps.get(block.language, "") + call))
+    sources = {language: manual.read("broker/docs/develop/examples", names[language]) for language in ("java", "python")}
+    (sources["c"],) = (block.text for block in manual.blocks("client/docs/consuming.md") if "pst_share_poll" in block.text)
+    for language, call in calls.items():
+        assert call in sources[language]
+        manual.write(paths[language], sources[language].replace(call, first_steps.get(language, "") + call))
     compiler = os.environ.get("CC", "cc").split()
     need(compiler[0])
     queues.suite.run([*compiler, "-Wall", "-Wextra", "-Werror", "-I", os.path.join(ROOT, "client/include"), paths["c"], "-o", "worker",

@@ -78,7 +78,7 @@ def confluent_tests(suite: Any, part: str) -> None:
 
 def guide() -> None:
     wrapper = {"BASH_FUNC_python3%%": '() { "%s" "$@"; }' % python_with_judges()}
-    Reader("tests/clients/registry_clients.py", variables=wrapper).follow("broker/docs/schema-registry.md")
+    Reader("tests/clients/registry_clients.py", variables=wrapper).follow("broker/docs/develop/schemas.md")
 
 
 def registry_clients(suite: Any) -> None:

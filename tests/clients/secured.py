@@ -206,7 +206,7 @@ def secured(suite):
 
 
 def guide(suite):
-    """Runs the test of broker/docs/secure-a-broker.md with Kafka's console consumer on the PATH, so that it includes the Java step."""
+    """Runs the test of broker/docs/operate/secure-a-broker.md with Kafka's console consumer on the PATH, so that it includes the Java step."""
     INSTALL["java"]()
     script = os.path.join(suite.scratch, "kafka-console-consumer.sh")
     with open(script, "w") as file:

@@ -68,7 +68,7 @@ class Browser:
 
 
 def recipe(language: str) -> str:
-    (text,) = (block.text for block in blocks("broker/docs/single-sign-on.md") if block.language == language)
+    (text,) = (block.text for block in blocks("broker/docs/operate/secure-a-broker.md") if block.language == language)
     return text.replace("https://login.example.com", ISSUER)
 
 

@@ -18,6 +18,6 @@ def java_of(release: str) -> list[str]:
 
 def format_flags(release: str) -> list[str]:
     """Returns the options for kafka-storage.sh format from the manual's table."""
-    rows = re.findall(r"^\| (\d\.\d)(?: (?:and|to) (\d\.\d))? \| (?:`(.*)`|No extra options) \|$", read("broker/docs/controller.md"), re.M)
+    rows = re.findall(r"^\| (\d\.\d)(?: (?:and|to) (\d\.\d))? \| (?:`(.*)`|No extra options) \|$", read("broker/docs/reference/controller.md"), re.M)
     (flags,) = (flags for first, last, flags in rows if first <= release[:3] <= (last or first))
     return flags.split()

@@ -14,7 +14,7 @@ def inspect(name):
 
 
 def the_manuals_first_path_works():
-    assert host.run(manual_block("containers.md", "compose.yaml up")).endswith("hello\n")
+    assert host.run(manual_block("operate/docker.md", "compose.yaml up")).endswith("hello\n")
     assert request_published_ports(host) == [9092, 9644]
     client = "docker run --rm --network compose_default --entrypoint penstock penstock "
     assert host.run(client + "consume greetings -o beginning -e -b penstock:19092") == "hello\n"
@@ -28,7 +28,7 @@ def a_killed_broker_comes_back_with_its_records():
 
 
 def the_manuals_docker_run_works():
-    host.run(manual_block("containers.md", "docker run").replace("--name kafka", "--name penstock --read-only -v penstock:/var/lib/penstock"))
+    host.run(manual_block("operate/docker.md", "docker run").replace("--name kafka", "--name penstock --read-only -v penstock:/var/lib/penstock"))
     poll(lambda: host.succeeds("curl -fs http://localhost:9644/api/v1/topics"), "the broker")
     assert request_published_ports(host) == [9092, 9644]
     assert host.run(ROUND_TRIP.format("")) == "hello\n"
@@ -50,7 +50,7 @@ def the_volume_of_another_user_is_explained():
 
 def an_ordinary_user_starts_the_secured_file_next():
     host.run("cp -r conf /tmp; chown -R 1000:1000 /tmp/conf; cd /tmp\n"
-             'HOME=/tmp/conf setpriv --reuid 1000 --regid 1000 --groups docker bash -ec "$(cat)"', manual_block("containers.md", "secured.yaml up"))
+             'HOME=/tmp/conf setpriv --reuid 1000 --regid 1000 --groups docker bash -ec "$(cat)"', manual_block("operate/docker.md", "secured.yaml up"))
     folder = "cd /tmp/conf/compose; "
     assert request_published_ports(host, "-F /tmp/conf/compose/secrets/admin.properties") == [9092]
     assert host.run(folder + ROUND_TRIP.format("-F secrets/admin.properties")) == "hello\n"
@@ -87,7 +87,7 @@ def a_compose_file_for_kafka_needs_only_another_image():
 
 
 def the_manuals_service_in_place_of_redpanda_works():
-    (host.work / "redpanda.yaml").write_text(manual_block("replace-kafka.md", "redpanda:"))
+    (host.work / "redpanda.yaml").write_text(manual_block("operate/docker.md", "redpanda:"))
     compose = "docker compose -f redpanda.yaml "
     host.run(compose + "up -d --wait")
     assert request_published_ports(host) == [19092]

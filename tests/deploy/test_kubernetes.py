@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""The Helm chart, the plain manifests and the procedures of broker/docs/kubernetes.md, in Kubernetes with a real kubelet.
+"""The Helm chart, the plain manifests and the procedures of broker/docs/operate/kubernetes.md, in Kubernetes with a real kubelet.
 
 The cases from the installation of the chart's cluster to its removal build on each other."""
 import contextlib, re, subprocess, textwrap
@@ -13,7 +13,7 @@ from tests.harness.penstock import BUILD, run
 
 HERE = Path(__file__).resolve().parent
 PENSTOCK = Path(BUILD, "static/penstock").resolve()
-PAGE = Path(ROOT, "broker/docs/kubernetes.md").read_text()
+PAGE = Path(ROOT, "broker/docs/operate/kubernetes.md").read_text()
 ADMIN = re.search(r"admin\(\).*\n", PAGE)[0]
 SECONDS = 900
 LONGEST_WAIT_SECONDS = 5

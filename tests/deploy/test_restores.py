@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""The backups and restores of containers.md and kubernetes.md, with MinIO as the store."""
+"""The backups and restores of docker.md, kubernetes.md and restore.md, with MinIO as the store."""
 from pathlib import Path
 
 from tests import ROOT
@@ -11,7 +11,7 @@ from tests.harness.stores import KEY_ID, SECRET
 
 SERVERS = install_servers()
 KEYS = "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n" % (KEY_ID, SECRET)
-ADMIN = next(line for line in manual_block("kubernetes.md", "admin()").splitlines() if line.startswith("admin()"))
+ADMIN = next(line for line in manual_block("operate/kubernetes.md", "admin()").splitlines() if line.startswith("admin()"))
 RELEASE = " kafka conf/helm/penstock -n shop -f values.yaml "
 
 
@@ -25,16 +25,16 @@ def start_store(host: Host, address: str) -> str:
 
 def a_container_is_restored() -> None:
     def start_broker() -> None:
-        host.run(manual_block("containers.md", "--stop-timeout"))
+        host.run(manual_block("operate/docker.md", "--stop-timeout"))
         poll(lambda: host.succeeds("docker exec kafka penstock cluster ping"), "the broker")
 
     with Host(shared=[SERVERS]) as host:
         host.start_docker()
         endpoint = start_store(host, "172.17.0.1")
-        (host.work / "backup.env").write_text("%s\n%sAWS_ENDPOINT_URL=%s\n" % (manual_block("containers.md", "TIER_BACKUP"), KEYS, endpoint))
+        (host.work / "backup.env").write_text("%s\n%sAWS_ENDPOINT_URL=%s\n" % (manual_block("operate/docker.md", "TIER_BACKUP"), KEYS, endpoint))
         start_broker()
         host.run("echo kept | docker exec -i kafka penstock produce -t orders; docker stop kafka; docker rm kafka; docker volume rm kafka")
-        host.run(manual_block("containers.md", "restore s3:"))
+        host.run(manual_block("repair/restore.md", "restore s3:"))
         start_broker()
         assert host.run("docker exec kafka penstock consume orders -o beginning -e") == "kept\n"
 
@@ -49,12 +49,12 @@ class Release:
     def shell(self, script: str) -> str:
         return self.host.run(ADMIN + "\n" + script, seconds=900)
 
-    def follow(self, words: str, page: str = "kubernetes-reference.md") -> None:
+    def follow(self, words: str, page: str = "repair/restore.md") -> None:
         self.shell(manual_block(page, words))
 
     def write_values(self, replicas: int) -> None:
         more = "\n  endpoint: %s\nreplicas: %d\nshareMachines: true\nminReadySeconds: 0\nclusterId: cmVzdG9yZWQtY2x1c3Rlcg\n" % (self.endpoint, replicas)
-        (self.host.work / "values.yaml").write_text(manual_block("kubernetes.md", "bucket-keys") + more)
+        (self.host.work / "values.yaml").write_text(manual_block("operate/kubernetes.md", "bucket-keys") + more)
 
     def add_and_check(self, record: str) -> None:
         self.records += record + "\n"
@@ -70,7 +70,7 @@ class Release:
         self.add_and_check("first")
         self.shell("kubectl -n shop delete pod kafka-0")
         self.add_and_check("in a new pod")
-        self.follow("bucket verify", "kubernetes.md")
+        self.follow("bucket verify", "operate/kubernetes.md")
         assert "needs a new release" in self.host.attempt("helm upgrade" + RELEASE + "--set restore.enabled=true").stderr
 
     def fail_to_restore(self) -> None:
@@ -83,7 +83,7 @@ class Release:
         self.follow("restore.enabled=true")
         if replicas > 1:
             self.follow("partitions replicate")
-        self.follow("cleanup.paused")
+        self.follow("admin cluster defaults")
         self.add_and_check("restored to %d" % replicas)
 
 

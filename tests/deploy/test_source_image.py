@@ -24,7 +24,7 @@ def publish_windows_checkout() -> None:
 
 def check_broker() -> None:
     poll(lambda: host.succeeds("docker exec kafka penstock cluster ping"), "the broker")
-    assert host.run(manual_block("containers.md", "docker exec")) == "hello\n"
+    assert host.run(manual_block("operate/docker.md", "docker exec")) == "hello\n"
 
 
 def settings_of(image: str) -> list:
@@ -34,9 +34,9 @@ def settings_of(image: str) -> list:
 
 def the_manuals_command_builds_from_a_checkout() -> None:
     shipped = settings_of("penstock")
-    host.run("docker rmi penstock; cd penstock.git\n" + manual_block("containers.md", "docker build").replace("docker build ", BUILD), seconds=3000)
+    host.run("docker rmi penstock; cd penstock.git\n" + manual_block("operate/docker.md", "docker build").replace("docker build ", BUILD), seconds=3000)
     assert settings_of("penstock") == shipped
-    host.run(manual_block("containers.md", "docker run"))
+    host.run(manual_block("operate/docker.md", "docker run"))
     check_broker()
     host.run("docker rm -f kafka")
 

@@ -28,12 +28,12 @@ class Machine(BootedMachine):
         return host.succeeds(self.inside("systemctl reset-failed penstock; systemctl restart penstock"))
 
     def cluster_settings(self):
-        text = manual_block("clusters.md", "node.id=1")
+        text = manual_block("operate/clusters.md", "node.id=1")
         return text.replace("node.id=1", "node.id=%d" % self.number).replace("//kafka-1", "//" + self.name)
 
     def join_cluster(self):
         self.configure(self.cluster_settings())
-        self.run(manual_block("clusters.md", "systemctl start").replace("sudo ", ""))
+        self.run(manual_block("operate/clusters.md", "systemctl start").replace("sudo ", ""))
 
 
 def the_installed_service_serves_and_survives_a_kill():

@@ -107,7 +107,7 @@ def accepts_quota(client, entity, name):
 def compared_with_single_node(port):
     """Returns the differences between the recording and a Penstock at its defaults.
 
-    If the daemon refuses a broker setting, or says that it has no effect, then broker/docs/kafka-settings.md gives the reason, and the setting is
+    If the daemon refuses a broker setting, or says that it has no effect, then the manual's kafka-settings.md gives the reason, and the setting is
     left out here. So is the default of a setting that the daemon does not know."""
     kafka, ours, defaults = recorded(), served_facts(port), option_defaults()
     del kafka["release"]

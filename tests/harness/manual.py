@@ -43,7 +43,7 @@ def indexed_pages():
 
 def pages():
     """Returns all pages of the manual in a reader's order. A page that the index lacks comes last."""
-    existing = ["README.md", *sorted(glob.glob("*/docs/*.md", root_dir=ROOT))]
+    existing = ["README.md", *sorted(glob.glob("*/docs/**/*.md", root_dir=ROOT, recursive=True))]
     return list(dict.fromkeys([page for page in indexed_pages() if page in existing] + existing))
 
 

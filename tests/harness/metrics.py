@@ -3,7 +3,7 @@ import http.client, re
 
 from tests.harness.manual import read
 
-DOCUMENTED_LABELS = dict(re.findall(r"^- `(\w+)(?:\{(.*?)\})?` \(", read("broker/docs/metrics.md"), re.M))
+DOCUMENTED_LABELS = dict(re.findall(r"^- `(\w+)(?:\{(.*?)\})?` \(", read("broker/docs/reference/generated/metrics.md"), re.M))
 
 
 def read_metrics(broker, path="/metrics"):

@@ -1,4 +1,4 @@
-"""Installs the Debian package, and follows the Quick start and then production.md: python3 -m tests.harness.production_guide ROOT PACKAGE
+"""Installs the Debian package, and follows the Quick start, production.md and restore.md: python3 -m tests.harness.production_guide ROOT PACKAGE
 
 test_packages.py runs this in a sandbox with its own network and processes, where ROOT is a throwaway copy of the system. So the pages keep their
 paths and ports. The bucket is a mock, and shell functions stand in for sudo, apt and systemd.
@@ -11,6 +11,7 @@ from tests.harness import stores
 from tests.harness.manual import blocks
 from tests.harness.shown_output import difference
 
+TEST = "tests/harness/production_guide.py"
 NEXT_BLOCK = "==== the next block ====\n"
 STAND_INS = r"""
 cd
@@ -113,7 +114,7 @@ grep broker.example.com:9093 <<<"$mail"
 
 def steps_of(page):
     """Returns the text of each block of commands, with the block that shows its output or None."""
-    found = [block for block in blocks("broker/docs/" + page) if "not run" not in block.notes]
+    found = [block for block in blocks("broker/docs/" + page) if "not run" not in block.notes and block.notes.get("tested by", TEST) == TEST]
     return [(block.text, following if following and "output" in following.notes else None)
             for block, following in zip(found, [*found[1:], None]) if block.language == "sh"]
 
@@ -130,8 +131,8 @@ def follow(root, package):
     packages.mkdir(parents=True)
     shutil.copy(package, packages)
     store = stores.S3Mock()
-    install, *others = steps_of("production.md")
-    steps = [install, *steps_of("getting-started.md"), *others]
+    install, *others = steps_of("operate/production.md")
+    steps = [install, *steps_of("start/getting-started.md"), *others, *steps_of("repair/restore.md")]
 
     def insert_after(words, *added):
         position, = (index + 1 for index, (text, _) in enumerate(steps) if words in text)

@@ -7,4 +7,5 @@ export default [
   // The browser tests run in Node.js, and pass functions to the page.
   { files: ['broker/**', 'tests/browser/**'], languageOptions: { globals: globals.browser } },
   { ignores: ['broker/**'], languageOptions: { globals: globals.node } },
+  { files: ['broker/docs/**'], languageOptions: { globals: globals.node } },
 ];

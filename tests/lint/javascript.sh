@@ -30,6 +30,7 @@ echo "type Api = import('./openapi').components['schemas'];" >api.d.ts
 failed=0
 report=$(echo "$checked" | xargs eslint --config tests/lint/eslint.config.js --max-warnings 0) || failed=1
 [ -z "$report" ] || printf '%s\n' "$report" | sed "s|^$copy/||"
-echo "$checked" | grep -v ^tests/ |
+# The tests and the manual's worker run in Node.js, whose types are not installed.
+echo "$checked" | grep -v -e ^tests/ -e ^broker/docs/ |
     xargs -r tsc --checkJs --strict --noEmit --skipDefaultLibCheck --target es2023 --module preserve api.d.ts || failed=1
 exit $failed

@@ -289,7 +289,7 @@ static enum pst_status leave_gap(struct log *log, const struct end_verdict *verd
         LOG_ERROR("log.end.missing",
                   "path=%s first_offset=%" PRId64 " end_offset=%" PRId64 " next_offset=%" PRId64
                   " reason=\"the log has lost its newest records\" effect=\"it continues after a "
-                  "gap; " GAP_MARKER_CLIENTS_TEXT "\" help=\"see the guide recovery.md\"",
+                  "gap; " GAP_MARKER_CLIENTS_TEXT "\" help=\"see the guide lost-records.md\"",
                   log->path, end->first_lost_offset, lost_end_offset, end->next_offset);
     return status;
 }

@@ -1003,7 +1003,7 @@ enum pst_status replica_manager_load(struct replica_manager *replicas)
         LOG_ERROR("partition.strays",
                   "count=%u reason=\"the controllers know none of this broker's partitions\" "
                   "effect=\"their folders were renamed to *-stray, and no record was deleted\" help=\"if the "
-                  "controllers have lost their metadata, see the guide recovery.md\"",
+                  "controllers have lost their metadata, see the guide lost-records.md\"",
                   loading.stray_count);
     if (status == PST_OK)
         metadata_topic_each(loading.image, adopt_topic, &loading);

@@ -1,4 +1,4 @@
-# broker/docs/kubernetes.md is the guide. `make conf` turns the comments in this file into broker/docs/chart-values.md.
+# broker/docs/operate/kubernetes.md is the guide. `make conf` turns the comments in this file into broker/docs/reference/generated/chart-values.md.
 
 # The name of the objects. The default is RELEASE, or RELEASE-penstock if Helm installs a dependency. It cannot change after the installation.
 fullnameOverride: ""

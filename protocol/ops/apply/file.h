@@ -1,4 +1,4 @@
-/* The YAML file of `penstock apply`, which broker/docs/apply.md describes.  Any thread.
+/* The YAML file of `penstock apply`, which broker/docs/operate/configure.md describes.  Any thread.
  *
  * On failure, these functions append the reason to `problem`, which may quote the input, and return false.
  * The readers fill and sort an empty list, which the caller frees in either case.

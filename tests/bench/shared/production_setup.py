@@ -1,4 +1,4 @@
-"""The broker of broker/docs/production.md, a Kafka with the same security and syncs, and applications for both.
+"""The broker of broker/docs/operate/production.md, a Kafka with the same security and syncs, and applications for both.
 
 An application sends numbered records of 1 KB to the topic NAME at a fixed rate. Its consumer copies them to NAME-copy, reads the copies too,
 and ends the process if one is missing or repeated. The kind `commits` flushes the copies and then commits the offsets, and `transactions` puts both

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The libraries of the Spring Boot program in broker/docs/connect.md. -->
+<!-- The libraries of the Spring Boot program in broker/docs/start/connect.md. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>

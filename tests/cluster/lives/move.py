@@ -57,7 +57,7 @@ class Move:
         new.add_settings("listeners=PLAINTEXT://127.0.0.1:%d" % new.port, "penstock.tier.url=" + site.next_bucket,
                          "penstock.mirror.source=" + site.path("source.properties"), "penstock.mirror.topics=" + "|".join(TOPICS))
         if site.has_backup:
-            new.add_settings(in_manual("bucket-backup.md", "penstock.tier.backup="))
+            new.add_settings(in_manual("operate/backup.md", "penstock.tier.backup="))
         if site.is_secured:  # both machines have the address 127.0.0.1, so one certificate serves them
             new.add_settings(self.readdressed("tls/broker.properties", new))
         self.operator.must("penstockd -c %s --check-config" % new.file)
@@ -118,8 +118,8 @@ class Move:
     def promote(self) -> None:
         operator = self.operator
         operator.insist("penstock mirror status --max-lag 0s")
-        operator.follow("mirroring.md", "penstock mirror verify")
-        operator.must(operator.command_of("mirroring.md", "penstock mirror promote --execute") + " --idle 500ms")
+        operator.follow("operate/mirror.md", "penstock mirror verify")
+        operator.must(operator.command_of("operate/mirror.md", "penstock mirror promote --execute") + " --idle 500ms")
         manual.write(operator.daemon.file, re.sub(r"(?m)^penstock\.mirror\..*\n", "", disks.content(operator.daemon.file).decode()))
         self.site.stop(1)
         operator.start()

@@ -190,7 +190,7 @@ class LifeOperator(Operator):
 
     def create_queues(self) -> None:
         for queue in QUEUES:
-            self.must(self.command_of("queues.md", "penstock queues create", mail=queue) + " --lock 3s --backoff 100ms --max-attempts 10")
+            self.must(self.command_of("develop/queues.md", "penstock queues create", mail=queue) + " --lock 3s --backoff 100ms --max-attempts 10")
 
     def upgrade(self, after: str) -> None:
         self.site.programs = os.path.abspath(penstock.BUILD)
@@ -200,19 +200,19 @@ class LifeOperator(Operator):
 
     def back_up(self) -> None:
         for node_id, node in self.site.daemons.items():
-            node.add_settings(in_manual("bucket-backup.md", "penstock.tier.backup="))
+            node.add_settings(in_manual("operate/backup.md", "penstock.tier.backup="))
             self.site.stop(node_id)
             self.start_node(node_id)
         self.wait_for_round()
-        self.follow("bucket-backup.md", "penstock bucket verify")
+        self.follow("operate/backup.md", "penstock bucket verify")
 
     def secure(self) -> None:
         """This is the manual's variant with certificates. The clients need new settings."""
         site = self.site
         self.apps.stop(self.apps.all)
         site.stop(1)
-        self.follow("production.md", "penstock certs /etc", **{"--user admin": "--port %d" % self.daemon.port})
-        self.must("sh -c " + shlex.quote(self.command_of("production.md", "cat /etc/penstock/tls")))
+        self.follow("operate/production.md", "penstock certs /etc", **{"--user admin": "--port %d" % self.daemon.port})
+        self.must("sh -c " + shlex.quote(self.command_of("operate/production.md", "cat /etc/penstock/tls")))
         site.is_secured = True
         self.apps.configure()
         self.start()
@@ -228,14 +228,14 @@ class LifeOperator(Operator):
         self.wait_for_round()
         self.history.listen()
         names = dict(self.history[partition].names)
-        self.follow("bucket-backup.md", "penstock topics delete", receipts="invoices")
+        self.follow("repair/undelete.md", "penstock topics delete", receipts="invoices")
         # Java's consumer would create the topic at once, but ours has to subscribe again.
         self.apps.stop([app for app in self.apps.services if app.group == "books"])
         self.site.wait(lambda: work() or self.committed().get(partition, 0) > 0, "the applications to go on")
         if self.head():  # the flag names one round, which must follow the deletion
             self.wait_for_round()
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            undelete = pool.submit(self.must, self.command_of("bucket-backup.md", "penstock undelete", receipts="invoices") + " --merge" + self.head())
+            undelete = pool.submit(self.must, self.command_of("repair/undelete.md", "penstock undelete", receipts="invoices") + " --merge" + self.head())
             while not undelete.done():
                 work()
         self.history.listen()
@@ -265,7 +265,7 @@ class LifeOperator(Operator):
 
     def recover(self) -> None:
         """The node is down. The operator examines its directory, and repairs what the command finds."""
-        done = self.type(self.command_of("recovery.md", "penstock recover /var"))
+        done = self.type(self.command_of("repair/recovery.md", "penstock recover /var"))
         if done.returncode:
             self.repair(done.stdout)
 
@@ -286,7 +286,7 @@ class LifeOperator(Operator):
         self.history.listen()
         for partition, one in self.history.items():
             one.remains, one.is_harmed = Remains(saved_below=saved.get(partition, 0) - one.marker_distance), True
-        output = self.must(self.command_of("bucket-backup.md", "penstock restore --download") + self.head())
+        output = self.must(self.command_of("operate/backup.md", "penstock restore --download") + self.head())
         self.reports |= set(output.splitlines())  # its table says how far each partition reaches
         self.daemon.add_settings(*re.findall(r"^ +([a-z.]+=.*)", output, re.M))
         self.start()
@@ -295,7 +295,7 @@ class LifeOperator(Operator):
     def promote(self) -> None:
         """No service runs the nodes, so the operator stops and starts them when the commands ask for it."""
         site = self.site
-        line = self.command_of("clusters.md", "penstock cluster promote").replace(" --dry-run", "") + " " + self.daemon.disks[0]
+        line = self.command_of("operate/clusters.md", "penstock cluster promote").replace(" --dry-run", "") + " " + self.daemon.disks[0]
         output = Path(site.path("promote.log"))
         output.touch()
         site.is_combined = True
@@ -334,14 +334,14 @@ class LifeOperator(Operator):
             node.add_settings("process.roles=broker", "node.id=4", "listeners=" + listener, "advertised.listeners=" + listener)
         self.start_node(4)
         self.wait_for_brokers()
-        self.follow("cluster-operations.md", "penstock partitions rebalance --throttle")
+        self.follow("operate/cluster-operations.md", "penstock partitions rebalance --throttle")
 
     def replace_node(self, node: int) -> None:
         self.site.kill(node)
         disks.wipe(self.site.daemons[node].disks)
         self.start_node(node)
         self.site.wait(self.has_voters, "all controllers to be voters", self.site.start_patience())
-        self.insist(self.command_of("cluster-operations.md", "penstock partitions elect --execute"))
+        self.insist(self.command_of("operate/cluster-operations.md", "penstock partitions elect --execute"))
 
     def has_voters(self) -> bool:
         return combined.has_whole_quorum(self.site.routes, {node_id: combined.directory_id(self.site.daemons[node_id].disks[0]) for node_id in BROKERS})

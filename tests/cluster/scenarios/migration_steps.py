@@ -14,15 +14,20 @@ from tests.cluster.nodes import free_ports
 from tests.harness import manual, penstock
 from tests.harness.client import kafka_responds
 
-PAGE, TEST = "broker/docs/migrating.md", "tests/cluster/scenarios/test_migrating.py"
+PAGE, TEST = "broker/docs/operate/migrate.md", "tests/cluster/scenarios/test_migrating.py"
+RECIPE = "conf/mirrormaker/README.md"
 PATIENCE_SECONDS = 300
 MIRROR_LIBS = os.path.join(CACHE, "mirror", "libs")
 
 
 def sections() -> dict[str, list[manual.Block]]:
+    return sections_of(PAGE) | sections_of(RECIPE)
+
+
+def sections_of(page: str) -> dict[str, list[manual.Block]]:
     """Returns the code blocks of each section that has numbered steps or code, by its heading."""
-    text = manual.FENCE.sub(lambda fence: "code" + "\n" * fence[0].count("\n"), manual.read(PAGE))  # a comment in a block is no heading
-    blocks = {int(block.where.rsplit(":", 1)[1]): block for block in manual.blocks(PAGE)}
+    text = manual.FENCE.sub(lambda fence: "code" + "\n" * fence[0].count("\n"), manual.read(page))  # a comment in a block is no heading
+    blocks = {int(block.where.rsplit(":", 1)[1]): block for block in manual.blocks(page)}
     found, heading = {}, ""
     for number, line in enumerate(text.split("\n"), 1):
         if line.startswith("#"):

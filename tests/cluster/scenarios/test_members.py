@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""A combined node is replaced by a machine with another address, as broker/docs/cluster-operations.md describes. penstock cluster adds and
+"""A combined node is replaced by a machine with another address, as broker/docs/operate/cluster-operations.md describes. penstock cluster adds and
 removes the voters of external controllers."""
 import json
 import os

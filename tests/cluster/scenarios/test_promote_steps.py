@@ -360,7 +360,7 @@ def keep_only_copied_files(site: Site) -> str:
 def an_old_cluster_moves_to_the_internal_ca() -> None:
     if not has_commit("0.5.0"):
         return
-    with open(os.path.join(ROOT, "broker/docs/controller.md")) as page:
+    with open(os.path.join(ROOT, "broker/docs/reference/upgrade-steps.md")) as page:
         changes = re.findall(r"^```text\n(ssl\..*?)^```", page.read(), re.M | re.S)
     assert len(changes) == 3, changes
     with Site("old") as site:

@@ -48,7 +48,7 @@ def a_replaced_lock_file_proves_nothing() -> None:
 
 
 def records_survive_controllers_that_lost_their_metadata() -> None:
-    """Follows the recovery procedure of broker/docs/recovery.md."""
+    """Follows the recovery procedure of broker/docs/repair/recovery.md."""
     routes.create_topic("orders", 1, 2)
     eventually(lambda: routes.to(routes.leader("orders", 0)).produce("orders", batch([b"before"]))[0] == 0)
     one.stop()

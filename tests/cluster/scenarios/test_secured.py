@@ -1,7 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Controllers, a Penstock broker and an Apache Kafka broker use TLS and SASL between nodes, with an authorizer.
 
-All nodes have the same settings, as in broker/docs/controller.md."""
+All nodes have the same settings, as in broker/docs/reference/controller.md."""
 import functools
 import os
 import socket

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Three combined nodes go from an older build to this one under load, by the procedure of broker/docs/cluster-operations.md.
+"""Three combined nodes go from an older build to this one under load, by the procedure of broker/docs/operate/cluster-operations.md.
 
 Each build runs the controller that it bundles. The nodes also go back to an earlier release before the features are raised.
 The argument is the older build's folder or commit. Without one, the test runs for the compared releases and for an early commit with combined nodes."""

@@ -1,4 +1,4 @@
-"""The model of lookups and searches (broker/docs/filters.md). A query is a JSON API's parameters."""
+"""The model of lookups and searches (broker/docs/reference/filters.md). A query is a JSON API's parameters."""
 import json
 import operator
 import re

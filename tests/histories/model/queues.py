@@ -1,4 +1,4 @@
-"""The model of a share group's filter, expiry, order, back-off and dead letters (broker/docs/queues.md)."""
+"""The model of a share group's filter, expiry, order, back-off and dead letters (broker/docs/develop/queues.md)."""
 from collections import Counter
 
 from tests.harness.batches import Record

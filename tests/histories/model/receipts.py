@@ -1,4 +1,4 @@
-"""A group's HTTP workers (broker/docs/http-queue.md). The model of their queues is that of any share group."""
+"""A group's HTTP workers (broker/docs/develop/queues.md). The model of their queues is that of any share group."""
 from tests.harness.http_workers import HttpWorker, Job
 from tests.histories.model.logs import require
 from tests.histories.model.observing import hit_of

@@ -1,4 +1,4 @@
-"""The model of redrives (broker/docs/dead-letters.md), with histories of its own: python3 -m tests.histories.model.redrives [FIRST_SEED [COUNT]]
+"""The model of redrives (broker/docs/develop/queues.md), with histories of its own: python3 -m tests.histories.model.redrives [FIRST_SEED [COUNT]]
 
 Three share groups reject records of one topic. The command and the JSON API send them back, between kills of the command and of the broker,
 a topic that is created again, and jumps of the clock."""

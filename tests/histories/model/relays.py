@@ -1,4 +1,4 @@
-"""The model of delayed delivery and of filtered topics (broker/docs/delayed-delivery.md).
+"""The model of delayed delivery and of filtered topics (broker/docs/develop/delayed-delivery.md).
 
 Each class knows which records must arrive, which may arrive, and in what order. Every other record is a difference."""
 from tests.harness.batches import Batch, Record, Sent

@@ -75,7 +75,7 @@ def every_alert_and_warning_has_a_check_or_a_reason():
     assert sorted(listed) == sorted(known), "broker/core/WARNINGS.md: add %s, remove %s, and list each once" % (known - set(listed), set(listed) - known)
     checks = set(re.findall(r'\[CHECK_\w+\] =\s*\{"(\w+)"', Path("protocol/health_report.c").read_text()))
     assert {check for first, _ in rows if first.startswith("`") for check in re.findall("`(.+?)`", first)} <= checks
-    assert checks - set(re.findall(r"`(\w+)`", Path("broker/docs/health.md").read_text())) == set()
+    assert checks - set(re.findall(r"`(\w+)`", Path("broker/docs/reference/health.md").read_text())) == set()
 
 
 def a_certificate_warns_only_when_its_renewal_is_overdue():

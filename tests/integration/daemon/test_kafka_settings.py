@@ -1,7 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Every broker setting of the recorded Kafka and every variable of its images is obeyed, reported once, or refused.
 
-The tables in broker/docs/kafka-settings.md are built from the daemon's message for each name; --write updates them."""
+The tables in broker/docs/reference/generated/kafka-settings.md are built from the daemon's message for each name; --write updates them."""
 import glob, os, re, struct, subprocess, sys
 
 from tests.harness.admin import BROKER
@@ -10,7 +10,7 @@ from tests.harness.kafka_release import MISSING, daemon, listed_differences, mes
 from tests.harness.messages import encode
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 
-PAGE = "broker/docs/kafka-settings.md"
+PAGE = "broker/docs/reference/generated/kafka-settings.md"
 RECORDED = names_of(recorded(), "broker setting")
 MISSING_KEYS = names_of({name: pair for name, pair in listed_differences(in_cluster=False).items() if pair[1] == MISSING}, "broker setting")
 KAFKA_4 = [key for key in RECORDED if key not in MISSING_KEYS]

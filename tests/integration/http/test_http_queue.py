@@ -237,7 +237,7 @@ def the_manuals_worker_goes_on_beside_a_slow_job() -> None:
         left_out("the manual's worker needs node")
         return
     queue, path = create_queue(broker, "thumbnails", max_attempts=2, backoff_ms=[1]), Path(TMP, "worker.mjs")
-    program, = (block.text for block in manual.blocks("broker/docs/http-queue.md") if "tested by" in block.notes)
+    program = manual.read("broker/docs/develop/examples/worker.mjs")
     path.write_text(program.replace("console.log(body);", 'if (body === "slow") await sleep(1e6); console.log(body.trim());'))
     queue.put({"body": "slow"})
     with subprocess.Popen(["node", path, "http://127.0.0.1:%d" % broker.http_port], stdout=subprocess.PIPE) as process:

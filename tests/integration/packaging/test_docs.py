@@ -16,9 +16,12 @@ INVOCATION = re.compile(r"(?:^|[;&|(]|\bsudo(?: -u \w+)?|\bexec(?: -\w+)* \S+(?:
 C_STRING = re.compile(r'"((?:\\.|[^"\\\n])*)"')
 NAMED_COMMAND = re.compile(r"(?:(?<![\w./-])|(?<=\\n|%s))(penstockd?) +(.*?)(?=[;,:&|()<>`'\\]|\.(?: |$)| (?:and|or) |$)")
 NOT_A_COMMAND = re.compile(r"penstock (bug|socket|bucket checks|of their release|profiles has|users for)\b")
+RECIPES = ["conf/mirrormaker/README.md", "conf/packages/INSTALL.md"]  # installed with the manual
+# Benchmarks and design notes, whose names are in capitals, are the only files that the manual may link to although they are not installed.
+NOTES = re.compile(r"(.*/)?[A-Z]+\.md|tests/bench/.*")
 # For each experimental part of the README's table: its guides, as a page or a section, and its help, as a command or a flag.
 EXPERIMENTAL = {
-    "`undelete`": (["broker/docs/bucket-backup.md#Bring back a deleted topic"], ["undelete"]),
+    "`undelete`": (["broker/docs/repair/undelete.md"], ["undelete"]),
 }
 
 
@@ -154,13 +157,19 @@ def broken_installed_links():
     folder = os.path.abspath(os.path.join(TMP, "installed"))
     subprocess.run(["conf/man/install_manual.sh", folder], check=True)
     shutil.copy("LICENSE", folder)
-    return [failure for page in filter(is_chosen, pages()) for failure in broken_links(os.path.join(folder, page))]
+    for page in filter(is_chosen, pages() + RECIPES):
+        yield from broken_links(os.path.join(folder, page))
+        for path in re.findall(r"\((\S+) in the source tree\)", read(folder, page)):
+            if not NOTES.fullmatch(path):
+                yield "%s: the link to %s leads to a file that is not installed" % (page, path)
 
 
 def all_failures(chosen):
     reader = Reader()
     for page in chosen:
         yield from page_failures(reader, page)
+    for page in filter(is_chosen, RECIPES):
+        yield from unknown_names(page)
     for page in filter(is_chosen, markdown_files()):
         yield from broken_links(page)
     yield from wrong_limits("broker/core/BUDGETS.md")

@@ -45,7 +45,9 @@ usr/share/penstock/prometheus/prometheus.yml
 usr/share/penstock/prometheus/rules.yml
 usr/share/penstock/protect-settings.sh
 usr/share/zsh/site-functions/_penstock
-""".split() + ["usr/share/doc/penstock/" + guide for guide in glob.glob("*/docs/**/*.*", root_dir=ROOT, recursive=True)]
+""".split() + ["usr/share/doc/penstock/" + guide
+               for pattern in ("*/docs/**/*.*", "client/examples/*.c", "conf/mirrormaker/README.md", "conf/packages/INSTALL.md")
+               for guide in glob.glob(pattern, root_dir=ROOT, recursive=True)]
 
 
 def read(*path):

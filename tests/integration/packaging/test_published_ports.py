@@ -88,6 +88,6 @@ def in_an_image_the_refusals_name_variables():
 
 
 EXAMPLES = [example for example in all_examples() if example.ports]
-assert {example.where.split(":")[0] for example in EXAMPLES} >= {"broker/docs/containers.md", "conf/compose/compose.yaml", "conf/compose/cluster.yaml"}
+assert {example.where.split(":")[0] for example in EXAMPLES} >= {"broker/docs/operate/docker.md", "conf/compose/compose.yaml", "conf/compose/cluster.yaml"}
 run(the_console_the_queues_and_the_registry_answer, in_an_image_the_refusals_name_variables,
     a_port_without_a_login_is_published_only_to_this_machine, a_test_with_an_engine_requests_each_examples_ports)

@@ -42,7 +42,7 @@ def odd_requests_get_an_answer():
 
 
 def a_page_selects_only_the_tests_of_the_manual():
-    assert select_tests(["broker/core/log/README.md", "broker/docs/health.md"]) == ["tests/integration/packaging/test_docs.py",
+    assert select_tests(["broker/core/log/README.md", "broker/docs/reference/health.md"]) == ["tests/integration/packaging/test_docs.py",
                                                                                     "tests/integration/packaging/test_migration_guide.py"]
 
 

@@ -81,7 +81,8 @@ def life_of_a_job(broker):
 
 def documented_metrics(tree):
     """A metric without samples shows no labels. tests.harness.metrics checks that the manual has the labels that a broker sends."""
-    rows = re.findall(r"(?m)^- `(\w+)(?:\{(.*?)\})?` \((\w+)", Path(tree, "broker/docs/metrics.md").read_text())
+    (page,) = Path(tree, "broker/docs").rglob("metrics.md")  # Releases up to 0.8.0 have the page in another folder.
+    rows = re.findall(r"(?m)^- `(\w+)(?:\{(.*?)\})?` \((\w+)", page.read_text())
     assert rows
     return {name: {"type": kind} | dict.fromkeys(re.findall(r"\w+", labels), "a label") for name, labels, kind in rows}
 

@@ -265,7 +265,7 @@ def javas_options_name_the_files():
 
 
 def the_manuals_example_works():
-    example = manual.read("broker/docs/security.md").split("### Kerberos")[1].split("```")[1].replace("\\\n", "")
+    example = manual.read("broker/docs/reference/security.md").split("### Kerberos")[1].split("```")[1].replace("\\\n", "")
     for theirs, ours in (("sasl_ssl", "sasl_plaintext"), ("/etc/penstock/kafka.keytab", service_keytab),
                          ("broker1.example.com@EXAMPLE.COM", "localhost@" + REALM), ("PARTNER.ORG", REALM)):
         example = example.replace(theirs, ours)

@@ -1,4 +1,4 @@
-"""Runs broker/docs/secure-a-broker.md against an installed tree in a temporary root.
+"""Runs broker/docs/operate/secure-a-broker.md against an installed tree in a temporary root.
 
 As root, the broker runs as another user, as the service does.  An ordinary user runs everything as itself.
 The Java step runs where kafka-console-consumer.sh is on PATH, as it is in the suite secure-guide of tests/clients."""
@@ -37,7 +37,7 @@ def local(text):
     return text.replace("--user admin", "--user admin --port " + PORTS["9093"])
 
 
-BLOCKS = [local(text) for text in re.findall(r"test_secure_path.py -->\n```\w+\n(.*?)```", read("broker/docs/secure-a-broker.md"), re.S)]
+BLOCKS = [local(text) for text in re.findall(r"test_secure_path.py -->\n```\w+\n(.*?)```", read("broker/docs/operate/secure-a-broker.md"), re.S)]
 
 
 def block(containing):
@@ -47,7 +47,7 @@ def block(containing):
 
 
 def production_block(containing):
-    return next(local(found.text) for found in blocks("broker/docs/production.md") if containing in found.text)
+    return next(local(found.text) for found in blocks("broker/docs/operate/production.md") if containing in found.text)
 
 
 class Service(Broker):

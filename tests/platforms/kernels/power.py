@@ -1,4 +1,4 @@
-"""Kills a guest under load, so that its page cache is really lost, and checks the promises of broker/docs/durability.md after the next boot.
+"""Kills a guest under load, so that its page cache is really lost, and checks the promises of broker/docs/start/concepts.md after the next boot.
 
 The guest runs one broker on ext4 and one on XFS. The producers run outside, and reach the brokers through serial ports. A write that the
 guest has handed to its disk survives, so this test does not notice a missing flush of a disk's own cache."""

@@ -166,12 +166,12 @@ void set_aside_announce(struct log_dir *dir, const char *path, enum set_aside_ki
                  from_offset, end_offset, bytes);
         return;
     }
-    LOG_ERROR(
-        "log.set_aside.committed",
-        "path=%s from=%" PRId64 " end=%" PRId64 " bytes=%" PRId64
-        " reason=\"the log has lost records that may have been acknowledged\" help=\"read them with "
-        "penstock dump --export PATH, then run penstock recover --discard PATH; see the guide recovery.md\"",
-        path, from_offset, end_offset, bytes);
+    LOG_ERROR("log.set_aside.committed",
+              "path=%s from=%" PRId64 " end=%" PRId64 " bytes=%" PRId64
+              " reason=\"the log has lost records that may have been acknowledged\" help=\"read them with "
+              "penstock dump --export PATH, then run penstock recover --discard PATH; see the guide "
+              "lost-records.md\"",
+              path, from_offset, end_offset, bytes);
 }
 
 /* ---- removal ---- */
