@@ -124,7 +124,7 @@ static const struct cli_flag flags[] = {
      "for --user (default with "
      "--user: the existing log.dirs, else data, beside the certificates)"},
     {0, "nodes", "HOST,...", CLI_TEXT(struct certs, node_text), NULL,
-     "create the files of a cluster on these machines; each is [ID@]HOST[:CERTS_DEFAULT_PORT]"},
+     "create the files of a cluster on these machines; each is [ID@]HOST[:PORT]"},
     {0, "cluster-id", "ID", CLI_TEXT(struct certs, cluster_id), NULL,
      "with --nodes, the id of a promoted broker's cluster (default: a new one)"},
     {0, "settings", "FILE", CLI_CALL(take_promoted_settings), NULL,
