@@ -36,7 +36,7 @@ hash_files() { LC_ALL=C sort -u | tr '\n' '\0' | xargs -0 sha256sum 2>/dev/null 
 shared_source() {
     {
         list_files . ':!tests' ':!.github' ':!*.md' ':!*/docs/*' ":!$RESULTS"
-        list_files tests/harness tests/vectors tests/run tests/isolated tests/__init__.py 'tests/demo*' ':!*.md'
+        list_files tests/harness tests/sim/dice.h tests/vectors tests/run tests/isolated tests/__init__.py 'tests/demo*' ':!*.md'
     } | add_imports | hash_files
 }
 

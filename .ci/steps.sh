@@ -75,18 +75,21 @@ gate=(ci gcc asan tsan core debian13 oldest musl kernel chart cluster combined a
 # Prints git's pathspecs for a part's own tests, and for their data and programs. sources.sh adds the Python modules that these import.
 # The shards of a step have the same tests, because a new test moves others between them.
 own_tests() {
-    local suite="tests/unit tests/sim tests/fuzz tests/integration tests/slow.txt tests/expected-skips.txt tests/lint tests/mutants"
+    local skips=tests/expected-skips.txt
+    # No test runs unused_tests.py, which imports every suite of the clients.
+    local suite="tests/unit tests/sim tests/fuzz tests/integration tests/slow.txt $skips tests/lint :!tests/lint/unused_tests.py tests/mutants"
     # The pattern *[!y] leaves out the Python files, which count only where they are imported.
     local clients="tests/clients/*/* tests/clients/*[!y] :!tests/clients/run" histories=":(glob)tests/histories/*"
     local cluster=":(glob)tests/cluster/* tests/cluster/accidents tests/cluster/chaos tests/cluster/lives tests/cluster/loads tests/cluster/release $clients $histories"
-    suite+=" tests/histories tests/clients/*.c"
+    suite+=" tests/histories tests/clients/*.c tests/clients/*.cc tests/clients/java tests/browser/cluster.json"
     case $1 in
     clang | gcc-* | asan-* | tsan | core) echo "$suite" ;;
     debian13 | oldest | musl | toolchains-* | arm64-* | kernel-oldest | release-daemon) echo "$suite tests/platforms" ;;
     kernel-tls | release-*) echo "tests/platforms tests/deploy :!tests/deploy/test_* $clients" ;;
-    tiered-faults) echo tests/integration/tier/test_{upload_faults,power_loss}.py ;;
-    scenarios-[0-9]*) echo "$cluster tests/cluster/scenarios tests/browser :!*.test.js" ;;
-    chart | scenarios-* | *-scenarios) echo "$cluster $(sed -E 's|^scenarios||; s|test_[a-z0-9_]+|tests/cluster/scenarios/&.py|g' <<<"${commands[$1]}")" ;;
+    tiered-faults) echo $skips tests/integration/tier/test_{upload_faults,power_loss}.py ;;
+    scenarios-[0-9]*) echo "$cluster $skips tests/cluster/scenarios tests/browser :!*.test.js" ;;
+    scenarios-release_cluster) echo "$cluster $skips tests/cluster/scenarios/test_release_cluster.py tests/integration/releases/*.toml" ;;
+    chart | scenarios-* | *-scenarios) echo "$cluster $skips $(sed -E 's|^scenarios||; s|test_[a-z0-9_]+|tests/cluster/scenarios/&.py|g' <<<"${commands[$1]}")" ;;
     cluster-chaos | combined | accidents-* | life | chaos-* | tiered-chaos) echo "$cluster" ;;
     operations | matrix-*) echo "$histories tests/histories/operations $clients" ;;
     *-model) echo "$histories tests/histories/model" ;;
@@ -94,9 +97,9 @@ own_tests() {
     seeds | search-*) echo "$cluster tests/histories/operations tests/sim" ;;
     browser) echo tests/browser ;;
     clients-* | tiered-clients | kafka-* | schemas | streams-* | librdkafka-*)
-        echo "tests/clients tests/integration/*.[ch] tests/integration/security/test_secure_path.py tests/unit/protocol/decode"
+        echo "tests/clients tests/integration/*.[ch] tests/unit/protocol/decode" tests/integration/{security/test_secure_path,cli/exec_on_kafka}.py
         ;;
-    deploy-*) echo "tests/deploy/test_${1#deploy-}.py tests/deploy/*/* tests/deploy/*[!y] $clients" ;;
+    deploy-*) echo "tests/deploy/test_${1#deploy-}.py tests/deploy/*/* tests/deploy/*[!y] $skips $clients" ;;
     endurance-*) echo "tests/bench $clients" ;;
     *) echo . ;;
     esac
