@@ -87,6 +87,24 @@ def a_result_depends_only_on_shared_files_and_on_its_own_tests():
     assert toy.ci("--search", "--status") == (0, []) and "1 of 1 parts" in toy.output
 
 
+def the_real_parts_depend_on_the_files_that_they_use_from_other_folders():
+    toy = ToyProject("real")
+    shutil.copy(Path(ROOT, ".ci/steps.sh"), toy.root / ".ci")
+
+    def source_of(part):
+        script = "source .ci/run --list >/dev/null; echo $(source_of %s)" % part
+        return subprocess.check_output(["bash", "-c", script, ".ci/run"], cwd=toy.root, env={"PATH": os.environ["PATH"]})
+
+    for part, name, counts in [("scenarios-release_cluster", "integration/releases/differences.toml", True), ("chart", "expected-skips.txt", True),
+                               ("gcc-1", "clients/java/pom.xml", True), ("gcc-1", "clients/example.cc", True), ("gcc-1", "browser/cluster.json", True),
+                               ("kafka-1", "integration/cli/exec_on_kafka.py", True), ("life", "sim/dice.h", True),
+                               ("gcc-1", "lint/unused_tests.py", False)]:
+        before, path = source_of(part), toy.root / "tests" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(Path(ROOT, "tests", name), path)
+        assert (source_of(part) != before) == counts, name
+
+
 def a_failed_part_stays_unfinished_and_does_not_hold_up_the_others():
     toy = ToyProject("failure")
     (toy.root / "build/break-short").touch()
@@ -135,7 +153,8 @@ def each_step_has_parts_and_each_part_has_a_line():
 if shutil.which("git"):
     run(only_the_stages_of_ci_get_a_second_try, a_part_runs_again_when_its_source_has_changed,
         a_failed_part_stays_unfinished_and_does_not_hold_up_the_others, a_run_begins_only_the_parts_that_fit_into_its_time,
-        a_missing_or_malformed_result_is_no_pass, a_result_depends_only_on_shared_files_and_on_its_own_tests, wrong_arguments_run_nothing)
+        a_missing_or_malformed_result_is_no_pass, a_result_depends_only_on_shared_files_and_on_its_own_tests, wrong_arguments_run_nothing,
+        the_real_parts_depend_on_the_files_that_they_use_from_other_folders)
 else:
     left_out("the release check needs git")
 run(each_step_has_parts_and_each_part_has_a_line)
