@@ -5,8 +5,10 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <unistd.h>
 
-#define WINDOW_BYTES_MIN (INT64_C(32) << 10)
+/* Appends cannot use a window's last page, so a window of very few pages runs out before it is extended. */
+#define WINDOW_BYTES_MIN (INT64_C(8) * getpagesize())
 #define WINDOW_BYTES_MAX (INT64_C(16) << 20) /* about 10 ms of what one event loop can receive */
 #define HUGE_PAGE_BYTES  (INT64_C(2) << 20)
 

@@ -15,7 +15,7 @@
 #define BYTES_MAX          (INT64_C(512) << 20)
 #define SHARE_DIVISOR      8
 #define ROOM_DIVISOR       8
-#define LARGE_WINDOW_BYTES (INT64_C(256) << 10)
+#define LARGE_WINDOW_BYTES (8 * WINDOW_BYTES_MIN)
 #define RESERVED_DIVISOR   16 /* this fraction of the slots is reserved for large windows */
 
 static _Atomic int64_t windows_max, bytes_max;

@@ -268,15 +268,16 @@ static void a_follower_appends_through_its_window(void **state)
 
 static void a_mapping_is_replaced_at_the_end_of_its_span_and_of_a_segment(void **state)
 {
+    const uint8_t scale = (uint8_t)(getpagesize() / 4096); /* the span grows with the page size */
     static const struct batch_spec spec = {.count = 4, .value_bytes = 1500, .timestamp_ms = FIXTURE_NOW_MS};
     struct log_fixture fixture;
 
     (void)state;
     init_mapped(&fixture);
-    fixture.config.segment_bytes = 5 << 20;
+    fixture.config.segment_bytes = scale * (5 << 20);
     log_fixture_open(&fixture, true, 0);
-    assert_int_equal(append_paced(&fixture, &spec, 1000, 2000),
-                     997); /* not the first of the second segment */
+    assert_int_equal(append_paced(&fixture, &spec, scale * 1000, 2000),
+                     scale * 1000 - 3); /* not the first of the second segment */
     assert_int_equal(fixture.log->segment_count, 2);
     assert_int_equal(failing.map_calls, 3);
     assert_int_equal(window_budget_used().windows, 1);
@@ -560,7 +561,7 @@ static void a_kernel_that_cannot_populate_still_maps(void **state)
 
 static void windows_stay_within_the_budget(void **state)
 {
-    static const struct window_budget limits[] = {{2, 1 << 30}, {1000, 2 * WINDOW_BYTES_MIN}};
+    const struct window_budget limits[] = {{2, 1 << 30}, {1000, 2 * WINDOW_BYTES_MIN}};
 
     (void)state;
     for (size_t k = 0; k < sizeof limits / sizeof limits[0]; k++) {
