@@ -11,15 +11,19 @@ import itertools
 import json
 import os
 import re
+import select
 import shutil
+import ssl
 import subprocess
 from collections.abc import Callable
+from pathlib import Path
 
 from tests import ROOT
 from tests.bench.shared import callgrind
 from tests.bench.shared.tables import number, record, table
 from tests.harness.batches import batch
-from tests.harness.client import fetch_request, fetch_result, produce_request, produce_results
+from tests.harness.certificates import make_self_signed
+from tests.harness.client import Client, fetch_request, fetch_result, produce_request, produce_results
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, Broker
@@ -33,9 +37,27 @@ SETTINGS = ["num.network.threads=1", "group.initial.rebalance.delay.ms=0",
 Step = Callable[[], object]
 
 
+def tls_settings() -> list[str]:
+    keystore = Path(TMP, "keystore.pem")
+    keystore.write_text("".join(Path(part).read_text() for part in make_self_signed(TMP)))
+    return ["listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "ssl.keystore.type=PEM", "ssl.keystore.location=%s" % keystore]
+
+
 def producing(broker: Broker, topic: str = "produced") -> Step:
-    client, request = broker.client(600), produce_request(topic, batch([b"x" * 100]))
+    client = broker.client(600)
     assert client.create_topic(topic)[0] == 0
+    return produce_step(client, topic)
+
+
+def producing_synced(broker: Broker) -> Step:
+    client = Client(broker.port_of("SSL"), 600)
+    client.socket = ssl.create_default_context(cafile=Path(TMP, "public.crt")).wrap_socket(client.socket, server_hostname="127.0.0.1")
+    assert client.create_topic("synced", configs=[("flush.messages", "1")])[0] == 0
+    return produce_step(client, "synced")
+
+
+def produce_step(client: Client, topic: str) -> Step:
+    request = produce_request(topic, batch([b"x" * 100]))
 
     def step() -> None:
         assert produce_results(ask(client, "Produce", PRODUCE_VERSION, request))[0]["errorCode"] == 0
@@ -90,6 +112,8 @@ def working(broker: Broker) -> Step:
     connection, receipts = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=600), []
 
     def post(action: str, **body: object) -> dict:
+        if connection.sock and select.select([connection.sock], [], [], 0)[0]:  # the broker has closed it during a slow dump
+            connection.close()
         connection.request("POST", "/api/v1/queues/mail/" + action, json.dumps(body).encode(), {"Content-Type": "application/json"})
         response = connection.getresponse()
         assert response.status == 200, response.read()
@@ -105,11 +129,11 @@ def working(broker: Broker) -> Step:
 
 # Each load has the function that prepares its step, the number of steps, and the counted requests in one step.
 LOADS = {"a small produce": (producing, 2000, 1), "a fetch at the tail": (fetching, 150, CONSUMERS), "a commit": (committing, 1000, 1),
-         "a heartbeat": (heartbeating, 2000, 1), "a queue's job": (working, 200, 1)}
+         "a heartbeat": (heartbeating, 2000, 1), "a queue's job": (working, 200, 1), "a synced produce over TLS": (producing_synced, 500, 1)}
 
 
 def measure(name: str, program: str, loads: list[str], shows_profile: bool) -> dict[str, list[float]]:
-    broker = Broker(name, SETTINGS, wrapper=callgrind.command(name), http=True)
+    broker = Broker(name, SETTINGS + tls_settings(), wrapper=callgrind.command(name), http=True)
     broker.program, broker.patience, found = os.path.abspath(program), 600, {}
     broker.start()
     for load in loads:

@@ -4,14 +4,16 @@
   tests/bench/production.py --record                                        the table goes into tests/bench/README.md
   tests/bench/production.py --no-kafka --also old=/tmp/penstockd            beside another build
   tests/bench/production.py --no-kafka --only Java --passes 1 --profile     where the CPU time goes; needs perf"""
-import argparse, contextlib, functools, itertools, os, re, sys, time
+import argparse, collections, contextlib, functools, itertools, os, re, sys, time
+from pathlib import Path
 
 from tests import ROOT
 from tests.bench.generators.loads import profiled
-from tests.bench.shared.brokers import BENCH, Clock, Conditions, Unavailable, level_ground
+from tests.bench.shared.brokers import BENCH, Clock, Conditions, Unavailable, floor_seconds, level_ground
 from tests.bench.shared.method import Failed, Meter, Series, add_arguments, thread_seconds
 from tests.bench.shared.production_setup import CLIENTS, PREFIX, Application, ProductionKafka, ProductionPenstock
 from tests.bench.shared.tables import median, record, spread, table
+from tests.harness.certificates import make_self_signed
 
 LOADS = {"{}, {}, {:,}/s".format(client, kind, rate): (client, kind, rate)
          for rate in (1000, 10000) for client in CLIENTS for kind in ("commits", "transactions")}
@@ -23,6 +25,8 @@ BACKUP_THREADS = re.compile("backup|copier|tier|upload")
 COMPILER_THREADS = re.compile("C[12] Compiler")
 JIT_RATE, JIT_COMMIT_MS, JIT_SECONDS = 1000, 2, 20
 CLIENT_JVM = ("-XX:+UseSerialGC", "-Xmx256m")  # without its optimizing compiler, Java is too slow for the higher rate
+COUNTERS = {"requests": "request_seconds_count", "produces": 'request_seconds_count{api="Produce"', "fetches": 'request_seconds_count{api="Fetch"',
+            "syncs": "log_flush_seconds_count", "written": "log_appended_bytes_total", "sent": "sent_bytes_total"}
 NAMES = (PREFIX + str(number) for number in itertools.count())
 
 
@@ -31,6 +35,27 @@ def seconds_of(broker, threads):
     folders = thread_seconds("/proc/%d/task/*" % broker.process.pid, threads)
     named = sum(sum(thread_seconds(folder, threads).values()) for folder in folders)
     return named, Clock(broker.process.pid).total() - named
+
+
+def work_of(broker):
+    """Returns what a Penstock broker has done since its start, by its metrics."""
+    lines = broker.server.send("/metrics", login=broker.server.login).read().decode().splitlines()
+    return collections.Counter({key: sum(int(line.split()[-1]) for line in lines if line.startswith("penstock_" + name))
+                                for key, name in COUNTERS.items()})
+
+
+@functools.cache
+def floor_key(folder):
+    path = Path(folder, "floor.pem")
+    path.write_text("".join(Path(part).read_text() for part in make_self_signed(Path(folder, "floor-tls"))))
+    return path
+
+
+def bound_seconds(conditions, work, seconds):
+    """Returns the CPU time of floor.c for as many requests, bytes and syncs in the same time."""
+    return work["requests"] * floor_seconds(
+        conditions, "mixed", work["written"] // work["produces"], work["requests"], WRITES=work["produces"], SYNCS=work["syncs"],
+        READS=work["fetches"], READ_BYTES=work["sent"] // work["fetches"], MILLISECONDS=int(seconds * 1000), TLS_KEY=floor_key(conditions.folder))
 
 
 @contextlib.contextmanager
@@ -54,6 +79,7 @@ def run_load(options, applications, broker, row):
     application, bucket, count = applications[client], broker.bucket, int(rate * options.seconds)
     part, threads = ("backup", BACKUP_THREADS) if bucket else ("compiler", COMPILER_THREADS)
     with connected(application, broker, kind, rate, options.seconds, COMMIT_MS):
+        work_before = bucket and work_of(broker)
         level_ground(2 * count * STORED_BYTES)
         with profiled(broker, row) if options.profile and bucket else contextlib.nullcontext():
             uploaded_before = bucket and bucket.uploaded_bytes
@@ -68,6 +94,10 @@ def run_load(options, applications, broker, row):
             figures["uploads"] = (bucket.uploaded_bytes - uploaded_before) / (count * STORED_BYTES)
             if figures["uploads"] < 1:
                 raise Failed("the backup has not uploaded all records within the measured time")
+            work = work_of(broker) - work_before
+            figures |= {"without backup": rest, "requests": work["requests"], "syncs": work["syncs"]}
+            if broker.name == "Penstock":
+                figures["bound"] = bound_seconds(broker.conditions, work, seconds) * 1e6 / count
         else:
             figures |= {"process": rest, "total": rest + figures["writeback"]}
     return {row: figures}
@@ -87,10 +117,17 @@ def add_up(series, who, rows):
         series.keep(who, {WHOLE: {key: sum(figures[key] * rate for figures, rate in found) / sum(rate for _, rate in found) for key in found[0][0]}})
 
 
+def bound_cells(series, row):
+    bounds = series.values(row, "Penstock", "bound")
+    return [median(bounds), *(spread([cost / bound for cost, bound in zip(series.values(row, "Penstock", key), bounds, strict=True)], 2)
+                              for key in ("process", "without backup"))]
+
+
 def text_of(series, conditions, others, rows, seconds):
-    head = ["application", "Penstock, µs", "of that, the backup", *(name + ", µs" for name in others), *("Penstock / " + name for name in others)]
-    body = [[row, series.cost(row, "Penstock"), median(series.values(row, "Penstock", "backup"), 2), *(series.cost(row, name) for name in others),
-             *(series.ratio(row, name, "total") for name in others)] for row in [*rows, WHOLE]]
+    head = ["application", "Penstock, µs", "of that, the backup", "lower bound, µs", "Penstock / lower bound", "the same without the backup",
+            *(name + ", µs" for name in others), *("Penstock / " + name for name in others)]
+    body = [[row, series.cost(row, "Penstock"), median(series.values(row, "Penstock", "backup"), 2), *bound_cells(series, row),
+             *(series.cost(row, name) for name in others), *(series.ratio(row, name, "total") for name in others)] for row in [*rows, WHOLE]]
     compiler = median(series.values(WHOLE, "kafka", "compiler"), 2)
     return "%s\n\n%s A load sends records for %g s. The backup uploaded each byte %s times.%s" % (
         table([head, *body]), series.describe(conditions), seconds, spread(series.values(WHOLE, "Penstock", "uploads"), 2),

@@ -10,10 +10,13 @@
  *                                       to CLIENTS connections, which then request the next ones
  *   floor replicate BYTES REQUESTS FILE like produce, and two followers fetch the bytes and write them to
  *                                       FILE.1 and FILE.2; the files stay, so that the caller can sync them
+ *   floor mixed BYTES REQUESTS FILE     serves REQUESTS requests in MILLISECONDS. WRITES of them have BYTES,
+ *                                       which go to the file, with SYNCS syncs in all. READS of
+ *                                       them get READ_BYTES from the file, and the others are small
  *
  * Prints the CPU time of the server and its followers in seconds. The clients are child processes, which run
  * on the CPU that CLIENT_CPU names. If CHECKSUM is set, produce, consume and cold also compute the CRC of the
- * bytes. If TLS_KEY names a PEM file with a key and its certificate, produce and consume use TLS. The
+ * bytes. If TLS_KEY names a PEM file with a key and its certificate, produce, consume and mixed use TLS. The
  * client's records then have the sizes that TLS_RECORDS lists, over and over. */
 #include "common/crc32c.h"
 
@@ -56,6 +59,11 @@ static int follower_file;
 static int computes_crc;
 static int client_count;
 static SSL *tls; /* of the only connection of this process, or NULL */
+
+static struct {
+    long writes, syncs, reads, milliseconds;
+    size_t read_bytes;
+} mix;
 
 static void check(int ok, const char *what)
 {
@@ -189,6 +197,29 @@ static void produce_and_wait(int fd, size_t length, long requests)
     for (long i = 0; i < requests; i++) {
         deliver(fd, length);
         receive(fd, ACK_BYTES);
+    }
+}
+
+/* The mixed load has one round for each sync. Returns how many of `total` requests fall into this round. */
+static long share_of(long total, long round)
+{
+    return total * (round + 1) / mix.syncs - total * round / mix.syncs;
+}
+
+static void send_mixed(int fd, size_t length, long requests)
+{
+    double began_s = now_s();
+
+    for (long round = 0; round < mix.syncs; round++) {
+        double early_s = began_s + (double)(mix.milliseconds * round) / 1e3 / (double)mix.syncs - now_s();
+
+        if (early_s > 0)
+            usleep((useconds_t)(early_s * 1e6));
+        for (long i = share_of(mix.writes, round); i > 0; i--)
+            deliver(fd, length);
+        receive(fd, ACK_BYTES * (size_t)share_of(mix.writes, round));
+        consume(fd, mix.read_bytes, share_of(mix.reads, round));
+        consume(fd, ACK_BYTES, share_of(requests - mix.writes - mix.reads, round));
     }
 }
 
@@ -402,6 +433,34 @@ static double time_synced(int listener, const char *path, size_t length, long re
     return now_s() - began_s;
 }
 
+static void serve_mixed(int poller, int fd, int file, size_t length, long requests)
+{
+    off_t end = (off_t)mix.read_bytes;
+
+    watch(poller, fd);
+    for (long round = 0; round < mix.syncs; round++) {
+        for (long i = share_of(mix.writes, round); i > 0; i--, end += (off_t)length) {
+            wait_for(poller);
+            receive(fd, length);
+            check(pwrite(file, buffer, length, end) == (ssize_t)length, "pwrite");
+        }
+        if (share_of(mix.writes, round) == 0) /* such as a transaction's marker */
+            check(pwrite(file, buffer, ACK_BYTES, end) == ACK_BYTES, "pwrite");
+        check(fdatasync(file) == 0, "fdatasync");
+        deliver(fd, ACK_BYTES * (size_t)share_of(mix.writes, round));
+        for (long i = share_of(mix.reads, round); i > 0; i--) {
+            wait_for(poller);
+            receive(fd, FETCH_BYTES);
+            deliver_file(fd, file, end - (off_t)mix.read_bytes, mix.read_bytes);
+        }
+        for (long i = share_of(requests - mix.writes - mix.reads, round); i > 0; i--) {
+            wait_for(poller);
+            receive(fd, FETCH_BYTES);
+            deliver(fd, ACK_BYTES);
+        }
+    }
+}
+
 static void evict(int file)
 {
     check(fdatasync(file) == 0, "fdatasync");
@@ -432,7 +491,7 @@ int main(int argc, char **argv)
     client_count = number_of("CLIENTS", 1);
     if (argc != 5 || client_count > CLIENTS_MAX || (length = strtoul(argv[2], NULL, 10)) == 0 ||
         length > BUFFER_BYTES || (requests = strtol(argv[3], NULL, 10)) <= 0) {
-        fprintf(stderr, "usage: floor produce|consume|cold|sync|relay|replicate BYTES REQUESTS FILE\n");
+        fprintf(stderr, "usage: floor produce|consume|cold|sync|relay|replicate|mixed BYTES REQUESTS FILE\n");
         return 2;
     }
     file = open(argv[4], O_RDWR | O_CREAT | O_TRUNC, 0600);
@@ -454,6 +513,16 @@ int main(int argc, char **argv)
         fd = start_client(listener, consume, length, requests);
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &before);
         serve_consume(poller, fd, file, length, requests);
+    } else if (strcmp(argv[1], "mixed") == 0) {
+        mix.writes = number_of("WRITES", 0);
+        mix.syncs = number_of("SYNCS", 1);
+        mix.reads = number_of("READS", 0);
+        mix.read_bytes = (size_t)number_of("READ_BYTES", 0);
+        mix.milliseconds = number_of("MILLISECONDS", 0);
+        check(mix.read_bytes <= BUFFER_BYTES, "READ_BYTES");
+        fd = start_client(listener, send_mixed, length, requests);
+        clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &before);
+        serve_mixed(poller, fd, file, length, requests);
     } else if (strcmp(argv[1], "replicate") == 0) {
         fd = start_client(listener, produce, length, requests);
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &before);
