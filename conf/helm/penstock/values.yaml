@@ -2,10 +2,11 @@
 
 # The name of the objects. The default is RELEASE, or RELEASE-penstock if Helm installs a dependency. It cannot change after the installation.
 fullnameOverride: ""
-# Names the objects RELEASE-NAME. Set it in a dependency, so that the names differ from those of your own chart.
+# Names the objects RELEASE-NAME, or RELEASE if that contains NAME. Set it in a dependency, so that the names differ from those of your own chart.
+# With either override, or if Helm installs a dependency, the labels app.kubernetes.io/name and app.kubernetes.io/instance select the pods. Otherwise the label app does.
 nameOverride: ""
 # With true, the objects are named RELEASE even if nameOverride is set. With false, the objects of a dependency are named RELEASE-penstock, or
-# RELEASE-ALIAS if it has an alias. With auto, the chart chooses as the Kubernetes reference describes.
+# RELEASE-ALIAS if it has an alias. With auto, the names are those that the two values above describe.
 useReleaseName: auto
 # Labels for all objects and pods.
 commonLabels: {}
@@ -14,7 +15,7 @@ commonLabels: {}
 replicas: 3
 # The number of controllers, 3 or 5. It cannot change after the installation.
 controllers: 3
-# The chart prepares Services and settings for this many pods, so that `kubectl scale` works. 0 means `replicas`.
+# The chart prepares Services and settings for this many pods, so that `kubectl scale` works. A further pod exits. 0 means `replicas`.
 maxReplicas: 0
 # The cluster's id. The default is derived from the namespace and the objects' name. It cannot change after the installation.
 clusterId: ""
@@ -67,7 +68,7 @@ tls:
 users:
   # These users get random passwords, in the Secret RELEASE-users.
   generate: [admin]
-  # The names of your own Secrets. Each key is a user, and its value is the password.
+  # The names of your own Secrets. Each key is a user, and its value is the password. The nodes follow a changed value, and delete the user of a removed key.
   secrets: []
   # The users to whom no ACL applies.
   superUsers: [admin]
@@ -107,11 +108,11 @@ restore:
 external:
   # NodePort or LoadBalancer. With "", there is no such listener.
   type: ""
-  # With NodePort, clients reach pod N at this name or address, and at the port firstNodePort + N.
+  # With NodePort, clients reach pod N at this name or address, and at the port firstNodePort + N. It must lead to running Kubernetes nodes.
   host: ""
   # With NodePort, the port of pod 0.
   firstNodePort: 31090
-  # With LoadBalancer, clients reach pod N at RELEASE-N.DOMAIN:9095.
+  # With LoadBalancer, clients reach pod N at RELEASE-N.DOMAIN:9095. You provide these DNS names; the Services have the annotation for ExternalDNS.
   domain: ""
   # The networks that may reach the load balancers. With secured: false, it is required.
   sourceRanges: []
@@ -119,16 +120,16 @@ external:
   annotations: {}
 
 racks:
-  # Sets broker.rack, and spreads the pods over the racks. It needs a ClusterRole.
+  # Sets broker.rack, and spreads the pods and the replicas of new partitions over the racks. The chart creates a ClusterRole that lets the pods read the label below.
   enabled: false
-  # The label of a Kubernetes node that names its rack.
+  # The label of a Kubernetes node that names its rack. With racks, pods run only on nodes that have this label.
   label: topology.kubernetes.io/zone
 
 # Objects for the Prometheus Operator.
 monitoring:
   # Creates a PodMonitor, and a user for it.
   podMonitor: false
-  # Creates a PrometheusRule with the alerts.
+  # Creates a PrometheusRule with the alerts. They cover every cluster that your Prometheus watches, so enable them in one release only.
   rules: false
   # The labels by which your Prometheus selects these objects.
   labels: {}
