@@ -2,7 +2,10 @@
  *
  * A receiver that wakes earlier may preempt the sender, only to wait for a lock that the sender holds. The
  * batch keeps the mail itself, so it delays no other sender. The sender must not wait for a receiver during
- * the step. mailbox.c implements these functions. */
+ * the step.
+ *
+ * The mail leaves after the sender has released its locks, so later mail of other threads can overtake it. A
+ * receiver must keep a message until it is delivered. mailbox.c implements these functions. */
 #ifndef PENSTOCK_COMMON_OS_MAIL_BATCH_H
 #define PENSTOCK_COMMON_OS_MAIL_BATCH_H
 

@@ -11,7 +11,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from tests.harness.penstock import TMP, Broker, is_sanitized, left_out, run
+from tests.harness.penstock import TMP, Broker, is_sanitized, left_out, run, wait_for
 from tests.harness.queue_client import create_queue
 
 SMALL = [topic + ".num.partitions=1" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")]
@@ -60,6 +60,14 @@ def a_job_needs_two_requests_and_no_other_socket() -> None:
         assert calls["pread64"] + calls["preadv2"] <= READS_MAX and calls["by the pool"] <= 0.5, calls
 
 
+def threads_sleep_after_their_mail() -> None:
+    """A mailbox's descriptor stays readable, so a thread that watched it level-triggered would never sleep again."""
+    threads = {name: thread for thread, name in broker.thread_names().items()}
+    for name in "http", "acceptor":
+        status = Path("/proc/%d/task/%d/status" % (broker.process.pid, threads[name]))
+        wait_for(lambda status=status: "(sleeping)" in status.read_text(), "the thread %s to sleep" % name)
+
+
 def other_responses_keep_the_headers_for_browsers() -> None:
     for method, path in (("GET", "/"), ("GET", "/api/v1/queues/mail"), ("POST", "/api/v1/queues/mail/jobs")):
         connection.request(method, path)
@@ -84,5 +92,6 @@ if __name__ == "__main__":
     broker = Broker(settings=SMALL, http=True, wrapper=["strace", "--daemonize", "--follow-forks", "--string-limit=0", "--output", str(TRACE)]).start()
     create_queue(broker, "mail", partitions=1).join()
     connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=120)
-    run(a_job_needs_two_requests_and_no_other_socket, other_responses_keep_the_headers_for_browsers, no_page_of_another_site_gets_a_response_without_them)
+    run(a_job_needs_two_requests_and_no_other_socket, threads_sleep_after_their_mail, other_responses_keep_the_headers_for_browsers,
+        no_page_of_another_site_gets_a_response_without_them)
     broker.stop()
