@@ -20,7 +20,8 @@ FIXTURES = "format_6_stopped", "format_6_killed", "format_7_stopped", "format_7_
 # Nothing may expire, although the files may be years old.
 SETTINGS = ["log.retention.ms=-1", "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1", "log.index.size.max.bytes=4096"]
 SOURCE_PRODUCER = 0, 0, 0  # the first id that a broker gives out, with its epoch and sequence
-# 0.6.0 ends the source's producers with a marker in each promoted log. Later releases give out higher ids, unless they have given out the same ones before.
+# 0.6.0 ends the source's producers with a marker in each promoted log.
+# Later releases give out higher ids, unless they have given out the same ones before.
 WITH_MARKER = "format_6_stopped", "format_6_killed", "format_7_stopped", "format_8_stopped"
 
 
