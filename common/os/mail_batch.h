@@ -5,7 +5,7 @@
  * the step.
  *
  * The mail leaves after the sender has released its locks, so later mail of other threads can overtake it. A
- * receiver must keep a message until it is delivered. mailbox.c implements these functions. */
+ * receiver must keep a message until it is delivered. */
 #ifndef PENSTOCK_COMMON_OS_MAIL_BATCH_H
 #define PENSTOCK_COMMON_OS_MAIL_BATCH_H
 
@@ -15,10 +15,7 @@
 
 /* It lives on the sender's stack, and its fields are private. */
 struct mail_batch {
-    struct mail_chain {
-        struct mailbox *box;
-        struct mail *newest, *oldest;
-    } chains[MAIL_BATCH_BOXES];
+    struct mail_chain chains[MAIL_BATCH_BOXES];
     unsigned count;
 };
 

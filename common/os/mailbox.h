@@ -17,6 +17,12 @@ struct mail {
 
 struct mailbox;
 
+/* Mail for one mailbox, linked by `next` from the newest to the oldest. */
+struct mail_chain {
+    struct mailbox *box;
+    struct mail *newest, *oldest;
+};
+
 /* For a receiver that sleeps in mailbox_wait. */
 MUST_CHECK enum pst_status mailbox_new(struct mailbox **ret);
 /* For a receiver that sleeps in epoll, and watches mailbox_fd there. */
@@ -26,6 +32,8 @@ MUST_CHECK enum pst_status mailbox_new_with_fd(struct mailbox **ret);
 void mailbox_free(struct mailbox *box, void (*discard)(struct mail *mail));
 /* Any thread.  Never blocks, never fails. */
 void mailbox_post(struct mailbox *box, struct mail *mail);
+/* Like mailbox_post for each mail, the oldest first, but with at most one wake-up. */
+void mailbox_post_chain(struct mail_chain chain);
 /* Receiver only. Returns an eventfd that is never read, which saves a system call for each wake-up. The
  * receiver must therefore watch it edge-triggered, and call mailbox_deliver after each event. */
 int mailbox_fd(const struct mailbox *box);
