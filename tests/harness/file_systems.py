@@ -6,6 +6,7 @@ from tests.harness.penstock import TMP
 
 CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 1 << 18
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LOOP_SIZE_LIMIT_AT = 0x4C04, 0x4C05, 232, 32
+LOOP_SET_CAPACITY = 0x4C07
 SYS_CACHESTAT = 451
 FS_IOC_SHUTDOWN, SHUTDOWN_WITHOUT_FLUSH = 0x8004587D, 2
 MKFS_OPTIONS = {"ext4": ["-F", "-m", "0", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0"]}
@@ -116,15 +117,20 @@ class Disk:
     @contextlib.contextmanager
     def failing(self):
         """Makes every read and write of the device fail, by shrinking the device to one page.  The image keeps its contents."""
-        with open(self.device, "rb") as device:
+        with open(self.device, "rb") as device, contextlib.ExitStack() as undo:
             info = bytearray(fcntl.ioctl(device, LOOP_GET_STATUS64, bytes(LOOP_INFO_BYTES)))
             whole = bytes(info)
             struct.pack_into("Q", info, LOOP_SIZE_LIMIT_AT, 4096)
-            fcntl.ioctl(device, LOOP_SET_STATUS64, bytes(info))
             try:
-                yield
-            finally:
-                fcntl.ioctl(device, LOOP_SET_STATUS64, whole)
+                fcntl.ioctl(device, LOOP_SET_STATUS64, bytes(info))
+                undo.callback(fcntl.ioctl, device, LOOP_SET_STATUS64, whole)
+            except BlockingIOError:  # Linux 5.10 refuses a new limit while ext4 is mounted, so the image itself has to shrink
+                command("cp", self.image, self.image + ".whole")
+                os.truncate(self.image, 4096)
+                fcntl.ioctl(device, LOOP_SET_CAPACITY)
+                undo.callback(fcntl.ioctl, device, LOOP_SET_CAPACITY)
+                undo.callback(command, "cp", self.image + ".whole", self.image)
+            yield
 
     def fill(self):
         """Fills the file system to the last page."""
