@@ -115,9 +115,9 @@ static void note_held_bytes(const struct records_command *command)
     pst_result_free(found);
     if (bytes >= HELD_BYTES_MIN)
         cli_printf(stderr,
-                   "Deleted records of %s still hold %.1f MB.  A broker frees a segment when all its records "
-                   "are deleted,\n"
-                   "but keeps a partition's newest segment until it expires or the disk is full.\n",
+                   "Deleted records of %s still hold %.1f MB.  A broker frees a segment when all its "
+                   "records are deleted, but keeps a partition's newest segment until it expires or the "
+                   "disk is full.\n",
                    command->topic, (double)bytes / 1e6);
 }
 

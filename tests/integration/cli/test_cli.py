@@ -205,7 +205,7 @@ def a_consumer_continues_at_the_log_start_after_deletion():
                                env=environment())
     try:
         assert process.stdout.readline() == lines[0]
-        penstock("records", "delete", name, "-p", "0", "-o", "390")
+        penstock("records", "delete", name, "-p", "0", "-o", "390", "-q")
         out, errors = process.stdout.read(), process.stderr.read()
         assert process.wait(SECONDS) == 0, errors
     finally:

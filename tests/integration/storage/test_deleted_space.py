@@ -53,7 +53,8 @@ def the_commands_name_the_space_that_deleted_records_hold() -> None:
     for topic in "emptied", "kept":
         create(client, topic, partitions=2)
         assert all(client.produce(topic, DATA, partition)[0] == 0 for partition in (0, 0, 1))
-    assert "still hold 0.5 MB" in printed(broker, "records delete emptied -p 0 -o 1")
+    text = printed(broker, "records delete emptied -p 0 -o 1")
+    assert "still hold 0.5 MB" in text and "are deleted, but keeps" in text, text
     assert "still hold 1.5 MB" in printed(broker, "records delete emptied -p all -o all")
     assert printed(broker, "records delete emptied -p all -o all -q") == ""
     assert printed(broker, "records delete kept -p 0 -o 0") == "kept 0 now starts at 0\n"
