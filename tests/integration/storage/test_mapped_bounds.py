@@ -1,6 +1,6 @@
 """The limits on windows hold with more partitions than can have one, and quiet partitions release theirs.
 tests/bench/mapping_bounds.py runs the same at full size."""
-import glob, os, time
+import glob, mmap, os, time
 
 from tests.harness.batches import batch
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
@@ -40,7 +40,7 @@ def windows_stay_within_their_limits():
         ahead = sorted(size - rounds * len(DATA) for size in segment_sizes(broker))
         assert mapped <= limits["penstock_log_windows_max"]
         assert ahead[PARTITIONS // 4] == 0, "a partition without a window has nothing allocated ahead"
-        assert ahead[-1] <= 2 * max(32 << 10, rounds * len(DATA)), "a window is at most 32 KB or a second's appends, and allocated twice"
+        assert ahead[-1] <= 2 * max(8 * mmap.PAGESIZE, rounds * len(DATA)), "a window is at most eight pages or a second's appends, and allocated twice"
         return rounds >= 50 and mapped > 0.9 * limits["penstock_log_windows_max"]
 
     wait_for(nearly_all_windows_are_used, "windows", 120)
