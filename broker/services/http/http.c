@@ -261,10 +261,7 @@ static enum pst_status prepare_http(struct http_server *server)
         status = http_start_pool(server, (enum http_executor)i);
     if (status != PST_OK)
         return status;
-    /* libevent starts and stops watching a socket for each response. With the change list, it tells the
-     * kernel only the result of a turn. A closed socket can then cause events for as long as a duplicate
-     * exists. Only child_start makes duplicates, and the child closes them at once. */
-    server->base = epoll_base_new(EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
+    server->base = epoll_base_new();
     server->http = server->base == NULL ? NULL : evhttp_new(server->base);
     if (server->http == NULL)
         return PST_NOMEM;
