@@ -40,7 +40,7 @@ static bool append_losses(struct cluster_losses *losses, int32_t broker,
 enum kafka_error cluster_losses_add(struct cluster_losses *losses, int32_t broker)
 {
     struct describe_log_dirs_request no_topics = {0};
-    struct describe_log_dirs_response response;
+    struct describe_log_dirs_response response = {0};
     const struct outgoing_request outgoing = {.broker = broker,
                                               .api_key = API_DESCRIBE_LOG_DIRS,
                                               .version = LOSSES_DESCRIBE_VERSION,
@@ -73,7 +73,7 @@ static enum kafka_error dismiss_at_broker(const struct cluster_losses *losses,
     struct alter_replica_log_dirs_request request = {.dismiss_losses =
                                                          arena_array(losses->arena, count, sizeof(int64_t)),
                                                      .dismiss_losses_count = (int32_t)count};
-    struct alter_replica_log_dirs_response response;
+    struct alter_replica_log_dirs_response response = {0};
     const struct outgoing_request outgoing = {.broker = first->broker,
                                               .api_key = API_ALTER_REPLICA_LOG_DIRS,
                                               .version = LOSSES_DISMISS_VERSION,

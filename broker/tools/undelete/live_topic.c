@@ -418,7 +418,7 @@ bool live_topic_delete(struct topic_import *import)
     struct delete_topics_request_delete_topic_state topic = {.topic_id = import->live.id};
     struct delete_topics_request request = {
         .topics = &topic, .topics_count = 1, .timeout_ms = CLI_TIMEOUT_MS / 2};
-    struct delete_topics_response response;
+    struct delete_topics_response response = {0};
     struct pst_outcome outcome = {0};
     enum kafka_error error;
 

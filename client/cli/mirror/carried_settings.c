@@ -43,7 +43,7 @@ static struct str send_carried_rows(struct carrier *carrier, const carried_row *
     struct incremental_alter_configs_request_alterable_config configs[SETTINGS_PER_REQUEST];
     struct incremental_alter_configs_request request = {.resources = resources,
                                                         .validate_only = carrier->only_checks};
-    struct incremental_alter_configs_response response;
+    struct incremental_alter_configs_response response = {0};
     const char *problem;
 
     if (count == 0 || carrier->must_retry)

@@ -93,7 +93,7 @@ static enum view_outcome view_topics_and_brokers(const struct cli *cli, bool nee
                                                  struct mirror_view *view)
 {
     struct metadata_request request = {.topics_count = -1};
-    struct metadata_response response;
+    struct metadata_response response = {0};
     const char *problem = mirror_view_send(cli, &(struct outgoing_request){.broker = TO_ANY_BROKER,
                                                                            .api_key = API_METADATA,
                                                                            .version = VIEW_METADATA_VERSION,
@@ -261,7 +261,7 @@ enum view_outcome mirror_view_set_stage(const struct cli *cli, struct mirror_vie
     struct incremental_alter_configs_request request = {
         .resources = arena_array(view->arena, view->topic_count, sizeof *request.resources),
         .validate_only = only_checks};
-    struct incremental_alter_configs_response response;
+    struct incremental_alter_configs_response response = {0};
     enum view_outcome outcome = VIEW_DONE;
     const char *problem;
 

@@ -58,7 +58,7 @@ static enum kafka_error ask_walk_leader(struct scheduled_walk *walk, int64_t off
                                                        .max_num_offsets = 1};
     struct list_offsets_request_topic topic = {
         .name = walk->topic, .partitions = &partition, .partitions_count = 1};
-    struct list_offsets_response response;
+    struct list_offsets_response response = {0};
     struct list_offsets_request request;
     const struct outgoing_request outgoing = {.broker = TO_LEADER,
                                               .api_key = API_LIST_OFFSETS,
