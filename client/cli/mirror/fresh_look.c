@@ -49,7 +49,7 @@ static struct freshness ask_for_freshness(const struct cli *cli, const struct ps
     struct freshness found = {0};
 
     for (size_t i = 0; i < cluster->broker_count && !found.has_no_source; i++) {
-        struct describe_log_dirs_response response;
+        struct describe_log_dirs_response response = {0};
         int64_t asked_us = cli_now_us();
 
         if (mirror_view_send(cli, &(struct outgoing_request){.broker = cluster->brokers[i].id,
