@@ -117,9 +117,6 @@ void recover_close_bucket(struct recover *recover);
  * until recover_drop_download. */
 bool recover_download(struct recover *recover, const char *name, const struct uuid *topic_id, int64_t offset,
                       const struct data_dir **ret);
-/* Whether the downloaded partition is from the last round of the very run that has stopped cleanly in `dir`.
- * It is not if the directory or the bucket shows a later run. */
-bool recover_download_is_final(const struct recover *recover, const struct data_dir *dir);
 void recover_drop_download(struct recover *recover);
 
 /* ---- recover_start.c ---- */

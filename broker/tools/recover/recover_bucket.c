@@ -3,7 +3,6 @@
 #include "broker/tools/recover/recover.h"
 
 #include "broker/core/log/manager/log_manager.h"
-#include "broker/core/metadata/metadata.h"
 #include "broker/services/backup/entry_reader.h"
 #include "broker/services/backup/repair_rounds.h"
 #include "broker/tools/backup/log_download.h"
@@ -33,7 +32,6 @@ struct recover_bucket {
     size_t round_count;
     char scratch[PATH_MAX]; /* empty: there is none */
     struct data_dir downloaded;
-    const struct partition_history *history; /* of the downloaded partition, or NULL */
 };
 
 static bool choose_noted_round(struct recover *recover, const struct data_dir *home, struct bucket_note *note,
@@ -231,7 +229,6 @@ bool recover_download(struct recover *recover, const char *name, const struct uu
     if (download_to_scratch(recover, name, &part,
                             offset >= 0 || !bucket_topic_is_tiered(whole->bucket, whole->topic))) {
         *ret = &recover->bucket->downloaded;
-        recover->bucket->history = whole;
         return true;
     }
     recover_report(recover, RECOVER_BLOCKED, name, NULL,
@@ -239,34 +236,10 @@ bool recover_download(struct recover *recover, const char *name, const struct uu
     return false;
 }
 
-/* The data directory may be an old copy, which knows nothing of the broker's later rounds. */
-static bool are_rounds_heads(const struct bucket_contents *bucket)
-{
-    for (size_t i = 0; i < bucket->round_count; i++) {
-        struct run_id id = bucket->rounds[i].name.id;
-        const struct manifest_series *series = manifest_index_series_of(&bucket->index, id);
-
-        if (series == NULL || !manifest_series_is_head(series) || !run_id_equal(series->last->name.id, id))
-            return false;
-    }
-    return true;
-}
-
-/* A later run may have taken records without reaching the store. But every start appends to the metadata. */
-bool recover_download_is_final(const struct recover *recover, const struct data_dir *dir)
-{
-    const struct partition_history *history = recover->bucket != NULL ? recover->bucket->history : NULL;
-
-    return history != NULL && history->is_final && dir->clean && recover->metadata.image != NULL &&
-           history->bucket->metadata.offset == metadata_image_offset(recover->metadata.image) &&
-           are_rounds_heads(history->bucket);
-}
-
 void recover_drop_download(struct recover *recover)
 {
     if (recover->bucket == NULL || recover->bucket->scratch[0] == '\0')
         return;
-    recover->bucket->history = NULL;
     data_dir_close(&recover->bucket->downloaded);
     tree_remove(recover->bucket->scratch);
     recover->bucket->scratch[0] = '\0';

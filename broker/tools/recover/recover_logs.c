@@ -480,13 +480,12 @@ static bool restore_folder(const struct partition_check *check, int64_t gap_end)
     struct recover *recover = check->recover;
     struct log_opening opening = data_dir_opening(check->backup_dir, check->name);
     int64_t reached = checkpointed_end(check);
-    bool is_final = recover_download_is_final(recover, check->dir) && !is_end_marked_unknown(check);
     char path[PATH_MAX];
 
     opening.path = tree_path(check->backup_dir->path, check->name, path);
     opening.topic_id = check->topic_id;
     /* If the end is unknown, recovery marks the copy before it gets the partition's name. */
-    if (has_unknown_end(check) && !is_final) {
+    if (has_unknown_end(check)) {
         opening.folder = LOG_FOLDER_LOST;
         opening.clean = false;
     }

@@ -352,39 +352,28 @@ def lose_files(broker: BackedUpBroker, *patterns: str) -> None:
             file.unlink()
 
 
-def test_the_round_of_a_clean_stop_replaces_lost_checkpoints() -> None:
-    """In the second case, a later run has taken a record that the bucket knows nothing of."""
-    for has_later_run, next_offset in (False, 5), (True, AFTER_GAP):
-        broker = BackedUpBroker("final-%d" % next_offset, SETTINGS).start()
+def test_the_round_of_a_clean_stop_does_not_replace_lost_checkpoints() -> None:
+    """A later run has used offset 5. In the first case, neither the directory nor the bucket shows that run."""
+    for is_old_copy, reaches_bucket in (True, False), (True, True), (False, False):
+        broker = BackedUpBroker("final-%d-%d" % (is_old_copy, reaches_bucket), SETTINGS).start()
         create(broker.client(), "t")
         values = broker.fill("t", 5)
         broker.stop()
-        if has_later_run:
-            broker.settings += ["penstock.tier.backup=false", "penstock.tier.url="]
-            assert produce_when_online(broker.start(), "t") == 5
-            broker.stop()
-            del broker.settings[-2:]
+        shutil.copytree(broker.dir, broker.dir + ".copy")
+        settings = broker.settings
+        if not reaches_bucket:
+            broker.settings = [*settings, "penstock.tier.backup=false", "penstock.tier.url="]
+        assert produce_when_online(broker.start(), "t") == 5
+        broker.stop()
+        broker.settings = settings
+        if is_old_copy:
+            shutil.rmtree(broker.dir)
+            os.rename(broker.dir + ".copy", broker.dir)
         lose_files(broker, "*-offset-checkpoint", "t-0/0*")
         broker.offline("recover", "--from", broker.url, broker.dir)
-        assert produce_when_online(broker.start(), "t") == next_offset
-        assert read_committed(broker.client(), "t") == [*values, b"new"] and broker.has_logged("log.end.missing") == has_later_run
+        assert produce_when_online(broker.start(), "t") == AFTER_GAP, (is_old_copy, reaches_bucket)
+        assert read_committed(broker.client(), "t") == [*values, b"new"] and broker.has_logged("log.end.missing")
         broker.kill()
-
-
-def test_an_old_copy_does_not_trust_its_clean_stop() -> None:
-    broker = BackedUpBroker("old-copy", SETTINGS).start()
-    create(broker.client(), "t")
-    broker.fill("t", 5)
-    broker.stop()
-    shutil.copytree(broker.dir, broker.dir + ".copy")
-    assert produce_when_online(broker.start(), "t") == 5
-    broker.stop()
-    shutil.rmtree(broker.dir)
-    os.rename(broker.dir + ".copy", broker.dir)
-    lose_files(broker, "*-offset-checkpoint", "t-0/0*")
-    broker.offline("recover", "--from", broker.url, broker.dir)
-    assert produce_when_online(broker.start(), "t") == AFTER_GAP
-    broker.kill()
 
 
 def test_a_clean_stop_can_hide_an_offline_partition_from_the_checkpoints() -> None:
@@ -553,7 +542,6 @@ run(test_a_killed_start_loses_nothing, test_an_emptied_folder_keeps_the_records_
     test_the_operator_need_not_wait_for_the_store, test_files_that_are_lost_after_a_kill_leave_a_gap,
     test_recover_keeps_the_records_that_only_the_bucket_had, test_a_round_counts_although_a_kill_has_prevented_its_check,
     test_a_folder_without_segments_is_given_up_like_a_missing_one, test_recover_names_the_backup_for_a_folder_without_segments,
-    test_the_round_of_a_clean_stop_replaces_lost_checkpoints, test_an_old_copy_does_not_trust_its_clean_stop,
-    test_a_clean_stop_can_hide_an_offline_partition_from_the_checkpoints,
+    test_the_round_of_a_clean_stop_does_not_replace_lost_checkpoints, test_a_clean_stop_can_hide_an_offline_partition_from_the_checkpoints,
     test_a_crash_can_hide_a_young_partition_from_the_checkpoints, test_the_advice_for_a_tiered_folder_does_not_contradict_itself,
     test_the_bucket_fills_a_gap_later, test_a_log_that_awaits_its_repair_is_no_failure_of_the_backup, test_the_refill_pauses_for_a_saturated_disk)
