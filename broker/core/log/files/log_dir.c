@@ -494,7 +494,7 @@ bool log_dir_needs_cleanup(const struct log_dir *dir)
 
 bool log_dir_was_just_full(const struct log_dir *dir)
 {
-    return log_dir_is_full(dir) || dir->recent_checks > 0;
+    return dir != NULL && (log_dir_is_full(dir) || dir->recent_checks > 0);
 }
 
 bool log_dir_reclaims_space(const struct log_dir *dir)

@@ -72,9 +72,9 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
 bool log_dir_is_full(const struct log_dir *dir);
 #define LOG_DIR_INODES_MIN 8                           /* what a new partition needs */
 bool log_dir_needs_cleanup(const struct log_dir *dir); /* it is full, or lacks inodes; false for NULL */
-/* Whether the directory has been full within the last five minutes. Any thread. */
+/* Whether the directory has been full within the last five minutes. False for NULL. Any thread. */
 bool log_dir_was_just_full(const struct log_dir *dir);
-/* Whether deleted records must give up their space at once. The first partitions of a deletion can end the
+/* Whether an emptied active segment must give up its space. The first partitions of a deletion can end the
  * full state, so this lasts from that state until a tenth of the disk has been free for five minutes. False
  * for NULL. Any thread. */
 bool log_dir_reclaims_space(const struct log_dir *dir);

@@ -259,7 +259,7 @@ static bool is_item_wanted(const struct trash_item *item, const char *folder_pat
     if (folder_path != NULL)
         return item->failure == NULL && is_inside_folder(item->path, folder_path);
     return item->due_us <= now_us ||
-           (item->failure == NULL && (log_dir_needs_cleanup(item->dir) || log_dir_reclaims_space(item->dir)));
+           (item->failure == NULL && (log_dir_needs_cleanup(item->dir) || log_dir_was_just_full(item->dir)));
 }
 
 /* Takes an item in this folder, or one that is due if folder_path is NULL. It must belong to `dir`, unless

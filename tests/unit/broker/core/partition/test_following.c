@@ -9,6 +9,7 @@
 #include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"
 #include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -763,6 +764,29 @@ static void a_disk_that_stays_nearly_full_keeps_obsolete_records_again(void **st
     assert_string_equal(saved(B, "obsolete"), "0 1");
 }
 
+static void a_disk_that_stays_nearly_full_delays_removals_again(void **state)
+{
+    struct trash *trash = trash_new(&logs[B].clock.clock, &posix_files);
+    const char *folder = log_dir_path(dirs[B]);
+
+    (void)state;
+    free_percent = 9;
+    log_dir_watch_space(dirs[B], INT64_MAX / 2, 200);
+    log_dir_watch_space(dirs[B], 0, 0);
+    file_put(path_in(folder, "early"), "x", 1);
+    assert_int_equal(trash_add(trash, dirs[B], path_in(folder, "early"), 60000), PST_OK);
+    assert_int_equal(trash_step(trash, NULL, 9), 1);
+
+    for (int second = 0; second < 300; second++)
+        log_dir_watch_space(dirs[B], 0, 0);
+    file_put(path_in(folder, "late"), "x", 1);
+    assert_int_equal(trash_add(trash, dirs[B], path_in(folder, "late"), 60000), PST_OK);
+    assert_int_equal(trash_step(trash, NULL, 9), 0);
+    manual_clock_advance_ms(&logs[B].clock, 60000);
+    assert_int_equal(trash_step(trash, NULL, 9), 1);
+    trash_free(trash);
+}
+
 static void a_folder_name_fits_and_is_parsed(void **state)
 {
     char partition_path[300] = "/data/";
@@ -1190,6 +1214,7 @@ int main(void)
         PLAIN(a_deletion_does_not_wait_for_the_truncation),
         PLAIN(obsolete_records_also_go_just_after_the_disk_was_full),
         PLAIN(a_disk_that_stays_nearly_full_keeps_obsolete_records_again),
+        PLAIN(a_disk_that_stays_nearly_full_delays_removals_again),
         PLAIN(without_hard_links_what_is_left_of_the_segments_is_copied),
         PLAIN(after_an_io_error_the_records_are_still_in_the_log),
         PLAIN(a_log_that_ends_before_the_leaders_start_is_set_aside),
