@@ -100,19 +100,54 @@ static void print_record_deletion(const struct cli *cli, const struct pst_record
     }
 }
 
-/* The deletion has succeeded, so it is no error if the brokers do not tell this user their sizes. */
-static void note_held_bytes(const struct records_command *command)
+static bool has_replica_on_broker(const struct pst_topic_info *topic, int32_t broker)
+{
+    for (size_t i = 0; i < topic->partition_count; i++)
+        for (size_t k = 0; k < topic->partitions[i].replica_count; k++)
+            if (topic->partitions[i].replicas[k] == broker)
+                return true;
+    return false;
+}
+
+/* Returns false if the broker does not tell its sizes. */
+static bool add_held_bytes(const struct records_command *command, int32_t broker, uint64_t *bytes)
 {
     const struct pst_log_dirs *found;
-    uint64_t bytes = 0;
 
-    if (pst_describe_log_dirs(command->cli.client, -1, HELD_BYTES_MS, &found, NULL) != 0)
-        return;
+    if (pst_describe_log_dirs(command->cli.client, broker, HELD_BYTES_MS, &found, NULL) != 0)
+        return false;
     for (size_t i = 0; i < found->count; i++)
         for (size_t k = 0; k < found->dirs[i].replica_count; k++)
             if (strcmp(found->dirs[i].replicas[k].topic, command->topic) == 0)
-                bytes += (uint64_t)found->deleted_bytes[i][k];
+                *bytes += (uint64_t)found->deleted_bytes[i][k];
     pst_result_free(found);
+    return true;
+}
+
+/* A broker that does not respond delays the command, so only the topic's brokers are asked.  Returns 0 if
+ * the sum is unknown. */
+static uint64_t count_held_bytes(const struct records_command *command)
+{
+    struct pst_client *client = command->cli.client;
+    const struct pst_cluster *cluster = NULL;
+    const struct pst_topics *topics = NULL;
+    uint64_t bytes = 0;
+    bool is_known = pst_describe_topics(client, &command->topic, 1, HELD_BYTES_MS, &topics, NULL) == 0 &&
+                    topics->count == 1 && pst_describe_cluster(client, HELD_BYTES_MS, &cluster, NULL) == 0;
+
+    for (size_t i = 0; is_known && i < cluster->broker_count; i++)
+        if (has_replica_on_broker(topics->topics, cluster->brokers[i].id))
+            is_known = add_held_bytes(command, cluster->brokers[i].id, &bytes);
+    pst_result_free(cluster);
+    pst_result_free(topics);
+    return is_known ? bytes : 0;
+}
+
+/* The deletion has succeeded, so it is no error if the brokers do not tell this user their sizes. */
+static void note_held_bytes(const struct records_command *command)
+{
+    uint64_t bytes = count_held_bytes(command);
+
     if (bytes >= HELD_BYTES_MIN)
         cli_printf(stderr,
                    "Deleted records of %s still hold %.1f MB.  A broker frees a segment when all its "

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Fetching from the closest replica, throttled reassignments, and preferred leader elections."""
+"""Fetching from the closest replica, throttled reassignments, preferred leader elections, and a deletion beside a paused broker."""
 import json
 import os
 
@@ -7,6 +7,7 @@ from tests.cluster.nodes import Cluster, eventually
 from tests.harness import penstock
 from tests.harness.batches import batch
 from tests.harness.client import Client, fetch_request, fetch_result
+from tests.harness.full_disks import run_printed
 from tests.harness.messages import ask
 from tests.harness.penstock import run
 
@@ -83,8 +84,17 @@ def leadership_returns_to_the_preferred_replica() -> None:
     eventually(lambda: cluster.tool(*elect) and [leader_of("prefers", i) for i in range(3)] == preferred, 60)
 
 
+def a_deletion_asks_only_the_brokers_of_its_topic() -> None:
+    client = cluster.brokers[1].client()
+    assert client.create_topic("trimmed", [[1]])[0] == 0
+    eventually(lambda: client.produce("trimmed", batch([bytes(500000)]))[0] == 0)
+    with cluster.brokers[3].suspended():
+        done = run_printed("penstock records delete trimmed -p 0 -o 1 -b 127.0.0.1:%d" % cluster.brokers[1].port)
+    assert done.returncode == 0 and "still hold 0.5 MB" in done.stderr, done
+
+
 with Cluster() as cluster:
     for node_id in (1, 2, 3):
         cluster.add(node_id, ["broker.rack=rack%d" % node_id, SELECTOR]).start()
     run(consumers_read_in_their_own_rack, a_partition_moves_under_a_throttle, leadership_returns_to_the_preferred_replica,
-        every_partition_of_a_large_topic_is_followed)
+        every_partition_of_a_large_topic_is_followed, a_deletion_asks_only_the_brokers_of_its_topic)
