@@ -7,6 +7,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
+#include <time.h>
 
 /* Describes a key store or a trust store. */
 struct store_kind {
@@ -99,6 +100,22 @@ static enum pst_status read_store_file(const struct tls_store *store, const stru
     return status;
 }
 
+/* After a renewal, either the key's text or the certificate setting may still have the old certificate, and
+ * the first match counts.  So the setting's certificates, which begin at `first`, move to the front unless
+ * they have expired. */
+static void prefer_certificate_setting(struct stack_st_X509 *all, int first)
+{
+    for (int i = first, front = 0; i < sk_X509_num(all); i++) {
+        X509 *certificate = sk_X509_value(all, i);
+
+        if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL)) <= 0)
+            continue;
+        for (int k = i; k > front; k--)
+            (void)sk_X509_set(all, k, sk_X509_value(all, k - 1));
+        (void)sk_X509_set(all, front++, certificate);
+    }
+}
+
 static enum pst_status read_settings_text(const struct tls_store *store, const struct store_kind *kind,
                                           struct tls_items *ret, struct buf *reason)
 {
@@ -112,10 +129,8 @@ static enum pst_status read_settings_text(const struct tls_store *store, const s
     if (status == PST_OK)
         status =
             tls_pem_read(str_of(or_empty(store->certificates)), ret->key != NULL ? NULL : "", ret, reason);
-    /* After a renewal, the key's text may still have the old certificate.  The first match counts, so the
-     * certificates of that text go last. */
-    for (int i = 0; i < beside_key && status == PST_OK; i++)
-        status = tls_items_add(ret, sk_X509_shift(ret->certificates), reason);
+    if (status == PST_OK && beside_key > 0)
+        prefer_certificate_setting(ret->certificates, beside_key);
     return status;
 }
 
