@@ -51,7 +51,7 @@ static bool make_room_for_input(struct lines *lines)
 }
 
 /* Returns false after printing an error. */
-static bool check_unread_size(const struct lines *lines)
+static bool check_unread_size(struct lines *lines)
 {
     long long limit = lines->record_bytes_max + LINES_SPARE_BYTES;
 
@@ -65,6 +65,14 @@ static bool check_unread_size(const struct lines *lines)
     if (lines->number == 0 && lines->cr_advice == NULL &&
         memrchr(lines->unread + lines->unread_bytes - limit, '\r', (size_t)limit) != NULL)
         return true;
+    if (lines->may_skip_text) {
+        cli_error(
+            lines->cli,
+            "warning: %s: record %llu has more than %lld bytes of input, and may exceed max.request.size",
+            lines->name, (unsigned long long)lines->number + 1, limit);
+        lines->record_bytes_max = LINES_RECORD_BYTES_MAX;
+        return true;
+    }
     if (lines->record_bytes_max == 0)
         cli_error(lines->cli, "%s: line %llu has more than %lld bytes", lines->name,
                   (unsigned long long)lines->number + 1, limit);

@@ -24,6 +24,9 @@ struct lines {
     /* The most input that the producer could accept as one record, or 0 if the lines are not records. Reading
      * fails when a line exceeds this by LINES_SPARE_BYTES, or exceeds LINES_RECORD_BYTES_MAX. */
     int64_t record_bytes_max;
+    /* The caller may skip any amount of a line.  The first line beyond record_bytes_max then only causes a
+     * warning, and that limit is lifted. */
+    bool may_skip_text;
     /* Called before each wait for input; may be NULL.  Returns true to be called again in a few milliseconds.
      */
     bool (*before_wait)(void *arg);

@@ -599,15 +599,19 @@ static const char *advise_on_cr(const struct produce *produce)
     return produce->input_format != NULL ? "end the format with \\r" : "add -D '\\r'";
 }
 
+static bool parses_fields(const struct produce *produce)
+{
+    return produce->cli.json || produce->input_format != NULL;
+}
+
 static int64_t largest_record_input(const struct produce *produce)
 {
-    bool is_converted = produce->cli.json || produce->input_format != NULL;
-
     /* A schema can encode a name of any length in one byte. */
     if (serializer_encodes(&produce->serializers.parts[RECORD_KEY]) ||
         serializer_encodes(&produce->serializers.parts[RECORD_VALUE]))
         return LINES_RECORD_BYTES_MAX;
-    return cli_setting_number(&produce->cli, "max.request.size") * (is_converted ? TEXT_FACTOR_MAX : 1);
+    return cli_setting_number(&produce->cli, "max.request.size") *
+           (parses_fields(produce) ? TEXT_FACTOR_MAX : 1);
 }
 
 static bool send_file(struct produce *produce, const char *name)
@@ -619,6 +623,7 @@ static bool send_file(struct produce *produce, const char *name)
                           .delimiter = produce->delimiter,
                           .cr_advice = advise_on_cr(produce),
                           .record_bytes_max = largest_record_input(produce),
+                          .may_skip_text = parses_fields(produce),
                           .before_wait = print_delivered_offsets,
                           .arg = produce};
 
