@@ -14,7 +14,7 @@
 
 #define VALUE_BYTES_MAX   32000 /* with "User:", it fits a string of the protocol */
 #define MERGED_FIELDS_MAX 256
-#define NESTING_MAX       100
+#define NESTING_MAX       5000
 #define RESOURCE_FIELDS   "topic, group, transactional-id, cluster, delegation-token, user"
 #define QUOTA_FIELDS                                                                                         \
     "producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate, "                 \
