@@ -262,6 +262,8 @@ int queues_receive(void *arg)
         return CLI_FAILED;
     arena_clear(command->client.arena);
     cli_disconnect(&command->cli); /* the consumer connects with settings of its own */
+    /* A queue keeps its failed jobs, so a stray job with a schema's prefix need not stop all workers. */
+    consume.deserializers.may_lack_registry = true;
     consume.cli = command->cli;
     consume.cli.argv++;
     consume.cli.argc--;

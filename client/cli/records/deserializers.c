@@ -255,8 +255,8 @@ void deserializers_run(struct deserializers *it, const struct pst_message *messa
                 snprintf(it->problem_text, sizeof it->problem_text, "its %s: %s",
                          part == RECORD_KEY ? "key" : "value", ret[part].decoded.problem);
             it->problem = it->problem_text;
-            it->is_registry_problem |=
-                ret[part].decoded.is_registry_problem || ret[part].decoded.needs_registry;
+            it->is_registry_problem |= ret[part].decoded.is_registry_problem ||
+                                       (ret[part].decoded.needs_registry && !it->may_lack_registry);
         } else if (++it->failures <= FAILURES_SHOWN) {
             cli_error(it->cli, "%s %d offset %lld: the %s is printed as it is: %s", message->topic,
                       message->partition, (long long)message->offset, part == RECORD_KEY ? "key" : "value",

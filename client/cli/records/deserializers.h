@@ -16,6 +16,7 @@ struct deserializers {
     /* The failures for which the caller drops the record's output and reports `problem`.  They do not count
      * in `failures`. */
     enum { REFUSES_NOTHING, REFUSES_REGISTRY_PROBLEMS, REFUSES_ALL_PROBLEMS } refuses;
+    bool may_lack_registry;   /* without a registry, a value that names a schema is only a bad record */
     const char *problem;      /* such a failure of the last record, or NULL; valid until the next record */
     bool is_registry_problem; /* the cause of `problem` is a failed or missing registry */
 

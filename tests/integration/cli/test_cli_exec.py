@@ -278,10 +278,10 @@ def a_worker_reaps_the_processes_that_it_inherits():
         assert penstock(line + " -e" + executing(PRINT)) == b""
 
 
-def a_worker_without_a_registry_stops():
+def without_a_registry_only_a_queue_goes_on():
     registry = MockRegistry()
     record = framed(registry.add('"string"')["id"], avro_text("good"))
-    lines = workers("forgotten", 1)
+    *lines, queued = workers("forgotten", 1)
     for topic in "forgotten", "forgotten-queue":
         assert broker.client().produce(topic, batch([record]))[0] == 0
     for line in lines:
@@ -289,6 +289,9 @@ def a_worker_without_a_registry_stops():
         assert penstock(line + " -s auto", status=1, says="add --registry URL; stopping") == b"0:1\n"
         assert penstock(line + " -s value=protobuf", status=1, says="add --registry URL; stopping") == b""
         assert penstock(line + " -X %s --registry %s" % (PATIENT, registry.url)) == b'"good":1\n'
+    penstock("queues send forgotten-queue later")
+    assert penstock(queued + " -e -s auto" + executing(PRINT), status=1, says="add --registry URL") == b"0\nlater\n"
+    assert "add --registry URL" in dead_letters("forgotten-queue", 1).popitem()[1]
     assert record in penstock("consume -G printing forgotten -o beginning -e -s auto", status=1, says="printed as it is")
     registry.stop()
 
@@ -596,7 +599,7 @@ def mistakes_are_explained():
 
 
 try:
-    run(a_full_output_does_not_repeat_a_job_without_limit, a_worker_reaps_the_processes_that_it_inherits, a_worker_without_a_registry_stops,
+    run(a_full_output_does_not_repeat_a_job_without_limit, a_worker_reaps_the_processes_that_it_inherits, without_a_registry_only_a_queue_goes_on,
         a_format_without_a_chosen_ending_gets_the_notice, a_flag_that_becomes_a_value_gets_a_warning,
         the_check_accepts_what_the_shell_can_run, a_job_that_was_not_handed_over_keeps_its_attempts, any_process_of_a_command_can_stop_the_worker,
         an_idle_connection_is_probed_within_a_minute, only_the_user_adds_a_newline_to_a_binary_value, only_the_parts_of_the_input_are_decoded,
