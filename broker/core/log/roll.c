@@ -99,9 +99,17 @@ static bool take_seal(struct log *log, struct seal_job *seal_job)
 
     pthread_mutex_lock(&log->state_lock);
     list_remove(&seal_job->link);
-    wanted = !seal_job->cancelled && !log_is_in(log, LOG_DELETED);
+    wanted = !seal_job->cancelled;
     pthread_mutex_unlock(&log->state_lock);
     return wanted;
+}
+
+/* A deletion must not wait for a seal's syncs. The backup may still read the deleted folder, however, and
+ * would report the zeros after the last batch as damage. A failure here only causes that report. */
+static void trim_deleted_segment(struct segment *segment)
+{
+    if (segment_ready(segment) == PST_OK)
+        (void)!segment_trim_unsynced(segment, segment->size_bytes);
 }
 
 /* Trims and syncs the rolled segment, then writes its indexes and the snapshot. Afterwards recovery begins
@@ -111,11 +119,16 @@ static void seal(struct worker_job *job)
     struct seal_job *seal_job = CONTAINER_OF(job, struct seal_job, job);
     struct log *log = seal_job->log;
     enum pst_status status;
+    bool is_wanted;
 
     pthread_mutex_lock(&log->seal_lock);
-    /* After a truncation the segment is active again, or has another seal job. A deletion would wait
-     * for the sync of records that nobody needs. */
-    if (!take_seal(log, seal_job)) {
+    /* After a truncation the segment is active again, or has another seal job. */
+    is_wanted = take_seal(log, seal_job);
+    if (is_wanted && log_is_in(log, LOG_DELETED)) {
+        trim_deleted_segment(seal_job->segment);
+        is_wanted = false;
+    }
+    if (!is_wanted) {
         pthread_mutex_unlock(&log->seal_lock);
         end_seal(seal_job);
         return;

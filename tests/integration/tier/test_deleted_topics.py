@@ -62,6 +62,25 @@ def test_the_records_since_the_last_round_come_back():
     broker.look("verify")
 
 
+def test_a_segment_that_waited_for_its_seal_is_not_damaged():
+    broker = BackedUpBroker("unsealed", FREQUENT, faults=True).start()
+    client, wanted = broker.client(), [bytes([number]) * 30000 for number in range(40)]
+    create(client, "t", {"segment.bytes": str(1 << 20)})
+    wait_for(lambda: len(broker.manifests()) >= 2, "the first round")
+    broker.fail("write_back", "/t-0/", "HOLD")
+    for value in wanted:
+        assert client.produce("t", batch([value]))[0] == 0
+    wait_for(lambda: any(line["endOffset"] == len(wanted) for line in broker.look("show").of("partition")), "a round with both segments")
+    assert client.delete_topic("t") == 0
+    wait_for(lambda: not Path(broker.dir, "t-0").exists(), "the deletion")
+    broker.work()
+    wait_until_saved(broker)
+    assert " log.damaged " not in broker.text()
+    broker.undelete("t")
+    assert broker.values("t") == wanted
+    broker.stop()
+
+
 def test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill():
     broker = BackedUpBroker("outage", SELDOM).start()
     wait_for(lambda: len(broker.manifests()) >= 2, "the first round")
@@ -413,4 +432,5 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_folders_that_are_removed_during_an_outage_never_reach_the_bucket, test_positions_and_job_states_outlast_compaction_during_an_outage,
     test_positions_stay_until_the_backup_knows_of_the_deletion, test_deleted_offsets_stay_deleted,
     test_a_deleted_group_stays_deleted, test_the_first_groups_may_be_newer_than_the_last_round,
+    test_a_segment_that_waited_for_its_seal_is_not_damaged,
     test_an_erasure_waits_for_the_latest_deletions, test_release_0_5_goes_on_with_such_a_bucket)
