@@ -328,10 +328,11 @@ static const struct cli_flag *find_common_flag(const struct cli_syntax *syntax, 
     return cli_flag_find(common_flags, COMMON_FLAG_COUNT, letter, name);
 }
 
-/* The shell turns -D'' into -D, which takes the next word as its value.  A script may mean that word as text,
- * so the command goes on. */
-static void warn_of_swallowed_flag(const struct flag_parser *parser, const struct cli_flag *option,
-                                   const char *word)
+/* The shell turns -D'' into -D, which takes the next word as its value.  If that word is --exec or --dry-run,
+ * the command would finish records that nothing has handled.  Other flags may be meant as text.  Returns
+ * CLI_OK or CLI_USAGE. */
+static int check_swallowed_flag(const struct flag_parser *parser, const struct cli_flag *option,
+                                const char *word)
 {
     const struct cli_flag *swallowed;
     struct str name;
@@ -339,17 +340,22 @@ static void warn_of_swallowed_flag(const struct flag_parser *parser, const struc
 
     if (parser->round != LAST_ROUND || option->letter == '\0' || word[0] != '-' || word[1] == '\0' ||
         !str_list_has(STR_LITERAL("delimiter,key-delimiter,format"), str_of(option->name)))
-        return;
+        return CLI_OK;
     letter = word[1] == '-' ? '\0' : word[1];
     name = str_of_bytes(word + 2, strcspn(word + 2, "="));
     swallowed = find_own_flag(parser, letter, name);
     if (swallowed == NULL)
         swallowed = find_common_flag(parser->cli->syntax, letter, name);
     if (swallowed == NULL || (letter != '\0' && word[2] != '\0'))
-        return;
+        return CLI_OK;
+    if (str_list_has(STR_LITERAL("exec,dry-run,validate-only"), name))
+        return cli_usage(parser->cli,
+                         "-%c would take %s as its value; for an empty value, write -%c '' with a space",
+                         option->letter, word, option->letter);
     cli_error(parser->cli,
               "warning: -%c takes %s as its value; for an empty value, write -%c '' with a space",
               option->letter, word, option->letter);
+    return CLI_OK;
 }
 
 /* Parses one flag. `rest` is the remainder of its argument, or NULL or "" if there is none. Sets *ret_used
@@ -378,7 +384,8 @@ static int read_option(struct flag_parser *parser, char letter, struct str name,
         if (parser->at + 1 == parser->argc)
             return cli_usage(parser->cli, "option '%s' needs a value", parser->argv[parser->at]);
         value = parser->argv[++parser->at];
-        warn_of_swallowed_flag(parser, option, value);
+        if (check_swallowed_flag(parser, option, value) != CLI_OK)
+            return CLI_USAGE;
     }
     if (is_common && (option->letter == 'h' || cluster_flag_name(option, value) != NULL))
         parser->skips_profile = true;

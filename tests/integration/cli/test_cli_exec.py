@@ -304,11 +304,10 @@ def a_format_without_a_chosen_ending_gets_the_notice():
     assert penstock(line + executing("cat", r"-f '%s\n'")) == b"2\n"
 
 
-def a_flag_that_becomes_a_value_gets_a_warning():
-    fill("literal", 1)
-    for words, output in ("-D --exec", b"0--exec"), ("-K --exec=cat", b"--exec=cat0\n"), ("-f --exec", b"--exec"), ("-D --dry-run", b"0--dry-run"):
-        assert penstock("consume literal -q -o beginning -c 1 " + words, says="'' with a space") == output
+def an_empty_value_does_not_swallow_the_command():
     for line in workers("swallowed", 4):
+        for words in "-D'' --exec cat", "-D'' --exec=cat", "-K'' --exec cat", "-f'' --exec cat", "-D'' --dry-run":
+            assert penstock(line + " -e " + words, status=2, says="'' with a space") == b""
         assert penstock(line + " -c 1 -D'' -e", says="warning: -D takes -e") == b"0-e"
         for words, output in ("-D --", b"1--"), ("-D -end-", b"2-end-"), ("--delimiter=--exec", b"3--exec"):
             assert penstock(line + " -c 1 " + words) == output
@@ -600,7 +599,7 @@ def mistakes_are_explained():
 
 try:
     run(a_full_output_does_not_repeat_a_job_without_limit, a_worker_reaps_the_processes_that_it_inherits, without_a_registry_only_a_queue_goes_on,
-        a_format_without_a_chosen_ending_gets_the_notice, a_flag_that_becomes_a_value_gets_a_warning,
+        a_format_without_a_chosen_ending_gets_the_notice, an_empty_value_does_not_swallow_the_command,
         the_check_accepts_what_the_shell_can_run, a_job_that_was_not_handed_over_keeps_its_attempts, any_process_of_a_command_can_stop_the_worker,
         an_idle_connection_is_probed_within_a_minute, only_the_user_adds_a_newline_to_a_binary_value, only_the_parts_of_the_input_are_decoded,
         a_read_loop_finishes_no_job_unhandled, each_record_runs_once, the_file_of_an_application_does_not_prevent_commits,
