@@ -1,4 +1,4 @@
-# Publishes the files of `make release` for a tag such as v0.9.0. conf/packages/README.md describes the procedure.
+# Publishes the files of `make release` for a tag such as v0.9.0. .github/CONTRIBUTING.md has the steps.
 name: Release
 
 on:
