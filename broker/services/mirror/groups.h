@@ -10,7 +10,8 @@
 
 struct describe_log_dirs_response;
 
-/* The rounds begin when mirror->source has metadata. Returns NULL if memory or threads run out. */
+/* The reactor must run already. The rounds begin when mirror->source has metadata. Returns NULL if memory or
+ * threads run out. */
 struct mirror_groups *mirror_groups_new(struct mirror *mirror);
 /* Waits for the current round. Call it after source_stop, while the reactor runs, and not on the reactor or
  * the control thread. Accepts NULL. */

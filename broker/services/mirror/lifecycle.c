@@ -24,7 +24,7 @@ static void avoid_source_producer_ids(struct mirror *mirror)
     metadata_skip_producer_ids(mirror->api->metadata, unused_producer_id(now_ms * 1000, now_ms));
 }
 
-/* Creates the parts that need a source. The thread does not run yet. */
+/* Creates the source and the topics. The thread does not run yet. */
 static enum pst_status create_parts(struct mirror *mirror, struct buf *messages)
 {
     const struct api_env *api = mirror->api;
@@ -36,8 +36,7 @@ static enum pst_status create_parts(struct mirror *mirror, struct buf *messages)
     if (metadata_is_standalone(api->metadata))
         avoid_source_producer_ids(mirror);
     mirror->topics = mirror_topics_new(api, &mirror->reactor, mirror->source, api->options->mirror_topics);
-    mirror->groups = mirror_groups_new(mirror);
-    return mirror->topics == NULL || mirror->groups == NULL ? PST_NOMEM : PST_OK;
+    return mirror->topics == NULL ? PST_NOMEM : PST_OK;
 }
 
 /* Starts the work of the parts that need a source, once the broker serves. */
@@ -103,6 +102,10 @@ enum pst_status mirror_new(const struct api_env *api, struct buf *messages, stru
         status = create_parts(mirror, messages);
     if (status == PST_OK)
         status = reactor_start(&mirror->reactor);
+    if (status == PST_OK && mirror->source != NULL) {
+        mirror->groups = mirror_groups_new(mirror);
+        status = mirror->groups == NULL ? PST_NOMEM : PST_OK;
+    }
     if (status != PST_OK) {
         mirror_free(mirror);
         return status;
