@@ -3,8 +3,9 @@
 cd "$(dirname "$0")/../.." || exit 1
 command -v cppcheck >/dev/null || { echo "cppcheck is not installed: run conf/deps.sh --develop"; exit 1; }
 generated=$1
+# With -j, cppcheck checks each file by itself. Version 2.10 then waits a second before it starts a further job, so xargs keeps the CPUs busy.
 check() {
-    xargs cppcheck --quiet --std=c11 -j 2 -I. -I"$generated" -D_GNU_SOURCE -D__x86_64__ -DPENSTOCK_VERSION='"x"' \
+    xargs -n 40 -P "$(nproc)" cppcheck --quiet --std=c11 -j 2 -I. -I"$generated" -D_GNU_SOURCE -D__x86_64__ -DPENSTOCK_VERSION='"x"' \
         -D'__typeof__(x)=any_type' --enable=warning,portability --inline-suppr --error-exitcode=1 \
         --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective --suppress='*:*/gen/*' \
         --suppress=nullPointerArithmeticRedundantCheck "$@"

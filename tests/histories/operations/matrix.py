@@ -61,12 +61,13 @@ OPERATIONS = {
 }
 WITHOUT_JAVA = [name for name, operation in OPERATIONS.items() if operation.apply.__module__ != with_java.__name__]
 JAVA_CASES = ["promote,replace-node+busy+transaction", "restore,promote,replace-node+twice+interrupted", "restore,kafka,kafka+busy+transaction"]
-CI_CASES = ["switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+transaction", "restore,fail-over+transaction",
+CI_CASES = ["recreate,erase-at-once+slow-backup",  # This case waits for most of a minute, so it starts first.
+            "switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+transaction", "restore,fail-over+transaction",
             "restore-stopped,recover+interrupted", "restart,repair,restore-stopped,remove-defaults,confirm-defaults+twice",
             "restore-earlier,restore-earlier", "crash+busy+transaction",
             "restore-stopped+clone", "undelete+transaction", "undelete-queues,undelete-linked", "undelete-queues+creating", "merge", "erase",
             "purge,delete-idle-groups", "purge+mailing", "start-compacting,delete-keys,wait", "delete-records,shorten-retention,recreate,wait",
-            "recreate,erase-at-once+slow-backup", "switch,recreate,switch",
+            "switch,recreate,switch",
             # These meet the known findings.
             "restart+disk-image", "restore,restore,restore", "crash,recreate,wait+uploading", "restore,start-compacting"]
 
