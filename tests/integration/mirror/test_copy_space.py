@@ -32,9 +32,11 @@ def a_full_disk_follows_the_start_of_the_source():
     create(source.client(), "orders")
     target = Target(source, "full", properties=FAST_SOURCE)
     target.dir = os.path.join(disk.path, "data")
-    target.start()
+    await_copy(source, target.start(), "orders", "clicks")
     for is_overtaken, is_killed in (False, False), (True, False), (False, True):
         fill(source, "clicks", 32)
+        # If the status still showed the previous round's full disk, the deletion would come too early to make room for the rest.
+        wait_for(lambda: end_offsets(source, "clicks")[0] - end_offsets(target, "clicks")[0] <= 4 * 8, "all but 8 MB of the copy", 60)
         wait_for(lambda: any("is full" in row["problem"] for row in mirror_report(target)["mirrorPartitions"]), "a full disk", 60)
         if is_killed:
             target.kill()
