@@ -31,7 +31,7 @@ def readme():
         lines.append("- " + sentence % tuple(cells))
     benchmarks = pathlib.Path(ROOT, "tests/bench/README.md").read_text(encoding="utf-8")
     ratio = re.search(r"(?s)<!-- production figures.*?\| all loads together \|[^\n]*\| ([\d.]+) \(", benchmarks)[1]
-    lines.append("- [With TLS and syncs](tests/bench/README.md#the-production-set-up), and without PGO, "
+    lines.append("- [With TLS and syncs](tests/bench/README.md#the-production-set-up), "
                  "the broker needs **%.0f %% of Kafka's CPU time**." % (100 * float(ratio)))
     text, count = re.subn(r"(?s)(<!-- figures: .*? -->\n).*?(<!-- end of figures -->)", lambda old: old[1] + "\n".join(lines) + "\n" + old[2],
                           README.read_text(encoding="utf-8"))
