@@ -101,14 +101,15 @@ static enum pst_status read_store_file(const struct tls_store *store, const stru
 }
 
 /* After a renewal, either the key's text or the certificate setting may still have the old certificate, and
- * the first match counts.  So the setting's certificates, which begin at `first`, move to the front unless
- * they have expired. */
+ * the first match counts.  So the setting's certificates, which begin at `first`, move to the front if
+ * they are valid now. */
 static void prefer_certificate_setting(struct stack_st_X509 *all, int first)
 {
     for (int i = first, front = 0; i < sk_X509_num(all); i++) {
         X509 *certificate = sk_X509_value(all, i);
 
-        if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL)) <= 0)
+        if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL)) <= 0 ||
+            ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), time(NULL)) > 0)
             continue;
         for (int k = i; k > front; k--)
             (void)sk_X509_set(all, k, sk_X509_value(all, k - 1));

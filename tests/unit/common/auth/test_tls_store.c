@@ -249,13 +249,14 @@ static void the_certificate_setting_overrides_a_certificate_beside_the_key(void 
     certificate = sk_X509_value(old.certificates, 0);
     assert_true(X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, (const uint8_t *)"renewed", -1, -1, 0));
     assert_true(X509_set_subject_name(certificate, name));
-    for (int days_left = -1; days_left <= 1; days_left += 2) {
+    for (int days_left = -1; days_left <= 3; days_left += 2) { /* expired, valid, not yet valid */
+        assert_non_null(X509_time_adj_ex(X509_getm_notBefore(certificate), days_left - 2, 0, NULL));
         assert_non_null(X509_time_adj_ex(X509_getm_notAfter(certificate), days_left, 0, NULL));
         assert_true(X509_sign(certificate, old.key, EVP_sha256()) && BIO_reset(pem) == 1);
         assert_true(PEM_write_bio_X509(pem, certificate) && BIO_write(pem, "", 1) == 1);
         BIO_get_mem_data(pem, &renewed);
         reading.store.certificates = renewed;
-        reading.subject = days_left < 0 ? "CN=EC broker,O=Example" : "CN=renewed";
+        reading.subject = days_left != 1 ? "CN=EC broker,O=Example" : "CN=renewed";
         expect_reading(&reading, tls_keys_read); /* the issuer still comes from the key's text */
     }
     X509_NAME_free(name);
