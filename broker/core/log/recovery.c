@@ -425,7 +425,8 @@ static enum pst_status restore_txn_indexes(struct scan *scan, unsigned end)
         segment_path_to(path, log->path, segment->base_offset, ".txnindex");
         status = restore_txn_index(scan, i, path, path_printf(temporary, "%s.tmp", path));
         segment_close_files(log->segments[i]); /* there may be thousands of segments */
-        if (status == PST_OK)
+        /* The backup also opens deleted logs, which have skipped the seals that write the indexes. */
+        if (status == PST_OK && !scan->opening->is_being_restored)
             LOG_WARN("log.txnindex.rebuilt", "file=%s aborted=%u", segment->path,
                      txn_index_count(segment->txns));
     }

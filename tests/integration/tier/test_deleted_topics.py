@@ -75,7 +75,7 @@ def test_a_segment_that_waited_for_its_seal_is_not_damaged():
     wait_for(lambda: not Path(broker.dir, "t-0").exists(), "the deletion")
     broker.work()
     wait_until_saved(broker)
-    assert " log.damaged " not in broker.text()
+    assert " log.damaged " not in broker.text() and " log.txnindex.rebuilt " not in broker.text()
     broker.undelete("t")
     assert broker.values("t") == wanted
     broker.stop()
