@@ -69,8 +69,9 @@ def only_the_stalled_directory_waits(broker, stall, can_evict=False):
 
     with stall():
         early = [start_producing(client, topic, b"early", timeout_ms=1) for client, topic in zip(early, "abc")]
-        wait_for(lambda: " log.dir.stalled " in broker.text(), "the stall", 60)
-        assert broker.readiness()[0] == 503 and "stalled" in broker.readiness()[1]
+        # On a busy machine, the log can already have a real stall that has ended.
+        wait_for(lambda: " log.dir.stalled " in broker.text() and "stalled" in broker.readiness()[1], "the stall", 60)
+        assert broker.readiness()[0] == 503
         assert [outcome(client) for client in early] == [None] * 3, "the clients of a stuck loop are told to connect again"
         late = [start_producing(broker.client(), "d", b"late", producer=(7 + i, 0, 0)) for i in range(8)]
         client = broker.client()
