@@ -723,6 +723,7 @@ install-files: install-library-files
 	install -m 644 LICENSE conf/penstock.properties $(DATA)/doc/penstock/
 	conf/packages/notices.sh >$(DATA)/doc/penstock/THIRD-PARTY-LICENSES
 	chmod 644 $(DATA)/doc/penstock/THIRD-PARTY-LICENSES
+	rm -rf "$(DATA)/doc/penstock/broker/docs" "$(DATA)/doc/penstock/client/docs" # an earlier release may have other pages
 	conf/man/install_manual.sh $(DATA)/doc/penstock
 	install -m 644 conf/prometheus/README.md $(addprefix conf/prometheus/,prometheus.yml rules.yml alerts.yml) $(DATA)/penstock/prometheus/
 	install -m 644 conf/grafana/* $(DATA)/penstock/grafana/

@@ -72,6 +72,8 @@ def files(tree):
 
 
 def the_tree_has_every_file_and_no_other():
+    os.makedirs(TREE + "/usr/share/doc/penstock/broker/docs", exist_ok=True)
+    open(TREE + "/usr/share/doc/penstock/broker/docs/page-of-an-earlier-release.md", "w").close()
     install()
     assert files(TREE) == sorted(FILES), set(files(TREE)) ^ set(FILES)
     assert output(PROGRAM, "--version").startswith("penstock ")
