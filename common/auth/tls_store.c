@@ -105,11 +105,13 @@ static enum pst_status read_store_file(const struct tls_store *store, const stru
  * they are valid now. */
 static void prefer_certificate_setting(struct stack_st_X509 *all, int first)
 {
+    int64_t now_s = time(NULL);
+
     for (int i = first, front = 0; i < sk_X509_num(all); i++) {
         X509 *certificate = sk_X509_value(all, i);
 
-        if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), time(NULL)) <= 0 ||
-            ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), time(NULL)) > 0)
+        if (tls_time_s(X509_get0_notAfter(certificate)) <= now_s ||
+            tls_time_s(X509_get0_notBefore(certificate)) > now_s)
             continue;
         for (int k = i; k > front; k--)
             (void)sk_X509_set(all, k, sk_X509_value(all, k - 1));
