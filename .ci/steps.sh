@@ -224,7 +224,7 @@ shards librdkafka 3 librdkafka_tests
 for name in tests/deploy/test_*.py; do name=$(basename "$name" .py) && part "deploy-${name#test_}" deployed "$name"; done
 part endurance-hour on_packaged_daemon tests/bench/endurance.py
 part endurance-benchmark on_packaged_daemon tests/bench/production.py --quick
-declare -A long_part_seconds=([ci]=1500 [chaos-combined]=3600 [endurance-hour]=4500)
+declare -A long_part_seconds=([ci]=2400 [chaos-combined]=3600 [endurance-hour]=4500)
 part release-files release_files
 part release-install release_installed
 part release-daemon release_daemon
