@@ -694,7 +694,14 @@ LIB      = $(DESTDIR)$(LIBDIR)
 DATA     = $(DESTDIR)$(PREFIX)/share
 UNIT     = $(DESTDIR)$(PREFIX)/lib/systemd/system
 SYSUSERS = $(DESTDIR)$(PREFIX)/lib/sysusers.d
-.PHONY: install-files
+.PHONY: install-files valid-destination
+
+# If the shell splits a path at a space, `rm -rf` deletes the folder that the first word names.
+install-library-files install-controller uninstall: valid-destination
+valid-destination:
+	@$(if $(filter 3,$(shell set -- $(DATA) $(LIB)/ $(DESTDIR)$(SYSCONFDIR)/; echo $$#)),:, \
+	    $(error DESTDIR, PREFIX, LIBDIR or SYSCONFDIR contains a space. Choose a path without one))
+
 install-library-files:
 	install -d $(LIB)/pkgconfig $(LIB)/cmake/Penstock $(DESTDIR)$(PREFIX)/include/penstock
 	install -m 644 $(CLIENT_A) $(LIB)/
@@ -723,7 +730,7 @@ install-files: install-library-files
 	install -m 644 LICENSE conf/penstock.properties $(DATA)/doc/penstock/
 	conf/packages/notices.sh >$(DATA)/doc/penstock/THIRD-PARTY-LICENSES
 	chmod 644 $(DATA)/doc/penstock/THIRD-PARTY-LICENSES
-	rm -rf "$(DATA)/doc/penstock/broker/docs" "$(DATA)/doc/penstock/client/docs" # an earlier release may have other pages
+	rm -rf $(DATA)/doc/penstock/broker/docs $(DATA)/doc/penstock/client/docs # an earlier release may have other pages
 	conf/man/install_manual.sh $(DATA)/doc/penstock
 	install -m 644 conf/prometheus/README.md $(addprefix conf/prometheus/,prometheus.yml rules.yml alerts.yml) $(DATA)/penstock/prometheus/
 	install -m 644 conf/grafana/* $(DATA)/penstock/grafana/

@@ -88,6 +88,22 @@ def the_library_installs_alone():
     assert files(tree) == []
 
 
+def a_space_in_the_destination_deletes_no_other_folder():
+    """Both halves of each path are inside the test's folder, in case the shell splits it. With -i, make goes on after a failed command."""
+    bystander = os.path.join(TMP, "bystander")
+    os.makedirs(bystander + "/kept")
+    spaced = "%s %s/second" % (bystander, os.path.abspath(TMP))
+    for target in "uninstall", "install-controller", "install-files":
+        try:
+            make(target, spaced, "-i")
+        except subprocess.CalledProcessError:
+            assert os.listdir(bystander) == ["kept"] and not os.path.exists(TMP + "/second")
+        else:
+            raise AssertionError("make %s has accepted the path" % target)
+    make("install-files", spaced.replace(" ", "\\ "))
+    assert files(spaced) == sorted(FILES)
+
+
 def the_library_builds_without_the_packages_of_the_broker():
     """A dry run for an empty build folder names the sources, and the preprocessor names their headers."""
     empty = os.path.join(TMP, "empty")
@@ -247,7 +263,7 @@ def the_c_example_works(source, port):
 
 
 run(the_tree_has_every_file_and_no_other, the_library_installs_alone, the_library_builds_without_the_packages_of_the_broker,
-    a_second_installation_keeps_the_configuration, both_paths_of_the_daemon_work_in_each_layout,
+    a_space_in_the_destination_deletes_no_other_folder, a_second_installation_keeps_the_configuration, both_paths_of_the_daemon_work_in_each_layout,
     uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
     manuals_list_every_option_and_command, bash_completes_commands_options_and_topics,
     the_installed_library_works)
