@@ -284,6 +284,9 @@ static void expose_to_power_cut(struct job *job, const struct stored_job *stored
         job->arrived_us = 0;
         job->copy_count = 0;
     }
+    /* An earlier cut has caused a second copy, and this cut takes it, so the relay may write it again. */
+    if (was_in_queue && stored->has_taken_copy && job->copy_count > 1)
+        job->copy_count--;
 }
 
 /* A lock that has expired is still on the disk if the disk had no room for its expiry. */
