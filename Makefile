@@ -698,8 +698,9 @@ SYSUSERS = $(DESTDIR)$(PREFIX)/lib/sysusers.d
 
 # If the shell splits a path at a space, `rm -rf` deletes the folder that the first word names.
 install-library-files install-controller uninstall: valid-destination
+install-files: SETTINGS_DIR = $(DESTDIR)$(SYSCONFDIR)
 valid-destination:
-	@$(if $(filter 3,$(shell set -- $(DATA) $(LIB)/ $(DESTDIR)$(SYSCONFDIR)/; echo $$#)),:, \
+	@$(if $(filter 3,$(shell set -- $(DATA) $(LIB)/ $(SETTINGS_DIR)/; echo $$#)),:, \
 	    $(error DESTDIR, PREFIX, LIBDIR or SYSCONFDIR contains a space. Choose a path without one))
 
 install-library-files:

@@ -104,6 +104,21 @@ def a_space_in_the_destination_deletes_no_other_folder():
     assert files(spaced) == sorted(FILES)
 
 
+def a_space_in_the_folder_of_the_settings_stops_only_their_installation():
+    tree = os.path.join(TMP, "spaced-settings")
+    option = "SYSCONFDIR=/etc %s/second" % os.path.abspath(tree)
+    try:
+        make("install-files", tree, option)
+    except subprocess.CalledProcessError:
+        assert not os.path.exists(tree)
+    else:
+        raise AssertionError("make install-files has accepted the path")
+    make("install-library-files", tree, option)
+    assert "usr/lib/libpenstock.a" in files(tree)
+    make("uninstall", tree, option)
+    assert files(tree) == []
+
+
 def the_library_builds_without_the_packages_of_the_broker():
     """A dry run for an empty build folder names the sources, and the preprocessor names their headers."""
     empty = os.path.join(TMP, "empty")
@@ -263,7 +278,8 @@ def the_c_example_works(source, port):
 
 
 run(the_tree_has_every_file_and_no_other, the_library_installs_alone, the_library_builds_without_the_packages_of_the_broker,
-    a_space_in_the_destination_deletes_no_other_folder, a_second_installation_keeps_the_configuration, both_paths_of_the_daemon_work_in_each_layout,
+    a_space_in_the_destination_deletes_no_other_folder, a_space_in_the_folder_of_the_settings_stops_only_their_installation,
+    a_second_installation_keeps_the_configuration, both_paths_of_the_daemon_work_in_each_layout,
     uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
     manuals_list_every_option_and_command, bash_completes_commands_options_and_topics,
     the_installed_library_works)
