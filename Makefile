@@ -714,6 +714,7 @@ install-library-files:
 	sed "s|@INCLUDE@|$$(realpath -ms --relative-to=$(LIBDIR) $(PREFIX)/include)|; s|@STATIC_LIBS@|$(BASE_STATIC_LIBS)|" client/PenstockConfig.cmake.in \
 	    >$(LIB)/cmake/Penstock/PenstockConfig.cmake
 	sed 's|@VERSION@|$(VERSION)|' client/PenstockConfigVersion.cmake.in >$(LIB)/cmake/Penstock/PenstockConfigVersion.cmake
+	chmod 644 $(LIB)/pkgconfig/penstock.pc $(LIB)/cmake/Penstock/*.cmake
 
 install-files: install-library-files
 	install -d $(BIN) $(SBIN) $(UNIT) $(SYSUSERS) \
@@ -736,6 +737,7 @@ install-files: install-library-files
 	install -m 644 conf/prometheus/README.md $(addprefix conf/prometheus/,prometheus.yml rules.yml alerts.yml) $(DATA)/penstock/prometheus/
 	install -m 644 conf/grafana/* $(DATA)/penstock/grafana/
 	sed 's|@PREFIX@|$(PREFIX)|; s|@SYSCONFDIR@|$(SYSCONFDIR)|' conf/penstock.service >$(UNIT)/penstock.service
+	chmod 644 $(UNIT)/penstock.service
 	install -m 644 conf/penstock.sysusers $(SYSUSERS)/penstock.conf
 	test -e $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties || \
 	    install -m 600 conf/installed.properties $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties

@@ -80,6 +80,17 @@ def the_tree_has_every_file_and_no_other():
     assert os.stat(TREE + "/etc/penstock/penstock.properties").st_mode & 0o777 == 0o600, "the settings will hold secrets"
 
 
+def a_strict_umask_hides_only_the_settings_from_other_users():
+    tree = os.path.join(TMP, "strict")
+    usual = os.umask(0o077)
+    try:
+        make("install-files", tree)
+    finally:
+        os.umask(usual)
+    private = [name for name in glob.glob("**", root_dir=tree, recursive=True) if not os.stat(os.path.join(tree, name)).st_mode & 0o004]
+    assert private == ["etc/penstock/penstock.properties"], private
+
+
 def the_library_installs_alone():
     tree = os.path.join(TMP, "library")
     make("install-library-files", tree)
@@ -277,7 +288,8 @@ def the_c_example_works(source, port):
         assert ("libpenstock" in output("readelf", "-d", project + "/" + name)) == (name == "greet")
 
 
-run(the_tree_has_every_file_and_no_other, the_library_installs_alone, the_library_builds_without_the_packages_of_the_broker,
+run(the_tree_has_every_file_and_no_other, a_strict_umask_hides_only_the_settings_from_other_users,
+    the_library_installs_alone, the_library_builds_without_the_packages_of_the_broker,
     a_space_in_the_destination_deletes_no_other_folder, a_space_in_the_folder_of_the_settings_stops_only_their_installation,
     a_second_installation_keeps_the_configuration, both_paths_of_the_daemon_work_in_each_layout,
     uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
