@@ -522,7 +522,7 @@ check-integration: unit-bins package-programs ## run only the integration tests
 
 # These tests of the storage read metrics or use another service.
 NEED_SERVICES := append_modes deletion_and_kill failed_cleanup full_disk kill lookup losses lost_ends mapped_bounds mapped_faults \
-                 mapped_file_systems memory_limit node_health produce_syncs stalled_disk kafka3_directory synced_reads
+                 mapped_file_systems memory_limit node_health produce_syncs stalled_disk kafka3_directory synced_reads beside_bulk_copies
 .PHONY: check-core
 check-core: JOBS = $(shell echo $$((2 * $$(nproc))))
 check-core: $(CORE_BIN) ## run the protocol and storage tests on the broker without services, which make SERVICES=no builds
