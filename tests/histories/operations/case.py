@@ -34,7 +34,7 @@ CONDITIONS = {
     "creating": "The applications are busy, and create each topic and queue that is missing.",
     "mailing": "Thousands of delayed jobs fall due when the operation begins.",
     "uploading": "The broker is killed while it writes records to the bucket.",
-    "slow-backup": "The backup has its default interval of ten minutes.",
+    "slow-backup": "The backup has its default interval of ten minutes, or one of five seconds if the case shortens the bucket's period.",
     "clone": "While the broker is stopped, a tester uses a copy of its directory.",
     "disk-image": "While the broker is stopped, a tester uses an image of its disk for longer than the bucket's period.",
 }
@@ -75,8 +75,11 @@ def is_named(finding: Finding, output: str) -> bool:
 class Case:
     def __init__(self, folder: Path, options: Options, conditions: set[str], seed: int, has_short_period: bool) -> None:
         self.folder, self.options, self.chance = folder, options, random.Random(seed)
-        self.settings = [] if "slow-backup" in conditions else ["penstock.tier.backup.interval.ms=250"]
-        self.settings += ["penstock.tier.delete.delay.ms=%d" % (PERIOD_SECONDS * 1000)] if has_short_period else []
+        self.settings = ["penstock.tier.delete.delay.ms=%d" % (PERIOD_SECONDS * 1000)] if has_short_period else []
+        if "slow-backup" not in conditions:
+            self.settings.append("penstock.tier.backup.interval.ms=250")
+        elif has_short_period:  # The last round before a restart stays for three intervals, however short the period is.
+            self.settings.append("penstock.tier.backup.interval.ms=5000")
         self.installations: list[Installation] = []
         self.apps = Applications(self.new_installation())
         self.standby: Installation | None = None
