@@ -28,6 +28,8 @@
 /* A position from which to scan for an offset. A truncation may follow at any time, so a read relies on these
  * bounds, and not on the log's current ones. */
 struct scan_start {
+    const struct log *log;
+    unsigned truncations;    /* the log's count; after a truncation, the file may hold other bytes */
     struct segment *segment; /* referenced */
     int64_t position;
     uint32_t batch_bytes; /* size of the batch there if it is known to hold the offset; 0: a scan is needed */
@@ -41,6 +43,12 @@ struct scan_start {
 static bool is_recent_offset(const struct log *log, int64_t offset)
 {
     return offset >= atomic_load_explicit(&log->recent_from, memory_order_relaxed);
+}
+
+/* Returns INT64_MAX for the active segment. The caller holds state_lock. */
+static int64_t base_offset_after(const struct log *log, unsigned index)
+{
+    return index + 1 == log->segment_count ? INT64_MAX : log->segments[index + 1]->base_offset;
 }
 
 static bool find_in_tail(const struct log *log, int64_t offset, struct scan_start *origin)
@@ -97,8 +105,10 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
     pthread_mutex_lock(&log->state_lock);
     index = log_segment_index(log, offset);
     last = index + 1 == log->segment_count;
+    ret->log = log;
+    ret->truncations = log->truncations;
     ret->segment = log->segments[index];
-    ret->next_offset = last ? INT64_MAX : log->segments[index + 1]->base_offset;
+    ret->next_offset = base_offset_after(log, index);
     ret->size_bytes = ret->segment->size_bytes;
     ret->log_end = log->end_offset;
     ret->segment->cached.was_used = true;
@@ -148,7 +158,7 @@ static const char *unreadable_reason(const struct segment *segment, int64_t posi
 }
 
 /* Scans from an index position to the batch that holds `offset`, or to the next batch if the log has a gap
- * there. */
+ * there. Returns PST_AGAIN if a truncation may be the cause of a failure. */
 static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, bool wait,
                                int64_t *ret_position, uint32_t *ret_batch_bytes)
 {
@@ -170,6 +180,8 @@ static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, 
         status = segment_read_header(origin->segment, position, origin->size_bytes, wait, &batch);
         if (status == PST_OK && batch.base_offset < lowest) /* otherwise the reader would skip the batch */
             status = PST_CORRUPT;
+        if (status == PST_CORRUPT && origin->log->truncations != origin->truncations)
+            return PST_AGAIN;
         if (status == PST_CORRUPT || status == PST_IO) { /* the rest of the log stays readable */
             LOG_ERROR("log.damaged",
                       "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64
@@ -204,25 +216,6 @@ static bool is_in_guessed_batch(const struct scan_start *origin, int64_t offset,
         return false;
     *ret_batch_bytes = batch.size_bytes;
     return true;
-}
-
-/* Finds the base offset of the segment after the one that holds `offset`. Returns PST_EOF if there is
- * none. */
-static enum pst_status next_segment_start(struct log *log, int64_t offset, int64_t *ret_offset)
-{
-    enum pst_status status = PST_EOF;
-    unsigned next;
-
-    pthread_mutex_lock(&log->state_lock);
-    next = log_segment_index(log, offset);
-    if (log->segments[next]->base_offset <= offset) /* otherwise that segment was deleted meanwhile */
-        next++;
-    if (next < log->segment_count) {
-        *ret_offset = log->segments[next]->base_offset;
-        status = PST_OK;
-    }
-    pthread_mutex_unlock(&log->state_lock);
-    return status;
 }
 
 /* Returns the position in the segment at which a reader limited to end_offset has to stop. */
@@ -395,19 +388,24 @@ enum pst_status log_read(struct log *log, int64_t offset, int64_t end_offset, ui
 
 /* Opens the segment for `offset`, loads its indexes unless a sample is there and will do, and returns it with
  * a reference. Blocks. Returns PST_CORRUPT if its file is missing, PST_NOMEM if memory or descriptors are
- * short for now, or PST_OFFLINE. */
+ * short for now, or PST_OFFLINE. In any case it sets *ret_next, unless that is NULL, as base_offset_after
+ * does. */
 static enum pst_status warm_segment(struct log *log, int64_t offset, bool accepts_sample,
-                                    struct segment **ret)
+                                    struct segment **ret, int64_t *ret_next)
 {
     enum pst_status status;
     struct segment *segment;
+    unsigned index;
     bool loaded;
 
     log_make_room(log);
     pthread_mutex_lock(
         &log->files_lock); /* Keeps compaction from putting other files under the segment's names. */
     pthread_mutex_lock(&log->state_lock);
-    segment = log->segments[log_segment_index(log, offset)];
+    index = log_segment_index(log, offset);
+    segment = log->segments[index];
+    if (ret_next != NULL)
+        *ret_next = base_offset_after(log, index);
     segment->file_used = open_files_clock();
     segment_ref(segment);
     segment->cached.was_used = true;
@@ -483,7 +481,7 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
         int64_t position;
         uint32_t batch_bytes;
 
-        status = warm_segment(log, offset, true, &segment);
+        status = warm_segment(log, offset, true, &segment, NULL);
         pause_if_no_room(status);
         if (status != PST_OK)
             return;
@@ -497,14 +495,11 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
             readahead(origin.segment->fd, position, WARM_AHEAD_BYTES);
             warm_aborted_txns(log, origin.segment, first_offset);
         }
-        if (status == PST_CORRUPT) {
+        if (status == PST_CORRUPT)
             leave_failure(log, origin.segment, offset);
-        } else if (status == PST_EOF &&
-                   next_segment_start(log, origin.segment->base_offset, &offset) != PST_OK) {
-            status = PST_OK; /* the end of the log */
-        }
         segment_unref(origin.segment);
-    } while (status == PST_EOF);
+        offset = origin.next_offset;
+    } while (status == PST_EOF && offset != INT64_MAX);
 }
 
 /* ---- searching by time ---- */
@@ -647,6 +642,7 @@ static int64_t pass_older_segments(struct log *log, int64_t offset, int64_t time
     return offset;
 }
 
+/* Searches one segment. Returns PST_EOF if the search has to go on at *ret_next. */
 static enum pst_status find_time_from(struct log *log, int64_t segment_offset, int64_t timestamp_ms,
                                       int64_t start_offset, int64_t *ret_offset, int64_t *ret_timestamp_ms,
                                       int32_t *ret_epoch, int64_t *ret_next)
@@ -655,10 +651,12 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
     struct scan_start origin;
     int64_t scan_offset;
     int64_t max_ms;
-    enum pst_status status = warm_segment(log, segment_offset, false, &segment);
+    unsigned truncations = log->truncations;
+    enum pst_status status = warm_segment(log, segment_offset, false, &segment, ret_next);
+    enum pst_status if_none = *ret_next == INT64_MAX ? PST_NOT_FOUND : PST_EOF;
 
     if (status == PST_CORRUPT && is_before_time(log, segment_offset, timestamp_ms))
-        return next_segment_start(log, segment_offset, ret_next) == PST_OK ? PST_EOF : PST_NOT_FOUND;
+        return if_none;
     if (status != PST_OK)
         return status;
     pthread_mutex_lock(&log->state_lock);
@@ -671,14 +669,15 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
     if (max_ms >= timestamp_ms)
         status = find_time_in(segment, origin.position, origin.size_bytes, timestamp_ms, start_offset,
                               ret_offset, ret_timestamp_ms, ret_epoch);
+    segment_unref(segment);
+    if (log->truncations != truncations) /* the file may have held other bytes */
+        return find_time_from(log, segment_offset, timestamp_ms, start_offset, ret_offset, ret_timestamp_ms,
+                              ret_epoch, ret_next);
     if (status == PST_CORRUPT || status == PST_IO) {
         log_report_damage(log, scan_offset, true);
         status = is_before_time(log, segment_offset, timestamp_ms) ? PST_EOF : PST_CORRUPT;
     }
-    if (status == PST_EOF && next_segment_start(log, segment->base_offset, ret_next) != PST_OK)
-        status = PST_NOT_FOUND;
-    segment_unref(segment);
-    return status;
+    return status == PST_EOF ? if_none : status;
 }
 
 enum pst_status log_find_time(struct log *log, int64_t timestamp_ms, int64_t end_offset, int64_t *ret_offset,
@@ -752,10 +751,12 @@ static enum pst_status max_time_in_segment(struct log *log, const struct segment
     return status == PST_EOF ? PST_OK : status;
 }
 
-/* Like max_time_in_segment for the segment that holds `offset`, whose indexes it loads only if it must. */
-static enum pst_status max_time_at(struct log *log, int64_t offset, int64_t start_offset, int64_t *ret_ms)
+/* Like max_time_in_segment for the segment that holds `offset`, whose indexes it loads only if it must.
+ * *ret_end is the end of that segment. */
+static enum pst_status max_time_at(struct log *log, int64_t offset, int64_t start_offset, int64_t *ret_ms,
+                                   int64_t *ret_end)
 {
-    struct segment *segment = log_hold_segment(log, offset, NULL);
+    struct segment *segment = log_hold_segment(log, offset, ret_end);
     enum pst_status status;
     bool is_known;
 
@@ -767,7 +768,7 @@ static enum pst_status max_time_at(struct log *log, int64_t offset, int64_t star
     if (is_known)
         return PST_OK;
     *ret_ms = NO_TIMESTAMP;
-    status = warm_segment(log, offset, false, &segment);
+    status = warm_segment(log, offset, false, &segment, NULL);
     if (status != PST_OK)
         return status;
     status = max_time_in_segment(log, segment, start_offset, ret_ms);
@@ -781,20 +782,22 @@ static enum pst_status find_max_time_from(struct log *log, int64_t from_offset, 
 {
     int64_t best_ms = NO_TIMESTAMP;
     int64_t offset = log->start_offset;
-    int64_t next = offset;
+    int64_t end_offset = log->end_offset;
+    int64_t at, next = offset;
     enum pst_status status;
 
     do {
         int64_t max_ms;
 
-        status = max_time_at(log, next, from_offset, &max_ms);
+        at = next;
+        status = max_time_at(log, at, from_offset, &max_ms, &next);
         if (max_ms > best_ms) {
             best_ms = max_ms;
-            offset = next;
+            offset = at;
         }
         if (status != PST_OK && status != PST_CORRUPT)
             return status;
-    } while (next_segment_start(log, next, &next) == PST_OK);
+    } while (at < next && next < end_offset); /* a truncation may have lowered the end */
     if (best_ms == NO_TIMESTAMP)
         return PST_NOT_FOUND;
     status = find_time_from(log, offset, best_ms, log->start_offset, ret_offset, ret_timestamp_ms, ret_epoch,

@@ -674,7 +674,7 @@ static void run_find(void)
 static void run_unexpired(void)
 {
     say(log_expiry_needs_search(LOG) ? "searches" : "knows");
-    say_number(log_warm_expiry(LOG, 0, log_offsets(LOG).end));
+    say_number(log_warm_expiry(LOG, log_offsets(LOG).start, log_offsets(LOG).end));
 }
 
 /* Says how often the disk was read since the last time, and how often records were synced at all. */
