@@ -1,6 +1,5 @@
 /* penstock perf: produce, consume, latency. */
 #include "client/cli/core/cli.h"
-#include "client/cli/core/interrupt.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "common/meter/histogram.h"
@@ -500,11 +499,9 @@ int cli_perf(int argc, char **argv)
         code = cli_run_verb(&perf->cli, perf);
     pst_producer_free(perf->producer);
     pst_consumer_free(perf->consumer);
+    if (perf_signal != 0 && code == CLI_OK) /* a signal is the only way to measure for a given time */
+        cli_error(&perf->cli, "warning: a signal has stopped this run before its end");
     cli_end(&perf->cli);
     free(perf);
-    if (perf_signal != 0 && code == CLI_OK) { /* the report covers only a part of the run */
-        fflush(stdout);
-        interrupt_die(perf_signal);
-    }
     return code;
 }

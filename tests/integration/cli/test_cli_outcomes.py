@@ -52,11 +52,15 @@ def a_signal_before_the_end_is_no_success():
         assert stopped(line + " -c 99999")[0] == -signal.SIGTERM
     status, _, said = stopped("kafka-console-consumer --bootstrap-server $PENSTOCK_BROKER --topic long --from-beginning --max-messages 3001")
     assert status == 143 and said.startswith(b"Processed a total of")
+
+
+def a_signal_ends_a_measurement_with_its_report():
     fill("measured")
     with running("perf produce -t measured -r 100 -J") as process:
         penstock("consume measured -o beginning -c 1")
         process.terminate()
-        assert b"records_per_s" in process.communicate(timeout=SECONDS)[0] and process.returncode == -signal.SIGTERM
+        report, said = process.communicate(timeout=SECONDS)
+        assert b"records_per_s" in report and b"before its end" in said and process.returncode == 0
 
 
 def a_script_keeps_the_output_that_its_group_has_committed():
@@ -205,5 +209,5 @@ run(a_full_output_costs_a_share_group_no_attempt, a_signal_before_the_end_is_no_
     quiet_hides_no_reset, quiet_hides_no_open_transaction_from_an_export, a_group_that_commits_nothing_says_so,
     a_background_process_outlives_its_job_and_its_worker, a_file_gets_the_output_that_comes_after_the_worker, find_escapes_only_for_a_terminal,
     the_advice_quotes_a_group, a_job_may_end_its_worker_early, a_script_keeps_the_output_that_its_group_has_committed,
-    the_advice_for_a_uuid_that_resembles_a_schema_works)
+    the_advice_for_a_uuid_that_resembles_a_schema_works, a_signal_ends_a_measurement_with_its_report)
 broker.stop()
