@@ -22,7 +22,7 @@ static const char usage[] =
     "as\n"
     "delivered once the reader of the output has taken it, even if that reader then crashes or stops\n"
     "early, so use -c N instead of head.  With --exec, a record is finished only when its command has\n"
-    "succeeded.  If a signal comes before the end that -e, -c or -o sets, the exit status is not 0.\n"
+    "succeeded.  A run that commits nothing fails if a signal comes before the end that -e or -o sets.\n"
     "A TOPIC that starts with ^ is a regular expression, which must match a topic's whole name.\n";
 
 static const char examples[] =
@@ -350,16 +350,22 @@ static bool keeps_its_progress(const struct consume *consume)
            (consume->share != NULL && (consume->ack == NULL || strcmp(consume->ack, "release") != 0));
 }
 
+/* A count alone may be just the limit of a sample, which a script ends with a signal. */
+static bool promises_all_records(const struct consume *consume)
+{
+    return consume->exit_at_end || consume->until != UNTIL_STOPPED || consume->idle_ms > 0;
+}
+
 /* A script must not take a partial export for a whole one. But a script that saw a failure would discard the
  * output, and a group does not get its committed records again, so that run succeeds with a warning. */
 static bool is_failed_by_signal(const struct consume *consume)
 {
     if (interrupt_signal() == 0 || consume_is_endless(consume) || consume->has_reached_end)
         return false;
-    if (!keeps_its_progress(consume))
+    if (promises_all_records(consume) && !keeps_its_progress(consume))
         return true;
-    cli_error(&consume->cli,
-              "warning: a signal has stopped this run before its end; run it again for the rest");
+    cli_error(&consume->cli, "warning: a signal has stopped this run before its end%s",
+              keeps_its_progress(consume) ? "; run it again for the rest" : "");
     return false;
 }
 

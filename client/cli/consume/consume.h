@@ -116,7 +116,7 @@ static inline bool consume_is_endless(const struct consume *consume)
 /* consume.c: the command line. */
 
 /* Runs the command if `code`, the result of parsing its flags, is CLI_OK.  Frees all that `consume` owns.
- * If a signal has kept a command that commits nothing from its end, the process dies from that signal, except
+ * If a signal has cut short an export that commits nothing, the process dies from that signal, except
  * that a stand-in for Kafka's tool gets 128 plus the signal as its status. */
 int consume_run_and_free(struct consume *consume, int code);
 /* Adds a topic, or a pattern that starts with ^.  `text` is borrowed. */

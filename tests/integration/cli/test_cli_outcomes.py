@@ -46,12 +46,20 @@ def a_full_output_costs_a_share_group_no_attempt():
 def a_signal_before_the_end_is_no_success():
     fill("long", 3000)
     wide = " -f '%s" + "." * 1000 + r"\n'"  # the output exceeds any pipe
-    for flags, number in ("-o beginning -e", signal.SIGINT), ("-o 0:2999", signal.SIGTERM), ("-o beginning -c 3001", signal.SIGTERM):
+    for flags, number in ("-o beginning -e", signal.SIGINT), ("-o 0:2999", signal.SIGTERM), ("-o beginning -e -c 3001", signal.SIGTERM):
         assert stopped("consume long " + flags + wide, number)[0] == -number
     for line in "consume -G long long -o beginning -X enable.auto.commit=false", share_group("long-shared", "long") + " --ack release":
-        assert stopped(line + " -c 99999")[0] == -signal.SIGTERM
-    status, _, said = stopped("kafka-console-consumer --bootstrap-server $PENSTOCK_BROKER --topic long --from-beginning --max-messages 3001")
+        assert stopped(line + " -e" + wide)[0] == -signal.SIGTERM
+    status, _, said = stopped("kafka-console-consumer --bootstrap-server $PENSTOCK_BROKER --topic long --from-beginning --timeout-ms 600000")
     assert status == 143 and said.startswith(b"Processed a total of")
+
+
+def a_count_alone_is_only_an_upper_limit():
+    fill("sample", 3)
+    for line in ("consume sample -o beginning -c 4", share_group("sample", "sample") + " --ack release -c 99999",
+                 "kafka-console-consumer --bootstrap-server $PENSTOCK_BROKER --topic sample --from-beginning --max-messages 4"):
+        status, _, said = stopped(line)
+        assert status == 0 and b"before its end" in said
 
 
 def a_signal_ends_a_measurement_with_its_report():
@@ -209,5 +217,5 @@ run(a_full_output_costs_a_share_group_no_attempt, a_signal_before_the_end_is_no_
     quiet_hides_no_reset, quiet_hides_no_open_transaction_from_an_export, a_group_that_commits_nothing_says_so,
     a_background_process_outlives_its_job_and_its_worker, a_file_gets_the_output_that_comes_after_the_worker, find_escapes_only_for_a_terminal,
     the_advice_quotes_a_group, a_job_may_end_its_worker_early, a_script_keeps_the_output_that_its_group_has_committed,
-    the_advice_for_a_uuid_that_resembles_a_schema_works, a_signal_ends_a_measurement_with_its_report)
+    the_advice_for_a_uuid_that_resembles_a_schema_works, a_signal_ends_a_measurement_with_its_report, a_count_alone_is_only_an_upper_limit)
 broker.stop()
