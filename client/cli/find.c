@@ -1,6 +1,7 @@
 /* penstock find: prints the records with a given key or header. The partitions' leaders look up the offsets,
  * and an ordinary consumer reads the records there. */
 #include "client/cli/core/cli.h"
+#include "client/cli/core/print.h"
 #include "client/cli/records/printer.h"
 #include "client/core/leaders.h"
 #include "common/os/output.h"
@@ -11,7 +12,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define FIND_VERSION 7
 #define OFFSETS_MAX  1000 /* in one response */
@@ -258,7 +258,7 @@ int cli_find(int argc, char **argv)
     buf_init(&find.text, SIZE_MAX / 4);
     if (find.printer.format == NULL && !find.cli.json)
         find.printer.format = "%p\\t%o\\t%s\\n";
-    find.printer.escapes = isatty(STDOUT_FILENO) == 1;
+    find.printer.escapes = cli_screen_width(stdout) > 0;
     if (code == CLI_OK)
         code = printer_open(&find.printer, &find.cli) ? run_find(&find) : CLI_FAILED;
     printer_close(&find.printer);

@@ -1,5 +1,6 @@
 #include "client/cli/records/deserializers.h"
 
+#include "client/cli/core/print.h"
 #include "client/cli/core/registry_choice.h"
 #include "client/cli/core/registry_settings.h"
 #include "common/json/emit.h"
@@ -249,6 +250,8 @@ void deserializers_suggest(struct deserializers *it, const struct cli *cli, cons
         !record_schema_id(&record, RECORD_VALUE, &id))
         return;
     it->has_suggested = true;
+    if (cli_screen_width(stdout) == 0) /* a script's terminal mixes the hint with the records */
+        return;
     cli_error(
         cli,
         "the values seem to have a schema; -s value=avro, -s value=protobuf or -s value=json decodes them");

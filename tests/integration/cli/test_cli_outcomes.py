@@ -1,8 +1,9 @@
 """What a script can rely on: exit status 0, a message for skipped records, and the processes that a job leaves behind."""
-import contextlib, fcntl, os, pathlib, pty, shlex, signal, subprocess
+import contextlib, fcntl, os, pathlib, shlex, signal, subprocess
 
 from tests.harness.chroot import why_unavailable
 from tests.harness.penstock import TMP, Broker, left_out, run, wait_for
+from tests.harness.terminal import on_terminal
 from tests.integration.cli.pipelines import (QUICK_BROKER, SECONDS, command, committed, content, fill, next_line, numbers, penstock, running)
 
 broker = Broker("outcomes", QUICK_BROKER).start()
@@ -192,10 +193,8 @@ def a_file_gets_the_output_that_comes_after_the_worker():
 def find_escapes_only_for_a_terminal():
     penstock("topics create escapes -c penstock.index=key")
     penstock("produce -t escapes -k key", b"\x1b[2J\n")
-    screen, terminal = pty.openpty()
-    subprocess.run(command("find escapes key -q"), stdout=terminal, timeout=SECONDS, check=True)
-    with open(screen, "rb") as shown, open(terminal, "wb"):
-        assert shown.readline() == b"0\t0\t\\x1b[2J\r\n"
+    assert on_terminal(broker.port, "find", "escapes", "key", "-q") == "0\t0\t\\x1b[2J\n"
+    assert on_terminal(broker.port, "find", "escapes", "key", "-q", columns=0) == "0\t0\t\x1b[2J\n"
     assert penstock("find escapes key -q") == b"0\t0\t\x1b[2J\n"
 
 

@@ -97,6 +97,7 @@ def a_terminal_gets_one_hint_of_decoding():
 
     assert hints("avro") == 1 and content("avro")
     assert hints("avro", "-r", REGISTRY) == hints("avro", "-q") == hints("mixed") == 0
+    assert on_terminal(broker.port, "consume", "-o", "beginning", "-e", "-J", "avro", columns=0).encode() == content("avro", "-J")
 
 
 def a_first_attempt_is_led_to_the_search():
