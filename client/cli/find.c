@@ -258,7 +258,7 @@ int cli_find(int argc, char **argv)
     buf_init(&find.text, SIZE_MAX / 4);
     if (find.printer.format == NULL && !find.cli.json)
         find.printer.format = "%p\\t%o\\t%s\\n";
-    find.printer.escapes = cli_screen_width(stdout) > 0;
+    find.printer.escapes = cli_terminal_width(stdout) > 0;
     if (code == CLI_OK)
         code = printer_open(&find.printer, &find.cli) ? run_find(&find) : CLI_FAILED;
     printer_close(&find.printer);

@@ -10,12 +10,12 @@ import termios
 from tests.harness.penstock import BUILD
 
 
-def start_on_terminal(port, *arguments, columns=80, environment=None, program=BUILD + "/penstock"):
-    """Returns the process, and the descriptor from which its screen can be read."""
+def start_on_terminal(port, *arguments, columns=80, environment=None, program=BUILD + "/penstock", prefix=()):
+    """Returns the process, and the descriptor from which its screen can be read. `prefix` is a command that starts the program."""
     screen, terminal = pty.openpty()
     fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("4H", 24, columns, 0, 0))
     variables = os.environ | {"NO_COLOR": "1", "TERM": "xterm", "PENSTOCK_BROKER": "127.0.0.1:%d" % port} | (environment or {})
-    process = subprocess.Popen([program, *arguments], stdin=subprocess.DEVNULL, stdout=terminal, stderr=terminal, env=variables)
+    process = subprocess.Popen([*prefix, program, *arguments], stdin=subprocess.DEVNULL, stdout=terminal, stderr=terminal, env=variables)
     os.close(terminal)
     return process, screen
 

@@ -60,7 +60,7 @@ bool cli_confirm_within(const struct cli *cli, const char *prompt, int seconds)
 {
     pid_t foreground = tcgetpgrp(STDIN_FILENO); /* a read would suspend a process of another group */
 
-    if (!can_ask_user(cli) || cli_screen_width(stderr) == 0 || (foreground > 0 && foreground != getpgrp()))
+    if (!can_ask_user(cli) || cli_terminal_width(stderr) == 0 || (foreground > 0 && foreground != getpgrp()))
         return true;
     cli_printf(stderr, "penstock %s: %s [y/N; yes after %d seconds without a reply] ", cli->command, prompt,
                seconds);

@@ -1,4 +1,4 @@
-/* Prints a list as an aligned table if standard output is a terminal with a size.  Scripts rely on the lines
+/* Prints a list as an aligned table if cli_screen_width(stdout) is above 0.  Scripts rely on the lines
  * that a pipe or a file gets, so the caller prints those itself.  One table is open at a time.  Main thread.
  *
  * If a table is wider than the terminal, a long cell of the first column gets a line of its own, and one of
@@ -10,7 +10,7 @@
 #include "client/cli/core/cli.h"
 #include "common/str.h"
 
-/* Opens a table and returns true, except with -J or -q, or without such a terminal.  `headings` is borrowed,
+/* Opens a table and returns true, except with -J or -q, or without such a screen.  `headings` is borrowed,
  * and has up to ten names between commas.  A name after '>' is aligned to the right.  After '~', long cells
  * may be cut down to their ends, so another command must show them whole. */
 bool table_begin(const struct cli *cli, const char *headings);

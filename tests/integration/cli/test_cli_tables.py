@@ -8,8 +8,9 @@ import subprocess
 import unicodedata
 
 from tests.cluster.links import Link
+from tests.harness.chroot import why_unavailable
 from tests.harness.http_api import AUTHORIZER
-from tests.harness.penstock import TMP, Broker, run, wait_for
+from tests.harness.penstock import TMP, Broker, left_out, run, wait_for
 from tests.harness.terminal import on_terminal
 from tests.integration.cli.pipelines import QUICK_BROKER, SECONDS, command, fill, members, penstock, running
 
@@ -146,6 +147,18 @@ def a_terminal_without_a_size_gets_the_lines_of_a_pipe():
         assert shown(line, columns=0) == broker.cli(*line.split()) != shown(line)
 
 
+def a_terminal_that_was_made_for_the_command_gets_the_lines_of_a_pipe():
+    def listed(*starter):
+        return shown("topics list", prefix=["sh", "-c", 'exec setsid --wait --ctty "$@" <&1', "sh", *starter])
+
+    assert listed() == listed("sh", "-c", '"$@"; exit', "sh") == broker.cli("topics", "list")
+    assert "RETENTION" in listed("sh", "-m", "-c", '"$@"; exit', "sh"), "job control, as at a prompt"
+    if reason := why_unavailable():
+        return left_out(reason)
+    in_container = ["sh", "-c", 'exec unshare --pid --fork setsid --ctty "$@" <&1', "sh"]
+    assert "RETENTION" in shown("topics list", prefix=in_container)
+
+
 def a_denied_figure_is_a_dash():
     broker.cli("acls", "allow", "ANONYMOUS", "describe", "topic", "orders")
     broker.cli("acls", "allow", "alice", "all", "cluster")
@@ -163,6 +176,6 @@ def a_silent_leader_costs_only_its_figures():
 
 run(one_is_singular, topics_show_their_figures, groups_show_members_and_lag, names_stay_text_and_keep_the_columns, every_list_has_headings_and_fits,
     a_long_value_breaks_only_between_words, dead_letters_show_their_failures,
-    a_terminal_without_a_size_gets_the_lines_of_a_pipe,
+    a_terminal_without_a_size_gets_the_lines_of_a_pipe, a_terminal_that_was_made_for_the_command_gets_the_lines_of_a_pipe,
     only_the_headings_are_bold, a_group_does_not_wait_for_the_one_before, a_denied_figure_is_a_dash,
     a_silent_leader_costs_only_its_figures)
