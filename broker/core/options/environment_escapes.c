@@ -11,7 +11,7 @@
 
 #define JAAS_REASON_BYTES 256
 
-#define PATH_KEYS         ".dir,.dirs,.location"
+#define PATH_KEYS         ".dir,.dirs,.location,.paths"
 #define FREE_TEXT_KEYS    ".rack,.audience,.issuer,.claim.name,.service.name,.url,.tags"
 
 #define LETTERS           "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -112,7 +112,8 @@ static bool skips_escaped_character(const char *rules)
 }
 
 /* Judges the text after two backslashes in a pattern. As written, \\w asks for a single backslash before a
- * letter, which a distinguished name never has. A set such as [a-z\\.] merely allows a backslash. */
+ * letter, which a distinguished name never has. A set such as [a-z\\.] merely allows a backslash, and \\.*
+ * skips the rest of a name from its first escape on. */
 static bool is_doubled_escape(const char *rules, const char *after, bool is_in_set)
 {
     if (strchr(REGEX_CLASSES "/", *after) != NULL)
@@ -121,7 +122,9 @@ static bool is_doubled_escape(const char *rules, const char *after, bool is_in_s
         return false;
     if (*after == '(')
         return has_backslashes_before(after, 2, ")");
-    return *after == '.' ? !skips_escaped_character(rules) : strchr(LETTERS "-$@_", *after) != NULL;
+    if (*after == '.')
+        return after[1] != '*' && after[1] != '+' && !skips_escaped_character(rules);
+    return strchr(LETTERS "-$@_", *after) != NULL;
 }
 
 /* A rule's replacement follows this number of slashes, and may need two backslashes, as in CORP\\$1. */
@@ -175,7 +178,7 @@ static bool works_as_written(struct environment *environment, const char *key, c
         return is_valid_jaas(environment, value);
     if (text_ends_with(key, ".password") || names_existing_path(environment, key, value))
         return true;
-    if (text_ends_with(key, ".rules"))
+    if (key_ends_with_any(key, ".rules,.pattern"))
         return rules_work_as_written(key, value);
     if (strcmp(key, "super.users") == 0)
         return super_users_work_as_written(value);

@@ -179,6 +179,8 @@ static void a_rule_that_can_match_stays_as_it_is(void **state)
         {"^O=a$/b/,RULE:[ab]\\\\.(.*)", "^O=a$/b/,RULE:[ab]\\.(.*)"},
         {"^CN=(.*),O=Acme\\\\,\\ Inc$", NULL},
         {"^CN=(.*)\\\\, (.*)$", NULL},
+        {"^CN=(.*?)\\\\.*$", NULL},
+        {"^CN=(.*?)\\\\.+$", NULL},
         {"^CN=CORP\\\\\\\\(\\w+)$", NULL},
         {"^CN=((?:\\\\.|[^,])*)", NULL},
         {"^CN=([^,\\\\]*(\\\\.[^,\\\\]*)*)", NULL},
@@ -216,6 +218,25 @@ static void only_the_patterns_of_a_kerberos_rule_count(void **state)
     }
 }
 
+static void a_provider_keeps_the_pattern_and_the_path_that_work(void **state)
+{
+    static const char *const cases[][3] = {
+        /* the parameter, its value, the start of the message */
+        {"ENV_PARAM_ALLOWLIST_PATTERN", "^SECRET_\\w+$", ""},
+        {"ENV_PARAM_ALLOWLIST_PATTERN", "^SECRET_\\\\w+$", "note: "},
+        {"FILE_PARAM_ALLOWED_PATHS", "/run/a\\b", ""},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const char *messages;
+        char variable[128];
+
+        snprintf(variable, sizeof variable, "KAFKA_CONFIG_PROVIDERS_%s=%s", cases[i][0], cases[i][1]);
+        messages = read_one(*state, variable, PST_OK);
+        assert_true(cases[i][2][0] == '\0' ? messages[0] == '\0' : text_starts_with(messages, cases[i][2]));
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -226,6 +247,7 @@ int main(void)
         TEST(a_super_user_keeps_the_backslashes_of_its_name),
         TEST(a_rule_that_can_match_stays_as_it_is),
         TEST(only_the_patterns_of_a_kerberos_rule_count),
+        TEST(a_provider_keeps_the_pattern_and_the_path_that_work),
         TEST(unrelated_variables_are_ignored),
         TEST(every_bad_value_is_named_by_its_variable),
     };
