@@ -89,7 +89,7 @@ install-files: install-library-files
 	conf/man/install_manual.sh $(DATA)/doc/penstock
 	install -m 644 conf/prometheus/README.md $(addprefix conf/prometheus/,prometheus.yml rules.yml alerts.yml) $(DATA)/penstock/prometheus/
 	install -m 644 conf/grafana/* $(DATA)/penstock/grafana/
-	sed 's|@PREFIX@|$(PREFIX)|; s|@SYSCONFDIR@|$(SYSCONFDIR)|' conf/penstock.service >$(UNIT)/penstock.service
+	sed 's|@PREFIX@|$(PREFIX)|; s|@SYSCONFDIR@|$(SYSCONFDIR)|; s|^RestartSec=.*|RestartSec=100ms|' conf/penstock.service >$(UNIT)/penstock.service
 	chmod 644 $(UNIT)/penstock.service
 	install -m 644 conf/penstock-pause.service $(UNIT)/
 	install -m 644 conf/penstock.sysusers $(SYSUSERS)/penstock.conf

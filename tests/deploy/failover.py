@@ -3,15 +3,14 @@
 Three machines run the manual's cluster. Each pass kills penstockd on the active controller's node and on another node, with today's unit and with
 that of 0.9.0. The result is the longest wait of a record that librdkafka sends with acks=all. It needs root and `make controller`."""
 import collections, itertools, json, os, statistics, subprocess, sys
-from pathlib import Path
 
 from tests import ROOT
 from tests.deploy.host import Host, debian_root, manual_block, poll
-from tests.deploy.service import JARS, PROGRAMS, ServiceMachine
+from tests.deploy.service import INSTALLED_UNIT, JARS, PROGRAMS, ServiceMachine
 from tests.harness.releases import RELEASES
 
 UNIT_TEXTS = {"0.9.0": subprocess.check_output(["git", "show", RELEASES["0.9.0"] + ":conf/penstock.service"], cwd=ROOT, text=True),
-              "today": Path(ROOT, "conf/penstock.service").read_text()}
+              "today": INSTALLED_UNIT}
 
 
 def start_node(number):

@@ -7,6 +7,7 @@ from tests.harness.penstock import BUILD
 
 PROGRAMS, JARS = Path(BUILD).resolve(), Path(ROOT, "build/controller").resolve()  # the host must share both
 UNITS = "/etc/systemd/system/"
+INSTALLED_UNIT = Path(ROOT, "conf/penstock.service").read_text().replace("\nRestartSec=2s\n", "\nRestartSec=100ms\n")  # as by `make install`
 
 
 class ServiceMachine(BootedMachine):
@@ -27,7 +28,7 @@ class ServiceMachine(BootedMachine):
         self.write("/etc/penstock/penstock.properties", settings + "\n")
         self.write(UNITS + "penstock-pause.service", Path(ROOT, "conf/penstock-pause.service").read_text())
         self.write(UNITS + "penstock.service.d/controller.conf", Path(ROOT, "conf/controller/controller.conf").read_text())
-        self.install_unit(Path(ROOT, "conf/penstock.service").read_text())
+        self.install_unit(INSTALLED_UNIT)
         return self
 
     def kill_broker(self):

@@ -200,6 +200,11 @@ def the_unit_starts_what_was_installed():
     assert not complaints, complaints
 
 
+def a_unit_that_is_copied_without_its_pause_restarts_slowly():
+    assert "\nRestartSec=2s\n" in read(ROOT, "conf/penstock.service")
+    assert "\nRestartSec=100ms\n" in read(TREE, "usr/lib/systemd/system/penstock.service")
+
+
 def manuals_list_every_option_and_command():
     daemon = read(TREE, "usr/share/man/man8/penstockd.8")
     keys = re.findall(r"^#([a-z][\w.]+)=", output(os.path.join(TREE, "usr/sbin/penstockd"), "--sample-config"), re.M)
@@ -293,6 +298,6 @@ run(the_tree_has_every_file_and_no_other, a_strict_umask_hides_only_the_settings
     the_library_installs_alone, the_library_builds_without_the_packages_of_the_broker,
     a_space_in_the_destination_deletes_no_other_folder, a_space_in_the_folder_of_the_settings_stops_only_their_installation,
     a_second_installation_keeps_the_configuration, both_paths_of_the_daemon_work_in_each_layout,
-    uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
+    uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed, a_unit_that_is_copied_without_its_pause_restarts_slowly,
     manuals_list_every_option_and_command, bash_completes_commands_options_and_topics,
     the_installed_library_works)
