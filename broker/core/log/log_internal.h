@@ -150,6 +150,7 @@ struct log {
     struct list seals;                /* queued seal jobs, in order; state_lock */
     _Atomic int64_t unsealed_gap_end; /* where the gap of LOG_SEALING_GAP ends; 0 after a good seal */
     _Atomic int64_t reported_start;   /* see reported_start.h; written under files_lock */
+    _Atomic int64_t start_overdue_us; /* monotonic; for the job of is_storing_start; 0 after the warning */
     _Atomic int64_t size_bytes;
     _Atomic int64_t ttl_ms;         /* a copy of config.ttl_ms that needs no lock */
     _Atomic int64_t unexpired_from; /* with a TTL: the first record that is young enough; see log_fetch.c */

@@ -3,8 +3,11 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_start.h"
 #include "common/minmax.h"
+#include "common/os/logger.h"
 
 #include <stdlib.h>
+
+#define STORE_WAIT_US 2000000
 
 struct start_job {
     struct worker_job job;
@@ -36,6 +39,7 @@ static void submit_start_job(struct log *log)
 
     if (!log_may(log, LOG_SAVE) || atomic_exchange(&log->is_storing_start, true))
         return;
+    log->start_overdue_us = clock_monotonic_us(log->env.clock) + STORE_WAIT_US;
     start_job = malloc(sizeof *start_job);
     if (start_job == NULL) {
         log->is_storing_start = false;
@@ -47,12 +51,26 @@ static void submit_start_job(struct log *log)
     workers_submit(log->env.syncers, &start_job->job);
 }
 
+static bool is_start_job_overdue(struct log *log)
+{
+    if (!log->is_storing_start || clock_monotonic_us(log->env.clock) < log->start_overdue_us)
+        return false;
+    if (atomic_exchange(&log->start_overdue_us, 0) != 0)
+        LOG_WARN("log.start.late", "path=%s effect=\"a crash now could bring deleted records back\"",
+                 log->path);
+    return true;
+}
+
 int64_t log_report_start(struct log *log, bool *ret_is_storing)
 {
     int64_t reported = log->reported_start;
     int64_t start = log_offsets(log).start;
 
     *ret_is_storing = reported < start && !log_is_offline(log);
+    if (*ret_is_storing && is_start_job_overdue(log)) {
+        *ret_is_storing = false;
+        return start;
+    }
     if (*ret_is_storing)
         submit_start_job(log);
     return min_i64(reported, start);

@@ -1182,6 +1182,27 @@ static void a_follower_without_room_holds_up_no_deletion(void **state)
     failing.pwritev_errno = 0;
 }
 
+static void a_follower_with_a_slow_disk_holds_up_a_deletion_for_two_seconds(void **state)
+{
+    struct follow_position early, late;
+
+    (void)state;
+    delete_first_record();
+    pthread_mutex_lock(&logs[B].log->files_lock); /* the job waits for it as for a sync */
+    assert_true(partition_follow_position(partitions[B], &early));
+    manual_clock_advance_ms(&logs[B].clock, 1900);
+    assert_true(partition_follow_position(partitions[B], &early));
+    manual_clock_advance_ms(&logs[B].clock, 200);
+    assert_true(partition_follow_position(partitions[B], &late));
+    pthread_mutex_unlock(&logs[B].log->files_lock);
+    assert_int_equal(reported_start(), 1);
+    assert_int_equal(early.log_start_offset, 0);
+    assert_int_equal(late.log_start_offset, 1);
+    assert_false(late.is_storing_start);
+    restart(B, 3);
+    assert_int_equal(reported_start(), 1);
+}
+
 static void a_follower_reports_no_start_that_met_an_io_error(void **state)
 {
     (void)state;
@@ -1328,6 +1349,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_follower_waits_for_the_sync_of_its_leader, set_up, tear_down),
         PLAIN(a_follower_reports_a_start_once_it_is_stored),
         PLAIN(a_follower_without_room_holds_up_no_deletion),
+        PLAIN(a_follower_with_a_slow_disk_holds_up_a_deletion_for_two_seconds),
         PLAIN(a_follower_reports_no_start_that_met_an_io_error),
         PLAIN(the_position_of_a_deposed_leader_shows_its_sync),
         PLAIN(a_deposed_leader_repeats_a_sync_that_lacked_a_descriptor),
