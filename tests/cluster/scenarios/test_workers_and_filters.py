@@ -16,7 +16,7 @@ from tests.harness.relaying import read, send, values
 from tests.harness.share_client import assignments
 
 COPY_OF, FILTER, DELIVER_TO = "penstock.copy.of", "penstock.copy.filter", "penstock.deliver.to"
-TOPIC_ALREADY_EXISTS, INVALID_CONFIG = 36, 40
+TOPIC_ALREADY_EXISTS = 36
 SETTINGS = ["penstock.http.listener=http://127.0.0.1:0", "group.share.assignment.interval.ms=0",
             *(topic + setting for topic in ("offsets.topic", "share.coordinator.state.topic")
               for setting in (".num.partitions=1", ".replication.factor=3"))]
@@ -82,7 +82,7 @@ def a_kafka_client_need_not_ask_every_broker() -> None:
     assert assignments(coordinator.client(120), "spread", "spread") == [[0], [1], [2]]
 
 
-def a_repeated_creation_needs_the_link() -> None:
+def a_repeated_creation_warns_of_a_missing_link() -> None:
     def creation(topic: str, node_id: int) -> int:
         return nodes[node_id].client(120).create_topic(topic, [[1]], [(DELIVER_TO, "target")])[0]
 
@@ -90,7 +90,9 @@ def a_repeated_creation_needs_the_link() -> None:
     with ThreadPoolExecutor() as pool:
         assert sorted(pool.map(creation, ["raced"] * 3, nodes)) == [0, TOPIC_ALREADY_EXISTS, TOPIC_ALREADY_EXISTS]
     create(nodes[1].client(120), "interrupted", partitions=[[1]])
-    assert creation("interrupted", 1) == INVALID_CONFIG
+    assert creation("interrupted", 1) == TOPIC_ALREADY_EXISTS
+    nodes[1].wait_for_event("relay.unlinked topic=interrupted ")
+    assert not any("relay.unlinked topic=raced " in node.text() for node in nodes.values())
 
 
 def a_new_replica_does_not_copy_again_what_was_deleted() -> None:
@@ -145,5 +147,5 @@ with cluster:
     nodes = {node_id: cluster.add(node_id, SETTINGS) for node_id in (1, 2, 3)}
     for added in nodes.values():
         added.start()
-    run(a_busy_worker_gives_spare_jobs_back_and_starves_no_broker, a_kafka_client_need_not_ask_every_broker, a_repeated_creation_needs_the_link,
+    run(a_busy_worker_gives_spare_jobs_back_and_starves_no_broker, a_kafka_client_need_not_ask_every_broker, a_repeated_creation_warns_of_a_missing_link,
         a_new_replica_does_not_copy_again_what_was_deleted, a_change_of_the_filter_is_confirmed_or_says_that_it_is_not)

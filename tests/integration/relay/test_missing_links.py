@@ -35,14 +35,18 @@ def grow(topic: str) -> str | None:
     return ask(broker.client(120), "CreatePartitions", 2, request)["results"][0]["errorMessage"]
 
 
-def a_repeated_creation_fails_while_the_topic_lacks_its_link() -> None:
+def a_repeated_creation_warns_while_the_topic_lacks_its_link() -> None:
     create(broker.client(120), "other")
     create(broker.client(120), "later")
     creation = "topics", "create", "later", "--if-not-exists", "-c", DELIVER_TO + "=other"
     assert command(*creation[:4]).returncode == 0
-    assert (refused := command(*creation)).returncode == 1 and "exists without " + DELIVER_TO in refused.stderr
+    assert command(*creation).returncode == 0
+    assert (repeated := command(*creation[:3], *creation[4:])).returncode == 1
+    assert "exists without " + DELIVER_TO in repeated.stderr and "TOPIC_ALREADY_EXISTS" in repeated.stderr
+    broker.wait_for_event("relay.unlinked topic=later ")
     broker.cli("configs", "set", "-t", "later", DELIVER_TO + "=other")
     assert command(*creation).returncode == 0
+    assert "exists without" not in command(*creation[:3], *creation[4:]).stderr
 
 
 def a_script_may_create_a_filtered_topic_or_else_link_the_existing_one() -> None:
@@ -118,7 +122,7 @@ def copies_past_their_retention_cause_a_warning() -> None:
 
 
 broker = RelayBroker("data").start()
-run(a_repeated_creation_fails_while_the_topic_lacks_its_link, a_script_may_create_a_filtered_topic_or_else_link_the_existing_one,
+run(a_repeated_creation_warns_while_the_topic_lacks_its_link, a_script_may_create_a_filtered_topic_or_else_link_the_existing_one,
     partitions_are_added_only_once_the_positions_are_stored,
     records_at_reused_offsets_are_copied_after_a_start_without_the_link, copies_past_their_retention_cause_a_warning)
 broker.stop()

@@ -7,6 +7,7 @@
 #include "broker/core/request/forward.h"
 #include "broker/core/request/refusals.h"
 #include "broker/core/request/sliced.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -195,25 +196,18 @@ static bool have_links_arrived(struct image_wait *wait, const struct metadata_im
     return true;
 }
 
-/* Clients take TOPIC_ALREADY_EXISTS for success. Setting the link here would deliver the records of a topic
- * that may be unrelated, so the user must decide. */
-static void refuse_unlinked_topic(const struct metadata_image *image, const struct extra_topic *topic,
-                                  struct arena *arena)
+/* Setting the link here would deliver the records of a topic that may be unrelated, so the user must decide.
+ * The error code stays TOPIC_ALREADY_EXISTS, because a script may set the link after that code. */
+static void warn_of_unlinked_topic(const struct metadata_image *image, const struct extra_topic *topic)
 {
-    if (!lacks_delivery_link(image, topic))
+    if (!lacks_delivery_link(image, topic) || metadata_topic_find(image, topic->resource.name) == NULL)
         return;
-    if (metadata_topic_find(image, topic->resource.name) == NULL) {
-        topic->existing->error_code = KAFKA_REQUEST_TIMED_OUT;
-        topic->existing->error_message =
-            STR_LITERAL("The topic exists, but this broker has not learned its settings yet. Try again.");
-        return;
-    }
-    topic->existing->error_code = KAFKA_INVALID_CONFIG;
-    topic->existing->error_message = str_of(arena_printf(
-        arena,
-        "The topic exists without %s. A client may have created it, or its creation was interrupted. "
-        "Give it all its penstock.* settings with penstock configs set, or choose another name.",
-        extra_config_rows[EXTRA_TOPIC_DELIVER_TO]->name));
+    topic->existing->error_message = STR_LITERAL(
+        "The topic exists without penstock.deliver.to. A client may have created it, or its creation was "
+        "interrupted. Give it all its penstock.* settings with penstock configs set, or choose another "
+        "name.");
+    LOG_WARN("relay.unlinked", "topic=%.*s effect=\"it accepts records and delivers none\"",
+             STR_FORMAT(topic->resource.name));
 }
 
 static void respond_with_extras(struct image_wait *wait, const struct metadata_image *image)
@@ -224,7 +218,7 @@ static void respond_with_extras(struct image_wait *wait, const struct metadata_i
     for (uint32_t i = 0; i < creation->count; i++) {
         const struct extra_topic *topic = &creation->topics[i];
 
-        refuse_unlinked_topic(image, topic, changes->call->arena);
+        warn_of_unlinked_topic(image, topic);
         if (topic->result == NULL)
             continue;
         if (topic->resource.error == KAFKA_NONE) {

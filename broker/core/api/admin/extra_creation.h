@@ -22,7 +22,7 @@ void extra_creation_begin(struct call *call,
 MUST_CHECK bool extra_creation_prepare(struct extra_creation *creation, uint32_t index,
                                        struct metadata_new_topic *topic);
 /* Stores the settings of the topics that `response` reports as created, and responds. An existing topic
- * that lacks the wanted penstock.deliver.to gets INVALID_CONFIG instead of TOPIC_ALREADY_EXISTS. `response`
+ * that lacks the wanted penstock.deliver.to causes a warning, in the log and in its error message. `response`
  * lives in the call's arena. */
 void extra_creation_end(struct extra_creation *creation, struct create_topics_response *response);
 /* In a cluster: lets the controller create the topics, and continues with extra_creation_end. */
