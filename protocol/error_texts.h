@@ -7,6 +7,8 @@
 
 /* With INVALID_CONFIG: a setting names a topic that the broker does not know. */
 #define MISSING_TOPIC_TEXT    "The topic does not exist"
+/* With TOPIC_ALREADY_EXISTS: the request was for a delay topic, and the existing topic is none. */
+#define UNLINKED_TOPIC_TEXT   "The topic exists without penstock.deliver.to"
 /* Begins the schema registry's refusal of a schema. */
 #define INVALID_SCHEMA_TEXT   "Invalid schema: "
 /* A cordon may be the reason why a replica cannot be placed. Kafka's controllers use the word too. */

@@ -9,6 +9,7 @@
 #include "client/cli/core/record_counts.h"
 #include "client/cli/topics/topics_list.h"
 #include "protocol/error_codes.h"
+#include "protocol/error_texts.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -80,6 +81,8 @@ static int report_topic_outcome(const struct topics *topics, const char *verb, c
                         outcome->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? NULL : outcome->text, "%s", name);
         return CLI_FAILED;
     }
+    if (outcome->code != 0 && strstr(outcome->text, UNLINKED_TOPIC_TEXT) != NULL)
+        cli_error(&topics->cli, "warning: %s: %s", name, outcome->text);
     if (outcome->code != 0 || topics->cli.validate_only)
         cli_print_done(&topics->cli, outcome->code != 0 ? "unchanged" : "valid", "topic", name);
     else

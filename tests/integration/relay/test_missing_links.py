@@ -39,13 +39,13 @@ def a_repeated_creation_warns_while_the_topic_lacks_its_link() -> None:
     create(broker.client(120), "other")
     create(broker.client(120), "later")
     creation = "topics", "create", "later", "--if-not-exists", "-c", DELIVER_TO + "=other"
-    assert command(*creation[:4]).returncode == 0
-    assert command(*creation).returncode == 0
+    assert (plain := command(*creation[:4])).returncode == 0 and not plain.stderr
+    assert (warned := command(*creation, "-q")).returncode == 0 and "warning: later: The topic exists without " + DELIVER_TO in warned.stderr
     assert (repeated := command(*creation[:3], *creation[4:])).returncode == 1
     assert "exists without " + DELIVER_TO in repeated.stderr and "TOPIC_ALREADY_EXISTS" in repeated.stderr
     broker.wait_for_event("relay.unlinked topic=later ")
     broker.cli("configs", "set", "-t", "later", DELIVER_TO + "=other")
-    assert command(*creation).returncode == 0
+    assert (linked := command(*creation)).returncode == 0 and not linked.stderr
     assert "exists without" not in command(*creation[:3], *creation[4:]).stderr
 
 

@@ -10,6 +10,7 @@
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/error_texts.h"
 
 #include "msg/create_topics.h"
 
@@ -202,10 +203,10 @@ static void warn_of_unlinked_topic(const struct metadata_image *image, const str
 {
     if (!lacks_delivery_link(image, topic) || metadata_topic_find(image, topic->resource.name) == NULL)
         return;
-    topic->existing->error_message = STR_LITERAL(
-        "The topic exists without penstock.deliver.to. A client may have created it, or its creation was "
-        "interrupted. Give it all its penstock.* settings with penstock configs set, or choose another "
-        "name.");
+    topic->existing->error_message =
+        STR_LITERAL(UNLINKED_TOPIC_TEXT
+                    ". A client may have created it, or its creation was interrupted. "
+                    "Give it all its penstock.* settings with penstock configs set, or choose another name.");
     LOG_WARN("relay.unlinked", "topic=%.*s effect=\"it accepts records and delivers none\"",
              STR_FORMAT(topic->resource.name));
 }
