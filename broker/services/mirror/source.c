@@ -5,7 +5,6 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/link/address.h"
-#include "protocol/link/sasl.h"
 #include "protocol/settings/security.h"
 
 #include "msg/find_coordinator.h"
@@ -114,6 +113,17 @@ static void update_link_settings(struct mirror_source *source)
             source->brokers[i]->links[lane].env.settings = source->file.settings;
 }
 
+static bool has_former_security(const struct mirror_source *source)
+{
+    return source->former.tls != NULL || source->former.credentials != NULL;
+}
+
+static bool uses_newest_security(const struct mirror_source *source, const struct channel_env *env)
+{
+    return env->settings.tls == source->file.settings.tls &&
+           env->settings.credentials == source->file.settings.credentials;
+}
+
 static void note_source_connection(struct channel_env *env, const char *address)
 {
     struct source_link *link = CONTAINER_OF(env, struct source_link, env);
@@ -121,24 +131,23 @@ static void note_source_connection(struct channel_env *env, const char *address)
 
     (void)address;
     link->connection = ++source->connection_count;
-    if (source->former_credentials == NULL || env->settings.credentials == source->former_credentials)
+    if (!has_former_security(source) || !uses_newest_security(source, env))
         return;
     update_link_settings(source);
-    sasl_credentials_unref(source->former_credentials);
-    source->former_credentials = NULL;
+    security_close(&source->former);
 }
 
-/* The operator may change the file before the source, so the former credentials follow a refusal of the new
- * ones. The requests fail with the error's text, and their senders report it. */
-static void choose_next_credentials(struct channel_env *env, const char *address, int64_t failing_until_us,
-                                    link_err_t code, const char *text)
+/* The operator may change the files before the source, so the former certificates and credentials follow a
+ * refusal of the new ones. The requests fail with the error's text, and their senders report it. */
+static void choose_next_security(struct channel_env *env, const char *address, int64_t failing_until_us,
+                                 link_err_t code, const char *text)
 {
     const struct mirror_source *source = CONTAINER_OF(env, struct source_link, env)->source;
-    bool tries_former = code == LINK_ERR_AUTHENTICATION && source->former_credentials != NULL &&
-                        env->settings.credentials != source->former_credentials;
+    bool tries_former = (code == LINK_ERR_AUTHENTICATION || code == LINK_ERR_TLS) &&
+                        has_former_security(source) && uses_newest_security(source, env);
 
     (void)address, (void)failing_until_us, (void)text;
-    env->settings.credentials = tries_former ? source->former_credentials : source->file.settings.credentials;
+    env->settings = tries_former ? source->former : source->file.settings;
 }
 
 /* A channel obeys the source's quotas only if this callback is set. */
@@ -179,7 +188,7 @@ static bool open_source_link(struct mirror_source *source, const struct source_b
     link->env = (struct channel_env){.reactor = source->reactor,
                                      .settings = source->file.settings,
                                      .random = (uint64_t)reactor_now_us(source->reactor) | 1,
-                                     .on_error = choose_next_credentials,
+                                     .on_error = choose_next_security,
                                      .on_up = note_source_connection,
                                      .on_progress = note_source_progress,
                                      .on_throttle = accept_source_throttle};
@@ -192,11 +201,10 @@ void source_take_security(struct mirror_source *source, struct link_settings *re
 {
     struct link_settings *settings = &source->file.settings;
 
-    if (source->former_credentials == NULL) {
-        source->former_credentials = settings->credentials;
-        settings->credentials = NULL;
-    }
-    security_close(settings);
+    if (has_former_security(source))
+        security_close(settings);
+    else
+        source->former = *settings;
     settings->tls = renewed->tls;
     settings->credentials = renewed->credentials;
     renewed->tls = NULL;
@@ -485,7 +493,7 @@ void source_free(struct mirror_source *source)
     }
     free(source->brokers);
     source_metadata_free(source);
-    sasl_credentials_unref(source->former_credentials);
+    security_close(&source->former);
     source_file_close(&source->file);
     free(source);
 }

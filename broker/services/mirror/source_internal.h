@@ -37,9 +37,9 @@ struct mirror_source {
     size_t broker_count;
     size_t preferred; /* the index of the broker that gets the requests for any broker */
     uint64_t connection_count;
-    /* A reference to the credentials before a renewal, until the source has accepted the new ones; or NULL.
-     */
-    struct sasl_credentials *former_credentials;
+    /* The TLS context and the credentials from before a renewal, until a connection with the new ones is up.
+     * Otherwise both are NULL. */
+    struct link_settings former;
     struct list calls;
     struct list failed_calls; /* whose on_response is still due */
     struct timer failure_timer;

@@ -1,4 +1,5 @@
 """The mirror uses a renewed certificate or password without a restart, and keeps the old ones if the new files are of no use."""
+import shutil
 import subprocess
 import time
 from pathlib import Path
@@ -75,6 +76,22 @@ def the_file_may_get_a_password_before_the_source():
     target.stop()
 
 
+def the_files_may_get_another_authority_before_the_source():
+    other = Path(TMP, "other-tls")
+    subprocess.run([Path(BUILD, "penstock"), "certs", "-q", "-H", "127.0.0.1", other], check=True)
+    for name in "ca.pem", "broker.pem":
+        own = shutil.copytree(CERTS, Path(TMP, "tls-" + name))
+        target = Target([TLS_PORT], "other-" + name, properties=(
+            *FAST_SOURCE, "security.protocol=SSL", f"ssl.ca.location={own}/ca.pem", "ssl.keystore.type=PEM",
+            f"ssl.keystore.location={own}/broker.pem")).start()
+        source.stop()
+        replace_file(own / name, (other / name).read_text())
+        target.wait_for_event(" mirror.renewed ")
+        source.start().cli("produce", "-t", "orders", stdin="1\n")
+        await_copy(source, target, "orders")
+        target.stop()
+
+
 def a_certificate_is_replaced_only_by_a_valid_one():
     install_certificate(-2 * DAY, -DAY)
     target = Target([TLS_PORT], "certificate", properties=(
@@ -127,7 +144,7 @@ def a_certificate_that_is_installed_early_replaces_the_one_beside_the_key():
     target.stop()
 
 
-run(a_new_password_goes_only_to_the_same_source, the_file_may_get_a_password_before_the_source,
+run(a_new_password_goes_only_to_the_same_source, the_file_may_get_a_password_before_the_source, the_files_may_get_another_authority_before_the_source,
     a_certificate_is_replaced_only_by_a_valid_one, emptied_files_do_not_take_the_certificate_away,
     a_certificate_that_is_installed_early_replaces_the_one_beside_the_key)
 source.stop()
