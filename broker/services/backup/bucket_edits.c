@@ -76,6 +76,7 @@ struct erasure {
     struct hashmap *packs;
     struct key_list openings;
     struct key_list queued_packs; /* the workers rewrite or delete these */
+    _Atomic bool lacked_space;    /* the store has had no room for one of those */
     int64_t newest_ms;            /* when the newest head was stored */
     struct run_ids settled;       /* the packs up to these will get no further manifest */
 };
@@ -254,16 +255,21 @@ static enum pst_status erase_from_pack_or_queue(struct erasure *erasure, const s
 
 static enum pst_status erase_from_queued_pack(void *arg, size_t number, struct store_error *error)
 {
-    const struct erasure *erasure = arg;
+    struct erasure *erasure = arg;
     const char *key = erasure->queued_packs.at[number];
     const struct spared_pack *pack;
+    enum pst_status status;
     struct run_id id;
 
     if (!run_id_parse(tier_key_last_part(str_of(key)), &id))
         return PST_OK;
     pack = hashmap_get(erasure->packs, str_of_bytes(&id, sizeof id));
-    return pack != NULL ? rewrite_pack(erasure, key, pack, error)
-                        : store_delete(erasure->index->store, key, error);
+    status = pack != NULL ? rewrite_pack(erasure, key, pack, error)
+                          : store_delete(erasure->index->store, key, error);
+    if (status != PST_NOSPACE || erasure->workers == NULL)
+        return status;
+    erasure->lacked_space = true;
+    return PST_OK;
 }
 
 static enum pst_status erase_whole_object(struct erasure *erasure, const struct store_entry *entry)
@@ -317,6 +323,18 @@ static enum pst_status run_erasure_tasks(struct erasure *erasure, const char *un
     for (size_t i = 0; i < count && status == PST_OK; i++)
         status = task(erasure, i, erasure->error);
     return status;
+}
+
+/* Each upload needs room beside its old pack, so a store that is nearly full may take only one at a time. */
+static enum pst_status erase_from_queued_packs(struct erasure *erasure)
+{
+    size_t count = erasure->queued_packs.count;
+    enum pst_status status = run_erasure_tasks(erasure, "packs", count, erase_from_queued_pack);
+
+    if (status != PST_OK || !erasure->lacked_space)
+        return status;
+    erasure->workers = NULL;
+    return run_erasure_tasks(erasure, "packs", count, erase_from_queued_pack);
 }
 
 static void free_erasure(struct erasure *erasure)
@@ -374,7 +392,7 @@ enum pst_status bucket_erase_topic(const struct manifest_index *index, struct st
         status = run_erasure_step(&erasure, tier_key_of("%s/" PACKS_FOLDER, index->cluster_id),
                                   erase_from_pack_or_queue);
     if (status == PST_OK)
-        status = run_erasure_tasks(&erasure, "packs", erasure.queued_packs.count, erase_from_queued_pack);
+        status = erase_from_queued_packs(&erasure);
     free_erasure(&erasure);
     return status;
 }

@@ -1,4 +1,6 @@
 """An erasure reads every round and rewrites most packs, so it sends its requests in parallel and repeats few downloads."""
+import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.harness.admin import create
@@ -81,4 +83,25 @@ def a_refused_upload_fails_the_erasure_and_the_next_one_completes_it() -> None:
     check_erased()
 
 
-run(packs_are_rewritten_in_parallel, a_base_is_not_downloaded_for_each_round, a_refused_upload_fails_the_erasure_and_the_next_one_completes_it)
+def room_for_one_upload_is_enough() -> None:
+    def take_room(method: str, key: str) -> tuple[int, str] | None:
+        if method != "PUT" or "/packs/" not in key:
+            return None
+        if not room.acquire(blocking=False):
+            return 507, "QuotaExceeded"
+        time.sleep(0.05)
+        room.release()
+        return None
+
+    reset_bucket()
+    room, store.choose_fault = threading.Lock(), take_room
+    broker.look("erase", "cards", "--execute")
+    check_erased()
+    reset_bucket()
+    store.choose_fault = lambda method, key: (507, "QuotaExceeded") if method == "PUT" and is_small_pack(key) else None
+    assert "QuotaExceeded" in broker.look("erase", "cards", "--execute", code=1).errors
+    store.release()
+
+
+run(packs_are_rewritten_in_parallel, a_base_is_not_downloaded_for_each_round, a_refused_upload_fails_the_erasure_and_the_next_one_completes_it,
+    room_for_one_upload_is_enough)
