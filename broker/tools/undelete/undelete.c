@@ -13,7 +13,9 @@
 #include "protocol/ops/queue/names.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define REPLY_SECONDS 20
 
@@ -416,6 +418,12 @@ static bool changes_topic_id(const struct topic_import *import)
     return strcmp(import->name, import->sources->topic->name) == 0 || import->mark.count > 1;
 }
 
+/* Input from before the question is no reply to it, but a script's next command, or the end of its input. */
+static bool has_waiting_input(void)
+{
+    return poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0;
+}
+
 /* No broker can see an idle producer, or a consumer without a group, so this finds only some of the clients.
  */
 static bool confirm_running_groups(const struct undelete *command)
@@ -427,7 +435,7 @@ static bool confirm_running_groups(const struct undelete *command)
         if (import->plan.step != STEP_NOTHING && changes_topic_id(import) &&
             !imported_positions_warn_of_members(import, &has_members))
             return false;
-    return !has_members ||
+    return !has_members || has_waiting_input() ||
            cli_confirm_within(&command->cli,
                               "Clients that keep running can stall, or repeat or skip records. Continue?",
                               REPLY_SECONDS);

@@ -1,6 +1,7 @@
 """Undelete tells the operator of running groups, and of free space that it cannot see. --at never takes a later round."""
 import os
 import pty
+import select
 import subprocess
 import termios
 import time
@@ -29,15 +30,23 @@ def join_readers(topic: str) -> str:
     return member
 
 
-def undelete_at_terminal(reply: bytes, *words: str, columns: int = 80, prefix: tuple[str, ...] = ()) -> int:
+def undelete_at_terminal(reply: bytes, *words: str, columns: int = 80, prefix: tuple[str, ...] = (), typed_ahead: bytes = b"") -> int:
+    """The reply follows the question, if there is one."""
     keyboard, terminal = pty.openpty()
     termios.tcsetwinsize(terminal, (24, columns))
+    os.write(keyboard, typed_ahead)
+    process = subprocess.Popen([*prefix, os.path.join(BUILD, "penstock"), "undelete", "-q", "-b", "127.0.0.1:%d" % broker.port, broker.url, *words],
+                               stdin=terminal, stderr=terminal, stdout=subprocess.DEVNULL)
+    screen = b""
+    while process.poll() is None and b"Continue?" not in screen:
+        screen += os.read(keyboard, 4096) if select.select([keyboard], [], [], 0.05)[0] else b""
     os.write(keyboard, reply + b"\n" if reply else b"")
-    done = subprocess.run([*prefix, os.path.join(BUILD, "penstock"), "undelete", "-q", "-b", "127.0.0.1:%d" % broker.port, broker.url, *words],
-                          stdin=terminal, stderr=terminal, stdout=subprocess.DEVNULL, timeout=120)
+    status = process.wait(120)
+    if typed_ahead and status == 0:
+        assert os.read(terminal, 4096) == typed_ahead
     os.close(terminal)
     os.close(keyboard)
-    return done.returncode
+    return status
 
 
 def a_terminal_asks_if_a_group_has_members() -> None:
@@ -49,15 +58,16 @@ def a_terminal_asks_if_a_group_has_members() -> None:
 
 
 def a_script_with_a_terminal_goes_on() -> None:
-    for topic in "unsized", "background", "silent":
+    for topic in "unsized", "background", "silent", "ahead":
         delete_after_reading(topic)
         join_readers(topic)
     # timeout moves its command out of the foreground.
     background = ("setsid", "--ctty", "--wait", "sh", "-c", 'timeout 100 "$@"; exit $?', "sh")
     with ThreadPoolExecutor() as pool:
         runs = [pool.submit(undelete_at_terminal, b"n", "unsized", columns=0), pool.submit(undelete_at_terminal, b"", "silent"),
-                pool.submit(undelete_at_terminal, b"n", "background", prefix=background)]
-    assert [done.result() for done in runs] == [0, 0, 0] and len(broker.values("silent")) == 2
+                pool.submit(undelete_at_terminal, b"n", "background", prefix=background),
+                pool.submit(undelete_at_terminal, b"n", "ahead", typed_ahead=b"next-command\n")]
+    assert [done.result() for done in runs] == [0, 0, 0, 0] and len(broker.values("silent")) == 2
 
 
 def a_copy_and_a_stopped_group_need_no_reply() -> None:
