@@ -91,11 +91,11 @@ static void describe_metadata_scan(const struct metadata_repair *repair, const s
         describe_changes_after_round(&repair->download, text);
     else if (scan->condition == METADATA_LOST)
         describe_lost_changes(scan, text);
-    else if (begins_with_download(repair, scan) && repair->download.lacks_times)
+    else if (begins_with_download(repair, scan) && !scan->is_end_proven)
         buf_append_text(text,
-                        "The download's round began after your last change, so it should have all changes. "
-                        "A download of an earlier release cannot prove that, so check your latest "
-                        "changes of settings, users and ACLs.\n");
+                        "The download should have all changes, but the files cannot prove that. A deleted "
+                        "user or ACL may work again, so check your latest changes of settings, users and "
+                        "ACLs.\n");
     else
         buf_printf(text, "The %s has the missing changes, so a repair loses nothing.\n",
                    scan->condition == METADATA_IN_BACKUP ? "backup" : "second copy");
@@ -124,31 +124,38 @@ static void describe_salvaged_image(const struct metadata_image *image, struct b
 
 /* ---- a download as the backup ---- */
 
-/* Returns the time of the directory's last change, or INT64_MAX if its own files do not show that. */
-static int64_t last_own_change_ms(const char *dir, const char *cluster_id)
+/* Returns the time of the last change that the directory's own files have, or 0. */
+static int64_t last_own_change_ms(const char *dir, const char *cluster_id, bool *ret_is_last)
 {
     struct local_scan own;
-    int64_t time_ms = INT64_MAX;
+    bool has_change = local_scan_run(dir, NULL, cluster_id, &own) == PST_OK && own.count > 0;
+    int64_t time_ms = has_change ? own.batches[own.count - 1].time_ms : 0;
 
-    if (local_scan_run(dir, NULL, cluster_id, &own) == PST_OK && own.is_end_proven && own.count > 0)
-        time_ms = own.batches[own.count - 1].time_ms;
+    *ret_is_last = has_change && own.is_end_proven;
     local_scan_free(&own);
     return time_ms;
 }
 
 /* A restore gives its snapshot an offset above all others, so that offset proves nothing. The snapshot keeps
- * the time of the round's last change. The batches after it are those of the restore or of a rehearsal. */
+ * the time of the round's last change. The batches after it are those of the restore or of a rehearsal.
+ *
+ * If that time or the directory's last change is unknown, nothing can be proved. The repair then goes on
+ * with a warning, unless the broker's note of its last round speaks against the download. */
 static void limit_scan_to_round(const struct metadata_repair *repair, const char *cluster_id,
                                 struct local_scan *scan)
 {
     const struct metadata_download *download = &repair->download;
-    int64_t changed_ms = last_own_change_ms(repair->dir, cluster_id);
-    bool has_last_change = download->lacks_times ? download->round_ms > 0 && changed_ms < download->round_ms
-                                                 : changed_ms == scan->base->snapshot_ms;
+    bool is_last_change;
+    int64_t changed_ms = last_own_change_ms(repair->dir, cluster_id, &is_last_change);
+    bool can_prove = is_last_change && !download->lacks_times;
+    bool is_current = can_prove
+                          ? changed_ms == scan->base->snapshot_ms
+                          : scan->condition == METADATA_IN_BACKUP && changed_ms < download->last_round_ms &&
+                                (is_last_change || download->is_last_round);
 
     scan->count = 0;
-    scan->is_end_proven = has_last_change && !download->lacks_partitions;
-    scan->condition = scan->is_end_proven ? METADATA_IN_BACKUP : METADATA_LOST;
+    scan->condition = is_current && !download->lacks_partitions ? METADATA_IN_BACKUP : METADATA_LOST;
+    scan->is_end_proven = can_prove && scan->condition == METADATA_IN_BACKUP;
 }
 
 /* ---- repairing ---- */

@@ -14,7 +14,9 @@ struct metadata_download {
     bool exists;
     bool lacks_partitions; /* that have a folder in log.dirs */
     bool lacks_times;      /* of its round and its last change, as up to release 0.9.0 */
+    bool is_last_round;    /* of the broker under repair */
     int64_t round_ms;      /* by the wall clock; 0: unknown */
+    int64_t last_round_ms; /* likewise, of the broker's last round; 0 unless the download is of that run */
 };
 
 struct metadata_repair {

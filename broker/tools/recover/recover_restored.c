@@ -135,17 +135,19 @@ static bool restore_lacks_folder_of(const struct bucket_manifest *restore, const
     return false;
 }
 
-/* A download names its round as its first ancestor, and the broker has noted the time of its own last round.
- * Returns that time if both are the same round, and otherwise 0. */
-static int64_t noted_round_ms(const struct recover *recover, const struct bucket_manifest *restore)
+/* A download names its round as its first ancestor, and the broker has noted its own last round. */
+static void compare_with_noted_round(const struct recover *recover, const struct bucket_manifest *restore,
+                                     struct metadata_download *download)
 {
     const struct data_dir *dir = recover_dir_with(&recover->dirs, BUCKET_NOTE_FILE);
     const struct run_ids *ancestors = &restore->header.ancestors;
     struct bucket_note note;
 
-    if (dir == NULL || ancestors->count == 0 || bucket_note_load(dir->path, &note) != PST_OK)
-        return 0;
-    return run_id_equal(ancestors->at[0], note.checked.id) ? note.checked.time_ms : 0;
+    if (dir == NULL || ancestors->count == 0 || bucket_note_load(dir->path, &note) != PST_OK ||
+        ancestors->at[0].run != note.checked.id.run)
+        return;
+    download->last_round_ms = note.checked.time_ms;
+    download->is_last_round = ancestors->at[0].number == note.checked.id.number;
 }
 
 struct metadata_download recover_describe_download(const struct recover *recover,
@@ -158,7 +160,9 @@ struct metadata_download recover_describe_download(const struct recover *recover
     if (restore == NULL)
         return download;
     download.lacks_times = restore->name.time_ms == 0;
-    download.round_ms = download.lacks_times ? noted_round_ms(recover, restore) : restore->name.time_ms;
+    compare_with_noted_round(recover, restore, &download);
+    download.round_ms =
+        download.lacks_times && download.is_last_round ? download.last_round_ms : restore->name.time_ms;
     for (unsigned i = 0; i < recover->dirs.count; i++)
         download.lacks_partitions |= restore_lacks_folder_of(restore, &recover->dirs.at[i]);
     return download;

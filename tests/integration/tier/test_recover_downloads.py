@@ -10,12 +10,12 @@ from tests.harness.admin import create
 from tests.harness.batches import batch, raw_batches
 from tests.harness.penstock import Broker, left_out, run, wait_for
 from tests.harness.releases import build_commit, has_commit, needs_earlier_release
-from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker, flipped
+from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.transactions import Producer, patient, read_committed
 
 
-def filled(name):
-    broker = BackedUpBroker(name, KEEP_ROUNDS).start()
+def filled(name, settings=KEEP_ROUNDS):
+    broker = BackedUpBroker(name, settings).start()
     for topic in "orders", "payments":
         create(broker.client(), topic)
         assert broker.client().produce(topic, batch([b"one", b"two"])) == (0, 0)
@@ -123,6 +123,35 @@ def the_download_of_an_earlier_release_needs_consent_unless_it_is_current():
     broker.stop()
 
 
+@needs_earlier_release
+def the_download_of_an_earlier_release_may_lack_later_rounds():
+    if not has_commit("0.9.0"):
+        return left_out("this clone lacks the commit of 0.9.0")
+    program = Path(build_commit("0.9.0", ("penstock",)), "penstock")
+    broker = filled("later", FREQUENT)
+    broker.wait_for_round()
+    subprocess.run([program, "restore", "-q", "--download", broker.url, source := broker.dir + ".download"], check=True, timeout=120)
+    broker.stop()
+    spoil_metadata(broker)
+    assert "check your latest changes" in recover(broker, source)
+    assert broker.start().positions("billing") == {("payments", 0): 1}
+    broker.stop()
+
+
+def only_the_last_round_replaces_metadata_whose_end_is_lost():
+    broker = filled("end", FREQUENT)
+    broker.wait_for_round()
+    stale = Path(download(broker)).rename(broker.dir + ".stale")
+    broker.cli("configs", "set", "-t", "payments", "retention.bytes=987654321")
+    broker.stop()
+    for path in *Path(broker.dir).glob("__cluster_metadata-0/*.log"), Path(broker.dir, "metadata.copy"):
+        path.write_bytes(b"")
+    assert "Any changes after" in recover(broker, stale, code=1)
+    assert "check your latest changes" in recover(broker, download(broker))
+    assert "987654321" in broker.start().cli("configs", "describe", "-t", "payments")
+    broker.stop()
+
+
 def an_open_transaction_stays_whole():
     broker = filled("transaction")
     producer = Producer(broker.client(), "app", timeout_ms=900000)
@@ -197,4 +226,5 @@ def only_a_current_and_whole_download_has_all_metadata():
 run(a_restored_broker_gets_all_records_of_its_file_backup, the_groups_of_other_topics_keep_their_positions, an_open_transaction_stays_whole,
     the_records_of_a_rehearsal_stay_out, only_a_lost_registry_skips_schema_ids, lost_metadata_has_the_time_of_the_round,
     only_a_current_and_whole_download_has_all_metadata, the_download_of_an_earlier_release_is_limited_too,
-    the_download_of_an_earlier_release_needs_consent_unless_it_is_current)
+    the_download_of_an_earlier_release_needs_consent_unless_it_is_current, the_download_of_an_earlier_release_may_lack_later_rounds,
+    only_the_last_round_replaces_metadata_whose_end_is_lost)
