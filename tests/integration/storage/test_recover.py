@@ -128,6 +128,26 @@ def interrupted_repairs(broker, state, fault, *words):
     assert count > 3, (fault, count)
 
 
+def one_failed_read_makes_no_batch_count_as_damaged():
+    """Each read fails once, up to those that copy the segment into its new file."""
+    if not can_trace():
+        return
+    broker, state = filled("misread", 25, 25)
+    spoil(segment(state, 0), 3)
+    path, trace = segment(broker.dir, 0), Path(TMP, "trace")
+    for count in itertools.count(1):
+        shutil.rmtree(broker.dir)
+        shutil.copytree(state, broker.dir)
+        strace = ["strace", "-o", trace, "-P", path, "-P", path.with_suffix(".repair.tmp"), "-e", "trace=pread64,openat",
+                  "-e", "inject=pread64:error=EIO:when=%d" % count]
+        text = recover("--accept-loss", broker.dir, status=None, wrapper=strace)
+        if ".repair.tmp" in trace.read_text().partition("INJECTED")[0]:
+            break
+        assert {raw.base for raw in raw_batches(path.read_bytes())} >= set(range(10)) - {3}, (count, text)
+        assert "INJECTED" in trace.read_text()
+    assert count > 3
+
+
 def a_repair_can_be_killed_or_fail_at_any_sync():
     if not can_trace():
         return
@@ -491,4 +511,4 @@ run(the_printed_remedies_lose_only_what_no_copy_has, a_repair_can_be_killed_or_f
     small_files_and_metadata_are_repaired, dump_notices_missing_segments, an_empty_disk_waits_for_the_operator,
     a_disk_that_leaves_log_dirs_is_given_up_and_can_return, folders_are_set_aside_moved_and_discarded, a_repair_keeps_the_bytes_that_recovery_cuts,
     a_smaller_file_from_before_a_compaction_is_not_served, a_dry_run_agrees_with_the_start, root_leaves_no_files_of_its_own_in_a_volume,
-    a_directory_that_is_left_out_by_mistake_is_awaited, a_disk_that_returns_wins_over_a_blank_folder)
+    a_directory_that_is_left_out_by_mistake_is_awaited, a_disk_that_returns_wins_over_a_blank_folder, one_failed_read_makes_no_batch_count_as_damaged)

@@ -46,6 +46,7 @@ static enum pst_status make_reader_room(struct segment_reader *reader, size_t le
 /* Buffers at least `length` bytes, and as many more as fit. Returns PST_CORRUPT if the segment ends first. */
 static enum pst_status fill_reader(struct segment_reader *reader, size_t length)
 {
+    bool has_failed = false;
     enum pst_status status;
 
     if (reader->to - reader->from >= length)
@@ -73,6 +74,10 @@ static enum pst_status fill_reader(struct segment_reader *reader, size_t length)
             continue;
         if (n < 0 && errno != EIO)
             return PST_IO;
+        if (n < 0 && !has_failed) { /* a repair gives up what counts as damaged, so one error is not enough */
+            has_failed = true;
+            continue;
+        }
         if (n <= 0)
             return PST_CORRUPT; /* a bad sector, or the file has shrunk */
         reader->to += (size_t)n;
