@@ -15,6 +15,8 @@
 
 #include "msg/offset_commit.h"
 
+#include <stdlib.h>
+
 #define SHARE_READ_MS  5000
 #define COMMIT_VERSION 9
 
@@ -336,6 +338,27 @@ static bool is_own_share_offset(const struct copied_offset *offset, const struct
            copy->assignment_record_ms >= offset->history.copy_since_ms;
 }
 
+/* Sets *ret to whether a member has changed the state since its last reset. */
+static enum kafka_error check_share_progress(const struct api_env *api, struct share_copy *copy,
+                                             const struct share_state_item *here, bool *ret)
+{
+    struct share_state_item item = {
+        .topic_id = here->topic_id, .partition = here->partition, .leader_epoch = -1};
+
+    copy->summary = (struct share_state_call){.operation = SHARE_STATE_READ,
+                                              .group_id = copy->summary.group_id,
+                                              .items = &item,
+                                              .item_count = 1,
+                                              .timeout_ms = SHARE_READ_MS,
+                                              .done = share_summary_ended};
+    completion_init(&copy->done);
+    share_state_submit(api->shares, &copy->summary);
+    completion_wait(&copy->done);
+    free(item.batches);
+    *ret = item.writer_epoch >= 0;
+    return item.error;
+}
+
 /* The source tells only the start offset, so records above it that were acknowledged are delivered again. */
 static enum kafka_error write_share_offsets(struct group_round *round, struct copied_group *group)
 {
@@ -376,8 +399,16 @@ static enum kafka_error write_share_offsets(struct group_round *round, struct co
 
         if (offset->wanted >= 0) {
             const struct share_state_item *state = &here[item++];
+            bool is_own = is_own_share_offset(offset, state, &copy);
 
-            judge_offset(offset, state->start_offset, is_own_share_offset(offset, state, &copy));
+            /* The assignment of a client's reset has the epoch after the state's. A later one is a member's,
+             * and if no member has done anything here, a higher offset means a rewind at the source. */
+            if (is_own && offset->history.source < 0 && state->start_offset > offset->source &&
+                copy.assignment_epoch - 1 > state->state_epoch)
+                error = check_share_progress(api, &copy, state, &is_own);
+            if (error != KAFKA_NONE)
+                return error;
+            judge_offset(offset, state->start_offset, is_own);
         }
         if (offset->is_written)
             change->items[change->item_count++] =
