@@ -129,23 +129,21 @@ def interrupted_repairs(broker, state, fault, *words):
 
 
 def one_failed_read_makes_no_batch_count_as_damaged():
-    """Each read fails once, up to those that copy the segment into its new file."""
     if not can_trace():
         return
     broker, state = filled("misread", 25, 25)
     spoil(segment(state, 0), 3)
     path, trace = segment(broker.dir, 0), Path(TMP, "trace")
-    for count in itertools.count(1):
-        shutil.rmtree(broker.dir)
-        shutil.copytree(state, broker.dir)
-        strace = ["strace", "-o", trace, "-P", path, "-P", path.with_suffix(".repair.tmp"), "-e", "trace=pread64,openat",
-                  "-e", "inject=pread64:error=EIO:when=%d" % count]
-        text = recover("--accept-loss", broker.dir, status=None, wrapper=strace)
-        if ".repair.tmp" in trace.read_text().partition("INJECTED")[0]:
-            break
-        assert {raw.base for raw in raw_batches(path.read_bytes())} >= set(range(10)) - {3}, (count, text)
-        assert "INJECTED" in trace.read_text()
-    assert count > 3
+    for call in "pread64", "preadv2":
+        for count in itertools.count(1):
+            shutil.rmtree(broker.dir)
+            shutil.copytree(state, broker.dir)
+            strace = ["strace", "-o", trace, "-P", path, "-e", "trace=" + call, "-e", "inject=%s:error=EIO:when=%d" % (call, count)]
+            text = recover("--accept-loss", broker.dir, status=None, wrapper=strace)
+            if "INJECTED" not in trace.read_text():
+                break
+            assert {raw.base for raw in raw_batches(path.read_bytes())} >= set(range(10)) - {3}, (call, count, text)
+        assert count > 1
 
 
 def a_repair_can_be_killed_or_fail_at_any_sync():

@@ -171,9 +171,31 @@ void __wrap_reserve_enter(const struct reserve *reserve, enum reserve_use use)
     __real_reserve_enter(reserve, use);
 }
 
+/* The log repeats a read after one error, so the chosen read also fails when it is repeated at once. */
+static bool read_fails(int fd, off_t offset)
+{
+    static struct {
+        int fd;
+        off_t offset;
+    } chosen = {-1, 0};
+    bool is_repeat = traced_disk.is_tracing && traced_disk.read_count == traced_disk.failing_read &&
+                     fd == chosen.fd && offset == chosen.offset;
+
+    chosen.fd = -1;
+    if (is_repeat) {
+        errno = traced_disk.error;
+        return true;
+    }
+    if (!fails_on("load", fd))
+        return false;
+    chosen.fd = fd;
+    chosen.offset = offset;
+    return true;
+}
+
 ssize_t __wrap_pread(int fd, void *to, size_t length, off_t offset)
 {
-    return traced_disk.root != NULL && fails_on("load", fd) ? -1 : __real_pread(fd, to, length, offset);
+    return traced_disk.root != NULL && read_fails(fd, offset) ? -1 : __real_pread(fd, to, length, offset);
 }
 
 ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags)
@@ -181,7 +203,7 @@ ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offse
     if (traced_disk.root == NULL)
         return __real_preadv2(fd, parts, count, offset, flags);
     /* Whether a read has to wait depends on the machine's page cache. */
-    return fails_on("load", fd) ? -1 : preadv(fd, parts, count, offset);
+    return read_fails(fd, offset) ? -1 : preadv(fd, parts, count, offset);
 }
 
 DIR *__wrap_opendir(const char *path)

@@ -452,6 +452,14 @@ enum pst_status segment_read(const struct segment *segment, void *to, size_t len
     return status;
 }
 
+bool segment_should_read_again(bool *has_failed)
+{
+    if (errno != EIO || *has_failed)
+        return errno == EINTR;
+    *has_failed = true;
+    return true;
+}
+
 bool segment_ends_in_zeros(const struct segment *segment, int64_t position)
 {
     uint8_t bytes[16384];
@@ -762,6 +770,7 @@ enum pst_status segment_read_header(const struct segment *segment, int64_t posit
 {
     uint8_t raw[RECORD_BATCH_HEADER_BYTES];
     struct iovec part = {raw, sizeof raw};
+    bool has_failed = false;
     enum pst_status status;
     ssize_t got;
 
@@ -776,7 +785,7 @@ enum pst_status segment_read_header(const struct segment *segment, int64_t posit
         segment_note_read(segment, position, sizeof raw);
     do
         got = preadv2(segment->fd, &part, 1, position, wait ? 0 : RWF_NOWAIT);
-    while (got < 0 && errno == EINTR);
+    while (got < 0 && segment_should_read_again(&has_failed));
     if (got < 0 && errno == EOPNOTSUPP)
         got = pread(segment->fd, raw, sizeof raw, position);
     if (got < (ssize_t)sizeof raw) /* even a read that does not wait starts to load the page */

@@ -216,6 +216,9 @@ MUST_CHECK enum pst_status segment_trim_unsynced(struct segment *segment, int64_
 /* Reads from the open file as file_read_exactly does, and notes an I/O error in has_failed_read. Blocks. */
 MUST_CHECK enum pst_status segment_read(const struct segment *segment, void *to, size_t length,
                                         int64_t position);
+/* Call it after a read of a segment has set errno. A repair gives up what it cannot read, so one I/O error is
+ * not enough for that. *has_failed is false before the first read. */
+bool segment_should_read_again(bool *has_failed);
 /* Whether only preallocated zeros follow `position`. Blocks. */
 bool segment_ends_in_zeros(const struct segment *segment, int64_t position);
 /* Writes both indexes, with a final time entry and no padding. A failure removes both files, because an

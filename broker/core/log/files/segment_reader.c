@@ -70,14 +70,10 @@ static enum pst_status fill_reader(struct segment_reader *reader, size_t length)
         ssize_t n = pread(reader->segment->fd, reader->buffer + reader->to,
                           (int64_t)room < left ? room : (size_t)left, reader->position + (int64_t)reader->to);
 
-        if (n < 0 && errno == EINTR)
+        if (n < 0 && segment_should_read_again(&has_failed))
             continue;
         if (n < 0 && errno != EIO)
             return PST_IO;
-        if (n < 0 && !has_failed) { /* a repair gives up what counts as damaged, so one error is not enough */
-            has_failed = true;
-            continue;
-        }
         if (n <= 0)
             return PST_CORRUPT; /* a bad sector, or the file has shrunk */
         reader->to += (size_t)n;

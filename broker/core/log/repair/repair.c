@@ -595,10 +595,12 @@ static enum pst_status copy_good_bytes(struct log_repair *repair, int64_t from, 
     while (status == PST_OK && from < end) {
         size_t length =
             end - from < (int64_t)REPAIR_BUFFER_BYTES ? (size_t)(end - from) : REPAIR_BUFFER_BYTES;
-        ssize_t got = pread(repair->source->fd, buffer, length, from);
+        bool has_failed = false;
+        ssize_t got;
 
-        if (got < 0 && errno == EINTR)
-            continue;
+        do
+            got = pread(repair->source->fd, buffer, length, from);
+        while (got < 0 && segment_should_read_again(&has_failed));
         if (got < 0 && errno == EIO) { /* another bad sector */
             size_t rest_of_page = (size_t)(REPAIR_PAGE_BYTES - from % REPAIR_PAGE_BYTES);
 
