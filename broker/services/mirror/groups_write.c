@@ -239,7 +239,7 @@ static void begin_group_commit(struct coordinator *coordinator, struct copied_gr
 struct share_copy {
     struct share_state_call summary;
     struct shard_request member_check;
-    bool has_had_member; /* this and the next two are from struct share_group */
+    bool was_used_here; /* this and the next two are from struct share_group */
     int32_t assignment_epoch;
     int64_t assignment_record_ms;
     struct share_change_run reset;
@@ -273,8 +273,8 @@ static void run_member_check(struct shard *shard, struct shard_request *request)
     struct share_copy *copy = CONTAINER_OF(request, struct share_copy, member_check);
     const struct share_group *share = share_group_find(shard, copy->summary.group_id);
 
-    copy->has_had_member = share != NULL && share->has_had_member;
-    if (copy->has_had_member) {
+    copy->was_used_here = share != NULL && share->was_used_here;
+    if (copy->was_used_here) {
         copy->assignment_epoch = share->epochs.assignment;
         copy->assignment_record_ms = share->assignment_record_ms;
     }
@@ -330,7 +330,7 @@ static bool is_own_share_offset(const struct copied_offset *offset, const struct
 {
     if (offset->history.source >= 0)
         return here->start_offset != offset->history.written;
-    if (!copy->has_had_member)
+    if (!copy->was_used_here)
         return false;
     if (offset->history.copy_since_ms == 0 && here->start_offset < offset->wanted)
         return true;

@@ -199,23 +199,29 @@ def share_groups_get_their_start_offset():
     for offset in 15, 25:
         set_start(source, offset)
         assert start_here() == offset
-    set_start(target, 80)
-    set_start(source, 30)
-    assert start_here() == 80
     target.stop()
     set_start(source, 20)
     restart_until_copying()
-    assert start_here() == 20  # nothing shows any longer who has set the offset here
+    assert start_here() == 20
     target.stop()
     set_start(source, 50)
     restart_until_copying()
     assert start_here() == 50 and not row_of("jobs")["hasMoved"], "the group has never had a member here"
-    for epoch in 0, -1:
-        beat_here("jobs", epoch)
+    set_start(source, 25, "skipping")
+    assert start_here("skipping") == 25
+    set_start(target, 80, "skipping")
+    set_start(source, 30, "skipping")
+    assert start_here("skipping") == 80
     set_start(target, 5)
     target.stop()
     restart_until_copying()
-    assert start_here() == 5 and row_of("jobs")["repeatsRecords"]
+    assert (start_here(), start_here("skipping")) == (5, 80) and row_of("jobs")["repeatsRecords"], "a client's reset outlasts a restart"
+    for epoch in 0, -1:
+        beat_here("jobs", epoch)
+    set_start(target, 3)
+    target.stop()
+    restart_until_copying()
+    assert start_here() == 3
 
 
 def a_restart_tells_a_share_groups_own_offset_from_the_mirrors():

@@ -327,9 +327,11 @@ static void record_initialized(struct shard *shard, struct share_group *share,
     share_write_partitions(shard, share);
     /* A client may reset a group that has moved to a standby. The mirror keeps those offsets only if an
      * assignment follows them. */
-    if (change->kind == SHARE_CHANGE_RESET && !change->is_mirrored && share->has_had_member &&
-        includes_mirror_copy(shard, &topics) && group_settle_if_empty(&share->epochs, share->member_count))
+    if (change->kind == SHARE_CHANGE_RESET && !change->is_mirrored && includes_mirror_copy(shard, &topics) &&
+        group_settle_if_empty(&share->epochs, share->member_count)) {
+        share->was_used_here = true;
         share_write_assignment(shard, share);
+    }
 }
 
 static void record_deleted(struct shard *shard, struct share_group *share, const struct share_change *change)

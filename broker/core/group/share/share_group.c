@@ -72,7 +72,7 @@ struct share_member *share_member_add(struct shard *shard, struct share_group *s
     member->share = share;
     member->id = str_of_bytes(memcpy(member + 1, id.at, id.length), id.length);
     member->previous_epoch = SHARE_EPOCH_LEFT;
-    share->has_had_member = true;
+    share->was_used_here = true;
     member->waits_since_ms = -1;
     list_push_back(&share->members, &member->link);
     share->member_count++;

@@ -39,9 +39,9 @@ struct share_group {
     struct list members;
     uint32_t member_count;
     struct hashmap *by_id;
-    /* Only a member causes a target assignment, whose record stays as long as the group. So this outlasts a
-     * load. */
-    bool has_had_member;
+    /* Only a member, or a client's reset of a mirror's copy, causes a target assignment. Its record stays as
+     * long as the group, so this outlasts a load. */
+    bool was_used_here;
     int64_t assignment_record_ms; /* wall clock: when that record was last written */
 
     /* These existed when the group first saw their topic, and may have state. A partition that was added

@@ -220,7 +220,7 @@ static enum pst_status replay_share_value(struct shard *shard, enum group_record
     } else if (type == RECORD_SHARE_TARGET) {
         share->epochs.assignment = value.assignment.assignment_epoch;
         share->epochs.assignment_ms = value.assignment.assignment_timestamp;
-        share->has_had_member = true;
+        share->was_used_here = true;
         share->assignment_record_ms = record->timestamp_ms;
     } else {
         status = replay_share_partitions(shard, share, &value.partitions);
