@@ -1,9 +1,12 @@
 """What an idle partition costs in memory, and that the deletion of a topic writes nothing about the others."""
+from pathlib import Path
+
 from tests.harness.admin import create
 from tests.harness.penstock import Broker, is_sanitized, run, wait_for
 
 PARTITIONS = 1500
-BYTES_EACH_MAX = 4400  # about 3,800 are usual, and a longer path of the data directory adds three times its length
+BYTES_EACH_MAX = 4400  # about 4,100 are usual, and a longer path of the data directory adds three times its length
+MUSL_EXTRA_BYTES = 300  # musl's malloc rounds each size up further than glibc's
 
 
 def an_idle_partition_takes_little_memory() -> None:
@@ -14,7 +17,8 @@ def an_idle_partition_takes_little_memory() -> None:
         wait_for(lambda name=name, count=count: client.list_offset(name, -1, count - 1)[0] == 0, "the last partition", 300)
         sizes.append(broker.heap_bytes())
     print((sizes[1] - sizes[0]) // PARTITIONS, "bytes each")
-    assert sizes[1] - sizes[0] < PARTITIONS * BYTES_EACH_MAX or is_sanitized()
+    has_musl = "-musl" in Path("/proc/%d/maps" % broker.process.pid).read_text()
+    assert sizes[1] - sizes[0] < PARTITIONS * (BYTES_EACH_MAX + has_musl * MUSL_EXTRA_BYTES) or is_sanitized()
     broker.kill()
 
 
