@@ -2,9 +2,11 @@
 
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/metadata/acls.h"
+#include "broker/core/metadata/image/synced_end.h"
 #include "broker/core/metadata/incarnation.h"
 #include "broker/core/metadata/local.h"
 #include "common/os/clock.h"
+#include "common/os/folder.h"
 #include "protocol/health_report.h"
 
 #include <limits.h>
@@ -84,14 +86,18 @@ static void describe_changes_after_round(const struct metadata_download *downloa
 static void describe_metadata_scan(const struct metadata_repair *repair, const struct local_scan *scan,
                                    struct buf *text)
 {
+    bool lacks_proof =
+        scan->condition != METADATA_LOST && begins_with_download(repair, scan) && !scan->is_end_proven;
+
     if (scan->condition == METADATA_INTACT)
         return;
-    buf_printf(text, METADATA_DIR_NAME ": %s.\n", scan->fault);
+    /* A warning belongs on the first line, because --quiet prints no other. */
+    buf_printf(text, METADATA_DIR_NAME ": %s.%s", scan->fault, lacks_proof ? " " : "\n");
     if (scan->condition == METADATA_LOST && begins_with_download(repair, scan))
         describe_changes_after_round(&repair->download, text);
     else if (scan->condition == METADATA_LOST)
         describe_lost_changes(scan, text);
-    else if (begins_with_download(repair, scan) && !scan->is_end_proven)
+    else if (lacks_proof)
         buf_append_text(text,
                         "The download should have all changes, but the files cannot prove that. A deleted "
                         "user or ACL may work again, so check your latest changes of settings, users and "
@@ -124,14 +130,18 @@ static void describe_salvaged_image(const struct metadata_image *image, struct b
 
 /* ---- a download as the backup ---- */
 
-/* Returns the time of the last change that the directory's own files have, or 0. */
-static int64_t last_own_change_ms(const char *dir, const char *cluster_id, bool *ret_is_last)
+/* Returns the time of the directory's last change, or INT64_MAX. If that change is unreadable, the time is
+ * that of the file which the broker writes after each change, and a copy of that file may be younger. */
+static int64_t last_own_change_ms(const char *dir, const char *cluster_id, bool *ret_is_readable)
 {
+    char path[PATH_MAX];
     struct local_scan own;
-    bool has_change = local_scan_run(dir, NULL, cluster_id, &own) == PST_OK && own.count > 0;
-    int64_t time_ms = has_change ? own.batches[own.count - 1].time_ms : 0;
+    int64_t time_ms;
 
-    *ret_is_last = has_change && own.is_end_proven;
+    snprintf(path, sizeof path, "%s/" METADATA_DIR_NAME "/" SYNCED_END_FILE, dir);
+    *ret_is_readable =
+        local_scan_run(dir, NULL, cluster_id, &own) == PST_OK && own.is_end_proven && own.count > 0;
+    time_ms = *ret_is_readable ? own.batches[own.count - 1].time_ms : file_modified_ms(path);
     local_scan_free(&own);
     return time_ms;
 }
@@ -139,19 +149,19 @@ static int64_t last_own_change_ms(const char *dir, const char *cluster_id, bool 
 /* A restore gives its snapshot an offset above all others, so that offset proves nothing. The snapshot keeps
  * the time of the round's last change. The batches after it are those of the restore or of a rehearsal.
  *
- * If that time or the directory's last change is unknown, nothing can be proved. The repair then goes on
+ * If that time is unknown or the last change is unreadable, nothing can be proved. The repair then goes on
  * with a warning, unless the broker's note of its last round speaks against the download. */
 static void limit_scan_to_round(const struct metadata_repair *repair, const char *cluster_id,
                                 struct local_scan *scan)
 {
     const struct metadata_download *download = &repair->download;
-    bool is_last_change;
-    int64_t changed_ms = last_own_change_ms(repair->dir, cluster_id, &is_last_change);
-    bool can_prove = is_last_change && !download->lacks_times;
+    bool is_readable;
+    int64_t changed_ms = last_own_change_ms(repair->dir, cluster_id, &is_readable);
+    bool can_prove = is_readable && !download->lacks_times;
     bool is_current = can_prove
                           ? changed_ms == scan->base->snapshot_ms
                           : scan->condition == METADATA_IN_BACKUP && changed_ms < download->last_round_ms &&
-                                (is_last_change || download->is_last_round);
+                                (is_readable || download->is_last_round);
 
     scan->count = 0;
     scan->condition = is_current && !download->lacks_partitions ? METADATA_IN_BACKUP : METADATA_LOST;

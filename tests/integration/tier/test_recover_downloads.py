@@ -147,9 +147,22 @@ def only_the_last_round_replaces_metadata_whose_end_is_lost():
     for path in *Path(broker.dir).glob("__cluster_metadata-0/*.log"), Path(broker.dir, "metadata.copy"):
         path.write_bytes(b"")
     assert "Any changes after" in recover(broker, stale, code=1)
-    assert "check your latest changes" in recover(broker, download(broker))
+    assert "check your latest changes" in recover(broker, download(broker), "-q")
     assert "987654321" in broker.start().cli("configs", "describe", "-t", "payments")
     broker.stop()
+
+
+def a_lost_change_after_the_last_round_needs_consent():
+    broker = filled("after")
+    broker.stop()
+    source = download(broker)
+    note = (note_path := Path(broker.dir, "penstock-bucket")).read_bytes()
+    broker.start().cli("configs", "set", "-t", "payments", "retention.bytes=987654321")
+    broker.kill()
+    note_path.write_bytes(note)  # as if the broker had not reached its bucket since
+    for path in *Path(broker.dir).glob("__cluster_metadata-0/*.log"), Path(broker.dir, "metadata.copy"):
+        path.write_bytes(b"")
+    assert "Any changes after" in recover(broker, source, code=1)
 
 
 def an_open_transaction_stays_whole():
@@ -227,4 +240,4 @@ run(a_restored_broker_gets_all_records_of_its_file_backup, the_groups_of_other_t
     the_records_of_a_rehearsal_stay_out, only_a_lost_registry_skips_schema_ids, lost_metadata_has_the_time_of_the_round,
     only_a_current_and_whole_download_has_all_metadata, the_download_of_an_earlier_release_is_limited_too,
     the_download_of_an_earlier_release_needs_consent_unless_it_is_current, the_download_of_an_earlier_release_may_lack_later_rounds,
-    only_the_last_round_replaces_metadata_whose_end_is_lost)
+    only_the_last_round_replaces_metadata_whose_end_is_lost, a_lost_change_after_the_last_round_needs_consent)
