@@ -37,9 +37,12 @@ static void submit_start_job(struct log *log)
 {
     struct start_job *start_job;
 
-    if (!log_may(log, LOG_SAVE) || atomic_exchange(&log->is_storing_start, true))
+    if (!log_may(log, LOG_SAVE) || log->is_storing_start)
         return;
+    /* The time comes first, or another thread could judge the new job by the time of the last one. */
     log->start_overdue_us = clock_monotonic_us(log->env.clock) + STORE_WAIT_US;
+    if (atomic_exchange(&log->is_storing_start, true))
+        return;
     start_job = malloc(sizeof *start_job);
     if (start_job == NULL) {
         log->is_storing_start = false;

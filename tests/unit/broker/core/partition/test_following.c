@@ -1203,6 +1203,34 @@ static void a_follower_with_a_slow_disk_holds_up_a_deletion_for_two_seconds(void
     assert_int_equal(reported_start(), 1);
 }
 
+static struct clock unhooked_clock;
+static struct follow_position position_meanwhile;
+
+/* Stands for a second thread, such as that of a consumer's fetch, which asks at this moment. */
+static int64_t ask_position_meanwhile(const struct clock *clock)
+{
+    logs[B].clock.clock = unhooked_clock;
+    assert_true(partition_follow_position(partitions[B], &position_meanwhile));
+    return clock_monotonic_us(clock);
+}
+
+static void a_second_thread_finds_no_new_job_overdue(void **state)
+{
+    struct follow_position position;
+
+    (void)state;
+    delete_first_record();
+    workers_drain(logs[B].workers);
+    unhooked_clock = logs[B].clock.clock;
+    logs[B].clock.clock.monotonic_us = ask_position_meanwhile;
+    position_meanwhile.log_start_offset = -1;
+    pthread_mutex_lock(&logs[B].log->files_lock);
+    assert_true(partition_follow_position(partitions[B], &position));
+    pthread_mutex_unlock(&logs[B].log->files_lock);
+    workers_drain(logs[B].workers);
+    assert_int_equal(position_meanwhile.log_start_offset, 0);
+}
+
 static void a_follower_reports_no_start_that_met_an_io_error(void **state)
 {
     (void)state;
@@ -1350,6 +1378,7 @@ int main(void)
         PLAIN(a_follower_reports_a_start_once_it_is_stored),
         PLAIN(a_follower_without_room_holds_up_no_deletion),
         PLAIN(a_follower_with_a_slow_disk_holds_up_a_deletion_for_two_seconds),
+        PLAIN(a_second_thread_finds_no_new_job_overdue),
         PLAIN(a_follower_reports_no_start_that_met_an_io_error),
         PLAIN(the_position_of_a_deposed_leader_shows_its_sync),
         PLAIN(a_deposed_leader_repeats_a_sync_that_lacked_a_descriptor),
