@@ -135,7 +135,8 @@ static bool restore_lacks_folder_of(const struct bucket_manifest *restore, const
     return false;
 }
 
-/* A download names its round as its first ancestor, and the broker has noted its own last round. */
+/* A download names its head as its first ancestor, and the broker has noted its own last round. After --at,
+ * only the download's time shows that its round is an earlier one. */
 static void compare_with_noted_round(const struct recover *recover, const struct bucket_manifest *restore,
                                      struct metadata_download *download)
 {
@@ -147,7 +148,8 @@ static void compare_with_noted_round(const struct recover *recover, const struct
         ancestors->at[0].run != note.checked.id.run)
         return;
     download->last_round_ms = note.checked.time_ms;
-    download->is_last_round = ancestors->at[0].number == note.checked.id.number;
+    download->is_last_round = ancestors->at[0].number == note.checked.id.number &&
+                              (download->lacks_times || restore->name.time_ms >= note.checked.time_ms);
 }
 
 struct metadata_download recover_describe_download(const struct recover *recover,

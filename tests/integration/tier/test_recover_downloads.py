@@ -140,13 +140,14 @@ def the_download_of_an_earlier_release_may_lack_later_rounds():
 
 def only_the_last_round_replaces_metadata_whose_end_is_lost():
     broker = filled("end", FREQUENT)
-    broker.wait_for_round()
+    earlier = broker.wait_for_round()
     stale = Path(download(broker)).rename(broker.dir + ".stale")
     broker.cli("configs", "set", "-t", "payments", "retention.bytes=987654321")
     broker.stop()
     for path in *Path(broker.dir).glob("__cluster_metadata-0/*.log"), Path(broker.dir, "metadata.copy"):
         path.write_bytes(b"")
     assert "Any changes after" in recover(broker, stale, code=1)
+    assert "Any changes after" in recover(broker, download(broker, "--at", earlier), code=1)
     assert "check your latest changes" in recover(broker, download(broker), "-q")
     assert "987654321" in broker.start().cli("configs", "describe", "-t", "payments")
     broker.stop()
