@@ -202,6 +202,8 @@ ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offse
 {
     if (traced_disk.root == NULL)
         return __real_preadv2(fd, parts, count, offset, flags);
+    if (parts[0].iov_len == 1) /* this probes the page cache, which only a kernel without cachestat needs */
+        return preadv(fd, parts, count, offset);
     /* Whether a read has to wait depends on the machine's page cache. */
     return read_fails(fd, offset) ? -1 : preadv(fd, parts, count, offset);
 }
