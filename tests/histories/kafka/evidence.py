@@ -96,7 +96,7 @@ def committed_partitions(case, found):
     return {one[:2] for one in offsets}
 
 
-def has_had_members(case, found):
+def was_used_heres(case, found):
     """Counts the members that got an assignment since the group was last deleted."""
     steps = earlier(case, found, "delete_group", "sync", "consumer_heartbeat", "streams_heartbeat", "share_join", "share_fetch")
     successful = [arguments for arguments, result in steps if result and result.get("errorCode", 0) == 0]

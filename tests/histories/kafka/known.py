@@ -7,7 +7,7 @@ from tests.harness.batches import APPEND_TIME, CONTROL
 from tests.harness.streams_protocol import (
     INCORRECTLY_PARTITIONED, MISSING_INTERNAL_TOPICS, MISSING_SOURCE_TOPICS, ROLES, SHUTDOWN_APPLICATION, STALE_TOPOLOGY)
 from tests.histories.kafka.evidence import (
-    batch_results, committed_partitions, delivered_offsets, earlier, forgotten_transactions, has_had_members, heartbeats_of_member, holders, is_duplicate,
+    batch_results, committed_partitions, delivered_offsets, earlier, forgotten_transactions, was_used_heres, heartbeats_of_member, holders, is_duplicate,
     log_start, on_share_topic, partition_counts, revived_settings, session_partition, skippable_offsets, status_codes, topic_of, written_batches)
 from tests.histories.kafka.streams import is_equally_good
 from tests.histories.kafka.streams_histories import BAD_TOPOLOGIES
@@ -115,7 +115,7 @@ def group_without_state(case, found):
     expected = 0, GROUP_ID_NOT_FOUND
     if found.step == "commit":
         expected = UNKNOWN_MEMBER_ID, GROUP_ID_NOT_FOUND if found.arguments["version"] >= 9 else ILLEGAL_GENERATION
-    return errors == expected and not has_had_members(case, found) and not committed_partitions(case, found)
+    return errors == expected and not was_used_heres(case, found) and not committed_partitions(case, found)
 
 
 @known("The first start offset of a share partition", "share_offsets")

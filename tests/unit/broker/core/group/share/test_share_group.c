@@ -250,9 +250,9 @@ static void a_group_knows_of_a_former_member_until_it_is_deleted(void **state)
     assert_int_equal(beat(&a), KAFKA_NONE);
     buf_reset(&fixture.log); /* the leave replaces all these records, so a compaction removes them */
     leave(&a);
-    assert_true(the_group()->has_had_member);
+    assert_true(the_group()->was_used_here);
     restart_with_topics(&fixture);
-    assert_true(the_group()->has_had_member);
+    assert_true(the_group()->was_used_here);
 
     assert_int_equal(begin_change(&step, SHARE_CHANGE_DELETE_GROUP), KAFKA_NONE);
     assert_int_equal(end_change(&step, 0), KAFKA_NONE);
@@ -260,9 +260,9 @@ static void a_group_knows_of_a_former_member_until_it_is_deleted(void **state)
         .kind = SHARE_CHANGE_RESET, .group_id = STR_LITERAL("g"), .items = &item, .item_count = 1};
     step.begun = fixture_run(&fixture, share_change_begin, &step.change, 0, NULL);
     assert_int_equal(end_change(&step, 0), KAFKA_NONE);
-    assert_false(the_group()->has_had_member);
+    assert_false(the_group()->was_used_here);
     restart_with_topics(&fixture);
-    assert_false(the_group()->has_had_member);
+    assert_false(the_group()->was_used_here);
 }
 
 static void an_empty_group_never_expires_and_keeps_its_type(void **state)
