@@ -64,21 +64,6 @@ int64_t log_newest_time(struct log *log)
     return outer_segment_time(log, true);
 }
 
-/* Returns the segment at `index` with a reference, or NULL. */
-static struct segment *hold_segment_at(struct log *log, unsigned index, bool *ret_active)
-{
-    struct segment *segment = NULL;
-
-    pthread_mutex_lock(&log->state_lock);
-    *ret_active = index + 1 == log->segment_count;
-    if (index < log->segment_count) {
-        segment = log->segments[index];
-        segment_ref(segment);
-    }
-    pthread_mutex_unlock(&log->state_lock);
-    return segment;
-}
-
 static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_t retention_ms,
                         int64_t now_ms)
 {
@@ -114,33 +99,33 @@ static int64_t expiry_time(struct log *log, struct segment *segment, struct expi
     return search->is_local && newest_ms > now_ms ? file_modified_ms(segment->path) : newest_ms;
 }
 
-/* Returns the base offset of the first segment that has not expired by time, or the log end if all have. A
- * closed segment whose records are lost has no time, and expires with the next one. Reads the disk. */
+/* Returns the offset below which all segments have expired by time. A closed segment whose records are lost
+ * has no time, and expires with the next one. Reads the disk.
+ *
+ * Segments may be merged, deleted or appended to meanwhile. So the search goes by offsets, and takes each
+ * segment's end before its time. */
 static int64_t first_unexpired(struct log *log, struct expiry_search *search)
 {
     int64_t now_ms = clock_wall_ms(log->env.clock);
-    int64_t offset = -1; /* of the first segment that is not known to have expired */
+    int64_t expired_end = 0, offset = 0;
 
-    for (unsigned index = 0;; index++) {
-        bool active, expired, is_lost;
-        struct segment *segment = hold_segment_at(log, index, &active);
-        int64_t newest_ms;
+    for (bool active = false; !active;) {
+        struct segment *segment = log_hold_segment(log, offset, &offset);
+        int64_t newest_ms = expiry_time(log, segment, search, now_ms);
+        bool expired, is_lost;
 
-        if (segment == NULL)
-            return offset < 0 ? log->end_offset : offset;
-        newest_ms = expiry_time(log, segment, search, now_ms);
         pthread_mutex_lock(&log->state_lock);
         is_lost = segment->size_bytes == 0 || (segment->incomplete && newest_ms == INT64_MAX);
+        active = segment == log_active(log);
         pthread_mutex_unlock(&log->state_lock);
         expired = !(active && is_lost) && has_expired(segment, newest_ms, search->retention_ms, now_ms);
-        if (offset < 0)
-            offset = segment->base_offset;
         segment_unref(segment);
         if (expired)
-            offset = -1;
-        else if (active || !is_lost)
-            return offset;
+            expired_end = offset;
+        else if (!is_lost)
+            break;
     }
+    return expired_end;
 }
 
 /* What one pass may delete. */
@@ -362,6 +347,7 @@ static unsigned apply_total_retention(struct log *log, int64_t limit_end, bool *
     int64_t old_start = log->start_offset;
     struct segment **expired = NULL;
     struct log_config config = log_config_of(log);
+    unsigned truncations = log->truncations;
     unsigned own_count, count;
 
     search.retention_ms = config.retention_ms;
@@ -372,7 +358,8 @@ static unsigned apply_total_retention(struct log *log, int64_t limit_end, bool *
         end_offset = sync_moved_records(log, max_i64(unexpired_from, limit_end), high_watermark);
     pthread_mutex_lock(&log->files_lock);
     pthread_mutex_lock(&log->append_lock);
-    if (log_has_remote_part(log)) /* its records may have later timestamps */
+    /* The remote records, and those that have followed a truncation, may have later timestamps. */
+    if (log_has_remote_part(log) || log->truncations != truncations)
         unexpired_from = 0;
     own_count = log_may(log, LOG_REWRITE)
                     ? count_expired(log, total_limits(log, &log->config, unexpired_from, end_offset))
