@@ -146,7 +146,7 @@ static void remove_renamed(struct log *log, struct segment *cleaned)
 }
 
 enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned count,
-                            struct segment *cleaned, char *text, size_t text_bytes)
+                            struct segment *cleaned, unsigned truncations, char *text, size_t text_bytes)
 {
     struct swap_progress progress = {.text = text, .text_bytes = text_bytes};
     enum pst_status status = PST_AGAIN;
@@ -155,7 +155,8 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
 
     pthread_mutex_lock(&log->files_lock); /* Keeps segments from being deleted. Appends and reads continue. */
     pthread_mutex_lock(&log->state_lock);
-    listed = log_may(log, LOG_REWRITE) && find_sources(log, sources, count, &at);
+    listed = log_may(log, LOG_REWRITE) && log->truncations == truncations &&
+             find_sources(log, sources, count, &at);
     pthread_mutex_unlock(&log->state_lock);
     if (listed)
         status = log_save_manifest_for(log, cleaned, count);

@@ -16,12 +16,14 @@ struct segment;
 
 /* Swaps in `cleaned`, which must be complete and synced. The log takes ownership of it, and removes it if
  * the swap does not begin. Runs on a worker. Errors:
- * - PST_AGAIN: the sources are no longer in the log
+ * - PST_AGAIN: the sources are no longer in the log, or its count of truncations has changed, so that
+ *   `cleaned` may lack records whose successors are gone
  * - PST_NOSPACE, PST_NOMEM: nothing has changed
  * - PST_DENIED: a file of the sources cannot be renamed, and nothing has changed; `text` names it
  * - PST_OFFLINE: the swap failed midway; the log is offline, and the next start finishes the swap */
 MUST_CHECK enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned count,
-                                       struct segment *cleaned, char *text, size_t text_bytes);
+                                       struct segment *cleaned, unsigned truncations, char *text,
+                                       size_t text_bytes);
 
 /* Finishes an interrupted swap: removes "….deleted" and "….cleaned" files and renames "….swap" files. Call
  * it before the log has segments. A "….deleted" file that stays goes to the trash. */

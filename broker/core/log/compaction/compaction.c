@@ -102,9 +102,10 @@ static void apply_lags(struct log *log, const struct log_config *config, struct 
 
 void log_measure_dirty_range(struct log *log, struct log_dirty_range *ret)
 {
+    unsigned truncations = log->truncations;
     struct log_offsets offsets = log_offsets(log);
     struct log_config config = log_config_of(log);
-    struct log_dirty_range range = {.first_dirty = log->cleaned_offset};
+    struct log_dirty_range range = {.first_dirty = log->cleaned_offset, .truncations = truncations};
     unsigned last;
 
     if (range.first_dirty < offsets.start || range.first_dirty > offsets.end)
@@ -475,7 +476,8 @@ static enum pst_status clean_group(struct compaction_round *round, struct segmen
         round->result->segments_before += count;
         round->result->segments_after++;
         /* takes ownership of `cleaned` */
-        return log_swap_in(log, sources, count, cleaned, round->result->text, sizeof round->result->text);
+        return log_swap_in(log, sources, count, cleaned, round->range->truncations, round->result->text,
+                           sizeof round->result->text);
     }
     if (cleaned != NULL)
         segment_remove(cleaned);
@@ -610,7 +612,6 @@ static enum pst_status check_round_room(struct compaction_round *round)
 enum pst_status log_compact(struct log *log, const struct log_dirty_range *range,
                             const struct compaction_settings *settings, struct compaction_result *ret)
 {
-    unsigned truncations = log->truncations;
     struct compaction_round round = {
         .log = log, .settings = settings, .range = range, .result = ret, .end = range->first_dirty};
     enum pst_status status;
@@ -634,7 +635,7 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
     if (status == PST_OK)
         status = each_segment_group(&round, clean_group);
     pthread_mutex_lock(&log->append_lock);
-    if (log->truncations != truncations &&
+    if (log->truncations != range->truncations &&
         status != PST_OFFLINE) /* the round may have read truncated records */
         status = PST_AGAIN;
     if (status == PST_OK)

@@ -19,7 +19,8 @@ struct log_dirty_range {
     int64_t end;         /* base offset of the first segment that may not be compacted yet */
     int64_t clean_bytes;
     int64_t dirty_bytes;
-    bool overdue; /* the dirty ratio does not count, as after max.compaction.lag.ms */
+    unsigned truncations; /* the log's count before the measurement */
+    bool overdue;         /* the dirty ratio does not count, as after max.compaction.lag.ms */
     /* timestamps in the future delay compaction, because min.compaction.lag.ms counts from them */
     bool future;
 };
