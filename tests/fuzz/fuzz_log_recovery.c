@@ -149,7 +149,10 @@ static void compact(struct log *log)
     const struct compaction_settings settings = {
         .key_map_bytes = 4096, .key_map_load = 0.5, .io_buffer_bytes = 4096};
     int64_t end = log_offsets(log).end;
+    struct log_config config = log_config_of(log);
 
+    config.compact = true;
+    log_set_config(log, &config);
     pthread_mutex_lock(&log->append_lock);
     BUG_ON(log_active(log)->size_bytes > 0 && log_roll(log) != PST_OK);
     pthread_mutex_unlock(&log->append_lock);

@@ -155,8 +155,8 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
 
     pthread_mutex_lock(&log->files_lock); /* Keeps segments from being deleted. Appends and reads continue. */
     pthread_mutex_lock(&log->state_lock);
-    listed = log_may(log, LOG_REWRITE) && log->truncations == truncations &&
-             find_sources(log, sources, count, &at);
+    listed = log_may(log, LOG_REWRITE) && log->config.compact && !log->config.cleanup_paused &&
+             log->truncations == truncations && find_sources(log, sources, count, &at);
     pthread_mutex_unlock(&log->state_lock);
     if (listed)
         status = log_save_manifest_for(log, cleaned, count);

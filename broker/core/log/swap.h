@@ -17,7 +17,7 @@ struct segment;
 /* Swaps in `cleaned`, which must be complete and synced. The log takes ownership of it, and removes it if
  * the swap does not begin. Runs on a worker. Errors:
  * - PST_AGAIN: the sources are no longer in the log, or its count of truncations has changed, so that
- *   `cleaned` may lack records whose successors are gone
+ *   `cleaned` may lack records whose successors are gone, or its settings no longer allow compaction
  * - PST_NOSPACE, PST_NOMEM: nothing has changed
  * - PST_DENIED: a file of the sources cannot be renamed, and nothing has changed; `text` names it
  * - PST_OFFLINE: the swap failed midway; the log is offline, and the next start finishes the swap */

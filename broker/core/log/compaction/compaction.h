@@ -58,7 +58,8 @@ struct compaction_result {
 
 /* Runs one round. Results:
  * - PST_OK: everything below the new log_cleaned_offset() is compacted
- * - PST_AGAIN: abandoned, because segments were deleted or truncated, or the log is closing
+ * - PST_AGAIN: abandoned, because segments were deleted or truncated, the settings no longer allow
+ *   compaction, or the log is closing
  * - PST_NOSPACE, PST_NOMEM, PST_DENIED: nothing is lost; retry later
  * - PST_CORRUPT, PST_FULL: a retry would fail the same way; see ret->text
  * - PST_OFFLINE: an I/O error has taken the log offline */
