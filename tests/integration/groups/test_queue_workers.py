@@ -1,8 +1,6 @@
 """A job waits neither for a vanished worker nor for a busy one, and workers may send what their JSON libraries write."""
-import ctypes
 import fcntl
 import socket
-import struct
 import termios
 
 from tests.harness.batches import batch
@@ -10,13 +8,12 @@ from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.share_client import ACCEPT, SETTINGS, Member, Queue, assignments, topic_id
 
-SO_ATTACH_FILTER, BPF_RET = 26, 6
+IP_MINTTL = 21
 
 
 def vanish(member: Member) -> None:
-    """The member's socket drops all that arrives, so its kernel answers nothing."""
-    program = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RET, 0, 0, 0))
-    member.client.socket.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program)))
+    """The member's socket drops all that arrives with the usual time to live, so its kernel answers nothing. A socket filter can need root."""
+    member.client.socket.setsockopt(socket.IPPROTO_IP, IP_MINTTL, 255)
 
 
 def a_vanished_worker_loses_its_job_and_a_live_one_keeps_it() -> None:

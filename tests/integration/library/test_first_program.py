@@ -14,7 +14,8 @@ def compile_changed_program():
     text = re.sub(r"pst_config_set\(.*?\)", 'pst_config_load(config, getenv("SETTINGS"), &error)', text)
     text = text.replace("int failed", 'record.key = "carol";\nrecord.key_bytes = 5;\nint failed')
     compiler, *flags = Path(BUILD, "flags").read_text().split()
-    subprocess.run([compiler, *(flag for flag in flags if flag.startswith("-fsanitize")), "-include", "stdlib.h", "-I", ROOT + "/client/include",
+    sanitizers = [flag for flag in flags if flag.startswith("-fsanitize")]
+    subprocess.run([*os.environ.get("CC", compiler).split(), *sanitizers, "-include", "stdlib.h", "-I", ROOT + "/client/include",
                     "-x", "c", "-", "-o", TMP + "/first", "-L", BUILD, "-Wl,-rpath," + os.path.abspath(BUILD), "-lpenstock"],
                    input=text, text=True, check=True)
 
