@@ -632,6 +632,8 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
         status = check_round_room(&round);
     if (status == PST_OK)
         status = make_filter(&round);
+    if (status == PST_OK) /* a power cut must not take the records and commits that replace older values */
+        status = log_flush(log);
     if (status == PST_OK)
         status = each_segment_group(&round, clean_group);
     pthread_mutex_lock(&log->append_lock);
