@@ -82,6 +82,7 @@ def the_counts_of_a_queue_leave_them_out():
 
 
 def a_deleted_gap_is_no_missed_record():
+    assert lags_of("billing") == (7, 7)  # the broker has restarted, and can find the gap only while it is on the disk
     assert broker.client().delete_records("orders", 2000001)[0] == 0
     assert lags_of("billing") == (3, 3) and broker.get("/groups/billing")["missed_records"] == 4
 
