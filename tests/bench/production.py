@@ -17,7 +17,6 @@ from tests.harness.certificates import make_self_signed
 
 LOADS = {"{}, {}, {:,}/s".format(client, kind, rate): (client, kind, rate)
          for rate in (1000, 10000) for client in CLIENTS for kind in ("commits", "transactions")}
-WEAKEST = "librdkafka.*10,000"
 WHOLE = "all loads together"
 STORED_BYTES = 2 * 1024  # a record and its copy
 COMMIT_MS = 100  # as Kafka Streams does with transactions
@@ -167,9 +166,7 @@ def measure(options, conditions, cleanup):
                 series.measure(broker.name, row, load_of(broker, row))
         for broker in brokers:
             add_up(series, broker.name, rows)
-        if options.record and options.only == WEAKEST:
-            record_comparison(os.path.join(BENCH, "README.md"), "weakest production figures", text, names, "tests/bench/production.py --weakest")
-        elif options.record:
+        if options.record:
             record_comparison(os.path.join(BENCH, "README.md"), "production figures", text, names, "tests/bench/production.py")
     print(text())
     return series.failures
@@ -179,8 +176,6 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=3)
     parser.add_argument("--only", default="", metavar="REGEX")
-    parser.add_argument("--weakest", dest="only", action="store_const", const=WEAKEST,
-                        help="only librdkafka at the higher rate, for which --record has a table of its own")
     parser.add_argument("--also", action="append", default=[], metavar="NAME=PENSTOCKD", help="measure another build too")
     parser.add_argument("--profile", action="store_true", help="print Penstock's CPU time by system call and by function")
     parser.add_argument("--seconds", type=float, default=2, help="the length of a load (default %(default)s)")
