@@ -174,6 +174,11 @@ class Mirrored(Copied):
     def send(self, value):
         return self.source_client.produce("large", batch([value]))[0]
 
+    def resume(self):
+        """A full copy that is behind first deletes its own records. It moves on to the source's start only when it has space again."""
+        super().resume()
+        wait_for(lambda: self.client.list_offset("large", EARLIEST)[2] == self.count, "the source's start", 60)
+
     def close(self):
         super().close()
         self.source.kill()
