@@ -20,6 +20,7 @@
 #define INODES_MAX   4096u
 #define NAMES_MAX    4096u
 #define CHANGES_MAX  4096u
+#define CLOSE_EVERY  64u /* inodes */
 
 #define SEED_DEFAULT 1u
 
@@ -209,11 +210,48 @@ static struct inode *inode_of(int fd)
     return NULL;
 }
 
+static void inode_free(struct inode *inode)
+{
+    close(inode->fd);
+    free(inode->synced);
+    free(inode);
+}
+
+/* A file is gone when its removal is durable, so that no crash can bring it back. */
+static bool is_gone(const struct inode *inode)
+{
+    struct stat info;
+
+    for (unsigned i = 0; i < disk.name_count; i++)
+        if (disk.names[i].inode == inode)
+            return false;
+    for (unsigned i = 0; i < disk.change_count; i++)
+        if (disk.changes[i].inode == inode)
+            return false;
+    return fstat(inode->fd, &info) == 0 && info.st_nlink == 0;
+}
+
+/* A long simulation creates more files than a login shell lets a program keep open. */
+static void close_gone_files(void)
+{
+    unsigned left = 0;
+
+    for (unsigned i = 0; i < disk.inode_count; i++) {
+        if (is_gone(disk.inodes[i]))
+            inode_free(disk.inodes[i]);
+        else
+            disk.inodes[left++] = disk.inodes[i];
+    }
+    disk.inode_count = left;
+}
+
 static struct inode *inode_new(int fd)
 {
     struct inode *inode = calloc(1, sizeof *inode);
     char path[64];
 
+    if (disk.inode_count % CLOSE_EVERY == 0)
+        close_gone_files();
     BUG_ON(disk.inode_count == INODES_MAX);
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
     if (inode == NULL || (inode->fd = open(path, O_RDONLY | O_CLOEXEC)) < 0)
@@ -252,9 +290,10 @@ static int sync_any(int fd)
     char link[64];
     char path[1024];
     ssize_t length;
-    struct inode *inode = inode_of(fd);
+    struct inode *inode;
 
     step();
+    inode = inode_of(fd);
     if (inode != NULL) {
         sync_file(inode);
         return 0;
@@ -654,13 +693,8 @@ void crash_disk_end(void)
         free(change->path);
         free(change->to);
     }
-    while (disk.inode_count > 0) {
-        struct inode *inode = disk.inodes[--disk.inode_count];
-
-        close(inode->fd);
-        free(inode->synced);
-        free(inode);
-    }
+    while (disk.inode_count > 0)
+        inode_free(disk.inodes[--disk.inode_count]);
     disk.root[0] = '\0';
     disk.step = NULL;
 }
