@@ -15,6 +15,8 @@ def compile_changed_program():
     text = text.replace("int failed", 'record.key = "carol";\nrecord.key_bytes = 5;\nint failed')
     compiler, *flags = Path(BUILD, "flags").read_text().split()
     sanitizers = [flag for flag in flags if flag.startswith("-fsanitize")]
+    if sanitizers:  # mold leaves such a library with the names of symbols that only dropped code used, and GNU ld would look for them
+        sanitizers.append("-Wl,--allow-shlib-undefined")
     subprocess.run([*os.environ.get("CC", compiler).split(), *sanitizers, "-include", "stdlib.h", "-I", ROOT + "/client/include",
                     "-x", "c", "-", "-o", TMP + "/first", "-L", BUILD, "-Wl,-rpath," + os.path.abspath(BUILD), "-lpenstock"],
                    input=text, text=True, check=True)
