@@ -54,7 +54,7 @@ def await_client_with(certificate: str, wanted: bytes) -> None:
     context.load_cert_chain(Path(TMP, "both"))
     context.load_verify_locations(cadata=OLD + wanted)
     settings = ["security.protocol=SSL", "enable.ssl.certificate.verification=false", "ssl.key.location=both", "ssl.certificate.location=" + certificate,
-                "reconnect.backoff.max.ms=200"]
+                "reconnect.backoff.max.ms=200", "request.timeout.ms=60000"]  # by default, the command gives up after 5 s
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(1)
         words = [os.path.join(BUILD, "penstock"), "consume", "t", "--group", "g", "-b", "127.0.0.1:%d" % server.getsockname()[1]]
