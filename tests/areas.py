@@ -73,7 +73,7 @@ AREAS = {
     "share": Area("broker/core/share", "unit/broker/core/share sim/node sim/broker fuzz/fuzz_share_* integration/*share* integration/*/test_queue*"),
     "acl": Area("broker/core/acl protocol/access protocol/acl.* broker/core/**/authorizer.c broker/core/**/*_access.c",
                 "unit/broker/core/acl unit/broker/core/request */test_authorizer.c */test_*_access.* integration/security"),
-    "sasl": Area("broker/core/sasl broker/core/security",
+    "sasl": Area("broker/core/sasl broker/core/security broker/core/names",
                  LOGINS + """*/test_tls_* */test_audit.py */test_http_auth.py fuzz/fuzz_login.c fuzz/fuzz_*_rules.c fuzz/fuzz_signed_token.c"""),
     "quota": Area("broker/core/quota", "*/test_quotas.* */test_heavy_requests.py */test_charged_work.py */test_cli_throttle.py */test_memory_limit.py"),
     "admin": Area("broker/services/admin",

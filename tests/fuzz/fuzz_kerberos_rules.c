@@ -1,7 +1,7 @@
 /* sasl.kerberos.principal.to.local.rules: accepted rules give a simple name or none, within their limits.
  *
  * Input: the rules, a newline, a principal. */
-#include "broker/core/security/kerberos_rules.h"
+#include "broker/core/names/kerberos_rules.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

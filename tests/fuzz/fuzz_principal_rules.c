@@ -1,7 +1,7 @@
 /* ssl.principal.mapping.rules: accepted rules must map any subject safely and within their limits.
  *
  * Input: the rules, a newline, the subject of a certificate. */
-#include "broker/core/security/principal_rules.h"
+#include "broker/core/names/principal_rules.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

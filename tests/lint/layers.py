@@ -71,6 +71,7 @@ LAYERS = {
     "broker/core/log/upload": "prepares the files of one log for the object store",
     "broker/core/log/lookup": "finds records by key or header",
     "broker/core/log/manager": "all logs and log directories",
+    "broker/core/names": "maps certificates and Kerberos principals to user names",
     "broker/core/options": "parses the daemon's settings",
     "broker/core/security": "certificates, the audit log, the authorizer's interface",
     "broker/core/peers": "connections to other nodes",

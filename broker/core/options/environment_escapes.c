@@ -3,19 +3,25 @@
  * can work with it, and only otherwise are its backslashes escapes. */
 #include "broker/core/options/environment_internal.h"
 
+#include "broker/core/names/kerberos_rules.h"
+#include "broker/core/names/principal_rules.h"
 #include "common/auth/jaas.h"
 #include "common/text/properties.h"
+#include "common/text/regex.h"
 #include "common/text/severity.h"
 
+#include <ctype.h>
 #include <unistd.h>
 
-#define JAAS_REASON_BYTES 256
+#define REASON_BYTES       256
 
-#define PATH_KEYS         ".dir,.dirs,.location,.paths"
-#define FREE_TEXT_KEYS    ".rack,.audience,.issuer,.claim.name,.service.name,.url,.tags"
+#define PATH_KEYS          ".dir,.dirs,.location,.paths"
+#define FREE_TEXT_KEYS     ".rack,.audience,.issuer,.claim.name,.service.name,.url,.tags"
 
-#define LETTERS           "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-#define REGEX_CLASSES     "dDpPsSwW"
+#define KERBEROS_RULES_KEY ".to.local.rules"
+
+#define LETTERS            "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define REGEX_CLASSES      "dDpPsSwW"
 
 static bool key_ends_with_any(const char *key, const char *endings)
 {
@@ -58,8 +64,34 @@ static bool is_valid_jaas(struct environment *environment, const char *text)
     enum pst_status status;
     struct buf reason;
 
-    buf_init(&reason, JAAS_REASON_BYTES);
+    buf_init(&reason, REASON_BYTES);
     status = jaas_parse(str_of(text), environment->arena, &module, &reason);
+    buf_free(&reason);
+    if (status == PST_NOMEM)
+        environment_note_status(environment, status);
+    return status == PST_OK;
+}
+
+/* Asks the parser of the setting, which holds mapping rules or a provider's pattern. */
+static bool are_valid_rules(struct environment *environment, const char *key, const char *text)
+{
+    struct principal_rules *certificate_rules = NULL;
+    struct kerberos_rules *kerberos_rules = NULL;
+    struct regex *pattern = NULL;
+    char error[REGEX_ERROR_BYTES];
+    enum pst_status status;
+    struct buf reason;
+
+    buf_init(&reason, REASON_BYTES);
+    if (text_ends_with(key, KERBEROS_RULES_KEY))
+        status = kerberos_rules_new(text, &kerberos_rules, &reason);
+    else if (text_ends_with(key, ".rules"))
+        status = principal_rules_new(text, &certificate_rules, &reason);
+    else
+        status = regex_new(str_of(text), &pattern, error);
+    kerberos_rules_free(kerberos_rules);
+    principal_rules_free(certificate_rules);
+    regex_free(pattern);
     buf_free(&reason);
     if (status == PST_NOMEM)
         environment_note_status(environment, status);
@@ -111,11 +143,26 @@ static bool skips_escaped_character(const char *rules)
            strstr(rules, "\\\\]") != NULL || strstr(rules, "[^\\\\,") != NULL;
 }
 
+/* A distinguished name doubles the backslash of CORP\svc. In .*\\svc, the wildcard takes the first one.
+ * A capital after a small letter begins a word of its own, as in .*\\bCN. */
+static bool is_word_after_wildcard(const char *rules, const char *after)
+{
+    const char *end = after - 2;
+
+    if (strspn(after, LETTERS) < 2 || (islower((unsigned char)after[0]) && isupper((unsigned char)after[1])))
+        return false;
+    while (end > rules && strchr(")?", end[-1]) != NULL)
+        end--;
+    return end - rules >= 2 && end[-2] == '.' && strchr("*+", end[-1]) != NULL;
+}
+
 /* Judges the text after two backslashes in a pattern. As written, \\w asks for a single backslash before a
  * letter, which a distinguished name never has. A set such as [a-z\\.] merely allows a backslash, and \\.*
  * skips the rest of a name from its first escape on. */
 static bool is_doubled_escape(const char *rules, const char *after, bool is_in_set)
 {
+    if (is_word_after_wildcard(rules, after))
+        return false;
     if (strchr(REGEX_CLASSES "/", *after) != NULL)
         return true;
     if (is_in_set)
@@ -151,15 +198,37 @@ static bool has_doubled_regex_escape(const char *rules, int slashes_before_repla
     return false;
 }
 
+/* Kafka's escapes would spoil these: a user's name that is built with CORP\$1 or CORP\\$1, and a pattern
+ * with \\, before a space, as for the name Doe\, John. */
+static bool has_literal_backslash(const char *rules)
+{
+    for (const char *at = rules; (at = strchr(at, '\\')) != NULL;) {
+        bool follows_word = at > rules && isalnum((unsigned char)at[-1]);
+        size_t count = strspn(at, "\\");
+
+        at += count;
+        if (count <= 2 && follows_word && at[0] == '$' && isdigit((unsigned char)at[1]))
+            return true;
+        if (count == 2 && text_starts_with(at, ", "))
+            return true;
+    }
+    return false;
+}
+
 /* Java would turn \w into w, and the users of that rule would escape their denies. A distinguished name
  * writes a comma as \, and a rule matches that with \\, so only Kafka's images need four backslashes. */
-static bool rules_work_as_written(const char *key, const char *rules)
+static bool rules_work_as_written(struct environment *environment, const char *key, const char *rules,
+                                  const char *unescaped)
 {
     if (has_backslashes_before(rules, 1, REGEX_CLASSES))
         return true;
-    return !has_continued_line(rules) && strstr(rules, "RULE\\:") == NULL &&
-           !has_backslashes_before(rules, 4, ",") &&
-           !has_doubled_regex_escape(rules, text_ends_with(key, ".to.local.rules") ? 2 : 1);
+    if (!has_continued_line(rules) && strstr(rules, "RULE\\:") == NULL &&
+        !has_backslashes_before(rules, 4, ",") &&
+        !has_doubled_regex_escape(rules, text_ends_with(key, KERBEROS_RULES_KEY) ? 2 : 1))
+        return true;
+    /* Even if one rule never matches, as with CORP\\john, the broker starts and the other rules work. */
+    return are_valid_rules(environment, key, rules) &&
+           (has_literal_backslash(rules) || !are_valid_rules(environment, key, unescaped));
 }
 
 /* Java would turn CORP\ann into CORPann, who is another user. */
@@ -172,14 +241,15 @@ static bool super_users_work_as_written(const char *users)
 }
 
 /* The other settings, such as listeners, numbers and PEM texts, have no use for a backslash. */
-static bool works_as_written(struct environment *environment, const char *key, const char *value)
+static bool works_as_written(struct environment *environment, const char *key, const char *value,
+                             const char *unescaped)
 {
     if (text_ends_with(key, "sasl.jaas.config"))
         return is_valid_jaas(environment, value);
     if (text_ends_with(key, ".password") || names_existing_path(environment, key, value))
         return true;
     if (key_ends_with_any(key, ".rules,.pattern"))
-        return rules_work_as_written(key, value);
+        return rules_work_as_written(environment, key, value, unescaped);
     if (strcmp(key, "super.users") == 0)
         return super_users_work_as_written(value);
     return key_ends_with_any(key, PATH_KEYS "," FREE_TEXT_KEYS) && !has_continued_line(value) &&
@@ -209,16 +279,16 @@ const char *environment_setting_value(struct environment *environment, const cha
 
     if (variable->is_from_file || strchr(variable->value, '\\') == NULL || is_penstock_option(key))
         return variable->value;
-    if (works_as_written(environment, key, variable->value)) {
-        warn_of_kept_escapes(environment, variable);
-        return variable->value;
-    }
     unescaped = arena_alloc(environment->arena, strlen(variable->value) + 1);
     if (unescaped == NULL) {
         environment_note_status(environment, PST_NOMEM);
         return variable->value;
     }
     properties_unescape(str_of(variable->value), unescaped);
+    if (works_as_written(environment, key, variable->value, unescaped)) {
+        warn_of_kept_escapes(environment, variable);
+        return variable->value;
+    }
     buf_printf(environment->messages,
                SEVERITY_NOTE "%s: its backslashes are read as escapes, as in Kafka's images\n",
                variable->name);

@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_CORE_SASL_SASL_GSSAPI_H
 #define PENSTOCK_BROKER_CORE_SASL_SASL_GSSAPI_H
 
+#include "broker/core/names/kerberos_rules.h"
 #include "broker/core/sasl/sasl.h"
-#include "broker/core/security/kerberos_rules.h"
 
 /* Accepts tickets for `principal` only. `keytab` is a path, or NULL for the system's default. Copies both,
  * and takes over `rules` even if it returns PST_NOMEM. Opens no file. */

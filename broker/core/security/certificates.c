@@ -1,11 +1,11 @@
 #include "broker/core/security/certificates.h"
 
+#include "broker/core/names/principal_rules.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/listener_options.h"
 #include "broker/core/options/listener_tls.h"
 #include "broker/core/security/certificate_compat.h"
 #include "broker/core/security/node_certificate.h"
-#include "broker/core/security/principal_rules.h"
 #include "common/auth/tls_name.h"
 #include "common/bug.h"
 #include "common/os/conditions.h"

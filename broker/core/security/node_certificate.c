@@ -1,9 +1,9 @@
 #include "broker/core/security/node_certificate.h"
 
+#include "broker/core/names/principal_rules.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/controller_options.h"
 #include "broker/core/options/listener_options.h"
-#include "broker/core/security/principal_rules.h"
 #include "common/auth/tls_name.h"
 #include "common/os/logger.h"
 #include "common/text/severity.h"

@@ -184,6 +184,13 @@ static void a_rule_that_can_match_stays_as_it_is(void **state)
         {"^CN=CORP\\\\\\\\(\\w+)$", NULL},
         {"^CN=((?:\\\\.|[^,])*)", NULL},
         {"^CN=([^,\\\\]*(\\\\.[^,\\\\]*)*)", NULL},
+        {"^CN=(CORP)\\\\john$", NULL},
+        {"^CN=(.*)\\\\", NULL},
+        {"^CN=(.*?)\\\\web$", NULL},
+        {"^CN=.+\\\\svc-(.*)$", NULL},
+        {"^CN=(.*)\\\\, .*$/$1/,RULE:^CN=(CORP)\\\\svc$", NULL},
+        {"^.*\\\\bCN=([^,]+).*$", "^.*\\bCN=([^,]+).*$"},
+        {"^CN=(.*)\\\\d+$", "^CN=(.*)\\d+$"},
         {"^CN=([^,]+)\\\\.example$", "^CN=([^,]+)\\.example$"},
         {"^CN=(\\\\w+)$", "^CN=(\\w+)$"},
         {"^CN=(.*)\\\\\\\\, .*$", "^CN=(.*)\\\\, .*$"},
@@ -201,11 +208,20 @@ static void a_rule_that_can_match_stays_as_it_is(void **state)
     }
 }
 
-static void only_the_patterns_of_a_kerberos_rule_count(void **state)
+static void a_kerberos_rule_that_works_stays_as_it_is(void **state)
 {
     static const char *const cases[][2] = {
-        {"RULE:[1:$1](.*)s/(.+)/CORP\\\\$1/", "RULE:[1:$1](.*)s/(.+)/CORP\\\\$1/"},
+        /* the variable, and the setting if it differs */
+        {"RULE:[1:$1](.*)s/(.+)/CORP\\\\$1/", NULL},
         {"RULE:[1:$1](.*)s/\\\\.admin//", "RULE:[1:$1](.*)s/\\.admin//"},
+        {"RULE:[1:$1](.*@A\\\\.COM)s/(.+)/CORP\\\\\\\\$1/", "RULE:[1:$1](.*@A\\.COM)s/(.+)/CORP\\\\$1/"},
+        {"RULE:[1\\:$1](a\\\\.b)", "RULE:[1:$1](a\\.b)"},
+        {"RULE:[1:\\$1@\\$0](.*@A\\\\.COM)", "RULE:[1:$1@$0](.*@A\\.COM)"},
+        {"RULE:[1:$1](a)s/(.+)/CORP\\\\$1/,RULE:[1:$1](CORP\\\\web)", NULL},
+        {"RULE:[1:CORP\\$1](CORP\\\\svc.*)", NULL},
+        {"RULE:[2:$1](a),RULE:[1:$0\\$1](CORP\\\\web)", NULL},
+        {"RULE:[1:$1](.*)s/.*\\\\//", NULL},
+        {"RULE:[1:$1](CORP\\\\john),DEFAULT", NULL},
     };
     struct fixture *fixture = *state;
 
@@ -214,7 +230,8 @@ static void only_the_patterns_of_a_kerberos_rule_count(void **state)
 
         snprintf(text, sizeof text, "KAFKA_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES=%s", cases[i][0]);
         read_one(fixture, text, PST_OK);
-        assert_string_equal(fixture->options.sasl_kerberos_principal_to_local_rules, cases[i][1]);
+        assert_string_equal(fixture->options.sasl_kerberos_principal_to_local_rules,
+                            cases[i][cases[i][1] != NULL]);
     }
 }
 
@@ -224,6 +241,7 @@ static void a_provider_keeps_the_pattern_and_the_path_that_work(void **state)
         /* the parameter, its value, the start of the message */
         {"ENV_PARAM_ALLOWLIST_PATTERN", "^SECRET_\\w+$", ""},
         {"ENV_PARAM_ALLOWLIST_PATTERN", "^SECRET_\\\\w+$", "note: "},
+        {"ENV_PARAM_ALLOWLIST_PATTERN", "^(SECRET|CORP\\\\john)$", "warning: "},
         {"FILE_PARAM_ALLOWED_PATHS", "/run/a\\b", ""},
     };
 
@@ -246,7 +264,7 @@ int main(void)
         TEST(a_value_has_the_escapes_of_a_properties_file),
         TEST(a_super_user_keeps_the_backslashes_of_its_name),
         TEST(a_rule_that_can_match_stays_as_it_is),
-        TEST(only_the_patterns_of_a_kerberos_rule_count),
+        TEST(a_kerberos_rule_that_works_stays_as_it_is),
         TEST(a_provider_keeps_the_pattern_and_the_path_that_work),
         TEST(unrelated_variables_are_ignored),
         TEST(every_bad_value_is_named_by_its_variable),

@@ -3,8 +3,8 @@
  *    RULE:[number of parts:format](regular expression)s/from/to/g/L, DEFAULT
  *
  * The first rule that applies decides. Threads: any. */
-#ifndef PENSTOCK_BROKER_CORE_SECURITY_KERBEROS_RULES_H
-#define PENSTOCK_BROKER_CORE_SECURITY_KERBEROS_RULES_H
+#ifndef PENSTOCK_BROKER_CORE_NAMES_KERBEROS_RULES_H
+#define PENSTOCK_BROKER_CORE_NAMES_KERBEROS_RULES_H
 
 #include "common/buf.h"
 #include "common/status.h"

@@ -1,4 +1,4 @@
-#include "broker/core/security/java_regex.h"
+#include "broker/core/names/java_regex.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* Mapping Kerberos principals to user names, compared with Apache Kafka's own class. */
-#include "broker/core/security/kerberos_rules.h"
+#include "broker/core/names/kerberos_rules.h"
 
 #include "tests/harness/c/lines.h"
 

@@ -1,4 +1,4 @@
-#include "broker/core/security/java_case.h"
+#include "broker/core/names/java_case.h"
 
 #include <limits.h>
 #include <locale.h>

@@ -1,7 +1,7 @@
-#include "broker/core/security/principal_rules.h"
+#include "broker/core/names/principal_rules.h"
 
-#include "broker/core/security/java_case.h"
-#include "broker/core/security/java_regex.h"
+#include "broker/core/names/java_case.h"
+#include "broker/core/names/java_regex.h"
 
 #include <stdlib.h>
 

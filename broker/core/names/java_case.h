@@ -1,6 +1,6 @@
 /* Case conversion as Java does it for the English locale. Threads: any. */
-#ifndef PENSTOCK_BROKER_CORE_SECURITY_JAVA_CASE_H
-#define PENSTOCK_BROKER_CORE_SECURITY_JAVA_CASE_H
+#ifndef PENSTOCK_BROKER_CORE_NAMES_JAVA_CASE_H
+#define PENSTOCK_BROKER_CORE_NAMES_JAVA_CASE_H
 
 #include "common/buf.h"
 #include "common/status.h"

@@ -1,7 +1,7 @@
 /* Mapping subjects to user names, compared with Apache Kafka's own class. */
-#include "broker/core/security/principal_rules.h"
+#include "broker/core/names/principal_rules.h"
 
-#include "broker/core/security/java_case.h"
+#include "broker/core/names/java_case.h"
 #include "tests/harness/c/lines.h"
 
 #include <jansson.h>

@@ -4,8 +4,8 @@
  *
  * The first rule that matches the whole subject applies. L and U convert the result to lower and upper
  * case. DEFAULT uses the subject unchanged. Threads: any. */
-#ifndef PENSTOCK_BROKER_CORE_SECURITY_PRINCIPAL_RULES_H
-#define PENSTOCK_BROKER_CORE_SECURITY_PRINCIPAL_RULES_H
+#ifndef PENSTOCK_BROKER_CORE_NAMES_PRINCIPAL_RULES_H
+#define PENSTOCK_BROKER_CORE_NAMES_PRINCIPAL_RULES_H
 
 #include "common/buf.h"
 #include "common/status.h"

@@ -2,8 +2,8 @@
  *
  * Syntax that the two interpret differently is refused: nested classes, && in a class, and flags other
  * than i, m and s. Threads: any. */
-#ifndef PENSTOCK_BROKER_CORE_SECURITY_JAVA_REGEX_H
-#define PENSTOCK_BROKER_CORE_SECURITY_JAVA_REGEX_H
+#ifndef PENSTOCK_BROKER_CORE_NAMES_JAVA_REGEX_H
+#define PENSTOCK_BROKER_CORE_NAMES_JAVA_REGEX_H
 
 #include "common/buf.h"
 #include "common/status.h"
