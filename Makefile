@@ -19,7 +19,7 @@ LIBDIR ?= $(PREFIX)/lib
 # The daemon's properties file goes below this directory. With PREFIX=/usr it is /etc, not /usr/etc.
 SYSCONFDIR ?= $(if $(filter /usr,$(PREFIX)),/etc,$(PREFIX)/etc)
 # The only place that defines the version.
-VERSION := 1.0.0
+VERSION := 2.0.0
 SOVERSION := 0
 
 CC     ?= cc
