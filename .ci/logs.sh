@@ -19,10 +19,10 @@ counts_in() {
         END { print passed + 0, failed + 0, skips + 0 }'
 }
 
-# Prints a short cause for the record, because the next run overwrites the log.
+# Prints a short cause for the results, because the next run overwrites the log.
 first_failure_in() {
     text_of "$1" | awk '
-        !cause && /^(FAIL|VIOLATION|not ok)/ { sub(/, log: .*/, ""); $1 = $1; cause = substr($0, 1, 120) }
+        !cause && /^(FAIL|VIOLATION|not ok|REFUSED)/ { sub(/, log: .*/, ""); $1 = $1; cause = substr($0, 1, 200) }
         END { print cause ? cause : "its command failed" }'
 }
 

@@ -1,18 +1,21 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of .ci share their variables
-# Reads and writes release-check.txt, the record of the release check. .ci/run includes this file. The record has three kinds of line:
+# Keeps the results of the release check, and writes their summary. .ci/run includes this file.
 #
-#   PART RESULT SECONDS DATE COMMIT SOURCE PASSED FAILED SKIPPED   the part's latest run; SKIPPED as a result means that it has lines of the next kind
-#   skip PART SOURCE TEXT                                          a skip of that run which the list of skips did not name then
-#   failure PART SOURCE ID CAUSE                                   any run that has failed or not ended; it stays, because a source can change back
+# The results of one version are one file outside the tree, so they outlast `make clean` and a new clone. Lines are only appended to it:
+#
+#   start ID PART COMMIT TREE                            before the part begins, so a run without an end has failed
+#   skip ID TEXT                                         a skipped test or a left-out case
+#   end ID SECONDS PASSED FAILED SKIPPED passed
+#   end ID SECONDS PASSED FAILED SKIPPED FAILED CAUSE
+#   excuse ID REASON
+#
+# A result belongs to the commit's files, and not to its name, so an amended or reverted commit keeps its failures.
 
-RESULTS=.ci/release-check.txt
-EXCUSES=.ci/excuses.txt
+RESULTS=${XDG_STATE_HOME:-~/.local/state}/penstock/release-check-$(sed -n 's/^VERSION := //p' Makefile).txt
+SUMMARY=.ci/release-check.txt
 SKIPS=tests/expected-skips.txt
-# The two lists are compared with the record whenever it is read, so a new line in them voids no result.
-NOT_SOURCE=(":!$RESULTS" ":!$EXCUSES" ":!$SKIPS")
 PART_SECONDS=1200
 declare -A long_part_seconds
-ROW='%-26s %-7s %7s  %-10s  %-9s  %-12s %7s %7s %7s\n'
 
 is_part() { [[ " ${parts[*]} " = *" $1 "* ]]; }
 allowed_seconds() { echo "${long_part_seconds[$1]:-$PART_SECONDS}"; }
@@ -27,158 +30,107 @@ parts_of() {
     done
 }
 
-# An editor may drop the last newline, and `read` would then miss the newest failure or skip. awk adds it again.
-record() { tr -d '\r' 2>/dev/null <"$RESULTS" | awk 1 || true; }
-committed() { git show "HEAD:./$1" 2>/dev/null | tr -d '\r'; }
-
-# Prints the columns of the part's latest run. A line that is absent or malformed counts as no result. An old line has no counts.
-result_of() {
-    record | awk -v name="$1" '
-        $1 == name && (NF == 6 || NF == 9) && $3 ~ /^(0|[1-9][0-9]*)$/ { $1 = ""; row = $0 (NF == 6 ? " - - -" : "") }
-        END { print row ? row : "- - - - - - - -" }'
+# Prints a hash of the commit's files without the summary, or nothing if the tree has changes that are not committed.
+committed_tree() {
+    [ -n "$(git status --porcelain --untracked-files=normal -- . ":!$SUMMARY")" ] || git ls-tree -r HEAD | grep -vF "$SUMMARY" | sha256sum | cut -c1-12
 }
 
-# lines_of KIND PART SOURCE: prints the rest of each line of skips or failures.
-lines_of() { record | sed -n "s/^$1 $2 $3 //p"; }
+# A full disk may have cut off the last line, so each addition begins a new one. Two parts may run side by side.
+add_results() { mkdir -p "${RESULTS%/*}" && { flock 9 && printf '\n%s\n' "$1" >&9; } 9>>"$RESULTS" && sync "$RESULTS"; }
 
-# Prints the part and the id of each committed excuse that has a reason.
-excuses() { committed "$EXCUSES" | awk '!/^#/ && NF > 2 { print $1, $2 }'; }
-
-# open_failures PART SOURCE: prints the id and the cause of each failure that has no excuse.
-open_failures() {
-    local id cause
-    lines_of failure "$1" "$2" | while read -r id cause; do
-        grep -qxF "$1 $id" <<<"$(excuses)" || echo "$id $cause"
-    done
+# Prints each run, the oldest first: ID PART COMMIT TREE SECONDS PASSED FAILED SKIPPED RESULT [CAUSE]. The result is passed, FAILED or excused.
+runs() {
+    [ ! -e "$RESULTS" ] || awk '
+        function after(count,    text) { text = $0; while (count--) sub(/^[^ ]* ?/, "", text); return text }
+        $1 == "start" && NF == 5 { ids[count++] = $2; start[$2] = after(1); end[$2] = "- - - - FAILED it was interrupted, or is still running" }
+        $1 == "end" && $3 ~ /^[0-9]+$/ && ($7 == "passed" || $7 == "FAILED") { end[$2] = after(2); delete excuse[$2] }
+        $1 == "excuse" && NF > 2 { excuse[$2] = after(2) }
+        END {
+            for (i = 0; i < count; i++) {
+                id = ids[i]
+                if (id in excuse && sub(/ FAILED /, " excused ", end[id])) end[id] = end[id] "; the excuse: " excuse[id]
+                print start[id], end[id]
+            }
+        }' "$RESULTS"
 }
 
-# open_skips PART SOURCE: prints the skips of the latest run that the committed list still does not name.
-open_skips() { lines_of skip "$1" "$2" | unnamed_skips "$(committed "$SKIPS")" "$1"; }
+# runs_of PART [TREE]
+runs_of() { runs | awk -v part="$1" -v tree="${2-}" '$2 == part && (tree == "" || $4 "" == tree)'; }
 
-# print_objections PART SOURCE
-print_objections() {
-    open_failures "$1" "$2" | sed "s|^|    no committed line of $EXCUSES excuses this failure: $1 |"
-    open_skips "$1" "$2" | sed "s|^|    no committed line of $SKIPS names this skip: |"
+# Prints the id and the cause of each failure of the part on this commit that has no excuse.
+open_failures() { runs_of "$1" "$tree" | cut -d' ' -f1,9- | sed -n 's/^\([^ ]*\) FAILED /    \1: /p'; }
+
+excuse() {
+    runs | cut -d' ' -f1,9 | grep -xF "$1 FAILED" >/dev/null || refuse "There is no failure \"$1\" without an excuse. .ci/run --release --status shows the ids."
+    [[ $2 = *[![:space:]]* ]] || refuse "Give the reason too, as in .ci/run --excuse $1 'The machine was restarted.'"
+    add_results "excuse $1 ${2//$'\n'/ }"
 }
 
-# Runs a command that changes the record. Two parts may run side by side.
-locked() { { flock 9 && "$@"; } 9>build/ci/lock; }
-
-# Replaces the record with standard input in one step, so that a kill or a full disk cannot cut off its failures.
-replace_record() { cat >build/ci/record && sync build/ci/record && mv build/ci/record "$RESULTS"; }
-
-# write_record PART COLUMNS ID LINES: replaces the part's latest run, its skips, and its failure with this id.
-# shellcheck disable=SC2046,SC2059,SC2086 # the columns are separate words
-write_record() {
-    local name text
-    text=$(
-        echo "# .ci/run writes this file, and results.sh describes its lines. A source is a hash of the files that the part depends on."
-        printf "$ROW" "# part" result seconds date commit source passed failed skipped
-        for name in "${parts[@]}"; do
-            if [ "$name" = "$1" ]; then printf "$ROW" "$1" $2; else printf "$ROW" "$name" $(result_of "$name"); fi
-        done
-        record | awk -v name="$1" -v id="$3" '$1 == "skip" && $2 != name || $1 == "failure" && !($2 == name && $4 == id)'
-        echo "$4"
-    ) && replace_record <<<"$text"
-}
-
-date_and_commit() { echo "$(date -u +%F) $(git rev-parse --short=8 HEAD)"; }
-
-# save_start PART SOURCE ID
-save_start() {
-    locked write_record "$1" "FAILED 0 $(date_and_commit) $2 - - -" "$3" "failure $1 $2 $3 it was interrupted, or is still running"
-}
-
-# save_end PART SOURCE ID SECONDS CAUSE: the cause is empty unless the part has failed.
-save_end() {
-    local name=$1 source=$2 id=$3 seconds=$4 cause=$5 log=build/ci/$1.log result=passed lines
-    lines=$(
-        [ -z "$cause" ] || echo "failure $name $source $id $cause"
-        skips_in "$log" | unnamed_skips "$(committed "$SKIPS")" "$name" | sed "s/^/skip $name $source /"
-    )
-    if [ -n "$cause" ]; then result=FAILED; elif [ -n "$lines" ]; then result=SKIPPED; fi
-    if [ "$(source_of "$name")" != "$source" ]; then
-        echo "The source of $name has changed during its run, so the part must run again."
-        source=mixed
-    fi
-    locked write_record "$name" "$result $seconds $(date_and_commit) $source $(counts_in "$log")" "$id" "$lines"
-}
-
-# A part that has failed may have ended early, so its time says nothing.
+# Prints the time of the part's latest pass, here or in the committed summary.
 expected_seconds() {
-    local result seconds
-    read -r result seconds _ < <(result_of "$1")
-    case $result in passed | SKIPPED) echo "$seconds" ;; *) allowed_seconds "$1" ;; esac
+    { allowed_seconds "$1" && awk -v part="$1" '$1 == part && $2 == "passed" { print $3 }' "$SUMMARY" &&
+        runs_of "$1" | awk '$9 == "passed" { print $5 }'; } | tail -n 1
 }
 
-# The ranks of the states order the work. A part that has skipped tests runs last, because it would otherwise use up every short run.
-# A blocked part has a failure without an excuse, so no run can finish it.
-HAS_SKIPPED=3 BLOCKED=4 FINISHED=5
-
-# state_of PART SOURCE: prints the part's rank, date, name and state.
+# Prints the part's state on this commit: FAILED, passed or "to run". After an excused failure, the part must pass again.
 state_of() {
-    local name=$1 now=$2 result date commit source
-    read -r result _ date commit source _ < <(result_of "$name")
-    [ "$result" != SKIPPED ] || [ -n "$(open_skips "$name" "$source")" ] || result=passed
-    [ -z "$(open_failures "$name" "$now")" ] || result=blocked
-    case $result-$source in
-    "passed-$now") echo "$FINISHED $date $name passed$(lines_of failure "$name" "$now" | sed -n '1s/.*/, with an excused failure/p')" ;;
-    blocked-*) echo "$BLOCKED $date $name FAILED on this source" ;;
-    "SKIPPED-$now") echo "$HAS_SKIPPED $date $name SKIPPED tests on this source" ;;
-    passed-* | SKIPPED-*) echo "2 $date $name $result on other source, on $date at $commit" ;;
-    "FAILED-$now") echo "0 $date $name must run again after an excused failure" ;;
-    FAILED-*) echo "0 $date $name FAILED on other source, on $date at $commit" ;;
-    *) echo "1 $date $name has never run" ;;
-    esac
+    runs_of "$1" "$tree" | awk '$9 == "FAILED" { failed = 1 } { latest = $9 } END { print failed ? "FAILED" : latest == "passed" ? latest : "to run" }'
 }
 
-states_of() {
-    local name own shared
-    local -A sources
-    shared=$(shared_source)
-    for name; do
-        own=$(own_tests "$name")
-        state_of "$name" "${sources[$own]:=$(source_from "$shared" "$own")}"
-    done
-}
-
-# Prints the parts of the gate or the search whose rank meets a condition such as "< 4", in the order of the work.
-parts_with_rank() { states_of "${scope_parts[@]}" | sort -s -k1,2 | awk "\$1 $1 { print \$3 }"; }
-unfinished_parts() { parts_with_rank "< $FINISHED"; }
-parts_to_run() { parts_with_rank "< $BLOCKED"; }
-blocked_parts() { parts_with_rank "== $BLOCKED"; }
-
-# Fails if an excuse names a failure that the record lacks. Either the excuse has a wrong id, or the failure was erased.
-check_excuses() {
-    local excuse failures status=0
-    failures=$(record | awk '$1 == "failure" { print $2, $4 }')
-    while read -r excuse; do
-        grep -qxF "$excuse" <<<"$failures" && continue
-        echo "$EXCUSES excuses \"$excuse\", but the record has no such failure. Correct or delete that line." && status=1
-    done < <(excuses)
-    return $status
+# Prints the parts of the gate or the search that are in this state. Those that have not run for the longest time come first.
+parts_in_state() {
+    local name
+    for name in "${scope_parts[@]}"; do
+        [ "$(state_of "$name")" != "$1" ] || echo "$(runs_of "$name" | tail -n 1 | sed 's/^[^@]*@//; s/ .*//')/$name"
+    done | LC_ALL=C sort -s -t/ -k1,1 | cut -d/ -f2
 }
 
 print_progress() {
-    local left name seconds=0
-    mapfile -t left < <(unfinished_parts)
-    for name in "${left[@]}"; do seconds=$((seconds + $(expected_seconds "$name"))); done
-    echo "$((${#scope_parts[@]} - ${#left[@]})) of ${#scope_parts[@]} parts have passed on this source."
-    [ ${#left[@]} = 0 ] || echo "The rest takes up to about $(((seconds + 59) / 60)) minutes. To go on, run .ci/run $scope --minutes 60."
+    local name seconds=0
+    for name in $(parts_in_state "to run"); do seconds=$((seconds + $(expected_seconds "$name"))); done
+    echo "$(parts_in_state passed | wc -l) of ${#scope_parts[@]} parts have passed on this commit."
+    [ $seconds = 0 ] || echo "The rest takes up to about $(((seconds + 59) / 60)) minutes. To go on, run .ci/run $scope --minutes 60."
 }
 
-# Fails if one of these parts is not finished.
+# Fails unless all these parts have passed.
 print_status() {
-    local rank name state status=0
-    while read -r rank _ name state; do
+    local name state note status=0
+    for name; do
         is_part "$name" || refuse "$name is no part, and only the parts of the release check have a status."
+        state=$(state_of "$name") note=''
         (($(expected_seconds "$name") <= $(allowed_seconds "$name"))) ||
-            state+="; it took over $(($(allowed_seconds "$name") / 60)) minutes, so split it in .ci/steps.sh"
-        printf '%-26s %s\n' "$name" "$state"
-        case $rank in "$HAS_SKIPPED" | "$BLOCKED") print_objections "$name" "$(source_of "$name")" ;; esac
-        [ "$rank" = $FINISHED ] || status=1
-    done < <(states_of "$@")
-    check_excuses || status=1
+            note="; it took over $(($(allowed_seconds "$name") / 60)) minutes, so split it in .ci/steps.sh"
+        printf '%-26s %s\n' "$name" "$state$note"
+        open_failures "$name"
+        [ "$state" = passed ] || status=1
+    done
     print_progress
     return $status
+}
+
+# print_rows [TREE]: reads parts, and prints the latest run of each with its skips. A failure on the same files outweighs a later pass.
+print_rows() {
+    local name id commit files seconds counts result
+    while read -r name; do
+        read -r id _ commit files seconds counts <<<"$(runs_of "$name" "${1-}" | tail -n 1 | cut -d' ' -f1-8)"
+        result=$([ -n "$id" ] && tree=$files state_of "$name" | sed 's/to run/excused/')
+        # shellcheck disable=SC2086 # the counts are three words
+        printf '%-26s %-7s %7s  %-9s %7s %7s %7s\n' "$name" "${result:-not-run}" "${seconds:--}" "${commit:--}" ${counts:-- - -}
+        [ -z "$id" ] || awk -v id="$id" '$1 == "skip" && $2 == id { $1 = $2 = ""; print "    skipped:" substr($0, 2) }' "$RESULTS"
+    done
+}
+
+# Fails unless the gate has passed, but writes the summary in any case.
+write_summary() {
+    {
+        echo "# .ci/run --summary writes this file. The columns are the part, its result, seconds and commit, and the passed, failed and skipped tests."
+        printf '\n# The gate. %s\n' "$(print_progress | sed -n 1p)"
+        parts_of --release | print_rows "$tree"
+        printf '\n# The search, with the latest run of each part.\n'
+        parts_of --search | print_rows
+        printf '\n# Each failure of this version, with its commit.\n'
+        runs | awk '$9 != "passed"' | cut -d' ' -f1,3,9-
+    } >"$SUMMARY" || return
+    echo "Wrote $SUMMARY." && print_progress
+    [ "$(parts_in_state passed | wc -l)" = ${#scope_parts[@]} ]
 }

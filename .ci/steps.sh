@@ -68,85 +68,11 @@ units_under_asan() {
         run tests/run --build $build --jobs $(($(nproc) + 1)) --exact "${tests[@]}"
 }
 
-# ---- the release check: the gate, and what each result depends on ----
+# ---- the release check: the gate ----
 
 # These steps and parts must pass on the released code, in six hours on two CPUs. All other parts are the search.
 gate=(ci gcc asan tsan core debian13 oldest musl kernel chart cluster combined accidents life operations tiered-faults matrix-java histories-model
     seeds browser clients deploy-{docker,systemd} release scenarios-{upgrade,releases,release_cluster,mirror} scenarios-{1..12})
-
-# Each of these functions prints git's pathspecs for one kind of test. In a pathspec, * also matches a slash, and :! excludes.
-# sources.sh adds the Python modules that the files import, so a module needs no pathspec.
-directly_in() { echo ":(glob)$1/*"; }
-# This leaves out the Python files that are directly in the folder. No other name there ends with y.
-programs_and_data_in() { echo "$1/*/*" "$1/*[!y]"; }
-
-test_rules() { echo conf/make/tests.mk; }
-client_programs() { programs_and_data_in tests/clients; echo ':!tests/clients/run'; }
-history_checks() { test_rules; directly_in tests/histories; }
-cluster_harness() { history_checks; client_programs; directly_in tests/cluster; echo tests/cluster/{accidents,chaos,lives,loads,release}; }
-
-unit_and_integration_tests() {
-    test_rules
-    echo tests/{unit,sim,fuzz,integration,slow.txt}
-    # The integration tests use these files of other folders.
-    echo tests/{histories,mutants,lint,clients/java,browser/cluster.json} 'tests/clients/*.c' 'tests/clients/*.cc'
-    # No test runs this linter, which imports every suite of the clients.
-    echo ':!tests/lint/unused_tests.py'
-}
-
-client_tests() {
-    test_rules
-    echo tests/clients
-    # The suites run or read these files of other folders.
-    echo 'tests/integration/*.[ch]' tests/integration/{security/test_secure_path,cli/exec_on_kafka}.py tests/unit/protocol/decode
-}
-
-# Prints the scenarios that a part's command names.
-scenarios_of() {
-    local name
-    for name in ${commands[$1]#scenarios }; do echo "tests/cluster/scenarios/$name.py"; done
-}
-
-# Prints the pathspecs for a part's own tests, and for their data and programs. A dot stands for all files.
-# The shards of a step have the same tests, because a new test moves others between them.
-own_tests() {
-    case $1 in
-    clang | gcc-* | asan-* | tsan | core)
-        unit_and_integration_tests ;;
-    debian13 | oldest | musl | toolchains-* | arm64-* | kernel-oldest | release-daemon)
-        unit_and_integration_tests; echo tests/platforms ;;
-    kernel-tls | release-*)
-        client_programs; echo tests/platforms tests/deploy ':!tests/deploy/test_*' ;;
-    tiered-faults)
-        test_rules; echo tests/integration/tier/test_{upload_faults,power_loss}.py ;;
-    scenarios-[0-9]*)
-        cluster_harness; echo tests/cluster/scenarios tests/browser ':!*.test.js' ;;
-    scenarios-release_cluster)
-        cluster_harness; scenarios_of "$1"; echo 'tests/integration/releases/*.toml' ;;
-    chart | scenarios-* | *-scenarios)
-        cluster_harness; scenarios_of "$1" ;;
-    cluster-chaos | combined | accidents-* | life | chaos-* | tiered-chaos)
-        cluster_harness ;;
-    operations | matrix-*)
-        history_checks; client_programs; echo tests/histories/operations ;;
-    *-model)
-        history_checks; echo tests/histories/model ;;
-    histories-*)
-        history_checks; client_programs; echo tests/histories/kafka ;;
-    seeds | search-*)
-        cluster_harness; echo tests/histories/operations tests/sim ;;
-    browser)
-        test_rules; echo tests/browser ;;
-    clients-* | tiered-clients | kafka-* | schemas | streams-* | librdkafka-*)
-        client_tests ;;
-    deploy-*)
-        test_rules; client_programs; programs_and_data_in tests/deploy; echo "tests/deploy/test_${1#deploy-}.py" ;;
-    endurance-*)
-        client_programs; echo tests/bench ;;
-    *)
-        echo . ;;
-    esac
-}
 
 # ---- the release check: linters, compilers and sanitizers ----
 

@@ -58,9 +58,9 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: ./.github/actions/tools
       - run: .ci/run "$PART"
-      - name: Show the part's new line of .ci/release-check.txt
+      - name: Show the part's result
         if: ${{ !cancelled() }}
-        run: git diff --unified=0 -- .ci/release-check.txt | sed -n '/^+++/d; s/^+/    /p' | tee -a "$GITHUB_STEP_SUMMARY"
+        run: sed 's/^/    /' ~/.local/state/penstock/release-check-*.txt | tee -a "$GITHUB_STEP_SUMMARY"
       - if: failure() || cancelled()
         uses: actions/upload-artifact@v7
         with:

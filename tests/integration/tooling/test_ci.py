@@ -1,4 +1,4 @@
-"""The release check remembers which parts have passed or failed on which source, accepts only named skips, and only CI gives a test a second try."""
+"""The release check remembers which parts have passed or failed on which commit, accepts only named skips, and only CI gives a test a second try."""
 import os
 import re
 import shutil
@@ -9,11 +9,10 @@ from tests import ROOT
 from tests.harness.penstock import TMP, left_out, run
 
 PASS = "echo '2 passed, 0 failed, 0 skipped'\n"
-EXCUSES, SKIPS = ".ci/excuses.txt", "tests/expected-skips.txt"
+SUMMARY, SKIPS = ".ci/release-check.txt", "tests/expected-skips.txt"
 LEFTOVERS = {"PENSTOCK_RETRY": "1", "PENSTOCK_CASE": "one", "PENSTOCK_FILES": ".index"}
 TOY_STEPS = """
 gate=(short long)
-own_tests() { case $1 in short) echo . ;; *) echo "tests/${1%-*}" ;; esac; }
 note() { echo "$1${PENSTOCK_RETRY:+ with retries}" >>build/ran && [ ! -e "build/break-$1" ] && sh build/tests; }
 stage first note first
 stage second note second
@@ -33,8 +32,9 @@ class ToyProject:
     def __init__(self, name):
         self.root = Path(TMP, name)
         shutil.copytree(Path(ROOT, ".ci"), self.root / ".ci")
-        self.results = self.root / ".ci/release-check.txt"
-        for path, text in {self.results: "", EXCUSES: "", SKIPS: "", ".gitignore": "/build/", "code.c": "", "page.md": "", "build/tests": PASS}.items():
+        self.state = Path(TMP, name + "-state")
+        self.results = self.state / "penstock/release-check-9.0.0.txt"
+        for path, text in {SUMMARY: "", SKIPS: "", "Makefile": "VERSION := 9.0.0\n", ".gitignore": "/build/", "code.c": "", "build/tests": PASS}.items():
             self.write(path, text)
         self.commit(".ci/steps.sh", TOY_STEPS)
 
@@ -44,16 +44,20 @@ class ToyProject:
 
     def commit(self, path, text):
         self.write(path, text)
-        subprocess.run("git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm edit", shell=True, cwd=self.root,
+        subprocess.run("git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit --allow-empty -qm edit", shell=True, cwd=self.root,
                        env={"PATH": os.environ["PATH"]}, check=True)
 
     def has_finished(self, part):
         return self.ci("--release", "--status", part)[0] == 0
 
+    def summary(self, status):
+        assert self.ci("--summary") == (status, []), self.output
+        return (self.root / SUMMARY).read_text()
+
     def ci(self, *words):
         """Returns the exit status, and what has run."""
         (self.root / "build/ran").write_text("")
-        done = subprocess.run([".ci/run", *words], cwd=self.root, env={"PATH": os.environ["PATH"], **LEFTOVERS},
+        done = subprocess.run([".ci/run", *words], cwd=self.root, env={"PATH": os.environ["PATH"], "XDG_STATE_HOME": self.state, **LEFTOVERS},
                               capture_output=True, text=True, start_new_session=True)
         self.output = done.stdout + done.stderr
         return done.returncode, (self.root / "build/ran").read_text().splitlines()
@@ -61,7 +65,7 @@ class ToyProject:
 
 def only_the_stages_of_ci_get_a_second_try():
     toy = ToyProject("retries")
-    assert toy.ci() == (0, ["first with retries", "second with retries"]) and toy.results.read_text() == ""
+    assert toy.ci() == (0, ["first with retries", "second with retries"]) and not toy.results.exists()
     assert toy.output.endswith("2 passed, 0 failed\n")
     assert toy.ci("--all") == (0, ["first with retries", "second with retries", "short", "1/2", "2/2", "wide"])
     assert toy.ci("strict") == (0, ["first", "second"]) and "strict" not in toy.results.read_text()
@@ -70,53 +74,44 @@ def only_the_stages_of_ci_get_a_second_try():
     assert toy.ci() == (1, ["first with retries"]) and toy.ci("strict") == (1, ["first"])
 
 
-def a_part_runs_again_when_its_source_has_changed():
-    toy = ToyProject("source")
+def the_gate_runs_on_one_commit_and_changes_no_file():
+    toy = ToyProject("commit")
     assert toy.ci("--release", "--status") == (1, []) and "0 of 3 parts" in toy.output
     assert toy.ci("--release") == (0, ["short", "1/2", "2/2"])
+    assert subprocess.check_output(["git", "status", "--porcelain"], cwd=toy.root, env={"PATH": os.environ["PATH"]}) == b""
     assert toy.ci("--release") == (0, []) and toy.ci("--release", "--status") == (0, [])
-    (toy.root / "page.md").write_text("more")
-    assert toy.ci("--release") == (0, ["short"])
-    (toy.root / "new.c").write_text("not committed")
-    assert toy.ci("--release", "--status") == (1, []) and toy.output.count("passed on other source") == 3
-    assert toy.ci("--release") == (0, ["short", "1/2", "2/2"])
-    assert [line.split()[:2] for line in toy.results.read_text().splitlines()[2:5]] == [["short", "passed"], ["long-1", "passed"], ["long-2", "passed"]]
+    assert toy.ci("--search", "--status") == (1, []) and "0 of 1 parts" in toy.output
+    toy.commit(SUMMARY, toy.summary(0))
+    assert toy.ci("--release", "--status") == (0, [])
+    toy.commit("page.md", "more")
+    assert toy.ci("long-1") == (0, ["1/2"]) and toy.ci("--release") == (0, ["short", "2/2"])
 
 
-def a_result_depends_only_on_shared_files_and_on_its_own_tests():
-    toy = ToyProject("own")
-    long, wide = ["1/2", "2/2"], ["wide"]
-    for path, text, again in [("tests/harness/broker.py", "", long + wide),
-                              ("tests/long/run", "from tests.wide import (first,\n    second)\n", long),
-                              ("tests/wide/test_other.py", "", wide),
-                              ("tests/wide/second.py", "import tests.third\n", long + wide),
-                              ("tests/third.py", "", long + wide),
-                              ("tests/long/README.md", "", []),
-                              ("broker/docs/guides/picture.png", "", []),
-                              ("tests/harness/broker.py", "more", long + wide)]:
-        (toy.root / path).parent.mkdir(parents=True, exist_ok=True)
-        (toy.root / path).write_text(text)
-        subprocess.run(["git", "add", path], cwd=toy.root, env={"PATH": os.environ["PATH"]}, check=True)
-        assert toy.ci("--release")[1] + toy.ci("--search")[1] == ["short", *again], path
-    assert toy.ci("--search", "--status") == (0, []) and "1 of 1 parts" in toy.output
+def changes_that_are_not_committed_have_no_result():
+    toy = ToyProject("uncommitted")
+    toy.write("new.c", "not committed")
+    for words in ["--release"], ["--search"], ["--release", "--status"], ["--summary"]:
+        assert toy.ci(*words) == (2, []) and "runs on one commit" in toy.output, words
+    assert toy.ci("short") == (0, ["short"]) and "not recorded" in toy.output and not toy.results.exists()
+    toy.write("build/tests", PASS + "echo 'skip  a: b'")
+    assert toy.ci("short") == (1, ["short"])
 
 
-def the_real_parts_depend_on_the_files_that_they_use_from_other_folders():
-    toy = ToyProject("real")
-    shutil.copy(Path(ROOT, ".ci/steps.sh"), toy.root / ".ci")
-
-    def source_of(part):
-        script = "source .ci/run --list >/dev/null; echo $(source_of %s)" % part
-        return subprocess.check_output(["bash", "-c", script, ".ci/run"], cwd=toy.root, env={"PATH": os.environ["PATH"]})
-
-    for part, name, counts in [("scenarios-release_cluster", "integration/releases/differences.toml", True), ("chart", "expected-skips.txt", False),
-                               ("gcc-1", "clients/java/pom.xml", True), ("gcc-1", "clients/example.cc", True), ("gcc-1", "browser/cluster.json", True),
-                               ("kafka-1", "integration/cli/exec_on_kafka.py", True), ("life", "sim/dice.h", True),
-                               ("gcc-1", "lint/unused_tests.py", False)]:
-        before, path = source_of(part), toy.root / "tests" / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(Path(ROOT, "tests", name), path)
-        assert (source_of(part) != before) == counts, name
+def the_summary_has_every_failure_and_skip():
+    toy = ToyProject("summary")
+    fixed = fail_once(toy)
+    assert toy.ci("wide")[0] == 0
+    toy.commit(SKIPS, "long-*  test_toy: no xfs *  # This kernel lacks it.\n")
+    excused = fail_once(toy)
+    assert toy.ci("short")[0] == 1
+    assert re.findall(r"(?m)^(short|long-1|wide) +(\S+)", toy.summary(1)) == [("short", "FAILED"), ("long-1", "not-run"), ("wide", "passed")]
+    assert toy.ci("--excuse", excused, "The disk was full.")[0] == 0
+    toy.write("build/tests", PASS + "echo 'skip  test_toy: no xfs here'")
+    assert toy.ci("--release") == (0, ["1/2", "2/2"])
+    summary = toy.summary(0)
+    assert "3 of 3 parts" in summary and re.search(r"(?m)^long-1 +passed .* 2 +0 +1\n    skipped: test_toy: no xfs here$", summary)
+    assert re.search(r"(?m)^%s \w+ FAILED FAIL unit test_toy \(1\)$" % fixed, summary)
+    assert re.search(r"(?m)^%s \w+ excused FAIL unit test_toy \(1\); the excuse: The disk was full.$" % excused, summary)
 
 
 def a_failed_part_stays_unfinished_and_does_not_hold_up_the_others():
@@ -124,42 +119,37 @@ def a_failed_part_stays_unfinished_and_does_not_hold_up_the_others():
     (toy.root / "build/break-short").touch()
     assert toy.ci("short") == (1, ["short"])
     assert toy.ci("--release") == (1, ["1/2", "2/2"]) and "short has not run" in toy.output
-    assert toy.ci("--release", "--status") == (1, []) and "FAILED on this source" in toy.output and "2 of 3 parts" in toy.output
+    assert toy.ci("--release", "--status") == (1, []) and re.search("short +FAILED", toy.output) and "2 of 3 parts" in toy.output
 
 
 def fail_once(toy):
-    """Returns the failure's part and id."""
+    """Returns the failure's id."""
     toy.write("build/tests", "echo 'FAIL  unit   test_toy (1), log: /some/where'; false")
     assert toy.ci("short") == (1, ["short"])
     toy.write("build/tests", PASS)
-    return re.search(r"this failure: (short \S+) FAIL unit test_toy \(1\)\n", toy.output)[1]
+    return re.search(r"no excuse: (short@\S+): FAIL unit test_toy \(1\)\n", toy.output)[1]
 
 
-def a_failure_outlasts_a_second_run_and_a_source_that_changes_back():
+def a_failure_outlasts_a_second_run_and_a_commit_with_the_same_files():
     toy = ToyProject("second-run")
-    (toy.root / "build/break-short").touch()
-    assert toy.ci("short") == (1, ["short"])
-    (toy.root / "build/break-short").unlink()
+    fail_once(toy)
     assert toy.ci("short") == (1, ["short"]) and not toy.has_finished("short")
-    toy.write("code.c", "a fix")
+    toy.commit("code.c", "a fix")
     assert toy.ci("short") == (0, ["short"]) and toy.has_finished("short")
-    toy.write("code.c", "")
+    toy.commit("code.c", "")
     assert toy.ci("short") == (1, ["short"]) and not toy.has_finished("short")
 
 
-def a_committed_excuse_covers_one_failure():
+def an_excuse_covers_one_failure():
     toy = ToyProject("excuse")
-    assert toy.ci("long")[0] == 0
+    assert toy.ci("--release")[0] == 0
     failure = fail_once(toy)
-    toy.commit(EXCUSES, failure + "\n")
-    toy.write(EXCUSES, failure + " The disk was full.\n")
+    for words in [failure], [failure, " "], ["short", "The disk was full."], []:
+        assert toy.ci("--excuse", *words) == (2, []), words
     assert toy.ci("--release") == (1, [])
-    toy.commit(EXCUSES, failure + " The disk was full.\n")
-    assert not toy.has_finished("short")
-    assert toy.ci("--release") == (0, ["short"]) and toy.has_finished("short") and "with an excused failure" in toy.output
+    assert toy.ci("--excuse", failure, "The disk was full.") == (0, []) and not toy.has_finished("short")
+    assert toy.ci("--release") == (0, ["short"]) and toy.has_finished("short")
     assert fail_once(toy) != failure and toy.ci("short") == (1, ["short"])
-    toy.results.write_text(re.sub(r"(?m)^failure .*\n", "", toy.results.read_text()))
-    assert not toy.has_finished("short") and "the record has no such failure" in toy.output
 
 
 def a_killed_part_keeps_its_failure():
@@ -182,32 +172,19 @@ def a_part_fails_without_a_test_or_with_a_failed_one():
 def a_pass_during_an_edit_does_not_count():
     toy = ToyProject("edit")
     toy.write("build/tests", PASS + "echo more >code.c")
-    assert toy.ci("short")[1] == ["short"] and not toy.has_finished("short")
+    assert toy.ci("short") == (1, ["short"]) and "was changed during the run" in toy.output
     toy.write("code.c", "")
     assert not toy.has_finished("short")
 
 
 def a_skip_fails_a_part_until_a_committed_line_names_it():
     toy = ToyProject("skip")
-    assert toy.ci("long")[0] == 0
-    toy.write("build/tests", PASS + "echo 'skip  test_toy: no xfs here'")
-    assert toy.ci("short") == (1, ["short"]) and "names this skip: test_toy: no xfs here" in toy.output
     toy.commit(SKIPS, "short  test_toy: no ext4 *  # another case\nstages,stages-without-root,long-*  *  # other places\nshort  *\n# short  *  # no\n")
-    line = "wide,sh*  test_toy: no xfs *  # This kernel lacks it.\n"
-    toy.write(SKIPS, line)
-    assert not toy.has_finished("short") and "SKIPPED tests on this source" in toy.output
-    toy.commit(SKIPS, line)
-    assert toy.ci("--release") == (0, []) and toy.ci("--release", "--status") == (0, [])
-    assert toy.ci("wide") == (0, ["wide"])
-
-
-def the_last_line_of_the_record_counts_without_its_newline():
-    for name, script in ("last-failure", "false"), ("last-skip", PASS + "echo 'skip  a: b'"):
-        toy = ToyProject(name)
-        toy.write("build/tests", script)
-        assert toy.ci("short")[0] == 1
-        toy.results.write_text(toy.results.read_text().replace("FAILED", "passed").rstrip("\n"))  # as after a second run and an edit
-        assert not toy.has_finished("short"), name
+    toy.write("build/tests", PASS + "echo 'skip  test_toy: no xfs here'")
+    assert toy.ci("short") == (1, ["short"]) and "does not name this skip: test_toy: no xfs here" in toy.output
+    assert not toy.has_finished("short") and "no xfs here" in toy.summary(1)
+    toy.commit(SKIPS, "wide,sh*  test_toy: no xfs *  # This kernel lacks it.\n")
+    assert toy.ci("short", "wide") == (0, ["short", "wide"])
 
 
 def a_skip_without_a_reason_counts_too():
@@ -216,13 +193,11 @@ def a_skip_without_a_reason_counts_too():
     assert toy.ci("short")[0] == 1 and not toy.has_finished("short")
 
 
-def the_record_counts_what_each_runner_prints():
+def the_summary_counts_what_each_runner_prints():
     toy = ToyProject("counts")
     toy.write("build/tests", PASS + r"printf '3 passed, 0 failed, 1 skipped\r\nskip  a: b\r\nleft out: c\n    ok 7 - d # SKIP e\n# pass 4\n'")
-    assert toy.ci("short")[0] == 1 and re.findall("names this skip: (.*)", toy.output) == ["a: b", "c", "d: e"]
-    assert re.search(r"(?m)^short +SKIPPED .* 9 +0 +3$", toy.results.read_text())
-    toy.write("build/tests", PASS)
-    assert toy.ci("short")[0] == 0 and re.search(r"(?m)^short +passed .* 2 +0 +0$", toy.results.read_text())
+    assert toy.ci("short")[0] == 1 and re.findall("(?m)^REFUSED: tests.* this skip: (.*)", toy.output) == ["a: b", "c", "d: e"]
+    assert re.search(r"(?m)^short +FAILED .* 9 +0 +3$", toy.summary(1))
 
 
 def the_stages_have_skips_of_their_own():
@@ -255,7 +230,7 @@ def a_leftover_variable_selects_no_case():
 
 def a_run_begins_only_the_parts_that_fit_into_its_time():
     toy = ToyProject("time")
-    toy.results.write_text("short passed 1300 2026-01-01 abc old\r\nlong-1 passed 30 2026-01-01 abc old\r\n")
+    toy.commit(SUMMARY, "short passed 1300 abc 1 0 0\nlong-1 passed 30 abc 1 0 0\n")
     assert toy.ci("--release", "--minutes", "10") == (0, ["1/2"])
     assert toy.ci("--release", "--minutes", "10") == (0, []) and "No part fits" in toy.output
     assert toy.ci("--release", "--minutes", "20") == (0, ["2/2"])
@@ -264,11 +239,11 @@ def a_run_begins_only_the_parts_that_fit_into_its_time():
 
 def a_missing_or_malformed_result_is_no_pass():
     toy = ToyProject("malformed")
-    toy.results.unlink()
-    assert toy.ci("--release", "--status") == (1, []) and toy.output.count("has never run") == 3
     assert toy.ci("--release") == (0, ["short", "1/2", "2/2"])
-    toy.results.write_text(toy.results.read_text().replace("short ", "short FAILED\n# ").replace("long-1", "long-1 passed 5m a b c\n#"))
-    assert toy.ci("--release", "--status") == (1, []) and toy.output.count("has never run") == 2
+    toy.results.write_text(toy.results.read_text().removesuffix("sed\n"))  # as after a full disk
+    assert toy.ci("short")[0] == 0 and toy.has_finished("short") and not toy.has_finished("long-2")
+    toy.results.unlink()
+    assert toy.ci("--release", "--status") == (1, []) and toy.output.count("to run") == 3
     shutil.rmtree(toy.root / ".git")
     assert toy.ci("short") == (2, [])
 
@@ -279,17 +254,14 @@ def wrong_arguments_run_nothing():
         assert toy.ci(*words) == (2, []), words
 
 
-def each_step_has_parts_and_each_part_has_a_line():
+def each_step_has_parts():
     def names(*words):
         return subprocess.run([".ci/run", "--list", *words], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.split()
-    record = Path(ROOT, ".ci/release-check.txt").read_text()
-    lines = [line.split()[0] for line in record.splitlines() if not line.startswith(("#", "skip ", "failure "))]
     parts = names("--release") + names("--search")
     assert sorted(names(*STEPS, "ci", "seeds")) == sorted([*parts, "style", "lint"]) and names("asan-releases")
     gate = re.search(r"(?m)^gate=\(([^)]*)\)", Path(ROOT, ".ci/steps.sh").read_text())[1].replace("\n", " ")
     assert sorted(names(*subprocess.check_output(["bash", "-c", "echo " + gate], text=True).split())) == sorted(names("--release"))
     assert not [part for part in names("--search") if re.fullmatch(r"scenarios-\d+", part)]
-    assert sorted(lines) == sorted(parts), "the next part that runs corrects the file; .ci/run core is a quick one"
 
 
 def each_named_skip_has_a_reason_and_an_existing_test():
@@ -300,15 +272,14 @@ def each_named_skip_has_a_reason_and_an_existing_test():
 
 
 if shutil.which("git"):
-    run(only_the_stages_of_ci_get_a_second_try, a_part_runs_again_when_its_source_has_changed,
-        a_failed_part_stays_unfinished_and_does_not_hold_up_the_others, a_run_begins_only_the_parts_that_fit_into_its_time,
-        a_missing_or_malformed_result_is_no_pass, a_result_depends_only_on_shared_files_and_on_its_own_tests, wrong_arguments_run_nothing,
-        the_real_parts_depend_on_the_files_that_they_use_from_other_folders, a_failure_outlasts_a_second_run_and_a_source_that_changes_back,
-        a_committed_excuse_covers_one_failure, a_killed_part_keeps_its_failure, a_part_fails_without_a_test_or_with_a_failed_one,
-        a_pass_during_an_edit_does_not_count, a_skip_fails_a_part_until_a_committed_line_names_it, the_record_counts_what_each_runner_prints,
-        the_stages_have_skips_of_their_own, a_leftover_variable_selects_no_case, the_last_line_of_the_record_counts_without_its_newline,
+    run(only_the_stages_of_ci_get_a_second_try, the_gate_runs_on_one_commit_and_changes_no_file, changes_that_are_not_committed_have_no_result,
+        the_summary_has_every_failure_and_skip, a_failed_part_stays_unfinished_and_does_not_hold_up_the_others,
+        a_run_begins_only_the_parts_that_fit_into_its_time, a_missing_or_malformed_result_is_no_pass, wrong_arguments_run_nothing,
+        a_failure_outlasts_a_second_run_and_a_commit_with_the_same_files, an_excuse_covers_one_failure, a_killed_part_keeps_its_failure,
+        a_part_fails_without_a_test_or_with_a_failed_one, a_pass_during_an_edit_does_not_count, a_skip_fails_a_part_until_a_committed_line_names_it,
+        the_summary_counts_what_each_runner_prints, the_stages_have_skips_of_their_own, a_leftover_variable_selects_no_case,
         a_skip_without_a_reason_counts_too)
 else:
     left_out("the release check needs git")
-run(each_step_has_parts_and_each_part_has_a_line, each_named_skip_has_a_reason_and_an_existing_test,
+run(each_step_has_parts, each_named_skip_has_a_reason_and_an_existing_test,
     the_real_list_lets_ci_skip_only_what_a_machine_or_a_user_cannot_run)
