@@ -16,6 +16,7 @@
 #define REACHED_MS             3000
 #define HISTORY_REFRESH_MS     2000
 #define HISTORY_MS_PER_LOG     10
+#define RETRY_MS_PER_LOG       1 /* after a pass that has had to wait */
 /* In percent of the limit: writers begin to pause at the first overrun, and almost stand at the second. */
 #define OVERRUN_FREE_PERCENT   2.0
 #define OVERRUN_FULL_PERCENT   8.0
@@ -166,7 +167,7 @@ static bool is_limit_pass_due(const struct manager_dir *dir, int64_t now_ms)
     if (watch->pass_bytes < 0)
         return true;
     if (dir->limit_pass.is_blocked || limit->awaits_store)
-        return waited_ms >= dir->partitions;
+        return waited_ms >= (int64_t)dir->partitions * RETRY_MS_PER_LOG;
     return watch->used_bytes > limit->bytes ||
            (watch->used_bytes != watch->pass_bytes &&
             waited_ms >= HISTORY_REFRESH_MS + (int64_t)dir->partitions * HISTORY_MS_PER_LOG);
