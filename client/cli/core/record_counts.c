@@ -7,45 +7,94 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The ends are listed before the time is looked up.  Otherwise a record that arrives between the two requests
+struct range_listing {
+    const struct cli *cli;
+    const char *topic;
+    int32_t first;
+    size_t count;
+    int64_t timeout_ms;
+    struct record_range *ranges;
+    struct pst_offset_query *queries; /* one for each partition that had no error before the last request */
+    struct offset_gaps *gaps;         /* one for each query */
+    size_t query_count;
+    struct pst_error *error;
+};
+
+static struct record_range *range_of_query(const struct range_listing *listing, size_t i)
+{
+    return &listing->ranges[listing->queries[i].partition - listing->first];
+}
+
+static bool query_offsets_at(struct range_listing *listing, int64_t time, struct offset_gaps *ret_gaps)
+{
+    listing->query_count = 0;
+    for (size_t i = 0; i < listing->count; i++)
+        if (listing->ranges[i].code == 0)
+            listing->queries[listing->query_count++] =
+                (struct pst_offset_query){listing->topic, listing->first + (int32_t)i, time};
+    if (admin_list_uncommitted_offsets(listing->cli->client, listing->queries, listing->query_count,
+                                       listing->timeout_ms, ret_gaps, listing->error) != 0)
+        return false;
+    for (size_t i = 0; i < listing->query_count; i++)
+        range_of_query(listing, i)->code = listing->queries[i].outcome.code;
+    return true;
+}
+
+static bool list_range_starts(struct range_listing *listing)
+{
+    bool ok = query_offsets_at(listing, PST_TIME_EARLIEST, NULL);
+
+    for (size_t i = 0; ok && i < listing->query_count; i++)
+        range_of_query(listing, i)->start = listing->queries[i].offset;
+    return ok;
+}
+
+static bool list_range_ends(struct range_listing *listing)
+{
+    bool ok = query_offsets_at(listing, PST_TIME_LATEST, listing->gaps);
+
+    for (size_t i = 0; ok && i < listing->query_count; i++) {
+        struct record_range *range = range_of_query(listing, i);
+
+        range->end = range->at_time = listing->queries[i].offset;
+        range->gaps = listing->gaps[i];
+    }
+    return ok;
+}
+
+static bool list_range_times(struct range_listing *listing, int64_t time_ms)
+{
+    bool ok = query_offsets_at(listing, time_ms, NULL);
+
+    for (size_t i = 0; ok && i < listing->query_count; i++) {
+        struct record_range *range = range_of_query(listing, i);
+
+        if (listing->queries[i].offset >= 0)
+            range->at_time = min_i64(listing->queries[i].offset, range->end);
+    }
+    return ok;
+}
+
+/* The ends are listed before the time is looked up. Otherwise a record that arrives between the two requests
  * would count as older than the time. */
 struct record_range *record_ranges_list(const struct cli *cli, const char *topic, int32_t first, size_t count,
                                         int64_t time_ms, int64_t timeout_ms, struct pst_error *error)
 {
-    const int64_t times[] = {PST_TIME_EARLIEST, PST_TIME_LATEST, time_ms};
-    struct pst_offset_query *queries = calloc(count + 1, sizeof *queries);
-    struct offset_gaps *gaps = calloc(count + 1, sizeof *gaps);
-    struct record_range *ranges = calloc(count + 1, sizeof *ranges);
-    bool ok = queries != NULL && gaps != NULL && ranges != NULL;
+    struct range_listing listing = {cli, topic, first, count, timeout_ms, .error = error};
+    bool ok;
 
     *error = (struct pst_error){PST_ERR_NO_MEMORY, "out of memory"};
-    for (const int64_t *time = times; ok && time < times + (time_ms < 0 ? 2 : 3); time++) {
-        size_t asked = 0;
-
-        for (size_t i = 0; i < count; i++)
-            if (ranges[i].code == 0)
-                queries[asked++] = (struct pst_offset_query){topic, first + (int32_t)i, *time};
-        ok = admin_list_uncommitted_offsets(cli->client, queries, asked, timeout_ms,
-                                            *time == PST_TIME_LATEST ? gaps : NULL, error) == 0;
-        for (size_t i = 0; ok && i < asked; i++) {
-            struct record_range *range = &ranges[queries[i].partition - first];
-
-            range->code = queries[i].outcome.code;
-            if (*time == PST_TIME_EARLIEST) {
-                range->start = queries[i].offset;
-            } else if (*time == PST_TIME_LATEST) {
-                range->end = range->at_time = queries[i].offset;
-                range->gaps = gaps[i];
-            } else if (queries[i].offset >= 0) {
-                range->at_time = min_i64(queries[i].offset, range->end);
-            }
-        }
-    }
-    free(queries);
-    free(gaps);
+    listing.ranges = calloc(count + 1, sizeof *listing.ranges);
+    listing.queries = calloc(count + 1, sizeof *listing.queries);
+    listing.gaps = calloc(count + 1, sizeof *listing.gaps);
+    ok = listing.ranges != NULL && listing.queries != NULL && listing.gaps != NULL &&
+         list_range_starts(&listing) && list_range_ends(&listing) &&
+         (time_ms < 0 || list_range_times(&listing, time_ms));
+    free(listing.queries);
+    free(listing.gaps);
     if (ok)
-        return ranges;
-    free(ranges);
+        return listing.ranges;
+    free(listing.ranges);
     return NULL;
 }
 
