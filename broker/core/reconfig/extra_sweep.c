@@ -1,3 +1,8 @@
+/* A sweep is one write to the metadata, which removes stale keys and binds links.
+ *
+ * A scan of all keys after each change would be too slow, so a change only adds the prefixes of the keys that
+ * it has made stale. Whenever those prefixes may be incomplete, the sweeps scan all keys again, until a scan
+ * finds none that is stale. The first image begins in that state too. */
 #include "broker/core/reconfig/extra_sweep.h"
 
 #include "broker/core/metadata/configs/topic_links.h"
@@ -119,17 +124,22 @@ static bool next_unbound_link(const struct extra_sweep *sweep, const struct meta
 
 /* ---- stale keys ---- */
 
+static void request_full_scan(struct extra_sweep *sweep)
+{
+    sweep->stale_keys = STALE_KEYS_ANYWHERE;
+}
+
 static void note_stale_prefix(struct extra_sweep *sweep, const struct metadata_image *image,
                               struct str prefix)
 {
     unsigned cursor = 0;
     struct str key;
 
-    if (!sweep->is_tidy || !extra_stale_key_next(image, prefix, &cursor, &key))
+    if (sweep->stale_keys == STALE_KEYS_ANYWHERE || !extra_stale_key_next(image, prefix, &cursor, &key))
         return;
     if (sweep->stale_prefix_count == STALE_PREFIXES_MAX || prefix.length >= EXTRA_KEY_BYTES_MAX ||
         memchr(prefix.at, '\0', prefix.length) != NULL || !metadata_is_first_active(sweep->metadata, image))
-        sweep->is_tidy = false;
+        request_full_scan(sweep);
     else
         snprintf(sweep->stale_prefixes[sweep->stale_prefix_count++], EXTRA_KEY_BYTES_MAX, "%.*s",
                  STR_FORMAT(prefix));
@@ -160,7 +170,7 @@ static void add_sweep_write(struct extra_sweep *sweep, struct str key, struct st
         sweep->writes[sweep->write_count++] =
             (struct metadata_config){.name = str_of_bytes(copy, key.length), .value = value};
     else
-        sweep->is_tidy = false;
+        request_full_scan(sweep);
 }
 
 /* A controller refuses a request that has a key twice. */
@@ -175,7 +185,7 @@ static bool is_under_earlier_prefix(const struct extra_sweep *sweep, unsigned co
 
 static void list_stale_keys(struct extra_sweep *sweep, const struct metadata_image *image)
 {
-    if (!sweep->is_tidy) {
+    if (sweep->stale_keys == STALE_KEYS_ANYWHERE) {
         sweep->stale_prefixes[0][0] = '\0';
         sweep->stale_prefix_count = 1;
     }
@@ -208,7 +218,7 @@ static void list_sweep_writes(struct extra_sweep *sweep, const struct metadata_i
     if (removes)
         list_stale_keys(sweep, image);
     if (sweep->write_count == SWEPT_AT_ONCE || (!removes && sweep->stale_prefix_count > 0))
-        sweep->is_tidy = false;
+        request_full_scan(sweep);
     sweep->stale_prefix_count = 0;
 }
 
@@ -217,17 +227,19 @@ static void end_extra_sweep(struct metadata_op *op)
 {
     struct extra_sweep *sweep = CONTAINER_OF(op, struct extra_sweep, op);
 
-    if (op->error != KAFKA_NONE)
+    if (op->error != KAFKA_NONE) {
         LOG_WARN("configs.sweep",
                  "error=%s effect=\"the settings of deleted topics stay in the metadata, and links without a "
                  "user are not bound to their topics yet\"",
                  kafka_error_name(op->error));
-    sweep->is_tidy &= op->error == KAFKA_NONE;
+        request_full_scan(sweep);
+    }
     arena_free(sweep->arena);
     sweep->arena = NULL;
-    sweep->is_busy = sweep->is_wanted_again && op->error == KAFKA_NONE;
-    if (sweep->is_busy)
+    if (sweep->state == SWEEP_WANTED && op->error == KAFKA_NONE)
         sweep->job.run(&sweep->job);
+    else
+        sweep->state = SWEEP_IDLE;
 }
 
 static void run_extra_sweep(struct worker_job *job)
@@ -242,13 +254,25 @@ static void run_extra_sweep(struct worker_job *job)
     if (sweep->writes != NULL)
         list_sweep_writes(sweep, image);
     metadata_release(image);
-    sweep->is_wanted_again = sweep->write_count == SWEPT_AT_ONCE;
+    sweep->state = sweep->write_count == SWEPT_AT_ONCE ? SWEEP_WANTED : SWEEP_RUNNING;
     sweep->op = (struct metadata_op){.done = end_extra_sweep};
     if (sweep->write_count == 0)
         end_extra_sweep(&sweep->op);
     else
         metadata_store_extra_configs(sweep->metadata, sweep->writes, sweep->write_count, sweep->arena,
                                      &sweep->op);
+}
+
+/* A subscriber must not submit an operation, so a job does that. */
+static void request_sweep(struct extra_sweep *sweep)
+{
+    bool is_idle = sweep->state == SWEEP_IDLE;
+
+    sweep->state = SWEEP_WANTED;
+    if (is_idle) {
+        sweep->job.run = run_extra_sweep;
+        workers_submit(sweep->control, &sweep->job);
+    }
 }
 
 static bool creates_or_deletes_topics(const struct metadata_delta *delta)
@@ -266,10 +290,10 @@ static bool has_sweep_work(struct extra_sweep *sweep, const struct metadata_imag
     struct extra_entry link;
     struct str key;
 
-    if (!sweep->is_tidy && metadata_is_first_active(sweep->metadata, image)) {
+    if (sweep->stale_keys == STALE_KEYS_ANYWHERE && metadata_is_first_active(sweep->metadata, image)) {
         if (extra_stale_key_next(image, STR_LITERAL(""), &key_cursor, &key))
             return true;
-        sweep->is_tidy = true;
+        sweep->stale_keys = STALE_KEYS_UNDER_PREFIXES;
     }
     return sweep->stale_prefix_count > 0 ||
            (binds_links(sweep, image) && next_unbound_link(sweep, image, &link_cursor, &link));
@@ -285,15 +309,9 @@ void extra_sweep_follow(void *arg, const struct metadata_image *image, const str
     if (delta == NULL || sweep->ignored_crc != 0 || adds_stored_fault(image, delta))
         report_stored_faults(sweep, image);
     if (delta == NULL)
-        sweep->is_tidy = false;
+        request_full_scan(sweep);
     else
         note_stale_keys(sweep, image, delta);
-    if (!has_sweep_work(sweep, image))
-        return;
-    sweep->is_wanted_again = true;
-    if (sweep->is_busy)
-        return;
-    sweep->is_busy = true;
-    sweep->job.run = run_extra_sweep;
-    workers_submit(sweep->control, &sweep->job); /* a subscriber must not submit an operation */
+    if (has_sweep_work(sweep, image))
+        request_sweep(sweep);
 }
