@@ -87,6 +87,7 @@ acls: []
 quotas: []
 
 # Broker options, such as {log.retention.hours: 24}. They override the chart's own options. You cannot set node.id, process.roles or listeners.
+# A value has no escapes of its own, so the broker gets every backslash.
 config: {}
 
 # A continuous backup to a bucket.

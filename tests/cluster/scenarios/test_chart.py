@@ -66,10 +66,16 @@ def the_pods_can_use_an_existing_service_account():
 
 
 def the_values_keep_their_backslashes():
-    Path(TMP, "escapes.json").write_text(json.dumps({"config": {"broker.rack": r"a\\b\n", "super.users": r"User:a\,b"}}))
-    text = render(PLAIN + "replicas=1", "-f", Path(TMP, "escapes.json"))
-    for name, value in ("BROKER_RACK", r"a\\b\n"), ("SUPER_USERS", r"User:a\,b"):
-        assert json.loads(re.search(r"name: KAFKA_%s\s+value: (.*)" % name, text)[1]) == value
+    """The broker quotes the value of an option that it refuses."""
+    config = {"num.partitions": r"a\\b\n", "log.retention.ms": "\\w\\", "penstock.tier.backup": r"c\d"}
+    Path(TMP, "escapes.json").write_text(json.dumps({"config": config, "users": {"superUsers": [r"CORP\tom"]}}))
+    objects = parse_objects(render("replicas=1,tls.source=certManager", "-f", Path(TMP, "escapes.json")))
+    variables = {each["name"]: each.get("value") for each in objects["StatefulSet", "kafka"]["spec"]["template"]["spec"]["containers"][0]["env"]}
+    assert variables["KAFKA_SUPER_USERS"].endswith(r";User:CORP\\tom")
+    for key, value in config.items():
+        name = "KAFKA_" + key.upper().replace(".", "_")
+        done = subprocess.run([BUILD + "/penstockd", "--environment", "--check-config"], env={name: variables[name]}, capture_output=True, text=True)
+        assert "%s=%s: " % (key, value) in done.stderr, done.stderr
 
 
 def the_operator_gets_every_rule():
@@ -139,9 +145,9 @@ def the_schema_and_the_broker_know_the_same_fields():
     assert "mail" in text and "billing" in text and check(text).returncode == 0
 
 
-def install(chart, values=""):
+def install(chart, values="", flags=ONLINE):
     api.objects = []
-    objects = parse_objects(render(values, *ONLINE, chart=chart))
+    objects = parse_objects(render(values, *flags, chart=chart))
     api.objects = list(objects.values())
     for each in api.objects:
         each["metadata"].setdefault("annotations", {})["meta.helm.sh/release-name"] = "kafka"
@@ -236,39 +242,30 @@ def two_aliases_get_different_names():
     assert {name for kind, name in objects if kind == "StatefulSet"} == {"kafka-east", "kafka-west"}
 
 
+def a_dependency_has_one_name():
+    api.objects = []
+    for flags, name in ((), "kafka"), (ONLINE, "kafka-penstock"):
+        objects = parse_objects(render("penstock.replicas=1", *flags, chart=PARENT))
+        assert {each for kind, each in objects if kind == "Secret"} == {name + "-ca", name + "-tls", name + "-users"}
+        assert {each for kind, each in objects if kind == "Service"} == {name, name + "-0"}
+
+
 def a_dependency_keeps_the_names_of_its_installation():
-    """`helm install` of 0.5.0 named it kafka-penstock. That of 0.6.0 named it kafka, with the other name beside it."""
-    def check(objects):
-        assert objects["Service", "kafka-penstock"]["spec"] == objects["Service", "kafka"]["spec"]
-        for suffix in "-users", "-tls":
-            assert objects["Secret", "kafka-penstock" + suffix]["data"] == objects["Secret", "kafka" + suffix]["data"]
-
-    if not has_commit("0.5.0"):
-        return left_out("the history lacks the earlier charts")
-    new = install(PARENT)
-    check(new)
-    for release in "0.5.0", "0.6.0":
-        home = Path(TMP, release)
-        home.mkdir()
-        archive = subprocess.check_output(["git", "archive", commit_of(release), "conf/helm", "conf/prometheus"], cwd=ROOT)
-        subprocess.run(["tar", "-x", "-C", home], input=archive, check=True)
-        installed = install(parent_of(home / "conf/helm/penstock", home / "parent"))
+    """Without a view of the cluster, 1.0.0 gave it the release's name. Either name had the other one beside it."""
+    if not has_commit("1.0.0"):
+        return left_out("the history lacks the chart of 1.0.0")
+    home = Path(TMP, "1.0.0")
+    home.mkdir()
+    archive = subprocess.check_output(["git", "archive", commit_of("1.0.0"), "conf/helm", "conf/prometheus"], cwd=ROOT)
+    subprocess.run(["tar", "-x", "-C", home], input=archive, check=True)
+    parent = parent_of(home / "conf/helm/penstock", home / "parent")
+    for flags, name, second in ((), "kafka", "kafka-penstock"), (ONLINE, "kafka-penstock", "kafka"):
+        installed = install(parent, flags=flags)
         upgraded = parse_objects(render("", *UPGRADE, chart=PARENT))
-        assert installed.keys() <= upgraded.keys() and (("Service", "kafka") in upgraded) == (release == "0.6.0"), release
-        assert (installed.keys() <= new.keys()) == (release == "0.5.0")
-    check(upgraded)
-    names = parse_objects(render("penstock.tls.source=certManager", chart=PARENT))["Certificate", "kafka"]["spec"]["dnsNames"]
-    assert {"kafka", "kafka-penstock", "kafka-penstock.shop.svc"} <= set(names)
-    assert ("Service", "kafka-penstock") not in parse_objects(render("penstock.secured=false,penstock.useReleaseName=true", chart=PARENT))
-
-
-def a_second_name_replaces_nothing():
-    for values in "useReleaseName=false", "nameOverride=penstock":
-        assert ("Service", "kafka") not in install(PARENT, "penstock.secured=false,penstock." + values)
-    for kind, name in ("Service", "kafka"), ("Secret", "kafka-users"):
-        api.objects = [{"apiVersion": "v1", "kind": kind, "metadata": {"name": name}}]
-        values = "penstock.tls.source=secret,penstock.tls.secretName=mine,penstock.tls.subject=CN=mine"
-        assert (kind, name) not in parse_objects(render(values, *ONLINE, chart=PARENT))
+        assert installed.keys() - upgraded.keys() == {("Service", second), ("Secret", second + "-users"), ("Secret", second + "-tls")}
+        before, after = lasting_parts(installed), lasting_parts(upgraded)
+        for key in ("StatefulSet", name), ("Service", name), ("Secret", name + "-users"), ("Secret", name + "-ca"):
+            assert before[key] == after[key], key
 
 
 try:
@@ -285,5 +282,5 @@ run(the_plain_manifests_are_current, the_chart_names_this_releases_images, the_c
     the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained,
     the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
     an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, a_dependency_keeps_the_names_of_its_installation,
-    a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, two_aliases_get_different_names, a_second_name_replaces_nothing,
+    a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, two_aliases_get_different_names, a_dependency_has_one_name,
     the_schema_and_the_broker_know_the_same_fields)

@@ -130,11 +130,8 @@ securityContext:
 {{- /* The certificate's host names and addresses, as JSON. */}}
 {{- define "penstock.hosts" }}
 {{- $name := .FullName }}
-{{- $all := list "localhost" }}
-{{- range list $name .SecondName | compact }}
-{{- $short := printf "%s.%s" . $.Release.Namespace }}
-{{- $all = concat $all (list . $short (print $short ".svc") (print $short "." (include "penstock.domain" $))) }}
-{{- end }}
+{{- $short := printf "%s.%s" $name .Release.Namespace }}
+{{- $all := list "localhost" $name $short (print $short ".svc") (print $short "." (include "penstock.domain" .)) }}
 {{- range until (include "penstock.podCount" . | int) }}
 {{- $all = append $all (printf "%s-%d.%s.%s" $name . $.Release.Namespace (include "penstock.domain" $)) }}
 {{- if eq $.Values.external.type "LoadBalancer" }}

@@ -2,7 +2,6 @@
 
   .FullName   that name
   .Selector   the labels that select the nodes' pods
-  .SecondName another name under which applications find the Service and the Secrets, or nothing
   .Installed  the StatefulSet that an upgrade will change, or an empty dict */}}
 {{- define "penstock.fullname" }}
 {{- if not .FullName }}
@@ -75,37 +74,9 @@ cannot change. A new dependency gets the usual name, unless the cluster is not v
 {{- if $isPlain }}
 {{- $_ = set . "FullName" ($override | default $release) }}
 {{- $_ = set . "Selector" (dict "app" .FullName) }}
-{{- /* `helm install` gives a dependency the usual name, which applications have in their settings. An installed release gets no
-further name, because that would replace its certificate during the upgrade. */}}
-{{- $isDefault := and (contains "/charts/" .Template.BasePath) (not .Values.nameOverride) (ne $choice "true") (ne $usual .FullName) }}
-{{- if and $isDefault (or (not .Installed) (hasKey .Installed.metadata.annotations "penstock/second-name")) }}
-{{- if regexMatch "^[a-z0-9-]{1,63}$" $usual }}
-{{- $_ = set . "SecondName" $usual }}
-{{- end }}
-{{- end }}
 {{- else }}
 {{- $_ = set . "FullName" $usual }}
 {{- $_ = set . "Selector" (dict "app.kubernetes.io/name" $chart "app.kubernetes.io/instance" $release) }}
-{{- /* 0.6.0 gave a dependency the release's name, which applications have in their settings too. */}}
-{{- if not (or $override .Values.nameOverride (eq $choice "false") (eq $usual $release)) }}
-{{- if .Installed }}
-{{- $_ = set . "SecondName" (get .Installed.metadata.annotations "penstock/second-name") }}
-{{- else if not (include "penstock.avoidsReleaseName" .) }}
-{{- $_ = set . "SecondName" $release }}
-{{- end }}
-{{- end }}
-{{- end }}
-{{- end }}
-
-{{- /* Is empty unless the release's name is taken, or another chart of the release is likely to take it. A parent from `helm create` takes
-that name if it contains the parent's own, and a dependency with an alias may be one of several. The other charts' objects are not visible here. */}}
-{{- define "penstock.avoidsReleaseName" }}
-{{- if or (contains (splitList "/" .Template.BasePath | first) .Release.Name) (ne .Chart.Name "penstock") }}true{{ end }}
-{{- include "penstock.isReleaseNameTaken" . }}
-{{- range ternary (list "-users" "-tls") list .Values.secured }}
-{{- with lookup "v1" "Secret" $.Release.Namespace (print $.Release.Name .) }}
-{{- if not (dig "metadata" "labels" "helm.sh/chart" "" . | hasPrefix "penstock-") }}true{{ end }}
-{{- end }}
 {{- end }}
 {{- end }}
 

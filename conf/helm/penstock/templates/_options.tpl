@@ -61,14 +61,19 @@ penstock.apply.file: /etc/penstock/resources.yaml
 {{- end }}
 {{- end }}
 
-{{- /* Those options and the user's, as variables. toJson prints a large number without an exponent. */}}
+{{- /* Those options and the user's, as variables. toJson prints a large number without an exponent. The broker reads a backslash
+in a variable as an escape, except in Penstock's own options. */}}
 {{- define "penstock.optionVariables" }}
 {{- $options := include "penstock.options" . | fromYaml }}
 {{- range $key, $value := .Values.config }}
 {{- $_ := set $options $key $value }}
 {{- end }}
 {{- range $key, $value := $options }}
+{{- $text := kindIs "string" $value | ternary $value (toJson $value) }}
+{{- if not (or (hasPrefix "penstock." $key) (hasPrefix "schema.registry." $key)) }}
+{{- $text = replace `\` `\\` $text }}
+{{- end }}
 - name: KAFKA_{{ $key | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
-  value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
+  value: {{ quote $text }}
 {{- end }}
 {{- end }}

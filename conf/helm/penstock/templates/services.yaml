@@ -17,23 +17,6 @@ spec:
   ports:
     - {name: kafka, port: 9092}
     - {name: http, port: 9644}
-{{- with .SecondName }}
----
-# Clients can start here too. This Service has none of service.annotations, which could ask for a second load balancer or DNS record.
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ . }}
-  labels: {{- include "penstock.labels" $ | nindent 4 }}
-spec:
-  {{- if $.Values.service.headless }}
-  clusterIP: None
-  {{- end }}
-  selector: {{ toJson $.Selector }}
-  ports:
-    - {name: kafka, port: 9092}
-    - {name: http, port: 9644}
-{{- end }}
 {{- if $isCluster }}
 ---
 # This Service lists all pods, whether they are ready or not.

@@ -19,9 +19,6 @@ metadata:
   annotations:
     penstock/chart: {{ .Chart.Name }}
     penstock/fixed-values: {{ include "penstock.fixedValues" . | quote }}
-    {{- with .SecondName }}
-    penstock/second-name: {{ . }}
-    {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   {{- if $isCluster }}

@@ -47,14 +47,4 @@ metadata:
     penstock/checksum: {{ quote $request }}
     penstock/renew-after: {{ quote $renewAfter }}
 data: {{ toJson $data }}
-{{- with .SecondName }}
----
-apiVersion: v1
-kind: Secret
-type: kubernetes.io/tls
-metadata:
-  name: {{ . }}-tls
-  labels: {{- include "penstock.labels" $ | nindent 4 }}
-data: {{ toJson $data }}
-{{- end }}
 {{- end }}

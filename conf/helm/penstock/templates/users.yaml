@@ -13,13 +13,4 @@ metadata:
   labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 data: {{ toJson $passwords }}
-{{- with .SecondName }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ . }}-users
-  labels: {{- include "penstock.labels" $ | nindent 4 }}
-data: {{ toJson $passwords }}
-{{- end }}
 {{- end }}
