@@ -1,5 +1,7 @@
 #include "common/auth/jaas.h"
 
+#include "common/utf8.h"
+
 #include <strings.h>
 
 /* The tokens are those of Java's StreamTokenizer as Kafka configures it: words, quoted strings (which may
@@ -90,11 +92,9 @@ static void read_escape_sequence(struct jaas_reader *reader)
     const char *found = c == '\0' ? NULL : strchr(names, c);
 
     if (c >= '0' && c <= '7') {
-        unsigned value = read_octal(reader);
+        size_t length = utf8_encode(read_octal(reader), reader->to);
 
-        if (value >= 0x80)
-            *reader->to++ = (char)(0xc0 | value >> 6);
-        *reader->to++ = (char)(value >= 0x80 ? 0x80 | (value & 63) : value);
+        reader->to += length;
     } else if (reader->left.length > 0) {
         *reader->to++ = found == NULL ? c : bytes[found - names];
         advance(reader, 1);
@@ -335,8 +335,6 @@ enum pst_status jaas_parse_file(struct str text, struct arena *arena, struct jaa
 
     if (reader.to == NULL || options == NULL || file.entries == NULL)
         return PST_NOMEM;
-    if (text.length >= 3 && memcmp(text.at, "\xef\xbb\xbf", 3) == 0)
-        advance(&reader, 3);
     for (read_token(&reader); reader.kind != TOKEN_END; read_token(&reader)) {
         if (read_section(&reader, &file, &options, reason) != PST_OK)
             return PST_INVALID;

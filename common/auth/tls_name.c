@@ -1,5 +1,7 @@
 #include "common/auth/tls_name.h"
 
+#include "common/utf8.h"
+
 #include <openssl/objects.h>
 
 #define REPLACEMENT "\xEF\xBF\xBD" /* U+FFFD */
@@ -47,22 +49,18 @@ static bool holds_text(const ASN1_STRING *value)
     }
 }
 
-/* Returns the length of the character at `at`. If *ret_valid is false, returns the number of bytes that
- * one U+FFFD replaces. */
-static size_t character_length(const unsigned char *at, size_t left, bool *ret_valid)
+/* The character at `at` is invalid. Java writes one U+FFFD for its longest start that could be completed to a
+ * valid character or to a surrogate. Returns the length of that start. */
+static size_t malformed_length(const unsigned char *at, size_t left)
 {
-    unsigned char first = at[0];
-    size_t length = first < 0x80 ? 1 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : 4;
-    unsigned char low = first == 0xE0 ? 0xA0 : first == 0xF0 ? 0x90 : 0x80;
-    unsigned char high = first == 0xF4 ? 0x8F : 0xBF;
+    unsigned char completed[UTF8_BYTES_MAX] = {at[0] == 0xed ? 0xec : at[0], 0x80, 0x80, 0x80};
+    size_t length = 1;
 
-    *ret_valid = false;
-    if ((first >= 0x80 && first < 0xC2) || first > 0xF4)
-        return 1;
-    for (size_t i = 1; i < length; i++, low = 0x80, high = 0xBF)
-        if (i == left || at[i] < low || at[i] > high)
-            return i;
-    *ret_valid = first != 0xED || at[1] < 0xA0; /* no surrogates */
+    for (; length < left && length < sizeof completed; length++) {
+        completed[length] = at[length];
+        if (utf8_length(completed, sizeof completed) <= length)
+            break;
+    }
     return length;
 }
 
@@ -76,15 +74,15 @@ static void append_escaped(const ASN1_STRING *value, struct buf *to)
     const unsigned char *at = ASN1_STRING_get0_data(value);
     size_t length = (size_t)ASN1_STRING_length(value);
     size_t lead = 0, trail = length;
-    bool valid;
 
     while (lead < length && is_blank(at[lead]))
         lead++;
     while (trail > lead && is_blank(at[trail - 1]))
         trail--;
     for (size_t i = 0, step; i < length; i += step) {
-        step = character_length(at + i, length - i, &valid);
-        if (!valid) {
+        step = utf8_length(at + i, length - i);
+        if (step == 0) {
+            step = malformed_length(at + i, length - i);
             buf_append_text(to, REPLACEMENT);
         } else if (at[i] == 0) {
             buf_append_text(to, "\\00");

@@ -1,8 +1,8 @@
 #include "common/json/json_scan.h"
 
 #include "common/hex.h"
-#include "common/json/json_escape.h"
 #include "common/json/json_reader.h"
+#include "common/utf8.h"
 
 #include <stdio.h>
 

@@ -6,6 +6,7 @@
 #include "common/arena.h"
 #include "common/buf.h"
 #include "common/json/json_path.h"
+#include "common/utf8.h"
 
 /* Returns true to end the selection. */
 typedef bool (*json_select_fn)(void *arg, struct str value);
@@ -28,12 +29,11 @@ struct json_mistake json_find_mistake(struct str document);
 /* Returns whether the bytes are UTF-8 without control characters other than tab, CR and LF. */
 bool decode_is_text(struct str bytes);
 
-/* Removes a byte order mark. */
+/* For a record's value or a schema. One in UTF-16 stays as it is, and so is not JSON. */
 static inline struct str json_without_mark(struct str document)
 {
-    bool has_mark = document.length >= 3 && memcmp(document.at, "\xef\xbb\xbf", 3) == 0;
-
-    return has_mark ? str_of_bytes(document.at + 3, document.length - 3) : document;
+    utf8_take_mark(&document);
+    return document;
 }
 
 /* The functions below take values from json_select or json_checked, or a null string for a missing value. */

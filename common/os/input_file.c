@@ -1,6 +1,7 @@
 #include "common/os/input_file.h"
 
 #include "common/os/file_ops.h"
+#include "common/utf8.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -64,4 +65,38 @@ enum pst_status input_file_read(const char *path, size_t length_max, char **ret,
     status = read_input_stream(fd, length_max, ret, ret_length);
     close(fd);
     return status;
+}
+
+const char *input_text_check(struct str *text)
+{
+    const char *fault = utf8_take_mark(text);
+
+    if (fault == NULL && text->length > 0 && memchr(text->at, '\0', text->length) != NULL)
+        return "the text contains a NUL byte; save it as UTF-8";
+    return fault;
+}
+
+enum pst_status input_text_read(const char *path, file_read_fn *read_file, size_t length_max, char **ret,
+                                size_t *ret_length, const char **ret_fault)
+{
+    enum pst_status status = read_file(path, length_max, ret, ret_length);
+    struct str text;
+
+    if (status != PST_OK) {
+        *ret = NULL;
+        *ret_fault = status == PST_FULL ? "the file is too large" : file_read_failure(status);
+        return status;
+    }
+    text = str_of_bytes(*ret, *ret_length);
+    *ret_fault = input_text_check(&text);
+    if (*ret_fault != NULL) {
+        explicit_bzero(*ret, *ret_length);
+        free(*ret);
+        *ret = NULL;
+        return PST_INVALID;
+    }
+    memmove(*ret, text.at, text.length);
+    memset(*ret + text.length, 0, *ret_length - text.length);
+    *ret_length = text.length;
+    return PST_OK;
 }

@@ -4,8 +4,7 @@
 #define PENSTOCK_COMMON_OS_INPUT_FILE_H
 
 #include "common/status.h"
-
-#include <stddef.h>
+#include "common/str.h"
 
 /* The type of input_file_read and file_read_all, for code that serves both a command and the broker. */
 typedef enum pst_status file_read_fn(const char *path, size_t length_max, char **ret, size_t *ret_length);
@@ -21,5 +20,14 @@ static inline const char *file_read_failure(enum pst_status status)
 {
     return status == PST_INVALID ? "expected a regular file" : pst_status_text(status);
 }
+
+/* Takes the byte order mark off a text with settings or a secret.  Returns NULL, or a static message with the
+ * remedy if the text is UTF-16 or has a NUL. */
+const char *input_text_check(struct str *text);
+
+/* Reads such a text with `read_file`, and applies input_text_check; what that refuses gives PST_INVALID.
+ * After any failure, *ret is NULL and *ret_fault is a static message. */
+MUST_CHECK enum pst_status input_text_read(const char *path, file_read_fn *read_file, size_t length_max,
+                                           char **ret, size_t *ret_length, const char **ret_fault);
 
 #endif

@@ -3,6 +3,7 @@
 #include "common/bug.h"
 #include "common/json/json_escape.h"
 #include "common/os/journal.h"
+#include "common/utf8.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "common/text/prometheus.h"
 
-#include "common/json/json_escape.h"
+#include "common/utf8.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,15 +1,17 @@
 #include "common/text/properties.h"
 
 #include "common/hex.h"
+#include "common/utf8.h"
 
 #include <stdlib.h>
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf" /* some editors write one */
+#define UNIT_ESCAPE_BYTES 6 /* \uXXXX */
 
 struct cursor {
     const char *at;
     const char *end;
     unsigned line;
+    const char *stray; /* the first backslash that was dropped without being an escape */
 };
 
 static bool is_property_space(char c)
@@ -29,69 +31,51 @@ static void skip_line(struct cursor *c)
         c->at++;
 }
 
-static size_t put_utf8(char *to, unsigned code)
+/* Returns the UTF-16 unit of a \uXXXX at `at`, or 0 if there is none. */
+static uint32_t unit_escape_at(const char *at, const char *end)
 {
-    if (code < 0x80) {
-        to[0] = (char)code;
-        return 1;
+    uint32_t unit = 0;
+
+    if (end - at < UNIT_ESCAPE_BYTES || at[0] != '\\' || at[1] != 'u')
+        return 0;
+    for (int i = 2; i < UNIT_ESCAPE_BYTES; i++) {
+        if (hex_digit_value(at[i]) < 0)
+            return 0;
+        unit = unit << 4 | (uint32_t)hex_digit_value(at[i]);
     }
-    if (code < 0x800) {
-        to[0] = (char)(0xc0 | code >> 6);
-        to[1] = (char)(0x80 | (code & 0x3f));
-        return 2;
-    }
-    to[0] = (char)(0xe0 | code >> 12);
-    to[1] = (char)(0x80 | (code >> 6 & 0x3f));
-    to[2] = (char)(0x80 | (code & 0x3f));
-    return 3;
+    return unit;
 }
 
-/* Decodes the escape after a backslash. Returns the number of bytes written. */
+/* Decodes the escape at the cursor. Returns the number of bytes written. */
 static size_t unescape(struct cursor *c, char *to)
 {
-    unsigned code = 0;
-    char letter;
+    static const char letters[] = "tnrf\\\"' \t\f=:#!", meanings[] = "\t\n\r\f\\\"' \t\f=:#!";
+    const char *backslash = c->at++;
+    const char *letter = c->at < c->end ? memchr(letters, *c->at, sizeof letters - 1) : NULL;
+    uint32_t unit = unit_escape_at(backslash, c->end);
 
-    if (c->at == c->end)
-        return 0;
-    letter = *c->at++;
-    switch (letter) {
-    case 't':
-        *to = '\t';
+    if (letter != NULL) {
+        c->at++;
+        *to = meanings[letter - letters];
         return 1;
-    case 'n':
-        *to = '\n';
-        return 1;
-    case 'r':
-        *to = '\r';
-        return 1;
-    case 'f':
-        *to = '\f';
-        return 1;
-    case '\r':
-        if (c->at < c->end && *c->at == '\n')
-            c->at++;
-        /* fall through */
-    case '\n': /* line continuation */
+    }
+    if (unit != 0) {
+        uint32_t joined = utf16_join(unit, unit_escape_at(backslash + UNIT_ESCAPE_BYTES, c->end));
+
+        c->at = backslash + (joined != 0 ? 2 : 1) * UNIT_ESCAPE_BYTES;
+        return utf8_encode(joined != 0 ? joined : unit, to);
+    }
+    if (c->at < c->end && (*c->at == '\n' || *c->at == '\r')) { /* the line is continued */
+        c->at += *c->at == '\r' && c->at + 1 < c->end && c->at[1] == '\n' ? 2 : 1;
         c->line++;
         skip_blanks(c);
         return 0;
-    case 'u':
-        for (int i = 0; i < 4; i++) {
-            int digit = i < c->end - c->at ? hex_digit_value(c->at[i]) : -1;
-
-            if (digit < 0) {
-                *to = 'u';
-                return 1;
-            }
-            code = code << 4 | (unsigned)digit;
-        }
-        c->at += 4;
-        return code == 0 ? 0 : put_utf8(to, code); /* a NUL would end the string early */
-    default:
-        *to = letter;
-        return 1;
     }
+    if (str_starts_with(str_of_bytes(backslash, (size_t)(c->end - backslash)), "\\u0000"))
+        c->at = backslash + UNIT_ESCAPE_BYTES; /* a NUL would end the string early */
+    if (c->stray == NULL)
+        c->stray = backslash;
+    return 0;
 }
 
 static bool ends_key(char c)
@@ -102,12 +86,10 @@ static bool ends_key(char c)
 static void read_key(struct cursor *c, char *to)
 {
     while (c->at < c->end && *c->at != '\n' && *c->at != '\r' && !ends_key(*c->at)) {
-        if (*c->at == '\\') {
-            c->at++;
+        if (*c->at == '\\')
             to += unescape(c, to);
-        } else {
+        else
             *to++ = *c->at++;
-        }
     }
     *to = '\0';
     skip_blanks(c);
@@ -119,17 +101,15 @@ static void read_key(struct cursor *c, char *to)
 static void read_value(struct cursor *c, char *to)
 {
     while (c->at < c->end && *c->at != '\n' && *c->at != '\r') {
-        if (*c->at == '\\') {
-            c->at++;
+        if (*c->at == '\\')
             to += unescape(c, to);
-        } else {
+        else
             *to++ = *c->at++;
-        }
     }
     *to = '\0';
 }
 
-void properties_unescape(struct str value, char *to)
+const char *properties_unescape(struct str value, char *to)
 {
     struct cursor c = {.at = value.at, .end = value.at + value.length};
 
@@ -137,6 +117,7 @@ void properties_unescape(struct str value, char *to)
         to += strlen(to);
         *to++ = *c.at++;
     }
+    return c.stray;
 }
 
 enum pst_status properties_each(struct str text,
@@ -149,8 +130,6 @@ enum pst_status properties_each(struct str text,
     char *value = malloc(text.length + 1);
     enum pst_status status = key == NULL || value == NULL ? PST_NOMEM : PST_OK;
 
-    if (text.length >= 3 && memcmp(text.at, BYTE_ORDER_MARK, 3) == 0)
-        c.at += 3;
     while (status == PST_OK && c.at < c.end) {
         unsigned line = c.line;
 

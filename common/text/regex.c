@@ -1,7 +1,7 @@
 #include "common/text/regex.h"
 
 #include "common/buf.h"
-#include "common/json/json_escape.h"
+#include "common/utf8.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -500,6 +500,7 @@ enum pst_status regex_match(struct regex *regex, struct str name)
 static struct str as_valid_utf8(struct str bytes, struct buf *copy)
 {
     const unsigned char *at = (const unsigned char *)bytes.at;
+    char character[UTF8_BYTES_MAX];
     size_t copied = 0;
 
     for (size_t i = 0, length; i < bytes.length; i += length) {
@@ -507,8 +508,7 @@ static struct str as_valid_utf8(struct str bytes, struct buf *copy)
         if (length > 0)
             continue;
         buf_append(copy, at + copied, i - copied);
-        buf_put_u8(copy, (uint8_t)(0xc0 | at[i] >> 6));
-        buf_put_u8(copy, (uint8_t)(0x80 | (at[i] & 0x3f)));
+        buf_append(copy, character, utf8_encode(at[i], character));
         length = 1;
         copied = i + 1;
     }

@@ -3,6 +3,7 @@
 
 #include "common/json/json_tree.h"
 #include "common/json/json_value.h"
+#include "common/utf8.h"
 #include "protocol/decode/avro_branches.h"
 
 #define BRANCH_RANKS 3
@@ -137,15 +138,12 @@ static bool put_avro_real(struct avro_writer *it, bool is_float, const struct js
 
 static bool put_latin1(struct buf *to, struct str text)
 {
-    for (size_t i = 0; i < text.length; i++) {
-        uint8_t byte = (uint8_t)text.at[i];
+    while (text.length > 0) {
+        uint32_t code = utf8_decode(&text);
 
-        if (byte >= 0x80) {
-            if (byte > 0xc3 || ++i == text.length)
-                return false;
-            byte = (uint8_t)(byte << 6 | (text.at[i] & 0x3f));
-        }
-        buf_put_u8(to, byte);
+        if (code > 0xff)
+            return false;
+        buf_put_u8(to, (uint8_t)code);
     }
     return true;
 }

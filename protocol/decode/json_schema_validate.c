@@ -3,6 +3,7 @@
 
 #include "common/json/json_value.h"
 #include "common/text/regex.h"
+#include "common/utf8.h"
 
 #include <float.h>
 #include <stdlib.h>
@@ -199,7 +200,7 @@ static bool check_json_string(const struct json_check *it, const struct json_nod
     int64_t characters = 0;
 
     for (size_t i = 0; i < text.length; i++)
-        characters += (text.at[i] & 0xc0) != 0x80;
+        characters += !utf8_is_continuation(text.at[i]);
     if (pattern != NULL && !json_pattern_finds(it->walk, it->at, pattern->text, text))
         return REFUSE(it, "the string does not match the pattern %.*s", STR_BRIEF(pattern->text));
     return check_json_count(it, schema, "minLength", "maxLength", characters);

@@ -251,15 +251,8 @@ enum pst_status client_file_read(const char *path, const char *label, struct pst
 
 const char *client_file_load(const char *path, file_read_fn *read_file, char **ret, size_t *ret_length)
 {
-    enum pst_status status = read_file(path, FILE_BYTES_MAX, ret, ret_length);
+    const char *fault;
+    enum pst_status status = input_text_read(path, read_file, FILE_BYTES_MAX, ret, ret_length, &fault);
 
-    if (status == PST_FULL)
-        return "the file is larger than 1 MiB";
-    if (status != PST_OK)
-        return file_read_failure(status);
-    if (*ret_length < 2 || (memcmp(*ret, "\xff\xfe", 2) != 0 && memcmp(*ret, "\xfe\xff", 2) != 0))
-        return NULL;
-    explicit_bzero(*ret, *ret_length);
-    free(*ret);
-    return "the file is UTF-16; save it as UTF-8";
+    return status == PST_FULL ? "the file is larger than 1 MiB" : fault;
 }

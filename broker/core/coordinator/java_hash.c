@@ -9,7 +9,8 @@ static size_t utf8_length_from_first_byte(uint32_t first)
     return first < 0xf0 ? 3 : 4;
 }
 
-/* Decodes the next code point. A stray continuation byte stands for itself. */
+/* A name with invalid UTF-8 must keep the partition that holds its stored state, so this cannot be
+ * utf8_decode. A stray continuation byte stands for itself. */
 static uint32_t next_character(struct str *s)
 {
     uint32_t first = (uint8_t)s->at[0];

@@ -1,5 +1,7 @@
 #include "broker/core/names/java_regex.h"
 
+#include "common/utf8.h"
+
 #include <stdlib.h>
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -316,7 +318,7 @@ static void append_parts(const struct java_regex *regex, struct str text, const 
 
 static size_t character_after(struct str text, size_t at)
 {
-    for (at++; at < text.length && ((unsigned char)text.at[at] & 0xC0) == 0x80;)
+    for (at++; at < text.length && utf8_is_continuation(text.at[at]);)
         at++;
     return at;
 }

@@ -1,6 +1,7 @@
 #include "broker/core/options/config_providers.h"
 
 #include "common/os/file_ops.h"
+#include "common/os/input_file.h"
 #include "common/text/properties.h"
 #include "common/text/regex.h"
 
@@ -92,11 +93,10 @@ static enum pst_status take_value(void *arg, const char *key, const char *value,
 static enum pst_status read_secret_file(const struct provider_reference *reference, const char *path,
                                         char **ret, size_t *ret_length, struct buf *reason)
 {
-    enum pst_status status = file_read_all(path, SECRET_BYTES_MAX, ret, ret_length);
+    const char *fault;
+    enum pst_status status = input_text_read(path, file_read_all, SECRET_BYTES_MAX, ret, ret_length, &fault);
 
-    return status == PST_OK || status == PST_NOMEM
-               ? status
-               : refuse_reference(reference, pst_status_text(status), reason);
+    return status == PST_OK || status == PST_NOMEM ? status : refuse_reference(reference, fault, reason);
 }
 
 static enum pst_status get_from_file(const struct config_providers *providers,

@@ -4,6 +4,7 @@
 #include "broker/core/options/options_set.h"
 #include "common/array_length.h"
 #include "common/os/file_ops.h"
+#include "common/os/input_file.h"
 #include "common/text/properties.h"
 #include "common/text/severity.h"
 
@@ -114,19 +115,17 @@ bool environment_may_exist(const char *path)
 
 const char *environment_file(struct environment *environment, const char *path, const char *where)
 {
-    const char *copy;
+    const char *copy, *fault;
     size_t length;
     char *text;
-    enum pst_status status = file_read_all(path, FILE_BYTES_MAX, &text, &length);
 
-    if (status != PST_OK) {
-        environment_refuse(environment, where, "cannot read %s: %s", path,
-                           status == PST_INVALID ? "it is not a regular file" : pst_status_text(status));
+    if (input_text_read(path, file_read_all, FILE_BYTES_MAX, &text, &length, &fault) != PST_OK) {
+        environment_refuse(environment, where, "cannot read %s: %s", path, fault);
         return NULL;
     }
     while (length > 0 && (text[length - 1] == '\n' || text[length - 1] == '\r'))
         text[--length] = '\0';
-    copy = environment_text(environment, "%s", text_starts_with(text, "\xef\xbb\xbf") ? text + 3 : text);
+    copy = environment_text(environment, "%s", text);
     free(text);
     return copy;
 }
@@ -312,6 +311,40 @@ void environment_free(struct environment *environment)
         arena_free(environment->arena);
 }
 
+/* Kafka's images paste each variable into a properties file, so its value has that format's escapes. A
+ * backslash that Java would drop is refused: \w could mean a class or a letter, and a wrong mapping rule lets
+ * a user escape a deny. */
+static void set_from_variable(struct environment *environment, const char *key,
+                              const struct variable *variable)
+{
+    const char *stray;
+    char *value;
+
+    if (variable->is_from_file || strchr(variable->value, '\\') == NULL ||
+        text_starts_with(key, "penstock.") || text_starts_with(key, "schema.registry.")) {
+        environment_set(environment, key, variable->value, variable->name);
+        return;
+    }
+    value = arena_alloc(environment->arena, strlen(variable->value) + 1);
+    if (value == NULL) {
+        environment_note_status(environment, PST_NOMEM);
+        return;
+    }
+    stray = properties_unescape(str_of(variable->value), value);
+    if (stray != NULL) { /* the value may be secret, so the message quotes none of it */
+        environment_refuse(
+            environment, variable->name,
+            "the backslash at byte %td of the value begins no escape of Java's properties. "
+            "Remove it, as Kafka's images do, or double it if the setting needs a backslash there",
+            stray - variable->value + 1);
+        return;
+    }
+    buf_printf(environment->messages,
+               SEVERITY_NOTE "%s: its backslashes are read as escapes, as in Kafka's images\n",
+               variable->name);
+    environment_set(environment, key, value, variable->name);
+}
+
 static void read_secret(struct environment *environment, const struct variable *variable,
                         const struct special_name *special)
 {
@@ -329,8 +362,7 @@ static void read_special(struct environment *environment, const struct variable 
 {
     switch (special->kind) {
     case ALIAS:
-        environment_set(environment, special->text,
-                        environment_setting_value(environment, special->text, variable), variable->name);
+        set_from_variable(environment, special->text, variable);
         break;
     case SECRET_PATH:
     case SECRET_VALUE:
@@ -374,7 +406,7 @@ static void read_setting_variable(struct environment *environment, const struct 
     }
     if (text_starts_with(key, LISTENER_PREFIX))
         key = respell_listener_key(environment, key);
-    environment_set(environment, key, environment_setting_value(environment, key, variable), variable->name);
+    set_from_variable(environment, key, variable);
 }
 
 /* A later pass overrides an earlier one, or needs its options. */

@@ -38,10 +38,6 @@ void environment_note_status(struct environment *environment, enum pst_status st
 void environment_set(struct environment *environment, const char *key, const char *value, const char *where);
 void environment_set_default(struct environment *environment, const char *key, const char *value,
                              const char *where);
-/* Returns the value that the variable gives the option `key`, after the escapes of Kafka's images.  Names the
- * variable in a message if that differs from its text. */
-const char *environment_setting_value(struct environment *environment, const char *key,
-                                      const struct variable *variable);
 /* Translates a path in the container to the path under `root`. */
 const char *environment_path(struct environment *environment, const char *path);
 /* Returns false only if the file is known not to exist: an inaccessible file must cause an error later. */

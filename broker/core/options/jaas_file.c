@@ -5,6 +5,7 @@
 #include "common/array_length.h"
 #include "common/auth/jaas_kerberos.h"
 #include "common/os/file_ops.h"
+#include "common/os/input_file.h"
 #include "common/text/severity.h"
 
 #include <ctype.h>
@@ -127,13 +128,15 @@ static enum pst_status apply_listener(struct jaas_use *use, const char *listener
 static enum pst_status apply_file(struct jaas_use *use, const struct listener_addresses *listeners)
 {
     struct arena *arena = arena_new(ARENA_BYTES);
+    const char *fault = pst_status_text(PST_NOMEM);
     char *text = NULL;
     size_t length;
-    enum pst_status status =
-        arena == NULL ? PST_NOMEM : file_read_all(use->options->jaas_file, FILE_BYTES_MAX, &text, &length);
+    enum pst_status status = arena == NULL ? PST_NOMEM
+                                           : input_text_read(use->options->jaas_file, file_read_all,
+                                                             FILE_BYTES_MAX, &text, &length, &fault);
 
     if (status != PST_OK)
-        buf_printf(use->reason, "cannot be read: %s", pst_status_text(status));
+        buf_printf(use->reason, "cannot be read: %s", fault);
     else
         status = jaas_parse_file(str_of_bytes(text, length), arena, &use->file, use->reason);
     for (unsigned i = 0; i < listeners->count && status == PST_OK; i++) {

@@ -68,8 +68,8 @@ MUST_CHECK enum pst_status options_reload_listeners(struct broker_options *to,
 MUST_CHECK enum pst_status options_set(struct broker_options *options, const char *key, const char *value,
                                        const char *where, struct buf *messages);
 /* Reads a properties file. Returns PST_NOT_FOUND, PST_DENIED, PST_IO, PST_FULL (over 1 MB), or PST_INVALID
- * if the path is not a regular file, the file is UTF-16, or options_set refuses a line. Reports every bad
- * line. */
+ * if the path is not a regular file, the file is UTF-16 or has a NUL, or options_set refuses a line. Reports
+ * every bad line. */
 MUST_CHECK enum pst_status options_load(struct broker_options *options, const char *path,
                                         struct buf *messages);
 

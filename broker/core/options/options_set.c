@@ -7,10 +7,12 @@
 #include "broker/core/options/secret_files.h"
 #include "common/array_length.h"
 #include "common/os/file_ops.h"
+#include "common/os/input_file.h"
 #include "common/text/properties.h"
 #include "common/text/setting_mistakes.h"
 #include "common/text/severity.h"
 #include "common/text/units.h"
+#include "common/utf8.h"
 #include "protocol/access/acl_flaws.h"
 
 #include <stdio.h>
@@ -183,6 +185,19 @@ static enum pst_status resolve(const struct broker_options *options, struct str 
     return out->status;
 }
 
+/* Kafka reads its file as Latin-1. Here such a name would match no user, and the controller would read
+ * another text than the broker. */
+static enum pst_status check_encoding(const struct option_source *source, struct str value,
+                                      struct buf *messages)
+{
+    if (utf8_is_valid(value))
+        return PST_OK;
+    buf_printf(messages,
+               SEVERITY_ERROR "%s: %s is not UTF-8; convert Latin-1 with iconv -f LATIN1 -t UTF-8\n",
+               source->where, source->key);
+    return PST_INVALID;
+}
+
 #define VALUE_BYTES_MAX (4u << 20)
 
 /* `key` is the name under which the value is stored. */
@@ -201,6 +216,8 @@ static enum pst_status read_setting(struct broker_options *options, const struct
     if (status == PST_INVALID)
         buf_printf(messages, SEVERITY_ERROR "%s: %s: %.*s\n", source->where, source->key,
                    STR_FORMAT(buf_view(&reason)));
+    if (status == PST_OK && !options->strict_providers) /* what a client has stored must still load */
+        status = check_encoding(source, buf_view(&text), messages);
     if (status == PST_OK)
         status = option_value_read(row, buf_view(&text), source, ret, messages);
     if (status == PST_OK && options_keep_written(options, key, found ? source->text.at : NULL) != PST_OK) {
@@ -359,6 +376,9 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
     if (strcmp(key, "zookeeper.connect") == 0)
         options->names_zookeeper = properties_trim(source.text).length > 0;
     verdict = find_verdict(key);
+    if (verdict != NULL && kafka_key_is_for_controllers(verdict) && !options->strict_providers &&
+        check_encoding(&source, source.text, messages) != PST_OK)
+        return PST_INVALID;
     if (verdict != NULL &&
         (verdict->condition != KAFKA_KEY_ALWAYS || kafka_key_is_for_controllers(verdict)) &&
         options_keep_written(options, key, value) != PST_OK)
@@ -483,29 +503,20 @@ static enum pst_status load_entry(void *arg, const char *key, const char *value,
 enum pst_status options_load(struct broker_options *options, const char *path, struct buf *messages)
 {
     struct options_loader loading = {options, path, messages, false};
-    char *text;
+    char prefix[512], *text;
+    const char *fault;
     size_t length;
-    enum pst_status status = file_read_all(path, FILE_BYTES_MAX, &text, &length);
+    enum pst_status status = input_text_read(path, file_read_all, FILE_BYTES_MAX, &text, &length, &fault);
 
     if (status != PST_OK) {
-        buf_printf(messages, SEVERITY_ERROR "%s: %s\n", path,
-                   status == PST_INVALID
-                       ? "expected a regular file, which the broker can read again at a reload"
-                       : pst_status_text(status));
+        buf_printf(messages, SEVERITY_ERROR "%s: %s\n", path, fault);
         return status;
     }
-    if (length >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
-        buf_printf(messages, SEVERITY_ERROR "%s: the file is UTF-16; save it as UTF-8\n", path);
-        status = PST_INVALID;
-    } else {
-        char prefix[512];
-
-        snprintf(prefix, sizeof prefix, SEVERITY_WARNING "%s", path);
-        setting_put_repeats(str_of_bytes(text, length), name_of_known_key, prefix, messages);
-        status = properties_each(str_of_bytes(text, length), load_provider_setting, &loading);
-        if (status == PST_OK)
-            status = properties_each(str_of_bytes(text, length), load_entry, &loading);
-    }
+    snprintf(prefix, sizeof prefix, SEVERITY_WARNING "%s", path);
+    setting_put_repeats(str_of_bytes(text, length), name_of_known_key, prefix, messages);
+    status = properties_each(str_of_bytes(text, length), load_provider_setting, &loading);
+    if (status == PST_OK)
+        status = properties_each(str_of_bytes(text, length), load_entry, &loading);
     free(text);
     return status == PST_OK && loading.failed ? PST_INVALID : status;
 }

@@ -2,6 +2,7 @@
 
 #include "broker/core/options/container.h"
 #include "common/os/file_ops.h"
+#include "common/os/input_file.h"
 #include "common/text/properties.h"
 #include "common/text/severity.h"
 
@@ -85,11 +86,12 @@ static bool client_properties_have_secret(const char *text)
 
 static bool file_has_secret(const char *path, bool (*has_secret)(const char *text))
 {
+    const char *fault;
     char *text;
     size_t length;
     bool found;
 
-    if (file_read_all(path, FILE_BYTES_MAX, &text, &length) != PST_OK)
+    if (input_text_read(path, file_read_all, FILE_BYTES_MAX, &text, &length, &fault) != PST_OK)
         return false;
     found = has_secret(text);
     explicit_bzero(text, length);

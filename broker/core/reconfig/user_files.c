@@ -4,6 +4,7 @@
 #include "broker/core/options/options.h"
 #include "broker/core/security/audit.h"
 #include "common/auth/scram.h"
+#include "common/os/input_file.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -78,12 +79,11 @@ static void read_user_password(const struct user_check *check, const char *path,
 {
     char *text;
     size_t length;
-    enum pst_status status = file_read_all(path, PASSWORD_BYTES_MAX, &text, &length);
+    const char *fault;
+    enum pst_status status = input_text_read(path, file_read_all, PASSWORD_BYTES_MAX, &text, &length, &fault);
 
     if (status != PST_OK) {
-        warn_of_user_file(check, user->name,
-                          status == PST_INVALID || status == PST_FULL ? "expected a file of at most 4 kB"
-                                                                      : pst_status_text(status));
+        warn_of_user_file(check, user->name, status == PST_FULL ? "expected a file of at most 4 kB" : fault);
         return;
     }
     while (length > 0 && (text[length - 1] == '\n' || text[length - 1] == '\r'))

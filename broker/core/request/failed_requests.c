@@ -1,5 +1,7 @@
 #include "broker/core/request/failed_requests.h"
 
+#include "common/utf8.h"
+
 #include <pthread.h>
 
 #define WAYS 8u /* the entries that share a hash */
@@ -10,10 +12,8 @@ static struct failed_request failures[FAILED_REQUESTS_MAX];
 /* `to` is zeroed. Does not cut a UTF-8 character. */
 static void copy_failure_name(char *to, size_t room, struct str name)
 {
-    size_t length = name.length < room ? name.length : room - 1;
+    size_t length = utf8_cut_length(name, room - 1);
 
-    while (length > 0 && length < name.length && ((uint8_t)name.at[length] & 0xc0) == 0x80)
-        length--;
     if (length > 0)
         memcpy(to, name.at, strnlen(name.at, length));
 }

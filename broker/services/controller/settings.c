@@ -5,6 +5,7 @@
 #include "broker/core/options/kafka_keys.h"
 #include "broker/core/options/listener_options.h"
 #include "common/json/json_escape.h"
+#include "common/utf8.h"
 
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -62,26 +63,11 @@ struct settings_writer {
 
 /* ---- Java's properties format ---- */
 
-/* Returns the character at text.at[*position], and moves past it. A stray byte counts as Latin-1. */
-static uint32_t next_property_character(struct str text, size_t *position)
-{
-    size_t length = utf8_length((const unsigned char *)text.at + *position, text.length - *position);
-    uint8_t first = (uint8_t)text.at[(*position)++];
-    uint32_t code = first & (0x7fu >> length);
-
-    if (length <= 1)
-        return first;
-    for (size_t i = 1; i < length; i++)
-        code = code << 6 | ((uint8_t)text.at[(*position)++] & 0x3f);
-    return code;
-}
-
 /* Kafka reads the file as Latin-1, so everything but printable ASCII is escaped. */
 static void put_property_text(struct buf *out, struct str text, bool is_key)
 {
-    for (size_t position = 0; position < text.length;) {
-        bool is_special = is_key || position == 0;
-        uint32_t code = next_property_character(text, &position);
+    for (bool is_special = true; text.length > 0; is_special = is_key) {
+        uint32_t code = utf8_decode(&text);
 
         if (code > 0xffff)
             buf_printf(out, "\\u%04" PRIx32 "\\u%04" PRIx32, 0xd7c0 + (code >> 10), 0xdc00 + (code & 0x3ff));

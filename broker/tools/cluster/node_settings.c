@@ -6,6 +6,7 @@
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
 #include "common/os/file_ops.h"
+#include "common/os/input_file.h"
 #include "common/text/properties.h"
 
 #include <errno.h>
@@ -18,7 +19,9 @@ bool node_settings_read(const struct cli *cli, const char *path, struct buf *tex
 {
     char *content;
     size_t length;
-    enum pst_status status = file_read_all(path, NODE_SETTINGS_BYTES_MAX, &content, &length);
+    const char *fault;
+    enum pst_status status =
+        input_text_read(path, file_read_all, NODE_SETTINGS_BYTES_MAX, &content, &length, &fault);
 
     if (status == PST_OK) {
         buf_append(text, content, length);
@@ -26,7 +29,7 @@ bool node_settings_read(const struct cli *cli, const char *path, struct buf *tex
         status = text->status;
     }
     if (status != PST_OK)
-        cli_error(cli, "%s: %s", path, pst_status_text(status));
+        cli_error(cli, "%s: %s", path, fault != NULL ? fault : pst_status_text(status));
     return status == PST_OK;
 }
 

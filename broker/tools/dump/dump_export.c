@@ -5,6 +5,7 @@
 #include "broker/tools/dump/dump.h"
 #include "client/cli/core/json_line.h"
 #include "common/array.h"
+#include "common/utf8.h"
 #include "protocol/txn_marker.h"
 
 #include <stdlib.h>
@@ -129,7 +130,7 @@ static bool put_header_list(struct buf *json, const char *name, struct str rest,
     while (record_header_next(&rest, &header)) {
         put(json, NULL, header.key);
         put(json, NULL, header.value);
-        is_text = is_text && json_is_lossless(header.key) && json_is_lossless(header.value);
+        is_text = is_text && utf8_is_valid(header.key) && utf8_is_valid(header.value);
     }
     json_close(json, ']');
     return is_text;

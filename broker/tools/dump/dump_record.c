@@ -6,6 +6,7 @@
 
 #include "common/arena.h"
 #include "common/repeated.h"
+#include "common/utf8.h"
 #include "protocol/decode/internal_records.h"
 #include "protocol/schemas.h"
 
@@ -84,7 +85,7 @@ static void print_json_headers(struct buf *json, struct str raw)
     for (uint32_t i = 0; i < headers.count; i++) {
         bool several = headers.repeated[i].count > 1;
 
-        is_text = is_text && json_is_lossless(headers.names[i]) && json_is_lossless(headers.values[i]);
+        is_text = is_text && utf8_is_valid(headers.names[i]) && utf8_is_valid(headers.values[i]);
         if (headers.repeated[i].first != i)
             continue;
         json_put_name(json, headers.names[i]);

@@ -2,6 +2,7 @@
 
 #include "client/cli/core/ownership.h"
 #include "common/os/file_ops.h"
+#include "common/os/input_file.h"
 #include "common/text/properties.h"
 
 #include <errno.h>
@@ -46,6 +47,8 @@ bool broker_file_read(const struct out_dir *dir, const char *name, struct broker
     FILE *stream = out_dir_read(dir, name, ".properties");
     int error = stream == NULL && errno != ENOENT ? errno : 0;
     char block[4096];
+    const char *fault;
+    struct str text;
     size_t count;
 
     *ret = (struct broker_file){0};
@@ -56,12 +59,17 @@ bool broker_file_read(const struct out_dir *dir, const char *name, struct broker
         error = ferror(stream) ? errno : ret->text.status != PST_OK ? EFBIG : 0;
         fclose(stream);
     }
-    if (error == 0 && ret->text.length > 0 &&
-        properties_each(buf_view(&ret->text), note_broker_setting, ret) != PST_OK)
-        error = ENOMEM;
-    if (error != 0)
-        cli_error(dir->cli, "%s/%s.properties: %s", dir->path, name, strerror(error));
-    return error == 0;
+    text = buf_view(&ret->text);
+    fault = error != 0 ? strerror(error) : input_text_check(&text);
+    if (fault == NULL && ret->text.length > 0) {
+        memmove(ret->text.at, text.at, text.length);
+        ret->text.length = text.length;
+        if (properties_each(buf_view(&ret->text), note_broker_setting, ret) != PST_OK)
+            fault = strerror(ENOMEM);
+    }
+    if (fault != NULL)
+        cli_error(dir->cli, "%s/%s.properties: %s", dir->path, name, fault);
+    return fault == NULL;
 }
 
 bool broker_file_read_paths(const struct cli *cli, const char *const *paths, unsigned count,
@@ -71,12 +79,13 @@ bool broker_file_read_paths(const struct cli *cli, const char *const *paths, uns
     buf_init(&ret->text, BROKER_FILE_BYTES_MAX);
     for (unsigned i = 0; i < count; i++) {
         enum pst_status status;
+        const char *fault;
         size_t length;
         char *content;
 
         if (!ownership_find(cli, paths[i], &(struct stat){0}))
             return false;
-        status = file_read_all(paths[i], BROKER_FILE_BYTES_MAX, &content, &length);
+        status = input_text_read(paths[i], file_read_all, BROKER_FILE_BYTES_MAX, &content, &length, &fault);
         if (status == PST_OK) {
             buf_append(&ret->text, content, length);
             buf_put_u8(&ret->text, '\n');
@@ -86,7 +95,7 @@ bool broker_file_read_paths(const struct cli *cli, const char *const *paths, uns
             free(content);
         }
         if (status != PST_OK) {
-            cli_error(cli, "%s: %s", paths[i], pst_status_text(status));
+            cli_error(cli, "%s: %s", paths[i], fault != NULL ? fault : pst_status_text(status));
             return false;
         }
     }

@@ -2,6 +2,7 @@
 
 #include "client/cli/core/interrupt.h"
 #include "common/array.h"
+#include "common/utf8.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -19,23 +20,15 @@ static enum lines_result fail_lines(const struct lines *lines, const char *reaso
     return LINES_FAILED;
 }
 
-/* Removes the byte order mark and the CR that Windows adds. Returns false after printing an error. */
-static bool trim(const struct lines *lines, char **line, size_t *length)
+/* Removes the byte order mark and the CR that Windows adds. */
+static enum lines_result trim(const struct lines *lines, char **line, size_t *length)
 {
-    if (lines->number == 1 && *length >= 2 &&
-        (memcmp(*line, "\xff\xfe", 2) == 0 || memcmp(*line, "\xfe\xff", 2) == 0)) {
-        fail_lines(
-            lines,
-            "the input is UTF-16, as PowerShell's > writes it; convert it with iconv -f UTF-16 -t UTF-8");
-        return false;
-    }
-    if (lines->number == 1 && *length >= 3 && memcmp(*line, "\xef\xbb\xbf", 3) == 0) {
-        *line += 3;
-        *length -= 3;
-    }
-    if (*length > 0 && (*line)[*length - 1] == '\r')
-        --*length;
-    return true;
+    struct str text = str_of_bytes(*line, *length);
+    const char *fault = lines->number == 1 ? utf8_take_mark(&text) : NULL;
+
+    *line += *length - text.length;
+    *length = text.length - str_ends_with(text, "\r");
+    return fault == NULL ? LINES_MORE : fail_lines(lines, fault);
 }
 
 static bool make_room_for_input(struct lines *lines)
@@ -60,10 +53,6 @@ static bool check_unread_size(struct lines *lines)
         return false;
     }
     if ((long long)lines->unread_bytes <= limit)
-        return true;
-    /* Only the end of the input shows whether CR ends its lines, so the limit counts from the last CR. */
-    if (lines->number == 0 && lines->cr_advice == NULL &&
-        memrchr(lines->unread + lines->unread_bytes - limit, '\r', (size_t)limit) != NULL)
         return true;
     if (lines->may_skip_text) {
         cli_error(
@@ -132,28 +121,20 @@ void lines_take(struct lines *lines, size_t bytes)
     lines->unread_bytes -= bytes;
 }
 
-/* No line end was found.  Returns whether the input so far is text with several lines that end with CR. */
-static bool has_cr_line_ends(const struct lines *lines)
-{
-    if (lines->number > 0 || lines->delimiter.at != NULL || lines->unread_bytes == 0)
-        return false;
-    for (size_t i = 0; i < lines->unread_bytes; i++)
-        if ((unsigned char)lines->unread[i] < ' ' && lines->unread[i] != '\r' && lines->unread[i] != '\t')
-            return false;
-    return memchr(lines->unread, '\r', lines->unread_bytes - 1) != NULL;
-}
-
+/* No LF was found.  A record may contain CR, as an HL7 message does, so the input stays one line. */
 static void warn_of_cr_line_ends(const struct lines *lines)
 {
-    if (lines->cr_advice != NULL && !lines->cli->quiet && has_cr_line_ends(lines))
-        cli_error(lines->cli, "%s has CR but no LF, so it is one record; if CR ends its lines, %s",
-                  lines->name, lines->cr_advice);
+    struct str text = str_of_bytes(lines->unread, lines->unread_bytes);
+
+    if (lines->number == 0 && lines->delimiter.at == NULL && !lines->cli->quiet && text.length > 0 &&
+        memchr(text.at, '\r', text.length - 1) != NULL && memchr(text.at, '\0', text.length) == NULL)
+        cli_error(lines->cli, "%s has CR but no LF, so it is one line; if CR ends its lines, %s", lines->name,
+                  lines->cr_advice != NULL ? lines->cr_advice : "pass it through tr '\\r' '\\n'");
 }
 
 enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_length)
 {
-    struct str end =
-        lines->delimiter.at == NULL ? str_of_bytes(lines->ends_with_cr ? "\r" : "\n", 1) : lines->delimiter;
+    struct str end = lines->delimiter.at == NULL ? STR_LITERAL("\n") : lines->delimiter;
     const char *found = NULL;
 
     for (size_t searched = 0;;) {
@@ -173,14 +154,10 @@ enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_l
         if (result != LINES_MORE)
             return result;
     }
-    if (found == NULL && lines->cr_advice == NULL && has_cr_line_ends(lines)) {
-        lines->ends_with_cr = true;
-        found = memchr(lines->unread, '\r', lines->unread_bytes);
-    }
     *ret_line = lines->unread;
     *ret_length = found == NULL ? lines->unread_bytes : (size_t)(found - lines->unread);
     lines_take(lines, *ret_length + (found == NULL ? 0 : end.length));
-    return lines->delimiter.at != NULL || trim(lines, ret_line, ret_length) ? LINES_MORE : LINES_FAILED;
+    return lines->delimiter.at != NULL ? LINES_MORE : trim(lines, ret_line, ret_length);
 }
 
 void lines_free(struct lines *lines)

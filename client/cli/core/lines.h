@@ -17,9 +17,7 @@ struct lines {
     /* If null, the input is text that may come from Windows: CR LF ends a line as LF does, a byte
      * order mark is skipped, and UTF-16 is rejected. Otherwise the bytes are not changed. */
     struct str delimiter;
-    /* If this is NULL, CR ends the lines of a text without any LF.  A record may contain CR, as an HL7
-     * message does, so a reader of records sets this.  Such a text is then one line, and a warning gives this
-     * advice. */
+    /* Replaces the usual advice in the warning about a text with CR but no LF; may be NULL. */
     const char *cr_advice;
     /* The most input that the producer could accept as one record, or 0 if the lines are not records. Reading
      * fails when a line exceeds this by LINES_SPARE_BYTES, or exceeds LINES_RECORD_BYTES_MAX. */
@@ -38,7 +36,6 @@ struct lines {
     char *buffer;
     size_t capacity;
     bool at_end;
-    bool ends_with_cr;
 };
 
 enum lines_result {

@@ -54,7 +54,8 @@ static bool load_client_jaas_file(const struct cli *cli, const char *path, struc
 {
     size_t length;
     char *text;
-    enum pst_status status = input_file_read(path, JAAS_BYTES_MAX, &text, &length);
+    const char *fault;
+    enum pst_status status = input_text_read(path, input_file_read, JAAS_BYTES_MAX, &text, &length, &fault);
     struct buf result;
     bool is_set;
 
@@ -66,7 +67,8 @@ static bool load_client_jaas_file(const struct cli *cli, const char *path, struc
     if (status == PST_INVALID && result.length > 0)
         cli_error(cli, "KAFKA_OPTS: %s: %.*s", path, STR_FORMAT(buf_view(&result)));
     else if (status != PST_OK)
-        cli_error(cli, "KAFKA_OPTS: %s cannot be read: %s", path, pst_status_text(status));
+        cli_error(cli, "KAFKA_OPTS: %s cannot be read: %s", path,
+                  fault != NULL ? fault : pst_status_text(status));
     is_set = status == PST_OK && cli_set(cli, "sasl.jaas.config", (const char *)result.at);
     buf_free(&result);
     return is_set;

@@ -630,7 +630,7 @@ static FILE *open_without_waiting(const char *name)
     return file;
 }
 
-/* Kafka's tool ends a line at CR too.  So may JSON, which has no CR in its strings. */
+/* Kafka's tool has no -D. */
 static const char *advise_on_cr(const struct produce *produce)
 {
     if (produce->cli.syntax->is_kafka_tool || produce->cli.json)

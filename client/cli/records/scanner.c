@@ -6,6 +6,7 @@
 #include "common/base64.h"
 #include "common/bytes.h"
 #include "common/hex.h"
+#include "common/utf8.h"
 
 #include <stdlib.h>
 
@@ -265,8 +266,15 @@ static bool decode_scanned_field(struct scanner *it, const struct format_piece *
 
 enum scanner_result scanner_read(struct scanner *it, char *bytes, size_t length, size_t *ret_used)
 {
-    if (it->is_text && it->at == 0 && str_starts_with(str_of_bytes(bytes, length), "\xef\xbb\xbf")) {
-        it->at = 3;
+    struct str text = str_of_bytes(bytes, length);
+    const char *fault = it->is_text && it->at == 0 ? utf8_take_mark(&text) : NULL;
+
+    if (fault != NULL) {
+        snprintf(it->problem, sizeof it->problem, "%s", fault);
+        return SCANNER_INVALID;
+    }
+    if (text.length < length) {
+        it->at = length - text.length;
         it->searched = 0;
     }
     for (; it->piece < it->format.count; it->piece++) {

@@ -2,6 +2,7 @@
 
 #include "common/hashmap.h"
 #include "common/os/thread.h"
+#include "common/utf8.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,13 +18,7 @@ struct schema_pair {
 
 int schema_brief_length(struct str text)
 {
-    size_t length = BRIEF_BYTES;
-
-    if (text.length <= length)
-        return (int)text.length;
-    while (length > 0 && (text.at[length] & 0xc0) == 0x80)
-        length--;
-    return (int)length;
+    return (int)utf8_cut_length(text, BRIEF_BYTES);
 }
 
 bool schema_walk_begin(struct schema_walk *walk)

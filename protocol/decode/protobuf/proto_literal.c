@@ -3,7 +3,7 @@
 
 #include "common/hex.h"
 #include "common/json/emit.h"
-#include "common/json/json_escape.h"
+#include "common/utf8.h"
 #include "common/varint.h"
 
 #include <ctype.h>
@@ -77,23 +77,19 @@ static void print_proto_integer(enum proto_kind kind, uint64_t value, struct buf
 
 static bool take_unicode_escape(struct str *text, size_t digits, struct buf *to)
 {
-    static const uint8_t first_bytes[] = {0, 0xc0, 0xe0, 0xf0};
+    char character[UTF8_BYTES_MAX];
     uint64_t code, low;
     struct str ahead;
-    int more;
 
     if (take_proto_digits(text, 16, digits, &code) != digits || code > 0x10ffff)
         return false;
     ahead = *text;
-    if (code >> 10 == 0xd800 >> 10 && str_take_prefix(&ahead, "\\u") &&
-        take_proto_digits(&ahead, 16, 4, &low) == 4 && low >> 10 == 0xdc00 >> 10) {
-        code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
+    if (str_take_prefix(&ahead, "\\u") && take_proto_digits(&ahead, 16, 4, &low) == 4 &&
+        utf16_join((uint32_t)code, (uint32_t)low) != 0) {
+        code = utf16_join((uint32_t)code, (uint32_t)low);
         *text = ahead;
     }
-    more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    buf_put_u8(to, (uint8_t)(first_bytes[more] | code >> 6 * more));
-    while (more-- > 0)
-        buf_put_u8(to, (uint8_t)(0x80 | (code >> 6 * more & 0x3f)));
+    buf_append(to, character, utf8_encode((uint32_t)code, character));
     return true;
 }
 

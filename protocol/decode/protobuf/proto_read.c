@@ -5,7 +5,7 @@
 #include "protocol/decode/protobuf/proto_internal.h"
 
 #include "common/json/emit.h"
-#include "common/json/json_escape.h"
+#include "common/utf8.h"
 #include "common/varint.h"
 
 #include <inttypes.h>

@@ -2,6 +2,8 @@
  * proto_check.c. */
 #include "protocol/decode/protobuf/proto_internal.h"
 
+#include "common/utf8.h"
+
 #include <ctype.h>
 
 #define REREAD_WORK 16u /* for each byte that is read again */
@@ -723,8 +725,10 @@ void proto_read_text(struct proto_builder *builder, struct str text)
 {
     struct proto_lexer lexer = {
         .builder = builder, .end = text.at + text.length, .line = 1, .line_end = find_proto_line_end(text)};
+    const char *fault = utf8_take_mark(&text);
 
-    str_take_prefix(&text, "\xef\xbb\xbf");
+    if (fault != NULL)
+        proto_refuse(builder, NULL, "%s", fault);
     lexer.token = str_of_bytes(text.at, 0);
     next_proto_token(&lexer);
     for (bool is_first = true; !builder->failed && lexer.token.length > 0; is_first = false)

@@ -630,12 +630,11 @@ static void sort_declared_items(struct apply_items *items, struct buf *problem)
     items->count = kept;
 }
 
-/* For a text that is not valid YAML.  One with a NUL may be UTF-16. */
+/* For a text that is not valid YAML. */
 static bool mentions_acls(struct str text)
 {
-    return text.length > 0 &&
-           (memmem(text.at, text.length, "acls", 4) != NULL ||
-            memmem(text.at, text.length, "deny", 4) != NULL || memchr(text.at, 0, text.length) != NULL);
+    return text.length > 0 && (memmem(text.at, text.length, "acls", 4) != NULL ||
+                               memmem(text.at, text.length, "deny", 4) != NULL);
 }
 
 static bool open_yaml_parser(yaml_parser_t *parser, struct str text, struct buf *problem)
@@ -652,9 +651,14 @@ static bool open_yaml_parser(yaml_parser_t *parser, struct str text, struct buf 
 bool apply_file_parse(struct str text, struct apply_items *ret, struct buf *problem)
 {
     struct file_reader reader = {.items = ret, .problem = problem, .may_have_acls = mentions_acls(text)};
+    const char *fault = input_text_check(&text);
     yaml_parser_t parser, ahead;
     bool is_valid;
 
+    if (fault != NULL) {
+        buf_append_text(problem, fault);
+        return false;
+    }
     if (!open_yaml_parser(&parser, text, problem))
         return false;
     if (!open_yaml_parser(&ahead, text, problem)) {

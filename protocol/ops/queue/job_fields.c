@@ -1,8 +1,8 @@
 #include "protocol/ops/queue/job_fields.h"
 
 #include "common/json/emit.h"
-#include "common/json/json_escape.h"
 #include "common/json/json_writer.h"
+#include "common/utf8.h"
 #include "protocol/ops/redrive/redrive.h"
 #include "protocol/ops/scheduled/headers.h"
 
@@ -14,21 +14,9 @@ bool is_queues_own_header(struct str name)
            schedule_header_is_instruction(name);
 }
 
-static bool is_job_text(struct str bytes)
-{
-    const unsigned char *at = (const unsigned char *)bytes.at;
-
-    for (size_t i = 0, length; i < bytes.length; i += length) {
-        length = at[i] < 0x80 ? 1 : utf8_length(at + i, bytes.length - i);
-        if (length == 0)
-            return false;
-    }
-    return true;
-}
-
 static void put_bytes_field(struct buf *to, const char *name, const char *base64_name, struct str bytes)
 {
-    if (is_job_text(bytes)) {
+    if (utf8_is_valid(bytes)) {
         json_put_text(to, name, bytes);
         return;
     }

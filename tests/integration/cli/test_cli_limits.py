@@ -17,7 +17,6 @@ def an_endless_line_is_not_read_to_its_end():
                        ("queues send endless-jobs", "max.request.size"),
                        ("users create ann", "line 1 has more"), ("groups reset-offsets endless --from-file -", "line 1 has more")):
         with open(os.path.join(TMP, "zeros"), "w+b", buffering=0) as zeros:
-            os.pwrite(zeros.fileno(), b"a\r", 0)  # a CR could end the first line, but the next is endless too
             zeros.truncate(64 * MIB)
             done = subprocess.run(command(line), stdin=zeros, capture_output=True, text=True, timeout=SECONDS)
             assert done.returncode == 1 and says in done.stderr and zeros.tell() < 20 * MIB, line
@@ -30,7 +29,7 @@ def a_long_line_passes_if_its_record_fits():
     line = "produce -t long --dry-run "
     assert b"1 record" in penstock(line + "-X message.max.bytes=25000000", b"x" * 20 * MIB)
     assert b'"records":1,' in penstock(line + "-J -X max.request.size=5000000", json.dumps({"payload": "\1" * 4 * MIB}).encode())
-    assert b'"records":2000,' in penstock(line + "-J -X max.request.size=11000", b'{"payload":"%s"}\r' % (b"x" * 10000) * 2000)
+    assert b'"records":2000,' in penstock(line + "-J -X max.request.size=11000", b'{"payload":"%s"}\n' % (b"x" * 10000) * 2000)
     for form, text in ("-J", b'{"fields":"%s","payload":"kept"}'), ("-f '%o %s'", b"%s kept"):
         penstock("produce long -X max.request.size=10000 " + form, text % (b"x" * 17 * MIB), says="may exceed max.request.size")
     assert penstock("consume long -o beginning -c 2") == b"kept\n" * 2

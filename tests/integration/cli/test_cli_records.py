@@ -64,7 +64,8 @@ def only_lf_ends_a_record():
     fill("segments")
     penstock("produce segments", b"MSH|1\rPID|2\rOBX|3", says="-D '\\r'")
     penstock(r"produce segments -D '\r'", b"a\rb\r")
-    penstock("produce segments -J", b'{"payload":"c"}\r{"payload":"d"}\r')
+    penstock("produce segments -J", b'{"payload":"c"}\r{"payload":"d"}\r', status=1, says="if CR ends its lines")
+    penstock(r"produce segments -J <(tr '\r' '\n')", b'{"payload":"c"}\r{"payload":"d"}\r')
     assert content("segments", "-D ,") == b"MSH|1\rPID|2\rOBX|3,a,b,c,d,"
 
 
@@ -112,6 +113,7 @@ def produce_reads_the_formats_that_consume_prints():
     assert content("shapes", "-f '%T %T{iso} %T{strftime:%d. %H} %h{hex} %k{hex} %s{base64} %t{p=%p}'") == \
         b"1714568400007 2024-05-01T13:00:00.007Z 01. 13 a=31,b= 6b AAr/ shapes{p=0}"
     penstock(r"produce shapes -Z -f '%k\n%s\n'", b"\xef\xbb\xbfgone\r\n\r\n")
+    penstock(r"produce shapes -f '%k\n%s\n'", "k\nv\n".encode("utf-16"), status=1, says="iconv -f UTF-16")
     penstock("produce shapes <(seq 60000) /dev/null")
     for number, shape in enumerate(["%T %h;%K %k%R%s", r"%o %p %T{iso} %h{base64} %K %S %k{hex}%s{base64}\n"]):
         fill("shapes%d" % number)

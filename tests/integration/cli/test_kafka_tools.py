@@ -78,11 +78,10 @@ def records():
     assert tool("console-consumer --topic r --timeout-ms 1", error="Processed a total of 0 messages") == ""
 
 
-def cr_ends_lines_of_text_without_lf():
-    for name, text, count in ("cr", "a\rb\rc\r", 3), ("mixed", "a\rb\nc\rd", 2), ("binary", "\0a\rb", 1):
-        tool("console-producer --topic " + name, text)
+def only_lf_ends_a_line():
+    for name, text, count, error in ("cr", "a\rb\rc\r", 1, "pass it through tr"), ("mixed", "a\rb\nc\rd", 2, ""), ("binary", "\0a\rb", 1, ""):
+        tool("console-producer --topic " + name, text, error=error)
         assert tool("get-offsets --topic " + name) == "%s:0:%d\n" % (name, count)
-    assert tool("console-consumer --topic cr --partition 0 --offset 0 --max-messages 3") == "a\nb\nc\n"
 
 
 def groups_and_offsets():
@@ -165,7 +164,7 @@ def a_tool_waits_for_the_broker():
 
 
 try:
-    run(topics, configs, api_versions, records, cr_ends_lines_of_text_without_lf, groups_and_offsets, acls, the_cluster_is_ready, refusals,
+    run(topics, configs, api_versions, records, only_lf_ends_a_line, groups_and_offsets, acls, the_cluster_is_ready, refusals,
         a_share_group_keeps_its_jobs, a_tool_waits_for_the_broker, an_advertised_address_refuses_connections)
 finally:
     broker.stop()

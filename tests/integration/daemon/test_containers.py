@@ -306,7 +306,7 @@ JAAS_VARIABLE = "KAFKA_LISTENER_NAME_LOGIN_PLAIN_SASL_JAAS_CONFIG"
 def a_compose_file_may_spread_its_values_over_lines():
     """The values are those that YAML makes of a block after |, and of plain text on several lines."""
     protocols = {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "OTHER:SSL,\\\n  LOGIN:SASL_PLAINTEXT\n"}
-    for name, users in ((JAAS_VARIABLE, ' \\\nuser_bob="rose" \\\nuser_ann="tu$lip";\n'), (JAAS_VARIABLE, r' \ user_ann=\"tu\$lip\" ;'),
+    for name, users in ((JAAS_VARIABLE, ' \\\nuser_bob="rose" \\\nuser_ann="tu$lip";\n'), (JAAS_VARIABLE, r' \ user_ann=\"tu$lip\" ;'),
                         (JAAS_VARIABLE.replace("KAFKA_", "KAFKA_CFG_"), ' \\\nuser_ann=\\"tu$lip\\";\n')):
         container = Container(**LOGIN | protocols | {name: JAAS + users})
         checked = container.check().stderr
@@ -337,26 +337,36 @@ def check_that_bob_is_denied(rule, write_pem, name="bob"):
 def a_mapping_rule_for_kafkas_image_keeps_a_denied_user_out():
     for write_pem in str, lambda text: text.replace("\n", r"\n"):
         check_that_bob_is_denied(r"RULE:^CN=(\\w+)$/$1/,DEFAULT", write_pem)
-    check_that_bob_is_denied(r"RULE:^CN=(\\w+)\.?$/$1/,DEFAULT", str)
+    check_that_bob_is_denied(r"RULE:^CN=M\u00fcller$/m/,\nRULE:^CN=([^,\\\\]+)$/$1/,\nDEFAULT", str)
 
 
 def a_rule_may_give_a_name_with_a_backslash():
-    check_that_bob_is_denied(r"RULE:^CN=(b.*)$/CORP\\$1/,DEFAULT", str, r"CORP\bob")
+    check_that_bob_is_denied(r"RULE:^CN=(b.*)$/CORP\\\\$1/,DEFAULT", str, r"CORP\bob")
 
 
-def a_rule_for_kafka_spoils_no_rule_for_penstock():
-    check_that_bob_is_denied(r"RULE:^CN=(\w+)$/$1/,RULE:^CN=(.*)\\.example$/$1/,DEFAULT", str)
+def a_backslash_that_java_would_drop_stops_the_start():
+    for rule in r"RULE:^CN=(\w+)$/$1/", r"RULE:^CN=([^,]*).*$/\$1/", r"RULE:^CN=(\\w+)\.?$/$1/":
+        Container(KAFKA_SSL_PRINCIPAL_MAPPING_RULES=rule).is_refused("KAFKA_SSL_PRINCIPAL_MAPPING_RULES: the backslash at byte")
 
 
-def values_that_were_written_for_penstock_keep_their_meaning():
-    check_that_bob_is_denied(r"RULE:^CN=(\w+)$/$1/,DEFAULT", str)
-    check_that_bob_is_denied(r"RULE:^CN=([^,\\]+)$/$1/,DEFAULT", str)
-    data = os.path.join(TMP, r"old\table")
-    os.mkdir(data)
-    for variables, password in ({JAAS_VARIABLE: JAAS + r' user_ann="a\"b";'}, 'a"b'), ({JAAS_VARIABLE + "_FILE": "/jaas"}, r"a\b"):
-        container = Container({"/jaas": JAAS + r' user_ann="a\\b";'}, KAFKA_LOG_DIRS=data, **LOGIN, **variables).start()
-        assert container.authenticates("ann", password) and "backslash" not in read(container.log).decode() and "meta.properties" in os.listdir(data)
-        container.stop()
+def a_value_from_a_file_has_no_escapes():
+    files = {"/jaas": "\ufeff" + JAAS + r' user_ann="a\\b";' + "\r\n"}
+    container = Container(files, **LOGIN, **{JAAS_VARIABLE + "_FILE": "/jaas"}).start()
+    assert container.authenticates("ann", r"a\b") and "backslash" not in read(container.log).decode()
+    container.stop()
+
+
+def a_file_in_utf16_is_refused():
+    for encoding, reason in ("utf-16", "iconv -f UTF-16"), ("utf-16-le", "save it as UTF-8"):
+        for path, variables in (("/etc/kafka/docker/server.properties", {}), ("/rack", {"KAFKA_BROKER_RACK_FILE": "/rack"}),
+                                ("/jaas", LOGIN | {"KAFKA_OPTS": "-Djava.security.auth.login.config=/jaas"})):
+            Container({path: "num.partitions=2\r\n".encode(encoding)}, **variables).is_refused(reason)
+        path = os.path.join(TMP, encoding)
+        with open(path, "w", encoding=encoding) as f:
+            f.write("acls: []\r\n")
+        for variables in ({"KAFKA_BROKER_RACK": "${file:%s:acls}" % path}, {"KAFKA_BROKER_RACK": "${dir:%s:%s}" % (TMP, encoding)},
+                          {"KAFKA_PENSTOCK_APPLY_FILE": path}):
+            Container(**variables).is_refused(reason)
 
 
 def check_that_ann_logs_in(written, password):
@@ -365,23 +375,18 @@ def check_that_ann_logs_in(written, password):
     container.stop()
 
 
-def check_that_the_key_store_opens(password):
+def check_that_the_key_store_opens(written, password):
     certs = CERTS + "-password%d" % Container.count
     subprocess.run([os.path.join(BUILD, "penstock"), "certs", "-q", certs, "--host", "127.0.0.1"], check=True)
     subprocess.run(["openssl", "pkcs12", "-export", "-in", "broker.pem", "-out", "store.p12", "-passout", "pass:" + password], cwd=certs, check=True)
     result = Container(KAFKA_LISTENERS="SSL://127.0.0.1:0", KAFKA_SSL_KEYSTORE_LOCATION=certs + "/store.p12",
-                       KAFKA_SSL_KEYSTORE_PASSWORD=password).check()
+                       KAFKA_SSL_KEYSTORE_PASSWORD=written).check()
     assert result.returncode == 0, result
 
 
-def a_login_that_was_written_for_penstock_keeps_its_backslash():
-    check_that_ann_logs_in(r"pa\\ss", r"pa\ss")
-    check_that_ann_logs_in(r"pa\\\\ss", r"pa\\ss")
-
-
-def a_key_store_keeps_the_password_that_was_written_for_penstock():
-    for password in r"x\t7", r"x\=7", r"x\\7":
-        check_that_the_key_store_opens(password)
+def a_password_has_the_escapes_too():
+    check_that_ann_logs_in(r"pa\\\\ss", r"pa\ss")
+    check_that_the_key_store_opens(r"x\\t\=7", r"x\t=7")
 
 
 def a_continued_jaas_value_has_its_backslashes_doubled():
@@ -396,6 +401,6 @@ run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credential
     an_upgrade_keeps_the_data_in_the_images_directory, a_stale_metadata_log_is_not_used_while_a_directory_is_offline,
     only_bitnamis_key_stores_require_client_certificates, a_node_and_a_client_cannot_share_a_name_with_two_passwords,
     a_compose_file_may_spread_its_values_over_lines, a_mapping_rule_for_kafkas_image_keeps_a_denied_user_out,
-    values_that_were_written_for_penstock_keep_their_meaning, a_login_that_was_written_for_penstock_keeps_its_backslash,
-    a_key_store_keeps_the_password_that_was_written_for_penstock, a_continued_jaas_value_has_its_backslashes_doubled,
-    a_rule_may_give_a_name_with_a_backslash, a_rule_for_kafka_spoils_no_rule_for_penstock)
+    a_backslash_that_java_would_drop_stops_the_start, a_value_from_a_file_has_no_escapes, a_file_in_utf16_is_refused,
+    a_password_has_the_escapes_too, a_continued_jaas_value_has_its_backslashes_doubled,
+    a_rule_may_give_a_name_with_a_backslash)

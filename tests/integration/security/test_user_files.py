@@ -32,7 +32,7 @@ class FileBroker(Broker):
 
 
 def files_decide_about_their_users_and_no_others():
-    broker = FileBroker("follow", {"alice": "first\n", "bob": 'a "b"', "carol": "kept", ".hidden": "x", "bob~": "x"}).start()
+    broker = FileBroker("follow", {"alice": "\ufefffirst\r\n", "bob": 'a "b"', "carol": "kept\n", ".hidden": "x", "bob~": "x"}).start()
     assert 'user="carol" mechanism=SCRAM-SHA-512' in broker.text().split("daemon.ready")[0], "the broker is ready before its users"
     assert broker.logs_in("alice", "first")
     (broker.users / "alice").write_text("second")

@@ -7,6 +7,7 @@
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
+#include "common/utf8.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
 
@@ -140,14 +141,8 @@ static size_t utf16_length(struct str s)
 {
     size_t length = 0;
 
-    for (size_t i = 0; i < s.length; i++) {
-        uint8_t byte = (uint8_t)s.at[i];
-
-        if (byte >= 0xf0) /* begins a character outside the basic plane: a surrogate pair */
-            length += 2;
-        else if ((byte & 0xc0) != 0x80) /* begins any other character */
-            length++;
-    }
+    while (s.length > 0)
+        length += utf8_decode(&s) > 0xffff ? 2 : 1;
     return length;
 }
 

@@ -2,8 +2,8 @@
 #include "broker/core/group/streams/topology.h"
 
 #include "broker/core/metadata/image/image.h"
-#include "common/json/json_escape.h"
 #include "common/minmax.h"
+#include "common/utf8.h"
 #include "protocol/access/topic_name.h"
 
 #include "msg/streams_group_heartbeat.h"

@@ -3,6 +3,7 @@
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
+#include "common/utf8.h"
 #include "protocol/decode/decoded_line.h"
 #include "protocol/decode/header_value.h"
 
@@ -268,7 +269,7 @@ void record_export_begin(enum export_format format, struct http_call *call, stru
     http_stream_begin(call, format == EXPORT_CSV ? "text/csv; charset=utf-8" : "application/x-ndjson");
     if (format != EXPORT_CSV)
         return;
-    buf_append_text(to, "\xef\xbb\xbf" CSV_COLUMNS); /* spreadsheets need the byte order mark to read UTF-8 */
+    buf_append_text(to, UTF8_BYTE_ORDER_MARK CSV_COLUMNS); /* spreadsheets need the mark to read UTF-8 */
     for (unsigned i = 0; i < display->field_count; i++) {
         buf_put_u8(to, ',');
         put_csv_text(to, display->fields[i].text);

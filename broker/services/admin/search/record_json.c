@@ -1,8 +1,8 @@
 #include "broker/services/admin/search/record_json.h"
 
 #include "common/json/emit.h"
-#include "common/json/json_escape.h"
 #include "common/json/json_writer.h"
+#include "common/utf8.h"
 #include "protocol/decode/decoded_line.h"
 #include "protocol/decode/header_value.h"
 

@@ -10,7 +10,6 @@
 #include "broker/services/schemas/rest/schema_run.h"
 #include "broker/services/schemas/rest/schema_settings.h"
 #include "broker/services/schemas/rest/schema_unsupported.h"
-#include "common/json/json_escape.h"
 #include "common/json/json_scan.h"
 
 #define LONG_WAIT_US 100000
@@ -34,6 +33,7 @@ static const struct http_route routes[] = {
 static const struct schema_operation operations[] = {
 #define ROUTE(method, path, ...) {__VA_ARGS__},
 #include "broker/services/schemas/rest/schema_routes.def"
+#include "common/utf8.h"
 #undef ROUTE
 };
 
@@ -45,22 +45,13 @@ const struct http_route *schema_routes(unsigned *ret_count)
     return routes;
 }
 
-/* Other bytes would change on their way into the topic, and the GUID with them. */
-static bool is_utf8_body(struct str body)
-{
-    size_t length = 1;
-
-    for (size_t i = 0; i < body.length && length > 0; i += length)
-        length = utf8_length((const unsigned char *)body.at + i, body.length - i);
-    return length > 0;
-}
-
 static bool read_schema_body(struct schema_call *call)
 {
     if ((call->http->route->method & (HTTP_POST | HTTP_PUT)) == 0)
         return true;
     call->body = json_checked(call->http->body);
-    if (json_kind(call->body) == '{' && is_utf8_body(call->body))
+    /* Other bytes than UTF-8 would change on their way into the topic, and the GUID with them. */
+    if (json_kind(call->body) == '{' && utf8_is_valid(call->body))
         return true;
     return schema_fail(call, SR_BAD_REQUEST, "The body must be a JSON object in UTF-8.");
 }

@@ -10,8 +10,8 @@
 #include "broker/services/schemas/rest/schema_unsupported.h"
 #include "broker/services/schemas/schema_store.h"
 #include "broker/services/schemas/schema_topic.h"
-#include "common/json/json_escape.h"
 #include "common/json/json_scan.h"
+#include "common/utf8.h"
 #include "protocol/error_codes.h"
 
 #define RETRIES_US        5000000 /* from the start of the request */

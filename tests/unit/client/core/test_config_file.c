@@ -51,7 +51,7 @@ static void an_error_names_the_line(void **state)
         {"acks=all\nsecurty.protocol=SSL\n",
          "app.properties:2: this setting is unknown; did you mean security.protocol?"},
         {"ssl.a.setting.of.the.future=1\n", "app.properties:1: this security setting is unknown"},
-        {"\xff\xfex", "app.properties: the file is UTF-16"}};
+        {"\xff\xfex", "app.properties: the text is UTF-16"}};
 
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {

@@ -1,6 +1,8 @@
 /* Options from environment variables, as Kafka's container images read them. */
 #include "broker/core/options/environment.h"
 
+#include "common/array_length.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -126,6 +128,7 @@ static void a_value_has_the_escapes_of_a_properties_file(void **state)
         {"a\\\\,b", "a\\,b", "note: "},
         {"a;\\\n   b;\\\r\n\tc", "a;b;c", "note: "},
         {"a\\n\\r\\t\\f\\u00e9\\ \\\"\\'\\=\\:", "a\n\r\t\f\xc3\xa9 \"'=:", "note: "},
+        {"\\#\\!\\ud83d\\ude00", "#!\xf0\x9f\x98\x80", "note: "},
         {"a\nb\\\\", "a\nb\\", "note: "},
         {"a\nb", "a\nb", ""},
     };
@@ -147,111 +150,49 @@ static void a_value_has_the_escapes_of_a_properties_file(void **state)
     assert_string_equal(read_one(fixture, "KAFKA_SCHEMA_REGISTRY_SSL_KEY_PASSWORD=a\\nb", PST_OK), "");
 }
 
-static void a_super_user_keeps_the_backslashes_of_its_name(void **state)
+static void every_setting_of_kafka_has_the_same_escapes(void **state)
 {
-    static const char *const cases[][2] = {
-        {"KAFKA_SUPER_USERS=User:CORP\\tom", "User:CORP\\tom"},
-        {"KAFKA_SUPER_USERS=User:CN=a\\=b,O=\\\"c\\\"", "User:CN=a\\=b,O=\\\"c\\\""},
-        {"KAFKA_SUPER_USERS=User:CN=a\\\\,b;\\\n User:c", "User:CN=a\\,b;User:c"},
-        {"KAFKA_SUPER_USERS=User:CN=CORP\\\\tom", "User:CN=CORP\\\\tom"},
-        {"KAFKA_SUPER_USERS=User:CORP\\u1234", "User:CORP\\u1234"},
-        {"KAFKA_SUPER_USERS=User:CORP\\ann;User:CN=a\\\\,b", "User:CORP\\ann;User:CN=a\\\\,b"},
-        {"KAFKA_SUPER_USERS=User:a; \\ User:b", "User:a;  User:b"},
-        {"KAFKA_SUPER_USERS=User\\:CN\\=a", "User:CN=a"},
-    };
     struct fixture *fixture = *state;
+    const struct broker_options *options = &fixture->options;
+    char *const variables[] = {
+        "KAFKA_SUPER_USERS=User\\:CN\\=a\\\\,b;\\\n User:CORP\\\\tom",
+        "KAFKA_SSL_PRINCIPAL_MAPPING_RULES=RULE:^CN=.*\\\\wa$/CORP\\\\\\\\$0/,\\nRULE:M\\u00fc/m/",
+        "KAFKA_CFG_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES=RULE:[1\\:$1](CORP\\\\\\\\web)",
+        "KAFKA_SSL_KEYSTORE_PASSWORD=x\\\\7\\=",
+        "KAFKA_LOGS_DIRS=/a\\\\b",
+        "KAFKA_CONFIG_PROVIDERS_ENV_PARAM_ALLOWLIST_PATTERN=^(\\\\w+|A\\\\\\\\b)$",
+        NULL};
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        read_one(fixture, cases[i][0], PST_OK);
-        assert_string_equal(fixture->options.super_users, cases[i][1]);
-    }
+    assert_int_equal(read_all(fixture, variables), PST_OK);
+    assert_string_equal(options->super_users, "User:CN=a\\,b;User:CORP\\tom");
+    assert_string_equal(options->ssl_principal_mapping_rules,
+                        "RULE:^CN=.*\\wa$/CORP\\\\$0/,\nRULE:M\xc3\xbc/m/");
+    assert_string_equal(options->sasl_kerberos_principal_to_local_rules, "RULE:[1:$1](CORP\\\\web)");
+    assert_string_equal(options->ssl_keystore_password, "x\\7=");
+    assert_string_equal(options->log_dirs, "/a\\b");
+    assert_string_equal(options_written(options, "config.providers.env.param.allowlist.pattern"),
+                        "^(\\w+|A\\\\b)$");
 }
 
-static void a_rule_that_can_match_stays_as_it_is(void **state)
+static void a_backslash_that_java_would_drop_is_refused(void **state)
 {
-    static const char *const cases[][2] = {
-        /* the variable's pattern, and the setting's if it differs */
-        {"^CN=([a-z\\\\., ]+)$", NULL},
-        {"^CN=((?:\\\\.|[a-z])*)", NULL},
-        {"^CN=(.*)$/\\$1/,RULE:(.*)", NULL},
-        {"^CN=([\\\\w.]+)$", "^CN=([\\w.]+)$"},
-        {"^CN=(.*) \\\\(a\\\\)$", "^CN=(.*) \\(a\\)$"},
-        {"^O=a$/b/,RULE:[ab]\\\\.(.*)", "^O=a$/b/,RULE:[ab]\\.(.*)"},
-        {"^CN=(.*),O=Acme\\\\,\\ Inc$", NULL},
-        {"^CN=(.*)\\\\, (.*)$", NULL},
-        {"^CN=(.*?)\\\\.*$", NULL},
-        {"^CN=(.*?)\\\\.+$", NULL},
-        {"^CN=CORP\\\\\\\\(\\w+)$", NULL},
-        {"^CN=((?:\\\\.|[^,])*)", NULL},
-        {"^CN=([^,\\\\]*(\\\\.[^,\\\\]*)*)", NULL},
-        {"^CN=(CORP)\\\\john$", NULL},
-        {"^CN=(.*)\\\\", NULL},
-        {"^CN=(.*?)\\\\web$", NULL},
-        {"^CN=.+\\\\svc-(.*)$", NULL},
-        {"^CN=(.*)\\\\, .*$/$1/,RULE:^CN=(CORP)\\\\svc$", NULL},
-        {"^.*\\\\bCN=([^,]+).*$", "^.*\\bCN=([^,]+).*$"},
-        {"^CN=(.*)\\\\d+$", "^CN=(.*)\\d+$"},
-        {"^CN=([^,]+)\\\\.example$", "^CN=([^,]+)\\.example$"},
-        {"^CN=(\\\\w+)$", "^CN=(\\w+)$"},
-        {"^CN=(.*)\\\\\\\\, .*$", "^CN=(.*)\\\\, .*$"},
-    };
-    struct fixture *fixture = *state;
+    static const char *const names[] = {"SSL_PRINCIPAL_MAPPING_RULES", "SUPER_USERS", "SSL_KEY_PASSWORD",
+                                        "LOGS_DIRS", "CFG_BROKER_RACK"};
+    static const char *const endings[] = {"\\w",   "\\$1",    "\\,b",       "\\.\\d", "\\users",
+                                          "\\u12", "\\u0000", "\\\xc3\xa9", "\\"};
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        bool stays = cases[i][1] == NULL;
-        char text[128];
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
+        for (size_t k = 0; k < ARRAY_LENGTH(endings); k++) {
+            const char *messages;
+            char text[128];
 
-        snprintf(text, sizeof text, "KAFKA_SSL_PRINCIPAL_MAPPING_RULES=RULE:%s/$1/", cases[i][0]);
-        assert_true(text_starts_with(read_one(fixture, text, PST_OK), stays ? "warning: " : "note: "));
-        snprintf(text, sizeof text, "RULE:%s/$1/", cases[i][stays ? 0 : 1]);
-        assert_string_equal(fixture->options.ssl_principal_mapping_rules, text);
-    }
-}
-
-static void a_kerberos_rule_that_works_stays_as_it_is(void **state)
-{
-    static const char *const cases[][2] = {
-        /* the variable, and the setting if it differs */
-        {"RULE:[1:$1](.*)s/(.+)/CORP\\\\$1/", NULL},
-        {"RULE:[1:$1](.*)s/\\\\.admin//", "RULE:[1:$1](.*)s/\\.admin//"},
-        {"RULE:[1:$1](.*@A\\\\.COM)s/(.+)/CORP\\\\\\\\$1/", "RULE:[1:$1](.*@A\\.COM)s/(.+)/CORP\\\\$1/"},
-        {"RULE:[1\\:$1](a\\\\.b)", "RULE:[1:$1](a\\.b)"},
-        {"RULE:[1:\\$1@\\$0](.*@A\\\\.COM)", "RULE:[1:$1@$0](.*@A\\.COM)"},
-        {"RULE:[1:$1](a)s/(.+)/CORP\\\\$1/,RULE:[1:$1](CORP\\\\web)", NULL},
-        {"RULE:[1:CORP\\$1](CORP\\\\svc.*)", NULL},
-        {"RULE:[2:$1](a),RULE:[1:$0\\$1](CORP\\\\web)", NULL},
-        {"RULE:[1:$1](.*)s/.*\\\\//", NULL},
-        {"RULE:[1:$1](CORP\\\\john),DEFAULT", NULL},
-    };
-    struct fixture *fixture = *state;
-
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        char text[128];
-
-        snprintf(text, sizeof text, "KAFKA_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES=%s", cases[i][0]);
-        read_one(fixture, text, PST_OK);
-        assert_string_equal(fixture->options.sasl_kerberos_principal_to_local_rules,
-                            cases[i][cases[i][1] != NULL]);
-    }
-}
-
-static void a_provider_keeps_the_pattern_and_the_path_that_work(void **state)
-{
-    static const char *const cases[][3] = {
-        /* the parameter, its value, the start of the message */
-        {"ENV_PARAM_ALLOWLIST_PATTERN", "^SECRET_\\w+$", ""},
-        {"ENV_PARAM_ALLOWLIST_PATTERN", "^SECRET_\\\\w+$", "note: "},
-        {"ENV_PARAM_ALLOWLIST_PATTERN", "^(SECRET|CORP\\\\john)$", "warning: "},
-        {"FILE_PARAM_ALLOWED_PATHS", "/run/a\\b", ""},
-    };
-
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const char *messages;
-        char variable[128];
-
-        snprintf(variable, sizeof variable, "KAFKA_CONFIG_PROVIDERS_%s=%s", cases[i][0], cases[i][1]);
-        messages = read_one(*state, variable, PST_OK);
-        assert_true(cases[i][2][0] == '\0' ? messages[0] == '\0' : text_starts_with(messages, cases[i][2]));
+            snprintf(text, sizeof text, "KAFKA_%s=tulip\\\\%s", names[i], endings[k]);
+            messages = read_one(*state, text, PST_INVALID);
+            snprintf(text, sizeof text, "error: KAFKA_%s: the backslash at byte 8 ", names[i]);
+            assert_true(text_starts_with(messages, text));
+            assert_non_null(strstr(messages, "double it"));
+            assert_null(strstr(messages, "tulip"));
+        }
     }
 }
 
@@ -262,10 +203,8 @@ int main(void)
         TEST(a_name_becomes_a_key_by_kafkas_rule),
         TEST(single_underscores_find_the_listener_and_the_mechanism),
         TEST(a_value_has_the_escapes_of_a_properties_file),
-        TEST(a_super_user_keeps_the_backslashes_of_its_name),
-        TEST(a_rule_that_can_match_stays_as_it_is),
-        TEST(a_kerberos_rule_that_works_stays_as_it_is),
-        TEST(a_provider_keeps_the_pattern_and_the_path_that_work),
+        TEST(every_setting_of_kafka_has_the_same_escapes),
+        TEST(a_backslash_that_java_would_drop_is_refused),
         TEST(unrelated_variables_are_ignored),
         TEST(every_bad_value_is_named_by_its_variable),
     };

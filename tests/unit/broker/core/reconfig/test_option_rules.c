@@ -254,10 +254,14 @@ static void files_of_other_editors_are_read(void **state)
     static const struct row refused[] = {
         {"\xef\xbb\xbflog.retention.hours=0\r\n", "log.retention.hours=0: expected"},
         {"# a comment\r\n\r\nlog.retention.hours=0\r\n", ":3: log.retention.hours=0: expected"},
-        {"\xff\xfel", "the file is UTF-16"},
+        {"\xff\xfel", "the text is UTF-16"},
+        {"super.users=User:M\xfcller\n", ":1: super.users is not UTF-8; convert"},
+        {"broker.rack=\\ud83d\n", ":1: broker.rack is not UTF-8"},
+        {"controller.quorum.fetch.timeout.ms=\xfc\n", "is not UTF-8"},
     };
     static const struct row taken[] = {
         {"\xef\xbb\xbf# a comment\r\nnum.partitions = 3 \r\n", ""},
+        {"# M\xfcller\nbroker.rack=M\xc3\xbcller\\ud83d\\ude00\n", ""},
     };
 
     (void)state;
