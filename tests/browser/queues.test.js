@@ -145,7 +145,7 @@ test('page through dead letters, and redrive or discard chosen ones', async () =
     await tile(page, 'Dead0');
     assert.deepEqual(cutOff, []);
   });
-  assert.equal(daemon.command(['queues', 'receive', 'failing', '-e']).trim(), 'job 101');
+  assert.equal(daemon.command(['queues', 'receive', 'failing', '-e', '--ack', 'accept']).trim(), 'job 101');
 });
 
 test("a queue's topics and group are marked", () =>

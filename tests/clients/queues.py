@@ -289,7 +289,8 @@ def apache_kafka(suite: Any) -> None:
         ours.cli("groups delete gone")
         fill_the_state(ours)
         assert ours.take("first", "first", "-c 1 --ack release") == "3"
-        member = subprocess.Popen([os.path.join(penstock.BUILD, "penstock"), "consume", "--share", "held", "gone", "-b", ours.address])
+        member = subprocess.Popen([os.path.join(penstock.BUILD, "penstock"), "consume", "--share", "held", "gone", "-b", ours.address],
+                                  stdout=subprocess.DEVNULL)
         try:
             wait_for(lambda: "held" in ours.cli("groups list") and ours.lag("held") == 0, "a member", SECONDS)
         finally:
@@ -310,7 +311,7 @@ def apache_kafka(suite: Any) -> None:
     def penstock_continues() -> None:
         broker.start()
         assert (ours.lag("first"), ours.lag("second")) == (4, 2)
-        assert (ours.take("first", "first", "-e"), ours.take("second", "first", "-e")) == ("6789", "89")
+        assert (ours.take("first", "first", "-e --ack accept"), ours.take("second", "first", "-e --ack accept")) == ("6789", "89")
         assert ours.take("full", "full", "-c 2") == "68"
         broker.stop()
 

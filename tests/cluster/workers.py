@@ -264,7 +264,7 @@ class Member:
         self.errors = open(self.log, "ab")
         self.process = subprocess.Popen(
             [os.path.join(penstock.BUILD, "penstock"), "consume", "-b", cluster.bootstrap(), "-G", group, "-o", "beginning", topic,
-             "-X", "session.timeout.ms=10000", "-X", "auto.commit.interval.ms=500"],
+             "--commit-unread", "-X", "session.timeout.ms=10000", "-X", "auto.commit.interval.ms=500"],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.errors)
         threading.Thread(target=self.read, daemon=True).start()
 

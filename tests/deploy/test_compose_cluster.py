@@ -28,7 +28,7 @@ def three_nodes_become_healthy():
     host.run(COMPOSE + "up -d --wait", seconds=600)
     poll(lambda: host.succeeds("for port in 9644 9645 9646; do curl -fs localhost:$port/health/ready; done"), "readiness")
     host.run("penstock topics create orders -p 6 -c compression.type=zstd -c compression.zstd.level=5; seq 100 | penstock produce -t orders")
-    host.run("penstock consume orders -G billing -o beginning -e")
+    host.run("penstock consume orders -G billing -o beginning -e --commit-unread")
     assert not re.findall(".*(?:has no effect|unknown option|NoClassDefFound|ClassNotFound).*", host.run(COMPOSE + "logs"))
 
 

@@ -16,13 +16,12 @@ static const char usage[] =
     "       penstock consume -G GROUP TOPIC... [OPTION]...\n"
     "       penstock consume --share GROUP TOPIC... [OPTION]...\n"
     "\n"
-    "Prints the value of each record, followed by a newline, or with -J each record "
-    "as a JSON object.  With -G\n"
-    "it joins a consumer group and continues from the group's committed offsets.  A printed record counts "
-    "as\n"
-    "delivered once the reader of the output has taken it, even if that reader then crashes or stops\n"
-    "early, so use -c N instead of head.  With --exec, a record is finished only when its command has\n"
-    "succeeded.  A run that commits nothing fails if a signal comes before the end that -e or -o sets.\n"
+    "Prints the value of each record, followed by a newline, or with -J each record as a JSON object.\n"
+    "With -G it joins a consumer group and continues from the group's committed offsets.\n"
+    "A record is committed or acknowledged once it is printed, and in a file also synced.  The reader of\n"
+    "a pipe or a socket may never handle it, so there the command needs -c N, --commit-unread or --ack.\n"
+    "With --exec, a record is finished only when its command has succeeded.\n"
+    "A run that commits nothing fails if a signal comes before the end that -e or -o sets.\n"
     "A TOPIC that starts with ^ is a regular expression, which must match a topic's whole name.\n";
 
 static const char examples[] =
@@ -37,8 +36,7 @@ static const char examples[] =
     "  penstock consume orders -s value=avro               # with the broker's schema registry\n"
     "  penstock consume orders --proto shop.proto --message Order\n"
     "  penstock consume --share workers orders             # a queue: each record goes to one member\n"
-    "  penstock consume -G archive -o beginning orders -e -D '' --exec 'cat > "
-    "order-$PENSTOCK_RECORD_OFFSET'\n"
+    "  penstock consume -G archive -o beginning orders -e -D '' --exec 'cat > $PENSTOCK_RECORD_OFFSET'\n"
     "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";
 
 bool consume_add_name(struct consume *consume, const char *text)
@@ -165,42 +163,38 @@ static const struct cli_flag flags[] = {
     {0, "share", "GROUP", CLI_TEXT(struct consume, share), NULL,
      "join this share group, in which each record goes to one member; -e exits when the group has no lag"},
     {0, "ack", "HOW", CLI_TEXT(struct consume, ack), NULL,
-     "with --share: accept (default), release or reject each record once the reader has taken it"},
+     "with --share: accept (default), release or reject each record once it is printed, even if the output "
+     "is a pipe whose reader never handles it"},
     {0, "exec", "COMMAND", CLI_CALL(take_exec_command), NULL,
-     "With -G or --share: run this shell command for each record. Its standard input has the "
-     "value, as a line with -D '\\n' or as the exact bytes with -D ''; without that choice, the form is a "
-     "guess, which is not stable. The rest is in $PENSTOCK_RECORD_KEY, "
-     "_OFFSET, _HEADER_NAME and so on. Only exit status 0 finishes a record. After a failure, -G stops at "
-     "the record, and --share retries it up to the group's limit, by default 5 attempts. A share group "
-     "without a dead letter topic then drops the record"},
+     "With -G or --share: run this shell command for each record. Its standard input has the value, in the "
+     "form that you must choose: -D '\\n' for a line, -D '' for the exact bytes, -J or -f. The rest is in "
+     "$PENSTOCK_RECORD_KEY, _OFFSET, _HEADER_NAME and so on. Only exit status 0 finishes a record. After a "
+     "failure, -G stops at the record, and --share retries it up to the group's limit, by default 5 "
+     "attempts. A share group without a dead letter topic then drops the record"},
     {'j', "jobs", "N", CLI_NUMBER(struct consume, jobs, 1, EXEC_JOBS_MAX), NULL,
      "with --exec: run up to N commands at a time, which may end in any order (default: 1)"},
     {'p', "partition", "LIST", CLI_CALL(take_consumed_partitions), NULL,
      "read only these partitions, such as 0,2,4-7 (default: all, also those that are added later)"},
     {'o', "offset", "WHERE", CLI_CALL(consume_take_offset), NULL,
      "start at beginning, end (default), stored, N, -N (N before the end) or s@WHEN; stop before :N, :end or "
-     "e@WHEN; "
-     "or both, as in 5:10. WHEN is 2024-05-01T13:00, -1h or milliseconds since 1970. With -G, beginning and "
-     "end "
-     "apply only to partitions without a committed offset"},
+     "e@WHEN; or both, as in 5:10. WHEN is 2024-05-01T13:00, -1h or milliseconds since 1970. With -G, "
+     "beginning and end apply only to partitions without a committed offset"},
     {0, "where", "EXPRESSION", CLI_CALL(take_where_expression), NULL,
      "only the records that match, such as \"total > 100 and customer.city = 'Oslo'\". Fields are those of a "
-     "JSON or decoded value, "
-     "key, header.NAME, partition, offset and timestamp. Comparisons are = != < <= > >= contains matches "
-     "exists, joined by and, or, not. "
-     "-c counts the matches. With -G, the other records are committed as read, and run no command"},
+     "JSON or decoded value, key, header.NAME, partition, offset and timestamp. Comparisons are = != < <= > "
+     ">= contains matches exists, joined by and, or, not. -c counts the matches. With -G, the other records "
+     "are committed as read, and run no command"},
     {'c', "count", "N", CLI_NUMBER(struct consume, count, 1, INT64_MAX), NULL, "exit after N records"},
     {'e', "exit", NULL, CLI_SWITCH(struct consume, exit_at_end), NULL,
      "exit when the end of every partition is reached"},
     {0, "commit-unread", NULL, CLI_SWITCH(struct consume, commits_unread), NULL,
-     "with -G: what is still in the pipe when the command exits stays committed, even if the reader then "
-     "dies"},
+     "with -G or -o stored: commit each record once it is written to a pipe or a socket, so that the group "
+     "skips it if the reader stops early or crashes"},
     {0, "timeout", "DURATION", CLI_DURATION(struct consume, timeout_ms, 1, INT64_MAX / 2000), NULL,
      "stop after this time; the exit status is 1 if -e, -c or the end of -o was not reached by then"},
     {'f', "format", "FORMAT", CLI_TEXT(struct consume, printer.format), NULL,
-     "%t topic, %p partition, %o offset, %T timestamp, %k key, %s or %v value, %K and %S their lengths (-1: "
-     "null), "
-     "%R value length as 4 bytes, %h headers, %% percent, and the escapes \\n \\r \\t \\0 \\xNN. "
+     "%t topic, %p partition, %o offset, %T timestamp, %k key, %s or %v value, %K and %S their lengths "
+     "(-1: null), %R value length as 4 bytes, %h headers, %% percent, and the escapes \\n \\r \\t \\0 \\xNN. "
      "{hex} or {base64} may follow %k, %s and %h. %T{iso} and %T{strftime:%H:%M} are dates in UTC"},
     {'K', "key-delimiter", "S", CLI_TEXT(struct consume, printer.key_delimiter), NULL,
      "print the key and S before the value"},
@@ -215,8 +209,8 @@ static const struct cli_flag flags[] = {
     {'r', "registry", "URL", CLI_TEXT(struct consume, deserializers.registry), NULL,
      "the schema registry (default: the setting schema.registry.url); without -s, it implies -s auto"},
     {0, "proto", "PATHS", CLI_TEXT(struct consume, deserializers.proto), NULL,
-     "decode Protobuf without a registry, from .proto files, directories or descriptor sets, separated by "
-     "commas"},
+     "decode Protobuf without a registry, from .proto files, directories or descriptor sets, "
+     "separated by commas"},
     {0, "message", "NAME", CLI_TEXT(struct consume, deserializers.messages[RECORD_VALUE]), NULL,
      "with --proto: the message in the values, or TOPIC=NAME,... for several topics"},
     {0, "key-message", "NAME", CLI_TEXT(struct consume, deserializers.messages[RECORD_KEY]), NULL,
@@ -225,6 +219,23 @@ static const struct cli_flag flags[] = {
      "include records of open and aborted transactions"},
     {'u', "uncommitted", NULL, CLI_CALL(take_short_uncommitted), NULL, NULL},
 };
+
+int consume_check_output(const struct consume *consume)
+{
+    bool is_pipe = consume->tracker.kind == OUTPUT_PIPE, is_share = consume->share != NULL;
+
+    if ((!is_pipe && consume->tracker.kind != OUTPUT_SOCKET) || consume->exec != NULL ||
+        consume->cli.dry_run || consume->count > 0 || consume->commits_unread || consume->ack != NULL)
+        return CLI_OK;
+    return cli_usage(
+        &consume->cli,
+        "the output is a %s, whose reader may stop before it has handled the %s records. Use "
+        "%s--exec COMMAND to finish a record only when its command has succeeded, > FILE to keep "
+        "the records, -c N to take only N, or %s to accept that loss",
+        is_pipe ? "pipe" : "socket", is_share ? "acknowledged" : "committed",
+        is_share || consume->group != NULL ? "" : "-G GROUP with ",
+        is_share ? "--ack accept" : "--commit-unread");
+}
 
 static int configure_consume(struct consume *consume)
 {
@@ -236,6 +247,8 @@ static int configure_consume(struct consume *consume)
     cli->uses_group =
         consume->group != NULL || (consume->from == FROM_OFFSET && consume->from_value == PST_OFFSET_STORED);
     consume->commits = cli_commits(cli);
+    if (consume->commits && consume_check_output(consume) != CLI_OK)
+        return CLI_USAGE;
     if (!consume->commits && cli_reads_as_group(cli) && !consume->has_made_up_group)
         cli_error(cli, "the settings have enable.auto.commit=false, so this run commits nothing, and the "
                        "group's offsets stay as they are");
@@ -394,8 +407,6 @@ int consume_run_and_free(struct consume *consume, int code)
         code = CLI_FAILED;
     deserializers_close(&consume->deserializers);
     pst_consumer_free(consume->consumer);
-    consume->consumer = NULL;
-    consume_rewind_later(consume);
     for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
         free(part);
     hashmap_free(consume->parts);

@@ -25,20 +25,15 @@ struct consumed_partition {
     int64_t stop; /* first offset not to print; INT64_MAX: no limit */
 
     /* only if the command commits */
-    uint16_t generation; /* changes when the reading starts anew, so that older output is not committed */
-    int64_t first, next; /* the offsets that this generation has printed; -1: none */
-    int64_t delivered;   /* the offset after the last record that counts as delivered; -1: none */
+    int64_t first;       /* the first offset that was printed since the reading last started anew; -1: none */
+    int64_t next;        /* the offset after the last record that was written since then; -1: none */
     uint32_t last_stamp; /* the low bits of that record's timestamp */
+    bool needs_mark;     /* the library has not been told of `next` */
     bool resumes;        /* it was revoked, and may not be committed up to `next`; see consume_skip_printed */
     int64_t resumed_at;  /* the first offset that was polled since; -1: none */
-    /* The highest `next` of the earlier generations; -1: none, or the log has changed since.  The commit of
+    /* The highest `next` of the earlier readings; -1: none, or the log has changed since.  The commit of
      * their records may have failed, so the command succeeds only if the group gets this far. */
     int64_t earlier_next;
-    /* The last run of offsets whose records went to this command's output and to no other member.  own_end is
-     * INT64_MAX while the run goes on.  A commit may reach own_end, because it passes transaction markers. */
-    int64_t own_start, own_end;
-    int64_t unread; /* the first offset that was committed but that a dead reader did not take; -1: none */
-    int64_t unread_end; /* the offset after the last of those records */
 
     /* only with --exec */
     int64_t job_count; /* the jobs that it has had */
@@ -78,14 +73,13 @@ struct consume {
     int64_t idle_ms;     /* the reading ends after this time without a record; 0: never */
     bool exit_at_end;
     int64_t timeout_ms;  /* the limit for the whole command; 0: none */
-    bool commits_unread; /* what is left in the pipe at the end stays committed even if the reader dies */
+    bool commits_unread; /* the user lets it commit records that it has written to a pipe or a socket */
 
     struct pst_consumer *consumer;
     bool commits;
     bool has_joined;                        /* the group has made an assignment, which may be empty */
     bool has_read;                          /* a poll has returned a record, or the end of a partition */
     bool is_skipping;                       /* the last poll returned only records that were printed before */
-    bool has_rewound;                       /* the reader died before the consumer was closed */
     bool is_paused;                         /* all partitions are; see consume_pause */
     bool knows_topics;                      /* the partitions that existed at the start */
     bool began_at_end;                      /* in at least one partition */
@@ -97,8 +91,14 @@ struct consume {
     int64_t silent_since_us; /* the brokers have not responded since then; 0: they respond */
     size_t partition_total;  /* of the topics, at the last check */
     struct output_tracker tracker;
-    struct consume_filter *filter; /* NULL without --where */
-    struct exec_pool *pool;        /* NULL without --exec */
+    struct printed_record {
+        int64_t offset;
+        uint32_t stamp;                    /* the low bits of its timestamp */
+        bool is_passed;                    /* by --where, so it has no output */
+    } batch[OUTPUT_TRACKER_RECORDS];       /* the records that `tracker` has noted */
+    struct consumed_partition *batch_part; /* theirs; NULL: it was taken away */
+    struct consume_filter *filter;         /* NULL without --where */
+    struct exec_pool *pool;                /* NULL without --exec */
     struct hashmap *parts;
     size_t assigned_count, ended_count;
     struct cli_progress progress;
@@ -122,6 +122,9 @@ int consume_run_and_free(struct consume *consume, int code);
 /* Adds a topic, or a pattern that starts with ^.  `text` is borrowed. */
 bool consume_add_name(struct consume *consume, const char *text);
 bool consume_add_range(struct consume *consume, int64_t first, int64_t last);
+/* Call if the command commits or acknowledges.  Refuses to do so into a pipe or a socket, unless the user has
+ * given -c or has asked for it. */
+int consume_check_output(const struct consume *consume);
 /* Returns whether a signal, a failure or --timeout ends the command.  The last is a failure too, unless the
  * command is endless. */
 bool consume_must_stop(struct consume *consume);
@@ -192,8 +195,6 @@ bool consume_subscribe(struct consume *consume);
 void consume_pause(struct consume *consume, bool is_paused);
 /* Applies a change of is_held. */
 void consume_pause_part(const struct consume *consume, const struct consumed_partition *part);
-/* Returns the group's offset for the partition, or -1 if it has none. */
-int64_t consume_find_committed(const struct pst_group_offsets *found, const char *topic, int32_t partition);
 /* Returns true, and says so, if the group has given every partition to other members. */
 bool consume_is_spare(struct consume *consume);
 /* Commits and leaves the group.  Fails unless every printed record is committed. */
@@ -207,28 +208,20 @@ void consume_track(struct consume *consume, struct consumed_partition *part,
 /* The reading of the partition starts anew, so its earlier output must not be committed any more.  That
  * output still counts in consume_close. */
 void consume_forget_printed(struct consumed_partition *part);
-/* Lets the library commit the records that the reader has taken since the last call.  Returns their number.
- */
-size_t consume_mark_taken(struct consume *consume);
+/* Call after each write. */
+void consume_note_written(struct consume *consume);
 /* Forgets the printed records of which no byte is written yet. */
 void consume_drop_unwritten(struct consume *consume);
-/* Call before the last commit of the partitions that are no longer `assigned`, or with `is_end` before that
- * of all.  If the reader is alive, their records in the pipe count as delivered, and those that are not
- * written yet are dropped. */
-void consume_mark_written(struct consume *consume, bool is_end);
+/* Call when batch_part is taken away.  Drops the unwritten records, which the new owner prints.  A record
+ * that is partly written will be finished, and counts as delivered. */
+void consume_end_batch(struct consume *consume);
+/* Syncs the output, and then lets the library commit the written records.  A failure sets tracker.failed. */
+void consume_mark_delivered(struct consume *consume);
 /* If the commit before a rebalance fails, a partition that comes back would repeat its last records.  Returns
  * how many of these polled records to leave out.  `count` is 0 at the partition's end.  Sets is_skipping if
  * the caller must ignore the whole poll. */
 size_t consume_skip_printed(struct consume *consume, struct consumed_partition *part,
                             const struct pst_message *messages, size_t count);
-
-/* consume_rewind.c: records that were committed, and whose reader then died. */
-
-/* Call before the consumer is closed.  If the reader has died, seeks back in the assigned partitions. */
-void consume_rewind_assigned(struct consume *consume);
-/* Call last, after the consumer is freed.  Rewinds the other partitions if the reader has died.  If it lives
- * and has not taken all records, leaves a process behind that does so when it dies. */
-void consume_rewind_later(struct consume *consume);
 
 /* consume_share.c: the whole command for --share. */
 

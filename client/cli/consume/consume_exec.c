@@ -1,36 +1,30 @@
 /* penstock consume --exec: runs a command for each record.  Only exit status 0 finishes a record. */
 #include "client/cli/consume/consume.h"
 #include "client/cli/consume/exec_pool.h"
-#include "client/cli/consume/shell_reads.h"
 #include "common/minmax.h"
 
 /* A rebalance waits this long for a running command: a week.  The session of a dead member still expires. */
 #define EXEC_POLL_INTERVAL_MS "604800000"
 
-/* A format ignores the delimiter, so -D '\n' gives no line there. */
-static bool is_input_ending_chosen(const struct printer *printer)
+/* A loop with `read` skips a value that lacks a newline, and a newline damages a binary value, so neither
+ * form can be the default.  A format ignores the delimiter, so -D '\n' would give no line there. */
+static int check_input_form(const struct consume *consume)
 {
+    const struct printer *printer = &consume->printer;
     const struct format_piece *last =
         printer->parsed.count > 0 ? &printer->parsed.pieces[printer->parsed.count - 1] : NULL;
 
-    return printer->json || (last != NULL && last->code == 0 && str_ends_with(last->text, "\n")) ||
-           (printer->delimiter != NULL && (printer->format == NULL || printer->delimiter[0] == '\0'));
-}
-
-/* Scripts that were written for 0.7.0 give no -D, and rely on the search for `while read`.  If that misses a
- * loop, the notice is the only sign of the skipped records, so -q does not hide it. */
-static void choose_input_ending(struct consume *consume)
-{
-    struct printer *printer = &consume->printer;
-
-    if (is_input_ending_chosen(printer))
-        return;
-    printer->after_value.length = 0;
-    consume->pool->ends_lines = shell_reads_lines(consume->exec, true);
-    cli_error(&consume->cli, "the command gets %s; %s",
-              consume->pool->ends_lines ? "each text value as a line, because it seems to use `read`"
-                                        : "each value without a newline, which `while read` would skip",
-              exec_input_advice(printer));
+    if (printer->json || (last != NULL && last->code == 0 && str_ends_with(last->text, "\n")))
+        return CLI_OK;
+    if (printer->format == NULL && printer->delimiter == NULL)
+        return cli_usage(&consume->cli,
+                         "--exec needs the form of its command's input: add -D '\\n' for a line, "
+                         "or -D '' for the exact bytes; -J and -f also give a form");
+    if (printer->format != NULL && str_of(printer->delimiter).length > 0)
+        return cli_usage(&consume->cli,
+                         "--exec takes its input's form from -f; remove -D, and end the format "
+                         "with \\n if the command reads a line");
+    return CLI_OK;
 }
 
 /* The name may have a directory and a version, as /usr/bin/python3.12 does. */
@@ -77,7 +71,7 @@ int consume_exec_open(struct consume *consume)
             cli, "--ack and --commit-unread cannot be used with --exec, where the exit status decides");
     if (consume->exec[strspn(consume->exec, " \t\n")] == '\0')
         return cli_usage(cli, "--exec: the command is empty, so it would finish every record");
-    if (check_exec_quotes(consume) != CLI_OK)
+    if (check_exec_quotes(consume) != CLI_OK || check_input_form(consume) != CLI_OK)
         return CLI_USAGE;
     consume->jobs = max_i64(consume->jobs, 1);
     deserializers_require(&consume->deserializers, printer_decodes(&consume->printer, 'k'),
@@ -96,7 +90,6 @@ int consume_exec_open(struct consume *consume)
     if (consume->pool == NULL)
         return CLI_FAILED;
     consume->pool->keeps_dead_letters = consume->is_queue;
-    choose_input_ending(consume);
     return CLI_OK;
 }
 

@@ -38,8 +38,7 @@ static void mark_group_record(struct consume *consume, const struct pst_message 
     }
 }
 
-/* The commit may fail, as after the member's expulsion.  The pool then knows the record when it comes again.
- */
+/* The commit may fail, as after the member's expulsion.  If the record comes again, the pool knows it. */
 static void finish_group_job(struct consume *consume, struct exec_job *job)
 {
     mark_group_record(consume, &job->message.record);

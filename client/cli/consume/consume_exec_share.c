@@ -7,10 +7,9 @@
 
 #define SHARE_POLL_RECORDS 64
 #define SHARE_WAIT_MS      100 /* for a command, between two looks at the locks */
-#define SHARE_LOOK_MS                                                                                        \
-    10 /* the share consumer has no descriptor, so it waits for records and commands in turn */
-#define EXTRA_JOBS_MAX 4    /* for each lost lock; see count_wanted_jobs */
-#define SPARE_JOB_MS   1000 /* see give_back_spare_jobs */
+#define SHARE_LOOK_MS      10 /* the consumer has no descriptor, so it waits for records and commands in turn */
+#define EXTRA_JOBS_MAX     4    /* for each lost lock; see count_wanted_jobs */
+#define SPARE_JOB_MS       1000 /* see give_back_spare_jobs */
 
 /* If the acknowledgement fails, the pool knows the record when it comes again. */
 static void accept_share_job(struct consume *consume, struct pst_share_consumer *consumer,

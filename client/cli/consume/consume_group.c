@@ -43,7 +43,9 @@ void consume_pause(struct consume *consume, bool is_paused)
             consume_pause_part(consume, part);
 }
 
-int64_t consume_find_committed(const struct pst_group_offsets *found, const char *topic, int32_t partition)
+/* Returns the group's offset for the partition, or -1 if it has none. */
+static int64_t find_committed_offset(const struct pst_group_offsets *found, const char *topic,
+                                     int32_t partition)
 {
     size_t low = 0, high = found->count;
 
@@ -76,7 +78,7 @@ static void start_added_partitions(struct consume *consume, const struct pst_par
     for (const struct pst_partition_name *it = partitions; it < partitions + count; it++) {
         int64_t low, high;
 
-        if (consume_find_committed(found, it->topic, it->partition) >= 0)
+        if (find_committed_offset(found, it->topic, it->partition) >= 0)
             continue;
         consume->began_at_end = true;
         if (!consume_part(consume, it->topic, it->partition)->existed && consume->commits)
@@ -88,8 +90,8 @@ static void start_added_partitions(struct consume *consume, const struct pst_par
             cli_error(
                 &consume->cli,
                 "%s %d: the group has no offset for this partition, so offsets %lld to %lld are skipped. "
-                "To read them, run: penstock consume %s -p %d -o %lld:%lld. To prevent this, always give -o "
-                "beginning",
+                "To read them, run: penstock consume %s -p %d -o %lld:%lld. "
+                "To prevent this, always give -o beginning",
                 it->topic, it->partition, (long long)low, (long long)high - 1, it->topic, it->partition,
                 (long long)low, (long long)high);
     }
@@ -118,8 +120,7 @@ static void take_consumed_parts(struct consume *consume, const struct pst_partit
 }
 
 /* The commit that follows may fail, so a partition that comes back resumes after its printed records.  After
- * a loss, however, an operator may have rewound the group, and only records in the pipe are a reason to
- * resume. */
+ * a loss, however, an operator may have rewound the group. */
 static void leave_consumed_parts(struct consume *consume, const struct pst_partition_name *partitions,
                                  size_t count, bool are_lost)
 {
@@ -129,11 +130,12 @@ static void leave_consumed_parts(struct consume *consume, const struct pst_parti
         if ((part = consume_part(consume, partitions[i].topic, partitions[i].partition)) == NULL)
             return;
         consume_set_part(consume, part, false, false);
-        part->resumes |= are_lost && part->delivered < part->next;
+        if (part == consume->batch_part)
+            consume_end_batch(consume);
     }
     if (consume->pool != NULL)
         consume_exec_await_revoked(consume);
-    consume_mark_written(consume, false);
+    consume_mark_delivered(consume);
     for (size_t i = 0; i < count && !are_lost; i++) {
         part = consume_part(consume, partitions[i].topic, partitions[i].partition);
         part->resumes |= part->next >= 0;
@@ -222,8 +224,7 @@ static size_t count_partitions_of_others(const struct consume *consume, const st
     return count;
 }
 
-/* An empty assignment proves nothing, because a cooperative rebalance hands partitions over in a second step.
- */
+/* An empty assignment proves nothing, because a cooperative rebalance hands partitions over in two steps. */
 bool consume_is_spare(struct consume *consume)
 {
     const struct pst_membership *self = NULL;
@@ -308,9 +309,8 @@ bool consume_close(struct consume *consume)
     bool is_hurried = interrupt_signal() != 0 || consume->printed == 0 || consume->has_failed, committed;
     struct pst_error error;
 
-    consume_mark_written(consume, true);
+    consume_mark_delivered(consume);
     committed = check_former_partitions(consume);
-    consume_rewind_assigned(consume);
     if (pst_consumer_close(consume->consumer, is_hurried ? CLI_CONNECT_MS : CLI_TIMEOUT_MS, &error) != 0) {
         cli_error(&consume->cli,
                   "the offsets may not be committed, so the next run may repeat records: %s (%s)", error.text,

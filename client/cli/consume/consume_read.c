@@ -1,15 +1,15 @@
 /* penstock consume: polls records and prints them, as fast as the reader of standard output takes them. */
 #include "client/cli/consume/consume.h"
-#include "client/cli/consume/pipeline.h"
 #include "client/cli/core/interrupt.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <string.h>
 
-#define POLL_RECORDS 512
-#define WRITE_BYTES  (64u << 10) /* it collects this much output only while more records are ready */
-#define LAST_WAIT_MS 1000        /* for the reader to take another record; see await_output_reader */
+#define WRITE_BYTES      (64u << 10) /* it collects this much output only while more records are ready */
+#define LAST_WAIT_MS     1000        /* then the command says that it waits for its reader */
+#define MARK_INTERVAL_MS 1000 /* or auto.commit.interval.ms if that is less; each mark costs a file a sync   \
+                               */
 
 /* An open transaction holds back all later records, so the partition may look shorter than it is.  Only a
  * command that commits gets those records in its next run, so only there does -q hide the message. */
@@ -89,12 +89,15 @@ bool consume_print(struct consume *consume, const struct pst_message *record)
 static bool write_consumed(struct consume *consume, int timeout_ms)
 {
     const struct buf *out = &consume->tracker.out;
+    bool is_written;
 
     if (consume->progress.shown && consume->printer.escapes && out->length > 0) {
         cli_progress_end(&consume->progress);
         consume->progress.shown = out->at[out->length - 1] == '\n';
     }
-    return output_tracker_write(&consume->tracker, timeout_ms);
+    is_written = output_tracker_write(&consume->tracker, timeout_ms);
+    consume_note_written(consume);
+    return is_written;
 }
 
 static void print_consumed(struct consume *consume, struct consumed_partition *part,
@@ -109,10 +112,8 @@ static void print_consumed(struct consume *consume, struct consumed_partition *p
         if (messages[i].offset < start)
             continue;
         verdict = consume_where_test(consume, &messages[i]);
-        if (verdict == CONSUME_STOPS || (verdict == CONSUME_TAKES && !consume_print(consume, &messages[i]))) {
-            part->own_end = min_i64(part->own_end, messages[i].offset);
+        if (verdict == CONSUME_STOPS || (verdict == CONSUME_TAKES && !consume_print(consume, &messages[i])))
             return;
-        }
         if (consume->commits)
             consume_track(consume, part, &messages[i], verdict == CONSUME_PASSES);
         else if (consume->tracker.out.length >= WRITE_BYTES)
@@ -129,7 +130,7 @@ static void print_consumed(struct consume *consume, struct consumed_partition *p
 
 bool consume_poll(struct consume *consume, int64_t timeout_ms, size_t room)
 {
-    struct pst_message messages[POLL_RECORDS];
+    struct pst_message messages[OUTPUT_TRACKER_RECORDS];
     struct consumed_partition *part;
     struct pst_error error;
     size_t count = 0, skipped;
@@ -185,7 +186,8 @@ bool consume_is_done(struct consume *consume)
 static bool read_all(struct consume *consume)
 {
     struct output_tracker *tracker = &consume->tracker;
-    int64_t active_us = cli_now_us();
+    int64_t mark_ms = min_i64(cli_setting_number(&consume->cli, "auto.commit.interval.ms"), MARK_INTERVAL_MS);
+    int64_t active_us = cli_now_us(), marked_us = active_us;
     bool is_full = false;
 
     while (!consume->has_reached_end && (is_full || !consume_is_done(consume)) &&
@@ -196,17 +198,18 @@ static bool read_all(struct consume *consume)
         consume->is_skipping = false;
         consume_pause(consume, is_full);
         if ((!is_full || consume->is_paused) &&
-            !consume_poll(consume, was_writing ? 0 : CONSUME_POLL_MS, POLL_RECORDS))
+            !consume_poll(consume, was_writing ? 0 : CONSUME_POLL_MS, OUTPUT_TRACKER_RECORDS))
             return false;
         if (consume->is_skipping)
             continue;
-        if (consume->printed == before || consume->commits || is_full || tracker->out.length >= WRITE_BYTES) {
+        if (consume->printed == before || consume->commits || is_full || tracker->out.length >= WRITE_BYTES)
             is_full = !write_consumed(consume, CONSUME_POLL_MS);
-            consume_mark_taken(consume);
-        }
         now_us = cli_now_us();
-        if (tracker->failed || (consume->printed == before && !output_tracker_has_reader(tracker)) ||
-            (now_us >= consume->topic_check_us && !consume_check_topics(consume)))
+        if (consume->commits && now_us - marked_us >= mark_ms * 1000) {
+            consume_mark_delivered(consume);
+            marked_us = cli_now_us();
+        }
+        if (tracker->failed || (now_us >= consume->topic_check_us && !consume_check_topics(consume)))
             return false;
         if (consume->filter != NULL)
             consume_where_show_progress(consume);
@@ -224,34 +227,6 @@ static bool read_all(struct consume *consume)
     return !consume->has_failed;
 }
 
-/* A shell waits for the last stage of a pipeline anyway, and its exit may end a container with all its
- * processes.  So in a pipeline, the command stays until the reader has emptied the pipe or has died.  Any
- * other reader may be waiting for the command's exit, so the command stays only while that reader takes
- * records. */
-static void await_output_reader(struct consume *consume)
-{
-    struct output_tracker *tracker = &consume->tracker;
-    bool is_in_pipeline = false, has_explained = false;
-    struct pst_message none;
-
-    consume_pause(consume, true);
-    while (!output_tracker_drain(tracker, LAST_WAIT_MS) && !tracker->failed && !consume->commits_unread) {
-        bool is_reading = consume_mark_taken(consume) > 0;
-
-        is_in_pipeline = is_in_pipeline || pipeline_has_next_stage();
-        if (!is_in_pipeline &&
-            (!is_reading || interrupt_signal() != 0 || consume->has_failed || consume->timeout_ms > 0))
-            return;
-        if (interrupt_signal() != 0 && !has_explained) {
-            cli_error(&consume->cli, "waiting for the reader to empty the pipe; after a second signal, the "
-                                     "next run may repeat records");
-            has_explained = true;
-        }
-        if (consume->is_paused)
-            pst_consumer_poll(consume->consumer, 0, &none, NULL);
-    }
-}
-
 int consume_read(struct consume *consume)
 {
     struct output_tracker *tracker = &consume->tracker;
@@ -267,7 +242,5 @@ int consume_read(struct consume *consume)
     }
     while (!write_consumed(consume, CONSUME_POLL_MS) && !tracker->failed)
         continue;
-    if (consume->commits)
-        await_output_reader(consume);
     return ok && !tracker->failed ? CLI_OK : CLI_FAILED;
 }

@@ -1,5 +1,5 @@
-/* penstock consume as a member of a share group. It acknowledges a record only when the reader of standard
- * output has taken it. */
+/* penstock consume as a member of a share group.  It acknowledges a record once that is written, and in a
+ * file also synced. */
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/print.h"
@@ -11,13 +11,11 @@
 #include <signal.h>
 #include <string.h>
 
-#define SHARE_RECORDS_MAX 512
-#define UNKNOWN_LAG_US    2000000 /* a new group gets this time to take its position in each partition */
-#define STOP_CHECK_MS     1000
-#define SLOW_READER_US    5000000 /* then a command with an end says that it waits for its reader */
+#define UNKNOWN_LAG_US  2000000 /* a new group gets this time to take its position in each partition */
+#define STOP_CHECK_MS   1000
 /* It takes more records at a time while the reader needs less than this for them, and otherwise fewer. So a
  * slow reader does not hold records that other members could work on. */
-#define QUICK_READER_US   100000
+#define QUICK_READER_US 100000
 
 struct share_reader {
     struct consume *consume;
@@ -25,10 +23,9 @@ struct share_reader {
     enum pst_acknowledgement ack;
     bool has_failed; /* to acknowledge a record */
     bool may_renew;
-    struct pst_share_message messages[SHARE_RECORDS_MAX];
+    struct pst_share_message messages[OUTPUT_TRACKER_RECORDS];
     size_t count;
     size_t acknowledged;
-    int64_t acknowledged_bytes; /* of all output */
 };
 
 static int configure_share_reader(struct share_reader *reader)
@@ -42,7 +39,7 @@ static int configure_share_reader(struct share_reader *reader)
     if (consume->group != NULL || consume->range_count > 0)
         return cli_usage(&consume->cli, "-G and -p cannot be used with --share");
     if (consume->commits_unread)
-        return cli_usage(&consume->cli, "--commit-unread cannot be used with --share");
+        return cli_usage(&consume->cli, "--commit-unread cannot be used with --share; give --ack accept");
     if (consume->start != NULL || consume->until != UNTIL_STOPPED)
         return cli_usage(
             &consume->cli,
@@ -63,7 +60,8 @@ static int configure_share_reader(struct share_reader *reader)
         if (consume->texts[i][0] == '^')
             return cli_usage(&consume->cli, "%s: a share group cannot subscribe to a pattern",
                              consume->texts[i]);
-    return cli_override(&consume->cli, "group.id", consume->share, "with --share") &&
+    return consume_check_output(consume) == CLI_OK &&
+                   cli_override(&consume->cli, "group.id", consume->share, "with --share") &&
                    cli_override(&consume->cli, "allow.auto.create.topics", "false", "with --share")
                ? CLI_OK
                : CLI_USAGE;
@@ -133,17 +131,14 @@ bool consume_outlasts_share_error(const struct consume *consume, const struct ps
     return consume->printed > 0 && consume_is_endless(consume) && !pst_err_is_fatal(error->code);
 }
 
-/* Returns how many records the reader has not taken yet. */
-static size_t acknowledge_taken_records(struct share_reader *reader)
+static void acknowledge_written_records(struct share_reader *reader)
 {
-    size_t taken;
-    const struct output_tracker_record *records = output_tracker_taken(&reader->consume->tracker, &taken);
+    struct output_tracker *tracker = &reader->consume->tracker;
 
-    if (taken > 0)
-        reader->acknowledged_bytes = records[taken - 1].end;
-    while (taken-- > 0)
+    if (!output_tracker_sync(tracker))
+        return;
+    while (reader->acknowledged < tracker->written_count)
         pst_share_acknowledge(reader->consumer, &reader->messages[reader->acknowledged++], reader->ack, NULL);
-    return reader->count - reader->acknowledged;
 }
 
 static pst_err_t commit_share_records(struct share_reader *reader)
@@ -179,53 +174,41 @@ static bool undo_share_records(struct share_reader *reader, size_t first)
     return code != PST_ERR_TIMED_OUT;
 }
 
-/* Closing would count the deliveries that the reader never saw, and those that no poll has returned.  If the
- * reader has begun a record, that delivery does count, because the record may have crashed the reader. */
-static void undo_unread_records(struct share_reader *reader)
+/* Closing would count the deliveries that were not written, and those that no poll has returned. */
+static void undo_unwritten_records(struct share_reader *reader)
 {
-    size_t first = reader->acknowledged +
-                   output_tracker_has_read_past(&reader->consume->tracker, reader->acknowledged_bytes);
+    size_t first = reader->acknowledged;
 
     while (undo_share_records(reader, first) &&
-           share_worker_poll(reader->consumer, 0, 0, reader->messages, SHARE_RECORDS_MAX, &reader->count,
+           share_worker_poll(reader->consumer, 0, 0, reader->messages, OUTPUT_TRACKER_RECORDS, &reader->count,
                              NULL) == 0)
         first = 0;
 }
 
-/* Prints the records and waits until the reader has taken them. Returns false if it never will. */
-static bool pass_share_records(struct share_reader *reader)
+/* Prints the records, and keeps their locks until they are written, the output fails or the command stops. */
+static void write_share_records(struct share_reader *reader)
 {
     struct consume *consume = reader->consume;
     struct output_tracker *tracker = &consume->tracker;
-    int64_t warning_us = cli_now_us() + SLOW_READER_US;
+    int wait_ms = (int)min_i64(share_worker_renewal_ms(reader->consumer), STOP_CHECK_MS);
 
     reader->acknowledged = 0;
     reader->may_renew = true;
+    output_tracker_restart(tracker);
     for (size_t i = 0; i < reader->count; i++) {
         if (!consume_print(consume, &reader->messages[i].record)) {
             undo_share_records(reader, i);
             break;
         }
-        output_tracker_note(tracker, (struct output_tracker_record){0});
-        consume->printed++;
+        output_tracker_note(tracker);
     }
-    for (;;) {
-        output_tracker_drain(tracker, (int)min_i64(share_worker_renewal_ms(reader->consumer), STOP_CHECK_MS));
-        if (acknowledge_taken_records(reader) == 0 || tracker->failed)
-            return !tracker->failed;
-        if (consume_must_stop(consume))
-            output_tracker_discard(tracker, NULL);
-        if (consume_must_stop(consume) && output_tracker_write(tracker, 0)) {
-            cli_error(&consume->cli, "the reader has not taken the last records, so they were released");
-            return false;
-        }
-        if (!consume_is_endless(consume) && !output_tracker_was_read(tracker) && cli_now_us() >= warning_us) {
-            cli_error(&consume->cli, "waiting for the output to be read, so that it can be acknowledged; a "
-                                     "program that reads only after the exit must send the output to a file");
-            warning_us = INT64_MAX;
-        }
+    while (!output_tracker_write(tracker, wait_ms) && !tracker->failed) {
+        acknowledge_written_records(reader);
         renew_share_records(reader);
+        if (consume_must_stop(consume))
+            output_tracker_discard(tracker);
     }
+    consume->printed += (int64_t)tracker->noted_count;
 }
 
 static int read_share_records(struct share_reader *reader)
@@ -253,12 +236,14 @@ static int read_share_records(struct share_reader *reader)
             return CLI_FAILED;
         began_us = cli_now_us();
         consume->silent_since_us = 0;
-        if (!pass_share_records(reader))
-            return CLI_FAILED;
+        write_share_records(reader);
         if (cli_now_us() - began_us >= QUICK_READER_US)
             room = (reader->count + 1) / 2;
         else if (reader->count == room)
-            room = room * 2 < SHARE_RECORDS_MAX ? room * 2 : SHARE_RECORDS_MAX;
+            room = min_size(room * 2, OUTPUT_TRACKER_RECORDS);
+        acknowledge_written_records(reader); /* a slow sync is no reason to take fewer records */
+        if (consume->tracker.failed)
+            return CLI_FAILED;
     }
     return CLI_OK;
 }
@@ -290,7 +275,7 @@ int consume_share(struct consume *consume)
     code = consume->pool != NULL ? consume_exec_share(consume, reader.consumer) : read_share_records(&reader);
     consume->has_reached_end |= consume->count > 0 && consume->printed >= consume->count;
     if (consume->pool == NULL)
-        undo_unread_records(&reader);
+        undo_unwritten_records(&reader);
     if (consume->printed > 0 && pst_share_consumer_close(reader.consumer, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&consume->cli, "acknowledge", &error);
         code = CLI_FAILED;

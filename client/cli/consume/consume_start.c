@@ -143,8 +143,7 @@ static bool start_at_time(const struct consume *consume, struct pst_assignment *
     return found != NULL;
 }
 
-/* An offset beyond the end is treated as the end, because a reset to the beginning would surprise the user.
- */
+/* An offset beyond the end counts as the end, because a reset to the beginning would surprise the user. */
 static bool start_at_offset(const struct consume *consume, struct pst_assignment *partitions, size_t count)
 {
     struct offset_gaps *gaps = consume->from == FROM_OFFSET ? NULL : calloc(count, sizeof *gaps);

@@ -17,8 +17,7 @@ static void open_filter_decoder(struct decoder *decoder, const struct deserializ
 {
     decoder_init(decoder, chosen->decoder.cache, "no schema registry is known; add --registry URL");
     decoder->proto_topics = chosen->decoder.proto_topics;
-    /* A short value with a schema could be guessed to be a number, and would then silently lack every field.
-     */
+    /* A short value with a schema could pass for a number, and would then silently lack every field. */
     decoder->formats[RECORD_VALUE] = DECODE_RAW;
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++)
         if (chosen->names[part] != NULL)

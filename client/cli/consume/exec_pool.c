@@ -124,33 +124,6 @@ static struct exec_job *find_same_job(struct list *jobs, const struct exec_job *
     return NULL;
 }
 
-static bool has_nul_byte(struct str bytes)
-{
-    return bytes.length > 0 && memchr(bytes.at, '\0', bytes.length) != NULL;
-}
-
-/* As in POSIX, a line may have any byte but NUL, which no shell variable can hold.  A binary value may have
- * become text by decoding, and a text value may follow a binary key. */
-static void end_input_line(const struct exec_pool *pool, struct exec_job *job, const struct printer *printer,
-                           const struct pst_message *record)
-{
-    if (str_ends_with(buf_view(&job->input), "\n"))
-        return;
-    if (has_nul_byte(buf_view(&job->input)) && has_nul_byte(str_of_bytes(record->value, record->value_bytes)))
-        cli_error(pool->cli,
-                  "warning: %s %d offset %lld: the value has a NUL byte, so it gets no newline, and `while "
-                  "read` would skip it; %s",
-                  record->topic, record->partition, (long long)record->offset, exec_input_advice(printer));
-    else
-        buf_put_u8(&job->input, '\n');
-}
-
-const char *exec_input_advice(const struct printer *printer)
-{
-    return printer->format != NULL ? "end -f with \\n for a line, or add -D '' for the exact bytes"
-                                   : "choose with -D '\\n' for a line, or -D '' for the exact bytes";
-}
-
 /* Returns false if memory runs out. */
 static bool write_job_input(const struct exec_pool *pool, struct exec_job *job, const struct printer *printer,
                             const struct pst_share_message *message)
@@ -166,8 +139,6 @@ static bool write_job_input(const struct exec_pool *pool, struct exec_job *job, 
         job->is_blameless = decoding->is_registry_problem;
         job->streams[1].tail_bytes = strnlen(decoding->problem, EXEC_TAIL_BYTES);
         memcpy(job->streams[1].tail, decoding->problem, job->streams[1].tail_bytes);
-    } else if (pool->ends_lines) {
-        end_input_line(pool, job, printer, record);
     }
     if (!exec_variables_write(message, &job->variables))
         cli_error(pool->cli,
@@ -213,8 +184,7 @@ struct exec_job *exec_pool_add(struct exec_pool *pool, const struct printer *pri
 
 /* ---- starting ---- */
 
-/* The input is a file and no pipe, so a command may leave any part of it unread.  Returns false with errno.
- */
+/* The input is a file and no pipe, so a command need not read all of it.  Returns false with errno. */
 static bool open_job_files(const struct exec_pool *pool, struct exec_job *job, int standard[3])
 {
     standard[0] = memfd_create("record", MFD_CLOEXEC);

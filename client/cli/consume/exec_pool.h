@@ -27,8 +27,8 @@ struct exec_stream {
 /* A record, and the command that runs for it. */
 struct exec_job {
     struct list link;
-    struct pst_share_message
-        message;        /* without the record's bytes; delivery_count is 0 in a consumer group */
+    /* It lacks the record's bytes.  In a consumer group, delivery_count is 0. */
+    struct pst_share_message message;
     bool has_lost_lock; /* the caller's */
     bool is_replaced;   /* the caller's */
     int64_t sequence;   /* the caller's */
@@ -49,7 +49,6 @@ struct exec_pool {
     struct list jobs; /* oldest first */
     size_t count, running;
     struct list finished;    /* see exec_pool_remember; oldest first */
-    bool ends_lines;         /* a text without a final newline gets one */
     bool keeps_dead_letters; /* so lost output may cost an attempt, which limits the repeats of a job */
     bool is_broken;          /* further commands would fail too; an error was printed */
 
@@ -66,8 +65,6 @@ struct exec_pool {
 /* With `captures`, the commands' output passes through this process, so that exec_job_reason can quote it.
  * Returns NULL after printing an error, also if the command fails exec_check_command. */
 struct exec_pool *exec_pool_new(const struct cli *cli, const char *command, bool captures);
-/* Returns a static text that tells the user how to choose between a line and the exact bytes. */
-const char *exec_input_advice(const struct printer *printer);
 /* No command may be running.  Accepts NULL. */
 void exec_pool_free(struct exec_pool *pool);
 /* Returns the job of a delivered record.  If the record has one, even a finished one, that job adopts the

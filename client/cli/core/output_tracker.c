@@ -1,137 +1,79 @@
 #include "client/cli/core/output_tracker.h"
 
-#include "common/array.h"
+#include "common/bug.h"
+#include "common/minmax.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DRAIN_STEP_MS      10
 #define DEFAULT_PIPE_PAGES 16
 
 void output_tracker_open(struct output_tracker *tracker, const struct cli *cli)
 {
     struct stat info;
+    mode_t mode = fstat(STDOUT_FILENO, &info) == 0 ? info.st_mode : 0;
 
-    if (fstat(STDOUT_FILENO, &info) != 0)
-        info.st_mode = 0;
-    *tracker = (struct output_tracker){.cli = cli, .is_socket = S_ISSOCK(info.st_mode)};
-    if (S_ISFIFO(info.st_mode)) {
-        int bytes = fcntl(STDOUT_FILENO, F_GETPIPE_SZ);
-
-        tracker->pipe_bytes = bytes > 0 ? bytes : PIPE_BUF;
-    }
+    *tracker = (struct output_tracker){.cli = cli,
+                                       .kind = S_ISFIFO(mode)                   ? OUTPUT_PIPE
+                                               : S_ISSOCK(mode)                 ? OUTPUT_SOCKET
+                                               : S_ISREG(mode) || S_ISBLK(mode) ? OUTPUT_FILE
+                                                                                : OUTPUT_DEVICE};
     buf_init(&tracker->out, SIZE_MAX / 4);
 }
 
 void output_tracker_grow_pipe(struct output_tracker *tracker)
 {
-    int bytes = (int)(2 * DEFAULT_PIPE_PAGES * sysconf(_SC_PAGESIZE));
+    int bytes = (int)(DEFAULT_PIPE_PAGES * sysconf(_SC_PAGESIZE));
     socklen_t size = sizeof bytes;
 
-    if (tracker->pipe_bytes == bytes / 2 && fcntl(STDOUT_FILENO, F_SETPIPE_SZ, bytes) == bytes)
-        tracker->pipe_bytes = bytes;
+    if (tracker->kind == OUTPUT_PIPE && fcntl(STDOUT_FILENO, F_GETPIPE_SZ) == bytes)
+        fcntl(STDOUT_FILENO, F_SETPIPE_SZ, 2 * bytes);
     /* The kernel doubles the size that it is given. */
-    if (tracker->is_socket && getsockopt(STDOUT_FILENO, SOL_SOCKET, SO_SNDBUF, &bytes, &size) == 0)
+    if (tracker->kind == OUTPUT_SOCKET &&
+        getsockopt(STDOUT_FILENO, SOL_SOCKET, SO_SNDBUF, &bytes, &size) == 0)
         setsockopt(STDOUT_FILENO, SOL_SOCKET, SO_SNDBUF, &bytes, size);
 }
 
 void output_tracker_close(struct output_tracker *tracker)
 {
     buf_free(&tracker->out);
-    free(tracker->records);
 }
 
-/* The size of a socket's queue includes the kernel's overhead.  If the reader closes its socket with unread
- * bytes, the kernel drops them and reports an error, which a failed write may have cleared since. */
-static void note_taken(struct output_tracker *tracker)
+void output_tracker_restart(struct output_tracker *tracker)
 {
-    struct pollfd reader = {.fd = STDOUT_FILENO};
-    int held = 0;
-
-    if (tracker->taken == tracker->written ||
-        (tracker->is_socket && (tracker->failed || ioctl(STDOUT_FILENO, TIOCOUTQ, &held) != 0 ||
-                                poll(&reader, 1, 0) < 0 || (reader.revents & POLLERR) != 0)) ||
-        (tracker->pipe_bytes > 0 && ioctl(STDOUT_FILENO, FIONREAD, &held) != 0))
-        return;
-    if (tracker->written - held > tracker->taken)
-        tracker->taken = tracker->written - held;
+    tracker->noted_count = tracker->written_count = 0;
 }
 
-/* Passed records fill no pipe, so nothing else would limit their number behind a slow reader. */
-static bool replaces_last_record(const struct output_tracker *tracker,
-                                 const struct output_tracker_record *record)
+void output_tracker_note(struct output_tracker *tracker)
 {
-    const struct output_tracker_record *last;
-
-    if (!record->is_passed || output_tracker_pending(tracker) == 0)
-        return false;
-    last = &tracker->records[tracker->count - 1];
-    return last->is_passed && !last->is_committed && last->owner == record->owner &&
-           last->generation == record->generation;
+    BUG_ON(tracker->noted_count == OUTPUT_TRACKER_RECORDS);
+    tracker->ends[tracker->noted_count++] = tracker->out.length;
 }
 
-void output_tracker_note(struct output_tracker *tracker, struct output_tracker_record record)
+/* A writable pipe takes PIPE_BUF bytes without blocking.  O_NONBLOCK is no option, because other processes
+ * share it.  The write ends with a record if it can, so that a kill leaves no partial one. */
+static size_t end_of_paced_write(const struct output_tracker *tracker)
 {
-    if (replaces_last_record(tracker, &record))
-        tracker->count--;
-    if (tracker->first > tracker->count / 2) {
-        tracker->count -= tracker->first;
-        memmove(tracker->records, tracker->records + tracker->first, tracker->count * sizeof record);
-        tracker->first = 0;
-    }
-    if (tracker->count == tracker->capacity &&
-        !ARRAY_RESERVE(tracker->records, tracker->capacity, tracker->count + 1))
-        tracker->out.status = PST_NOMEM;
-    record.end = tracker->start + (int64_t)tracker->out.length;
-    if (tracker->out.status == PST_OK)
-        tracker->records[tracker->count++] = record;
-}
+    size_t limit = min_size(tracker->written_bytes + PIPE_BUF, tracker->out.length), end = limit;
 
-/* Returns the index of the first record that ends beyond this many bytes of output. */
-static size_t find_record_beyond(const struct output_tracker *tracker, int64_t bytes)
-{
-    size_t low = tracker->first, high = tracker->count;
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (tracker->records[middle].end <= bytes)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-/* Returns up to where a writable pipe or socket takes the output without blocking.  O_NONBLOCK is no option,
- * because other processes share it.  The write ends with a record if it can, so that a kill leaves no partial
- * one. */
-static int64_t end_of_next_write(struct output_tracker *tracker)
-{
-    int64_t room, end;
-    size_t beyond;
-
-    note_taken(tracker);
-    /* The pages of a pipe are at least half full, apart from the first and the last. */
-    room = tracker->pipe_bytes - 2 * (tracker->written - tracker->taken + sysconf(_SC_PAGESIZE));
-    end = tracker->written + (room > PIPE_BUF ? room : PIPE_BUF);
-    beyond = find_record_beyond(tracker, end);
-    return beyond > tracker->first && tracker->records[beyond - 1].end > tracker->written
-               ? tracker->records[beyond - 1].end
-               : end;
+    for (size_t i = tracker->written_count; i < tracker->noted_count && tracker->ends[i] <= limit; i++)
+        end = tracker->ends[i];
+    return end;
 }
 
 static void fail_output(struct output_tracker *tracker, int reason)
 {
-    if (!tracker->failed && reason != EPIPE &&
-        reason != ECONNRESET) /* these mean that the reader has exited */
+    bool has_reader_exited = reason == EPIPE || reason == ECONNRESET;
+
+    if (!tracker->failed && !has_reader_exited)
         cli_error(tracker->cli, "standard output could not be written: %s", strerror(reason));
     tracker->failed = true;
 }
@@ -144,109 +86,87 @@ static bool await_writable_output(int64_t deadline_us)
     return poll(&output, 1, left_ms > 0 ? (int)left_ms : 0) > 0;
 }
 
-static void drop_written_output(struct output_tracker *tracker)
+/* Returns whether bytes remain to be written. */
+static bool count_written_records(struct output_tracker *tracker)
 {
-    size_t done = (size_t)(tracker->written - tracker->start);
-
-    if (done <= tracker->out.length / 2)
-        return;
-    tracker->out.length -= done;
-    memmove(tracker->out.at, tracker->out.at + done, tracker->out.length);
-    tracker->start = tracker->written;
+    while (tracker->written_count < tracker->noted_count &&
+           tracker->ends[tracker->written_count] <= tracker->written_bytes)
+        tracker->written_count++;
+    return tracker->written_bytes < tracker->out.length;
 }
 
 bool output_tracker_write(struct output_tracker *tracker, int timeout_ms)
 {
-    bool is_paced = output_tracker_pending(tracker) > 0 && (tracker->pipe_bytes > 0 || tracker->is_socket);
-    int64_t end = tracker->start + (int64_t)tracker->out.length;
+    bool paces_pipe = tracker->noted_count > 0 && tracker->kind == OUTPUT_PIPE;
+    bool paces_socket = tracker->noted_count > 0 && tracker->kind == OUTPUT_SOCKET;
     int64_t deadline_us = cli_now_us() + (int64_t)timeout_ms * 1000;
-    /* A socket is writable for poll(2) only while three quarters of its buffer are free. */
-    bool must_wait = is_paced && !tracker->is_socket;
+    bool must_wait = paces_pipe; /* poll(2) finds a socket writable only while it is three quarters empty */
 
     if (tracker->out.status != PST_OK)
         fail_output(tracker, ENOMEM);
-    while (!tracker->failed && tracker->written < end && (!must_wait || await_writable_output(deadline_us))) {
-        const uint8_t *from = tracker->out.at + (tracker->written - tracker->start);
-        size_t size = (size_t)((is_paced ? end_of_next_write(tracker) : end) - tracker->written);
-        ssize_t count = is_paced && tracker->is_socket ? send(STDOUT_FILENO, from, size, MSG_DONTWAIT)
-                                                       : write(STDOUT_FILENO, from, size);
+    while (!tracker->failed && count_written_records(tracker)) {
+        const uint8_t *from = tracker->out.at + tracker->written_bytes;
+        size_t end = paces_pipe || paces_socket ? end_of_paced_write(tracker) : tracker->out.length;
+        ssize_t count;
 
+        if (must_wait && !await_writable_output(deadline_us))
+            return false;
+        count = paces_socket ? send(STDOUT_FILENO, from, end - tracker->written_bytes, MSG_DONTWAIT)
+                             : write(STDOUT_FILENO, from, end - tracker->written_bytes);
         if (count >= 0)
-            tracker->written += count;
+            tracker->written_bytes += (size_t)count;
         else if (errno == EAGAIN || errno == EINTR)
             must_wait = true;
         else
             fail_output(tracker, errno);
+        tracker->needs_sync |= count > 0 && tracker->kind == OUTPUT_FILE;
     }
-    drop_written_output(tracker);
-    return !tracker->failed && tracker->written == end;
-}
-
-static void await_reader_exit(struct output_tracker *tracker, int timeout_ms)
-{
-    bool has_exited = poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, timeout_ms) > 0;
-
-    note_taken(tracker);
-    tracker->failed |= has_exited && (tracker->taken < tracker->written || tracker->out.length > 0);
-}
-
-bool output_tracker_drain(struct output_tracker *tracker, int timeout_ms)
-{
-    int64_t deadline_us = cli_now_us() + (int64_t)timeout_ms * 1000;
-
-    if (!output_tracker_write(tracker, timeout_ms))
-        return false;
-    note_taken(tracker);
-    while (tracker->taken < tracker->written && !tracker->failed && cli_now_us() < deadline_us)
-        await_reader_exit(tracker, DRAIN_STEP_MS);
-    return tracker->taken == tracker->written;
-}
-
-bool output_tracker_has_reader(struct output_tracker *tracker)
-{
-    if (output_tracker_pending(tracker) > 0)
-        await_reader_exit(tracker, 0);
+    if (!tracker->failed)
+        tracker->out.length = tracker->written_bytes = 0;
     return !tracker->failed;
 }
 
-size_t output_tracker_discard(struct output_tracker *tracker,
-                              bool (*is_unwanted)(const struct output_tracker_record *))
+void output_tracker_discard(struct output_tracker *tracker)
 {
-    size_t kept = find_record_beyond(tracker, tracker->written), count = tracker->count, printed = 0;
-    int64_t from, to;
+    size_t kept = tracker->written_count;
 
-    if (kept == tracker->first || tracker->records[kept - 1].end < tracker->written)
-        kept++; /* a part of this one may be written */
-    if (kept >= count)
-        return 0;
-    from = to = tracker->records[kept - 1].end;
-    for (size_t i = kept; i < count; i++) {
-        struct output_tracker_record record = tracker->records[i];
-        int64_t size = record.end - from;
-
-        if (is_unwanted != NULL && !is_unwanted(&record)) {
-            memmove(tracker->out.at + (to - tracker->start), tracker->out.at + (from - tracker->start),
-                    (size_t)size);
-            record.end = to += size;
-            tracker->records[kept++] = record;
-        } else {
-            printed += !record.is_passed;
-        }
-        from += size;
-    }
-    tracker->count = kept;
-    tracker->out.length = (size_t)(to - tracker->start);
-    drop_written_output(tracker);
-    return printed;
+    if (kept == tracker->noted_count)
+        return;
+    if (tracker->written_bytes > (kept > 0 ? tracker->ends[kept - 1] : 0))
+        kept++; /* a part of this one is written */
+    tracker->noted_count = kept;
+    tracker->out.length = kept > 0 ? tracker->ends[kept - 1] : 0;
 }
 
-const struct output_tracker_record *output_tracker_taken(struct output_tracker *tracker, size_t *ret_count)
+/* The shell may have just created the file, whose name is durable only once its directory is synced.  If the
+ * command cannot open that directory, it syncs the whole file system.  Returns false with errno. */
+static bool sync_output_name(void)
 {
-    size_t first = tracker->first;
+    char path[PATH_MAX];
+    int directory = realpath("/proc/self/fd/1", path) == NULL
+                        ? -1
+                        : open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_synced;
 
-    if (first < tracker->count)
-        note_taken(tracker);
-    tracker->first = find_record_beyond(tracker, tracker->taken);
-    *ret_count = tracker->first - first;
-    return *ret_count == 0 ? NULL : tracker->records + first;
+    if (directory < 0)
+        return syncfs(STDOUT_FILENO) == 0;
+    is_synced = fsync(directory) == 0 || errno == EINVAL; /* some file systems have no sync of directories */
+    close(directory);
+    return is_synced;
+}
+
+bool output_tracker_sync(struct output_tracker *tracker)
+{
+    if (!tracker->needs_sync || tracker->has_sync_failed)
+        return !tracker->has_sync_failed;
+    if (fdatasync(STDOUT_FILENO) != 0 || (!tracker->has_synced_name && !sync_output_name())) {
+        cli_error(tracker->cli,
+                  "standard output could not be synced, so the next run repeats its last records: %s",
+                  strerror(errno));
+        tracker->failed = tracker->has_sync_failed = true;
+        return false;
+    }
+    tracker->needs_sync = false;
+    tracker->has_synced_name = true;
+    return true;
 }

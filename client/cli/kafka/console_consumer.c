@@ -180,7 +180,7 @@ static int prepare_console_consumer(struct console_consumer *consumer)
         return cli_usage(cli, "--partition cannot be used with a group or with --include");
     if (consume->start != NULL && (consumer->partition < 0 || consumer->from_beginning))
         return cli_usage(cli, "--offset needs --partition, and cannot be used with --from-beginning");
-    consume->commits_unread = true; /* Kafka's tool does not wait for its reader */
+    consume->commits_unread = true; /* Kafka's tool commits whatever its output is */
     if (consumer->from_beginning)
         consume->start = "beginning";
     if (consumer->include != NULL)

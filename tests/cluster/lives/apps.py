@@ -132,7 +132,7 @@ class Apps:
                 str(time.monotonic_ns())]
 
     def write_reports(self) -> list[str]:
-        return ["sh", "-c", "penstock queues receive reports -e %s | sed -u 's/^/reports 0 -1 /'" % " ".join(self.login())]
+        return ["sh", "-c", "penstock queues receive reports -e --ack accept %s | sed -u 's/^/reports 0 -1 /'" % " ".join(self.login())]
 
     def configure(self) -> None:
         lines = disks.content(self.site.path("tls/client.kcat")).decode().splitlines() if self.site.is_secured else []

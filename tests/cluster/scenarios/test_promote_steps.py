@@ -115,7 +115,7 @@ def printed_lines(steps: str, number: int) -> list[list[str]]:
 def fill(site: Site) -> None:
     site.ask("topics", "create", "orders", "-p", "3")
     site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="\n".join(LINES))
-    site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e")
+    site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e", "--commit-unread")
     site.ask("topics", "create", "_schemas", "-c", "cleanup.policy=compact", "-c", "min.insync.replicas=1")  # as the registry does
     if site.has_queue:
         site.ask("configs", "set", "-G", "workers", "share.auto.offset.reset=earliest")
@@ -152,7 +152,7 @@ def lose_the_first_node(site: Site, first: Broker | None = None, second_host: st
     eventually(lambda: len(site.objects("cluster", "describe")) == 2, SECONDS, "the failover")
     site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="later")
     eventually(lambda: sorted(site.ask("consume", "orders", "-o", "beginning", "-e").splitlines()) == sorted([*LINES, "later"]), SECONDS)
-    assert site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e") == "later\n"
+    assert site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e", "--commit-unread") == "later\n"
     if site.has_queue:
         site.ask("produce", "-t", "jobs", text="next")
         assert site.ask("consume", "--share", "workers", "jobs", "-c", "1") == "next\n"

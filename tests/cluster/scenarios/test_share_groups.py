@@ -35,7 +35,7 @@ def coordinator() -> Broker:
 
 def share_groups_need_the_feature() -> None:
     cli("topics create jobs secret -p 3 -r 3")
-    assert "share.version=1" in cli("consume --share workers jobs", status=1)
+    assert "share.version=1" in cli("consume --share workers jobs -c 1", status=1)
     update = {"timeoutMs": 60000, "featureUpdates": [{"feature": "share.version", "maxVersionLevel": 1, "upgradeType": 1}]}
     assert ask(cluster.brokers[1].client(120), "UpdateFeatures", 1, update)["errorCode"] == 0
     for broker in cluster.brokers.values():

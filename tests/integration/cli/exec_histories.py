@@ -48,7 +48,7 @@ class History:
     def join(self):
         with open(self.folder / "errors", "a") as errors:
             self.slots.append(self.random.choice((1, 3, 4)))
-            line = "%s -j %d --exec %s" % (self.line, self.slots[-1], shlex.quote(JOB))
+            line = "%s -j %d -D '\\n' --exec %s" % (self.line, self.slots[-1], shlex.quote(JOB))
             self.workers.append(subprocess.Popen(command(line), cwd=self.folder, stderr=errors, env={**os.environ, "WORKER": str(len(self.workers))}))
         self.active.append(self.workers[-1])
 

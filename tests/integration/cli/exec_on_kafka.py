@@ -22,13 +22,13 @@ def an_empty_partition_is_done():
     fill("half", 0, 2)
     penstock("configs set -G half share.auto.offset.reset=earliest")
     penstock("produce half -p 0", numbers(4))
-    penstock("consume --share half half --exec 'exit 127'", status=1, says="stopping")
-    assert sorted(penstock("consume --share half half -e").split()) == numbers(4).split()
+    penstock("consume --share half half -D '' --exec 'exit 127'", status=1, says="stopping")
+    assert sorted(penstock("consume --ack accept --share half half -e").split()) == numbers(4).split()
 
 
 def a_group_that_starts_at_the_end_is_done():
     fill("older", 4, 2)
-    assert penstock("consume --share late older -e") == b""
+    assert penstock("consume --ack accept --share late older -e") == b""
 
 
 def histories_hold():

@@ -1,5 +1,6 @@
 """Runs every example in the help texts, which the manual pages quote, and checks its effect."""
 import json, os, re, signal, socket, subprocess
+from pathlib import Path
 
 from tests import ROOT
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
@@ -51,18 +52,16 @@ def examples(text):
 
 def try_reader(line):
     """A consumer without -e prints new records until it is signalled."""
-    process = shell("exec " + line)
+    printed = Path(PLACE, "printed")  # a file stands in for the terminal, because a group does not commit into a pipe
+    printed.write_bytes(b"")
+    process = shell("exec >> printed; exec " + line)
     try:
-        os.set_blocking(process.stdout.fileno(), False)
-
         def prints():
             assert process.poll() is None, (line, process.stderr.read())
             output("echo more | penstock produce -t orders")
-            return process.stdout.read()
+            return printed.stat().st_size > 0
         assert wait_for(prints, line, SECONDS)
         process.send_signal(signal.SIGINT)
-        os.set_blocking(process.stdout.fileno(), True)
-        process.stdout.read()
         assert process.wait(SECONDS) == ("=avro" in line or "--proto" in line), line  # these records are text, which the decoders report
     finally:
         process.kill()

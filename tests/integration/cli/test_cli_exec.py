@@ -193,9 +193,9 @@ def a_lock_is_extended_even_while_the_output_is_full():
     queue("locked", 1, "--lock 6s --backoff 1ms")
     with running("queues receive locked -c 1" + executing("seq 40000")) as process:
         wait_for(lambda: unread(process.stdout) > 0, "the output", SECONDS)
-        assert penstock("queues receive locked --timeout 8s") == b""
+        assert penstock("queues receive locked --timeout 8s --ack accept") == b""
         assert process.communicate(timeout=SECONDS) == (numbers(1, 40001), b"") and process.returncode == 0
-    assert penstock("queues receive locked -e") == b""
+    assert penstock("queues receive locked -e --ack accept") == b""
 
 
 def an_expired_lock_is_reported():
@@ -292,16 +292,16 @@ def without_a_registry_only_a_queue_goes_on():
     penstock("queues send forgotten-queue later")
     assert penstock(queued + " -e -s auto" + executing(PRINT), status=1, says="add --registry URL") == b"0\nlater\n"
     assert "add --registry URL" in dead_letters("forgotten-queue", 1).popitem()[1]
-    assert record in penstock("consume -G printing forgotten -o beginning -e -s auto", status=1, says="printed as it is")
+    assert record in penstock("consume --commit-unread -G printing forgotten -o beginning -e -s auto", status=1, says="printed as it is")
     registry.stop()
 
 
-def a_format_without_a_chosen_ending_gets_the_notice():
-    queue("noticed", 3)
-    line = "queues receive noticed -c 1"
-    for number, form in enumerate(("-q -f %s", r"-f %s -D '\n'")):
-        assert penstock(line + executing("cat", form), says="would skip; end -f with") == b"%d" % number
-    assert penstock(line + executing("cat", r"-f '%s\n'")) == b"2\n"
+def the_form_of_the_input_must_be_chosen():
+    for line in workers("formless", 1):
+        for form in "", "-q", "-K :", "-s value=B", "--dry-run":
+            assert penstock(line + " -e" + executing(PRINT, form), status=2, says=r"-D '\n' for a line, or -D '' for the exact bytes") == b""
+        assert penstock(line + " -e" + executing(PRINT, r"-f %s -D '\n'"), status=2, says=r"end the format with \n") == b""
+        assert penstock(line + " -e" + executing('echo "$(cat):${PENSTOCK_RECORD_ATTEMPT-1}"')) == b"0:1\n"
 
 
 def an_empty_value_does_not_swallow_the_command():
@@ -338,12 +338,11 @@ def a_job_that_was_not_handed_over_keeps_its_attempts():
 
     queue("unseen", 6, "-p 1 --backoff 1ms")
     penstock("queues receive unseen > /dev/full", status=1, says="No space left")
-    for reader in "true", "{ read a; read b; read c; read d; }":
-        subprocess.run(command("queues receive unseen | " + reader), timeout=SECONDS, check=True)
-    assert attempts() == [b"4:1", b"5:1"]
-    penstock("queues send unseen begun")
-    subprocess.run(command("queues receive unseen | dd bs=1 count=1"), timeout=SECONDS, check=True, capture_output=True)
-    assert attempts() == [b"b:2"]
+    reader, output = os.pipe()
+    os.close(reader)
+    assert subprocess.run(command("queues receive unseen --ack accept"), stdout=output, timeout=SECONDS).returncode == 1
+    os.close(output)
+    assert attempts() == [b"%d:1" % number for number in range(6)]
     penstock("queues send unseen keyed -k " + "k" * 17000)  # with this key, the environment exceeds a quarter of the stack
     done = subprocess.run(["prlimit", "--stack=524288", *command("queues receive unseen" + executing("cat"))], timeout=SECONDS,
                           env={**os.environ, "FILLER": "x" * 100000}, capture_output=True)
@@ -394,53 +393,36 @@ def a_whole_process_tree_ends():
     assert penstock("queues receive tree" + executing("kill $PPID; " + PRINT)) == b"0\n"
 
 
-def a_read_loop_gets_a_whole_line():
+def the_command_gets_the_chosen_form():
     loop = 'while read -r job; do echo "$job"; done'
     for line in workers("looped", 2):
-        assert penstock(line + " -e" + executing(loop, ""), says="as a line") == numbers(2)
-    write_executable(os.path.join(TMP, "loop.sh"), "#!/bin/sh\n# It's a handler.\nset -e\n%s\n" % loop)
-    queue("habits", 7)
+        assert penstock(line + " -e" + executing(loop, r"-D '\n'")) == numbers(2)
+    queue("habits", 6)
     line = "queues receive habits -c 1"
-    for number, script in enumerate(("./loop.sh", "timeout 10m bash loop.sh")):
-        assert penstock(line + executing(script, ""), says="as a line") == b"%d\n" % number
-    assert penstock(line + executing("wc -c | " + loop, ""), says="without a newline") == b"1\n"
     assert penstock(line + executing("wc -c | " + loop)) == b"1\n"
-    assert penstock(line + executing("cat", "-K = -D .")) == b"=4."
-    assert penstock(line + executing(loop, "-f '%o:%s'"), says="end -f with") == b"5:5\n"
-    assert penstock(line + " -s value=B") == b"54\n"
+    assert penstock(line + executing("cat", "-K = -D .")) == b"=1."
+    assert penstock(line + executing("cat; " + loop, "-f '%o:%s'")) == b"2:2"
+    assert penstock(line + executing(loop, r"-f '%s\n'")) == b"3\n"
+    assert json.loads(penstock(line + executing(loop, "-J")))["payload"] == "4"
+    assert penstock(line + " -s value=B") == b"53\n"
 
 
 def only_the_user_adds_a_newline_to_a_binary_value():
     script, value = "cat; while read -r line; do :; done", b"\1\2\0\xff"
     broker.cli("queues", "create", "binary", "-p", "1", "--max-attempts", "1")
-    assert broker.client().produce("binary", batch([value] * 5))[0] == 0
+    assert broker.client().produce("binary", batch([value] * 3))[0] == 0
     line = "queues receive binary -c 1"
-    assert penstock(line + executing(script, "-q"), says="offset 0: the value has a NUL byte") == value
-    assert penstock(line + executing("cat", "-q"), says=r"-D '\n' for a line, or -D '' for the exact bytes") == value
     assert penstock(line + executing(script)) == penstock(line + executing(script, "-f %s -D ''")) == value
     assert penstock(line + executing(script, r"-D '\n'")) == value + b"\n"
 
 
 def a_read_loop_finishes_no_job_unhandled():
     loop, texts = 'while read -r job; do printf "%s\\n" "$job"; done', [b"caf\xe9", b"\x1b[31mred\x1b[m\x0f", b"a\x1fb", b"a\x01b"]
-    for number, form in enumerate(("", "-f %s", r"-f %s -D '\n'")):
+    for number, form in enumerate((r"-D '\n'", r"-f '%s\n'")):
         name = "unhandled-%d" % number
         broker.cli("queues", "create", name, "-p", "1", "--max-attempts", "1")
         assert broker.client().produce(name, batch(texts))[0] == 0
-        assert penstock("queues receive -e " + name + executing(loop, form), says="as a line").splitlines() == texts
-
-
-def a_read_loop_is_found_through_other_scripts():
-    folder = os.path.join(TMP, "handlers")
-    os.mkdir(folder)
-    write_executable(os.path.join(folder, "inner"), '#!/bin/sh\nmain() {\n while read -r job; do echo "$job"; done\n}\nmain\n')
-    write_executable(os.path.join(folder, "outer"), '#!/bin/sh\nexec "$(dirname "$0")/inner"\n')
-    os.environ.update(PATH=os.environ["PATH"] + ":" + folder, HANDLERS=folder)
-    scripts = "inner", "timeout 10m outer", '"$HANDLERS/inner"', "cd handlers && ./inner", ". handlers/inner"
-    queue("nested", len(scripts) + 1)
-    for number, script in enumerate(scripts):
-        assert penstock("queues receive nested -c 1" + executing(script, ""), says="as a line") == b"%d\n" % number, script
-    assert penstock("queues receive nested -c 1" + executing("inner < /dev/null; wc -c", ""), says="-D") == b"1\n"
+        assert penstock("queues receive -e " + name + executing(loop, form)).splitlines() == texts
 
 
 def a_command_without_quotes_is_refused():
@@ -454,7 +436,7 @@ def a_command_without_quotes_is_refused():
     penstock("consume -G unquoted unquoted -e --exec node worker", status=2, says="quotes")
     penstock("consume -G unquoted -e --exec /usr/bin/python3 handler.py unquoted", status=2, says="quotes")
     assert penstock("consume -G unquoted -o beginning -e -D '' --exec cat unquoted second") == b"0"
-    assert penstock("consume -G future -o beginning -c 1 --exec cat unquoted future", says="does not exist") == b"0"
+    assert penstock("consume -G future -o beginning -c 1 -D '' --exec cat unquoted future", says="does not exist") == b"0"
 
 
 def topics_may_follow_the_command():
@@ -464,10 +446,10 @@ def topics_may_follow_the_command():
         pathlib.Path(TMP, name).touch()
     for number, words in enumerate(("--exec ./show later present", "present --exec cat afterwards", "--exec ./show present sometime",
                                     "--exec 'tee logged' logged present")):
-        assert penstock("consume -G following-%d -o beginning -c 1 %s 2> following.log" % (number, words)) == b"0"
+        assert penstock("consume -G following-%d -o beginning -c 1 -D '' %s 2> following.log" % (number, words)) == b"0"
     fill("scripts")
     penstock("produce -t scripts", b"echo ran\n")
-    assert penstock("consume -G scripts -o beginning -c 1 more-scripts scripts --exec sh 2> following.log") == b"ran\n"
+    assert penstock("consume -G scripts -o beginning -c 1 -D '' more-scripts scripts --exec sh 2> following.log") == b"ran\n"
 
 
 def an_undecoded_record_is_not_finished():
@@ -478,7 +460,7 @@ def an_undecoded_record_is_not_finished():
     assert broker.client().produce("coded", batch([good, good[:-1], good]))[0] == 0
     for line, handled in ("consume -G decoding coded -o beginning", 1), ("queues receive coded", 2):
         line += " -e -s value=avro -X %s --registry " % PATIENT
-        for reader in (executing(PRINT), "") * 2:
+        for reader in (executing(PRINT), " -c 3") * 2:
             assert penstock(line + registry.url + "/wrong" + reader, status=1, says="check the registry's URL") == b""
             assert penstock(line + away.url + reader, status=1, says="cannot be reached") == b""
         assert penstock(line + registry.url + executing(PRINT), status=1, says="1: the record cannot be decoded: its value") == b'"good"\n' * handled
@@ -494,8 +476,8 @@ def only_the_parts_of_the_input_are_decoded():
     assert broker.client().produce("parts", batch([good] * 5 + unknown + [good]))[0] == 0
     line = "queues receive parts -s avro -X %s --registry %s" % (PATIENT, registry.url)
     assert penstock(line + " -c 1" + executing("cat")) == b'"good"'
-    assert penstock(line + " -c 1" + executing("cat", "-f '%k{hex}%s'"), says="end -f with") == b'6b"good"'
-    for form in "-K :", "-f %k", "-J":
+    assert penstock(line + " -c 1" + executing("cat", "-f '%k{hex}%s'")) == b'6b"good"'
+    for form in "-K : -D .", "-f %k", "-J":
         assert penstock(line + " -c 1" + executing("cat", form), status=1, says="cannot be decoded: its key") == b""
     assert penstock(line + " -e" + executing("cat"), status=1, says="does not have it") == b'"good"'
     registry.stop()
@@ -506,7 +488,7 @@ def a_schema_that_cannot_be_parsed_blocks_nothing():
     queue("unparsed", 0, "--max-attempts 2 --backoff 1ms")
     records = [framed(registry.add(schema)["id"], avro_text("good")) for schema in ('"no such type"', '"string"')]
     assert broker.client().produce("unparsed", batch(records))[0] == 0
-    for line in "consume -G parsing unparsed -o beginning", "queues receive unparsed" + executing(PRINT):
+    for line in "consume -G parsing unparsed -o beginning --commit-unread", "queues receive unparsed" + executing(PRINT):
         line += " -e -s value=avro -X %s --registry %s" % (PATIENT, registry.url)
         assert penstock(line, status=1, says="cannot be parsed").endswith(b'"good"\n')
     registry.stop()
@@ -599,7 +581,7 @@ def mistakes_are_explained():
 
 try:
     run(a_full_output_does_not_repeat_a_job_without_limit, a_worker_reaps_the_processes_that_it_inherits, without_a_registry_only_a_queue_goes_on,
-        a_format_without_a_chosen_ending_gets_the_notice, an_empty_value_does_not_swallow_the_command,
+        the_form_of_the_input_must_be_chosen, an_empty_value_does_not_swallow_the_command,
         the_check_accepts_what_the_shell_can_run, a_job_that_was_not_handed_over_keeps_its_attempts, any_process_of_a_command_can_stop_the_worker,
         an_idle_connection_is_probed_within_a_minute, only_the_user_adds_a_newline_to_a_binary_value, only_the_parts_of_the_input_are_decoded,
         a_read_loop_finishes_no_job_unhandled, each_record_runs_once, the_file_of_an_application_does_not_prevent_commits,
@@ -608,9 +590,9 @@ try:
         a_killed_worker_ends_its_command_and_loses_nothing, a_rebalance_waits_for_the_running_commands, a_long_command_keeps_its_partition,
         a_lock_is_extended_even_while_the_output_is_full, an_expired_lock_is_reported, the_last_output_is_the_reason_of_a_dead_letter,
         a_process_that_a_command_leaves_behind_holds_up_nothing, a_worker_that_cannot_work_stops, a_whole_process_tree_ends,
-        a_read_loop_gets_a_whole_line, a_command_without_quotes_is_refused, an_undecoded_record_is_not_finished, a_slow_record_limits_the_lead,
+        the_command_gets_the_chosen_form, a_command_without_quotes_is_refused, an_undecoded_record_is_not_finished, a_slow_record_limits_the_lead,
         an_expelled_member_does_not_repeat_its_record, an_empty_output_is_explained_at_a_terminal, produce_takes_the_flags_of_kcat,
-        a_record_that_stops_its_worker_does_not_block_the_queue, a_read_loop_is_found_through_other_scripts,
+        a_record_that_stops_its_worker_does_not_block_the_queue,
         a_schema_that_cannot_be_parsed_blocks_nothing, mistakes_are_explained, a_running_command_adopts_a_new_delivery,
         a_command_does_not_finish_another_record_at_its_offset, topics_may_follow_the_command, records_of_one_key_run_at_the_same_time)
     broker.stop()

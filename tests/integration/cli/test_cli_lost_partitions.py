@@ -6,7 +6,6 @@ from tests.harness.groups import GroupClient
 from tests.harness.penstock import TMP, Broker, run, wait_for
 from tests.integration.cli.pipelines import QUICK, QUICK_BROKER, SECONDS, await_message, committed, content, fill, numbers, penstock, running
 
-# With records left in a pipe, the command would continue after them. A file takes them at once.
 LINE = "consume -v -G {0} {0} -o beginning > {0}.out " + QUICK + " -X auto.commit.interval.ms=3600000 "
 # The broker holds every fetch that does not include the large record, as an outage of the leader would.
 LARGE, ONLY_WITH_LARGE = b"x" * 2000 + b"\n", "-X fetch.min.bytes=2000 -X fetch.max.wait.ms=300000 -X request.timeout.ms=600000"

@@ -83,7 +83,7 @@ def a_script_keeps_the_output_that_its_group_has_committed():
 
 def a_signal_spoils_neither_an_endless_command_nor_finished_work():
     fill("short", 1)
-    for line in "consume short -o beginning", "consume -G short short -o beginning", share_group("short-endless", "short"):
+    for line in "consume short -o beginning", "consume -G short short -o beginning --commit-unread", share_group("short-endless", "short") + " --ack accept":
         assert stopped(line)[0] == 0
     for line in "consume -G short-jobs short -o beginning", share_group("short-shared", "short"):
         assert penstock(line + " -c 1" + executing("kill $PPID; cat")) == b"0\n"
@@ -131,12 +131,12 @@ def process_1_reports_its_signal():
 
 def a_skipped_topic_is_reported_once():
     fill("logs-old", 1)
-    line = "consume -q -G logs '^logs-.*' -e"
+    line = "consume -q -G logs '^logs-.*' -e --commit-unread"
     assert penstock(line + " -o beginning") == b"0\n"
     fill("logs-new", 3)
     penstock(line, says="logs-new 0: the group has no offset for this partition, so offsets 0 to 2 are skipped")
     penstock(line)
-    penstock("consume -G logs-fresh '^logs-.*' -e")
+    penstock("consume -G logs-fresh '^logs-.*' -e --commit-unread")
 
 
 def quiet_hides_no_reset():
@@ -146,7 +146,7 @@ def quiet_hides_no_reset():
         penstock("consume -G trimmed-%s trimmed -o beginning -c 1" % start)
     penstock("records delete trimmed -p 0 -o 5 -q")
     for start, says in resets.items():
-        penstock("consume -q -G trimmed-{0} trimmed -o {0} -e".format(start), says=says)
+        penstock("consume -q -G trimmed-{0} trimmed -o {0} -e --commit-unread".format(start), says=says)
 
 
 def quiet_hides_no_open_transaction_from_an_export():
@@ -155,7 +155,7 @@ def quiet_hides_no_open_transaction_from_an_export():
         process.stdin.write(b"one\n")
         wait_for(lambda: content("open", "--uncommitted"), "the record", SECONDS)
         penstock("consume -q open -o beginning -e", says="is still open")
-        penstock("consume -q -G open open -o beginning -e")
+        penstock("consume -q -G open open -o beginning -e --commit-unread")
 
 
 def a_group_that_commits_nothing_says_so():

@@ -73,7 +73,7 @@ def topics_and_records():
 
 
 def groups():
-    member = subprocess.Popen([PROGRAM, "consume", "-G", "readers", "-o", "beginning", "orders"], stdout=subprocess.PIPE)
+    member = subprocess.Popen([PROGRAM, "consume", "--commit-unread", "-G", "readers", "-o", "beginning", "orders"], stdout=subprocess.PIPE)
     try:
         assert member.stdout.readline() == b"value\n"
         check({"group": "str", "state": "str", "type": "str", "protocol": "str"}, "groups", "list")

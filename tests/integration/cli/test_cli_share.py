@@ -35,24 +35,26 @@ def consume_takes_only_what_it_prints() -> None:
     assert described("jobs")["lag"] == 995
     assert penstock("consume --share jobs jobs -c 1 --ack release") == "5\n"
     assert penstock("consume --share jobs jobs -c 1 --ack reject") == "5\n"
-    assert penstock("consume --share jobs jobs -e").split() == [str(i) for i in range(6, 1000)]
+    assert penstock("consume --share jobs jobs -e --ack accept").split() == [str(i) for i in range(6, 1000)]
     assert penstock("groups describe jobs").endswith("total lag 0\n")
 
 
-def records_that_the_reader_did_not_take_come_again() -> None:
-    queue("piped", 50)
-    process = subprocess.Popen([PROGRAM, "consume", "--share", "piped", "piped"], stdout=subprocess.PIPE, bufsize=0, env=ENVIRONMENT)
+def records_that_were_not_written_come_again() -> None:
+    queue("piped", 4)
+    process = subprocess.Popen([PROGRAM, "consume", "--share", "piped", "piped", "--ack", "accept"], stdout=subprocess.PIPE, bufsize=0,
+                               env=ENVIRONMENT)
     try:
         assert [process.stdout.readline() for _ in range(4)] == [b"0\n", b"1\n", b"2\n", b"3\n"]
         assert described("piped")["members"] == 1 and "piped:0" in penstock("groups members piped")
         assert "stop them first" in penstock("groups reset-offsets piped -t piped --to-latest", status=1)
         process.stdout.close()
-        process.wait(120)
+        penstock("produce -t piped", "".join("%d\n" % i for i in range(4, 50)))
+        assert process.wait(120) == 1
     finally:
         process.kill()
         process.wait()
     wait_for(lambda: described("piped")["members"] == 0, "the member to leave", 60)
-    assert sorted(map(int, penstock("consume --share piped piped -e").split())) == list(range(4, 50))
+    assert sorted(map(int, penstock("consume --share piped piped -e --ack accept").split())) == list(range(4, 50))
 
 
 def groups_are_reset_and_deleted() -> None:
@@ -106,13 +108,13 @@ def mistakes_are_explained() -> None:
                                 ("consume --ack reject jobs", 2, "--share"),
                                 ("consume --share g jobs --ack drop", 2, "accept, release or reject"),
                                 ("consume --share g ^j.*", 2, "pattern"),
-                                ("consume --share g nothing -e", 1, "there is no topic nothing"),
-                                ("consume --share plain jobs", 1, "not a share group"),
+                                ("consume --share g nothing -e --ack accept", 1, "there is no topic nothing"),
+                                ("consume --share plain jobs -c 1", 1, "not a share group"),
                                 ("groups reset-offsets plain --share -t jobs --to-latest", 1, "is a consumer group"),
                                 ("configs set -G g share.heartbeat.interval.ms=1", 1, "in the range 5000 to 15000")):
         assert words in penstock(line, status=status), line
 
 
-run(consume_takes_only_what_it_prints, records_that_the_reader_did_not_take_come_again, groups_are_reset_and_deleted,
+run(consume_takes_only_what_it_prints, records_that_were_not_written_come_again, groups_are_reset_and_deleted,
     describe_shows_total_lag_dead_letters_and_waiting_topics, mistakes_are_explained)
 broker.stop()

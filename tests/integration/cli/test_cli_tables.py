@@ -56,7 +56,7 @@ def topics_show_their_figures():
 
 def groups_show_members_and_lag():
     penstock("groups reset-offsets workers --share -t orders --to-offset 90 --execute")
-    with running("consume -G live orders -X client.id=the-billing-service"):
+    with running("consume --commit-unread -G live orders -X client.id=the-billing-service"):
         wait_for(lambda: members("live") == [3], "the member", SECONDS)
         table = rows("groups list")
         assert table["billing"] == ["classic", "Empty", "0", "120"] and table["workers"] == ["share", "Empty", "0", "30"]

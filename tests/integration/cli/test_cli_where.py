@@ -35,9 +35,10 @@ def a_group_commits_the_records_that_it_has_passed():
     assert content("orders", "-G none --where 'id < 0'") == b"" and committed("none") == [2000]
 
 
-def a_commit_never_passes_a_match_that_was_not_taken():
+def a_commit_never_passes_a_match_that_was_not_written():
     penstock("groups reset-offsets piped -t orders --to-earliest --execute")
-    with running("consume orders -G piped --where 'id = 5 or id = 700' " + OFFSETS + QUICK) as process:
+    wide = " -f '%o\\n" + "." * 50000 + "'"  # the second match exceeds the pipe
+    with running("consume orders -G piped --commit-unread --where 'id = 5 or id = 700' " + QUICK + wide) as process:
         assert next_line(process.stdout) == b"5\n"
         wait_for(lambda: committed("piped") == [700], "the commit up to the second match", SECONDS)
         process.stdout.close()
@@ -45,12 +46,6 @@ def a_commit_never_passes_a_match_that_was_not_taken():
     assert committed("piped") == [700]
     penstock("consume orders -G piped -e --where 'id = 900' >/dev/full", status=1, says="No space")
     assert committed("piped")[0] <= 900
-
-
-def a_match_that_is_left_in_the_pipe_sets_the_group_back():
-    with running("consume orders -G left -o beginning -e --where 'id = 700'") as process:
-        assert process.wait(SECONDS) == 0 and committed("left") == [2000]
-    wait_for(lambda: committed("left") == [700], "the return to the unread match", SECONDS)
 
 
 def only_matches_run_a_command():
@@ -71,10 +66,10 @@ def a_record_that_cannot_be_tested_is_reported_and_not_committed():
     penstock("produce mixed", b'{"id":1}\nplain text\n{"id":1}\n')
     line = "consume mixed -q -o beginning -e --where 'id = 1' " + OFFSETS
     assert penstock(line, status=1, says="offset 1: --where cannot test") == b"0\n2\n"
-    for group, flags in ("printing", ""), ("running", " --exec cat"):
+    for group, flags in ("printing", " --commit-unread"), ("running", " -D '' --exec cat"):
         assert penstock(line + "-G " + group + flags, status=1, says="not (partition = 0 and offset = 1) and (EXPRESSION)") == b"0\n"
         assert committed(group) == [1]
-        assert content("mixed", OFFSETS + "--where 'not (partition = 0 and offset = 1) and (id = 1)' -G " + group + flags) == b"2\n"
+        assert content("mixed", OFFSETS + "--where 'not (partition = 0 and offset = 1) and (id = 1)' -G " + group + flags.removesuffix(" --commit-unread")) == b"2\n"
 
 
 def it_reads_decoded_records():
@@ -87,7 +82,7 @@ def it_reads_decoded_records():
         decoding = "-s value=%s -r %s " % (kind, REGISTRY)
         penstock("produce %s %s" % (kind, decoding), b'{"id":1}\n{"id":2}\n')
         assert content(kind, decoding + "--where 'id = 2'") == b'{"id":2}\n'
-        assert content(kind, decoding + OFFSETS + "--where 'id = 2' --exec cat -G " + kind) == b"1\n"
+        assert content(kind, decoding + OFFSETS + "--where 'id = 2' -D '' --exec cat -G " + kind) == b"1\n"
         penstock("consume %s -o beginning -e --where 'id = 2'" % kind, status=1, says="add -s value=avro")
 
 
@@ -116,6 +111,6 @@ def a_terminal_shows_the_progress():
 
 
 run(it_selects_by_each_kind_of_field, ranges_count_records_and_the_count_counts_matches, a_group_commits_the_records_that_it_has_passed,
-    a_commit_never_passes_a_match_that_was_not_taken, a_match_that_is_left_in_the_pipe_sets_the_group_back, only_matches_run_a_command,
+    a_commit_never_passes_a_match_that_was_not_written, only_matches_run_a_command,
     mistakes_are_refused, a_record_that_cannot_be_tested_is_reported_and_not_committed, it_reads_decoded_records, a_terminal_gets_one_hint_of_decoding,
     a_first_attempt_is_led_to_the_search, a_terminal_shows_the_progress, broker.stop)

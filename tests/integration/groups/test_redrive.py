@@ -65,7 +65,7 @@ def the_count_and_the_rate_limit_a_run() -> None:
 
 def a_group_in_use_cannot_store_the_progress() -> None:
     fill("taken")
-    broker.cli("consume", "--share", "workers", "taken", "-e")
+    broker.cli("consume", "--share", "workers", "taken", "-e", "--ack", "accept")
     # Version 3 joins in one step. Between two, the frequent expiry could delete the group, which is still empty.
     assert ask(broker.client(), "JoinGroup", 3, join_request("readers", session=600000))["errorCode"] == 0
     for group in ("workers", "readers"):

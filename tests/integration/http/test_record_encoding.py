@@ -143,7 +143,7 @@ def each_context_has_its_own_ids() -> None:
     for topic, value in (("dead", '{"id":1}'), ("payments", '{"cents":1}')):
         fill(topic, [(framed(OLD, b"\2"),) * 2])
         assert [search(topic)[0][part]["decoded"]["json"] for part in ("key", "value")] == ['{"id":1}', value]
-    assert sorted(consume("dead", "payments", "-G", "both", "-s", "avro").split()) == ['{"cents":1}', '{"id":1}']
+    assert sorted(consume("dead", "payments", "-G", "both", "--commit-unread", "-s", "avro").split()) == ['{"cents":1}', '{"id":1}']
 
 
 def the_built_in_registry_encodes_too() -> None:

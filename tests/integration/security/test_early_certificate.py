@@ -58,7 +58,7 @@ def await_client_with(certificate: str, wanted: bytes) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(1)
         words = [os.path.join(BUILD, "penstock"), "consume", "t", "--group", "g", "-b", "127.0.0.1:%d" % server.getsockname()[1]]
-        with subprocess.Popen(words + [word for one in settings for word in ("-X", one)], cwd=TMP) as client:
+        with subprocess.Popen(words + [word for one in settings for word in ("-X", one)], stdout=subprocess.DEVNULL, cwd=TMP) as client:
             try:
                 wait_for(presents_it, "the client's certificate")
             finally:

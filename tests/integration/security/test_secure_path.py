@@ -67,10 +67,12 @@ service = Service("service")
 
 
 def execute(command, cwd=HOME, status=0):
-    done = subprocess.run(command, cwd=cwd, env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, timeout=120)
-    assert done.returncode == status, (command, done.returncode, done.stdout, service.text()[-2000:])
-    return done.stdout
+    with tempfile.TemporaryFile("w+") as output:  # stands in for the terminal, because a group does not commit into a pipe
+        done = subprocess.run(command, cwd=cwd, env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=output, stderr=output, timeout=120)
+        output.seek(0)
+        printed = output.read()
+    assert done.returncode == status, (command, done.returncode, printed, service.text()[-2000:])
+    return printed
 
 
 def shell(script, **options):

@@ -397,7 +397,7 @@ def test_positions_and_job_states_outlast_compaction_during_an_outage():
     bring_store_back(broker)
     wait_until_saved(broker)
     broker.undelete("mail")
-    assert broker.positions("billing") == {("mail", 0): 2} and broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
+    assert broker.positions("billing") == {("mail", 0): 2} and broker.cli("queues", "receive", "mail", "-e", "--ack", "accept") == "first\nlast\n"
     wait_for(lambda: len(broker.batches("__consumer_offsets")) < 60, "the compaction goes on")
     broker.kill()
 

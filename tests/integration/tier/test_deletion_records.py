@@ -216,7 +216,7 @@ def test_a_queue_that_a_restore_has_left_out_keeps_its_job_states() -> None:
     broker.come_back("--at", before)
     broker.wait_for_round()
     broker.undelete("mail")
-    assert broker.positions("billing") == {("mail", 0): 2} and broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
+    assert broker.positions("billing") == {("mail", 0): 2} and broker.cli("queues", "receive", "mail", "-e", "--ack", "accept") == "first\nlast\n"
     broker.kill()
 
 
@@ -239,7 +239,7 @@ def test_the_state_is_inferred_for_a_deletion_by_release_0_7() -> None:
     assert planned(broker.start()) == ({"billing": 2, "pipeline": 3}, False)
     for topic in "t", "mail":
         broker.undelete(topic)
-    assert read_committed(broker.client(), "t")[3:] == [b"open"] and broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
+    assert read_committed(broker.client(), "t")[3:] == [b"open"] and broker.cli("queues", "receive", "mail", "-e", "--ack", "accept") == "first\nlast\n"
     broker.kill()
 
 

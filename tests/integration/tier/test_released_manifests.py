@@ -10,7 +10,7 @@ NO_RETENTION = ["log.retention.check.interval.ms=3600000"]
 def check_contents(broker, state):
     assert state_of(broker) == state, (state_of(broker), state)
     assert "dead" in broker.cli("queues", "dead-letters", "mail")
-    assert broker.cli("queues", "receive", "mail", "-e").split() == ["ready"]
+    assert broker.cli("queues", "receive", "mail", "-e", "--ack", "accept").split() == ["ready"]
 
 
 def test_an_upgraded_broker_serves_and_continues_its_bucket():

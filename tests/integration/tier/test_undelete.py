@@ -337,7 +337,7 @@ def test_a_queue_comes_back_with_its_jobs():
         broker.cli("configs", "set", "-t", line["topic"], "%(name)s=%(value)s" % line)
     wait_for(lambda: counts() == (2, 1, 1), "the jobs")
     assert own_settings(broker.client(), GROUP, "mail") == rules and json.loads(broker.cli("queues", "describe", "mail", "-J"))["complete"]
-    assert broker.cli("queues", "receive", "mail", "-e") == "first\nlast\n"
+    assert broker.cli("queues", "receive", "mail", "-e", "--ack", "accept") == "first\nlast\n"
 
 
 def test_a_queue_that_has_lost_only_its_topic_comes_back():
