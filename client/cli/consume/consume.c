@@ -231,7 +231,7 @@ int consume_check_output(const struct consume *consume)
         &consume->cli,
         "the output is a %s, whose reader may stop before it has handled the %s records. Use "
         "%s--exec COMMAND to finish a record only when its command has succeeded, > FILE to keep "
-        "the records, -c N to take only N, or %s to accept that loss",
+        "the records, -c N to take only N, or %s to take that risk",
         is_pipe ? "pipe" : "socket", is_share ? "acknowledged" : "committed",
         is_share || consume->group != NULL ? "" : "-G GROUP with ",
         is_share ? "--ack accept" : "--commit-unread");

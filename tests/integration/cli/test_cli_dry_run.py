@@ -24,7 +24,7 @@ COUNTS = {"topics delete": "orders: 30 records", "records delete": "orders: 10 r
           "bucket erase": "up to 3 records", "queues cancel": "1 record", "scheduled cancel": "1 record", "perf produce": "1000 records",
           "schemas delete": "1 version"}
 ONLINE = {"produce fresh -l three.txt -X transactional.id=import": "fresh: 3 records",
-          "consume -G billing orders -J --exec 'touch ran'": "billing: 25 records",
+          "consume -G billing orders -D '' --exec 'touch ran'": "billing: 25 records",
           "consume -G new orders -o beginning": "new: 30 records", "consume --share mail mail": "mail: 2 records",
           "consume -G new stock -o beginning": "new: 0 records", "consume -G new stock -o beginning --uncommitted": "new: 1 record",
           "redrive mail.dead mail": "would send 1",
