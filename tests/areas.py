@@ -101,7 +101,7 @@ AREAS = {
                     """unit/client integration/library integration/releases */test_cli.py */test_cli_security.py */test_cli_share.py
                     fuzz/fuzz_client.c fuzz/fuzz_group_plan.c"""),
     "cli": Area("client/cli conf/completion", """unit/client/cli integration/cli integration/releases */test_groups_command.py */test_streams_tools.py
-                fuzz/fuzz_json_record.c fuzz/fuzz_record_format.c fuzz/fuzz_node_list.c fuzz/fuzz_shell_reads.c"""),
+                fuzz/fuzz_json_record.c fuzz/fuzz_record_format.c fuzz/fuzz_node_list.c fuzz/fuzz_exec_check.c"""),
     "packaging": Area("Makefile client/*.in conf/*.* conf/Dockerfile conf/make conf/man conf/packages",
                       "integration/packaging integration/tooling */test_library.py"),
     "monitoring": Area("conf/grafana conf/prometheus", "*/test_metrics.py */test_promtool.py"),

@@ -35,7 +35,7 @@ struct consumed_partition *consume_part(struct consume *consume, const char *top
     }
     part->partition = partition;
     part->stop = INT64_MAX;
-    part->first = part->next = part->delivered = part->earlier_next = part->own_end = part->unread = -1;
+    part->first = part->next = part->earlier_next = -1;
     memcpy(part->topic, topic, length);
     return part;
 }

@@ -94,13 +94,13 @@ static const struct cli_flag flags[] = {
     {0, "delay", "DURATION", CLI_DURATION(struct queues_command, delay_ms, 0, SCHEDULE_NUMBER_MAX), "send",
      "run the jobs this much later"},
     {0, "ack", "HOW", CLI_TEXT(struct queues_command, ack), "receive",
-     "accept (default), release or reject each job once the reader of the output has taken it"},
+     "accept (default), release or reject each job once it is printed. If the output is a pipe or a socket, "
+     "whose reader may never handle a job, receive needs this flag, -c or --exec"},
     {0, "exec", "COMMAND", CLI_TEXT(struct queues_command, exec), "receive",
-     "Run this shell command for each job. Its standard input has the body, as a line with -D "
-     "'\\n' or as the exact bytes with -D ''; without that choice, the form is a guess, which is not stable. "
-     "The rest is in $PENSTOCK_RECORD_KEY, _ATTEMPT and so on. The "
-     "lock is extended while it runs. Any exit status but 0 causes a retry, and the last output becomes the "
-     "dead letter's reason"},
+     "Run this shell command for each job. Its standard input has the body, in the form that you must "
+     "choose: -D '\\n' for a line, -D '' for the exact bytes, -J or -f. The rest is in $PENSTOCK_RECORD_KEY, "
+     "_ATTEMPT and so on. The lock is extended while it runs. Any exit status but 0 causes a retry, and the "
+     "last output becomes the dead letter's reason"},
     {'j', "jobs", "N", CLI_NUMBER(struct queues_command, jobs, 1, EXEC_JOBS_MAX), "receive",
      "with --exec: run up to N commands at a time (default: 1)"},
     {'f', "format", "FORMAT", CLI_TEXT(struct queues_command, printer.format), "receive",

@@ -51,12 +51,12 @@ def a_large_text_with_cr_line_ends_gets_advice():
 
 def a_name_that_fits_no_request_is_refused():
     fill("named")
-    for line in ("consume -G %s named", "consume -G %s named -X group.protocol=consumer -X retry.backoff.ms=0", "consume --share %s named",
-                 "consume named -o stored -X group.id=%s", "groups describe %s", "groups delete %s",
+    for line in ("consume -c 1 -G %s named", "consume -c 1 -G %s named -X group.protocol=consumer -X retry.backoff.ms=0", "consume -c 1 --share %s named",
+                 "consume -c 1 named -o stored -X group.id=%s", "groups describe %s", "groups delete %s",
                  "produce named -X transactional.id=%s", "transactions describe %s", "topics list -X client.id=%s"):
         penstock(line % ("n" * 32768), status=1, says="32767 bytes")
-    penstock("consume -G named " + "n" * 32768, status=1, says="INVALID_ARGUMENT")
-    penstock("consume named -e -G " + "n" * 32767)
+    penstock("consume --commit-unread -G named " + "n" * 32768, status=1, says="INVALID_ARGUMENT")
+    penstock("consume --commit-unread named -e -G " + "n" * 32767)
 
 
 def a_running_producer_reports_each_new_refusal():

@@ -138,8 +138,8 @@ def nothing_is_ignored_without_a_word():
                        ("consume words -e -f %s -K :", "no effect"), ("consume words -e -o 0 -o 1", "more than one start"),
                        ("consume words -e -X compression.codec=lz4", "compression.type has no effect"),
                        ("consume words -e -X group.protocol=consumer", "without -G"), ("consume ^words -e", "does not match words.eu"),
-                       ("consume -G words words -e -o end -X auto.offset.reset=earliest", "auto.offset.reset has no effect"),
-                       ("consume -G words wrods -e", "subscribing creates it"), ("produce -t a -t words", "more than once"),
+                       ("consume --commit-unread -G words words -e -o end -X auto.offset.reset=earliest", "auto.offset.reset has no effect"),
+                       ("consume --commit-unread -G words wrods -e", "subscribing creates it"), ("produce -t a -t words", "more than once"),
                        ("produce words -K : /dev/null", "-l splits"), ("produce words -X group.id=g", "no effect"),
                        ("produce words -X batch.num.messages=5", "no effect"), ("produce words -F odd.conf", "partitioner.class")):
         penstock(line + " -q", says=says)
@@ -170,7 +170,7 @@ def topics_partitions_and_ranges_add_up():
     assert places("m.a -p 0,2-3 -o 1:2") == "m.a/0/1 m.a/2/1 m.a/3/1"
     assert places("m.a -p 0 -o 2:end") == places("m.a -p 0 -o 2:9 -e") == "m.a/0/2"
     assert places("m.a -p 0 -o start -c 1") == "m.a/0/0"
-    assert set(content("-G mixed m.a '^m.[b]'", r"-f '%t\n'").split()) == {b"m.a", b"m.b"}
+    assert set(content("m.a '^m.[b]'", r"-G mixed -f '%t\n'").split()) == {b"m.a", b"m.b"}
     with running("consume m.a -p 0 -o 2:5") as process:
         assert next_line(process.stdout) == b"2\n"
         penstock("produce m.a -p 0", numbers(3, 9))
@@ -198,7 +198,7 @@ def added_partitions_and_topics_are_read():
 def stored_leaves_the_start_to_the_setting():
     fill("stored", 5)
     assert penstock("consume -G stored stored -o stored -X auto.offset.reset=earliest -e -c 3") == numbers(3)
-    assert penstock("consume stored -o stored -X group.id=stored -e") == numbers(3, 5) and committed("stored") == [5]
+    assert penstock("consume stored -o stored -X group.id=stored -e --commit-unread") == numbers(3, 5) and committed("stored") == [5]
 
 
 def looking_at_a_topic_commits_nothing():
@@ -218,7 +218,7 @@ def looking_at_a_topic_commits_nothing():
 
 def a_group_reads_an_added_partition_from_its_start():
     fill("widens", 1)
-    with running("consume -G widens widens " + QUICK) as process:
+    with running("consume --commit-unread -G widens widens " + QUICK) as process:
         wait_for(lambda: members("widens") == [1] and committed("widens") == [1], "the first commit", SECONDS)
         process.send_signal(signal.SIGSTOP)
         penstock("topics partitions widens 2")
@@ -229,7 +229,7 @@ def a_group_reads_an_added_partition_from_its_start():
         assert process.wait(SECONDS) == 0
     penstock("topics partitions widens 3")
     penstock("produce widens -p 2", b"a\nb\n")
-    penstock("consume -G widens widens -e", says="widens 2: the group has no offset for this partition, so offsets 0 to 1 are skipped. "
+    penstock("consume --commit-unread -G widens widens -e", says="widens 2: the group has no offset for this partition, so offsets 0 to 1 are skipped. "
              "To read them, run: penstock consume widens -p 2 -o 0:2. To prevent this, always give -o beginning")
     assert penstock("consume widens -p 2 -o 0:2") == b"a\nb\n"
 
@@ -259,9 +259,9 @@ def a_command_with_an_end_gives_up_on_a_dead_broker():
 def a_rebalance_does_not_repeat_the_records_in_the_pipe():
     fill("slow", 1000)
     fill("other")
-    with running("consume -G slow slow -o beginning " + QUICK) as process:
+    with running("consume --commit-unread -G slow slow -o beginning " + QUICK) as process:
         assert next_line(process.stdout) == b"0\n"
-        penstock("consume -G slow other -e " + QUICK)
+        penstock("consume --commit-unread -G slow other -e " + QUICK)
         penstock("produce -t slow", b"1000\n")
         assert b"".join(next_line(process.stdout) for _ in range(1000)) == numbers(1, 1001)
         wait_for(lambda: 1001 in committed("slow"), "the commit", SECONDS)
@@ -270,7 +270,7 @@ def a_rebalance_does_not_repeat_the_records_in_the_pipe():
 def a_member_without_partitions_exits():
     fill("single", 1)
     for group, setting in ("spare", "partition.assignment.strategy=cooperative-sticky -X heartbeat.interval.ms=100"), ("new", "group.protocol=consumer"):
-        line = "consume -G %s single -o beginning -X %s" % (group, setting)
+        line = "consume --commit-unread -G %s single -o beginning -X %s" % (group, setting)
         with running(line) as first:
             next_line(first.stdout)
             penstock(line + " -e", says="other members")
@@ -279,17 +279,18 @@ def a_member_without_partitions_exits():
 def a_forbidden_topic_is_reported_and_read_once_it_is_allowed():
     fill("secret", 1)
     penstock("acls allow alice read topic secret")  # which shuts out everybody else
-    for flags in "-G secret -e", "-G secret -c 1", "", "--share secrets -e":
+    for flags in "-G secret -e --commit-unread", "-G secret -c 1", "", "--share secrets -e --ack accept":
         penstock("consume secret " + flags, status=1, says="TOPIC_AUTHORIZATION_FAILED")
-    with running("consume -G secret secret -o beginning " + QUICK) as process:
+    with running("consume --commit-unread -G secret secret -o beginning " + QUICK) as process:
         await_message(process, "TOPIC_AUTHORIZATION_FAILED")
         penstock("acls delete alice read topic secret")
         assert next_line(process.stdout) == b"0\n"
 
 
 def a_refused_commit_is_a_failure():
-    fill("unsaved", 2)
-    with running("consume -G unsaved unsaved -q -o beginning -X auto.commit.interval.ms=50") as process:
+    fill("unsaved")
+    penstock("produce unsaved -X batch.size=200000 -X linger.ms=1000", b"0\n" + b"x" * 100000)  # one batch, which exceeds a pipe
+    with running("consume --commit-unread -G unsaved unsaved -q -o beginning -X auto.commit.interval.ms=50") as process:
         next_line(process.stdout)
         penstock("acls allow '*' describe topic unsaved")
         next_line(process.stdout)
@@ -302,10 +303,10 @@ def a_commit_fails_during_a_rebalance():
     fill("aside")
     for name in "stopped", "resumed", "replaced":
         fill(name, 2)
-        with running("consume -G %s %s -o beginning %s -X auto.commit.interval.ms=600000" % (name, name, QUICK)) as process:
+        with running("consume --commit-unread -G %s %s -o beginning %s -X auto.commit.interval.ms=600000" % (name, name, QUICK)) as process:
             assert next_line(process.stdout) + next_line(process.stdout) == numbers(2)
             penstock("acls allow '*' describe topic " + name)
-            penstock("consume -G %s aside -e %s" % (name, QUICK))
+            penstock("consume --commit-unread -G %s aside -e %s" % (name, QUICK))
             await_message(process, "commit")
             if name == "stopped":
                 process.terminate()
@@ -328,7 +329,7 @@ def a_commit_fails_during_a_rebalance():
 
 def a_deleted_topic_needs_no_commit():
     fill("brief", 1)
-    with running("consume -G brief '^brief.*' -o beginning " + QUICK) as process:
+    with running("consume --commit-unread -G brief '^brief.*' -o beginning " + QUICK) as process:
         next_line(process.stdout)
         wait_for(lambda: committed("brief") == [1], "the commit", SECONDS)
         penstock("topics delete brief")
@@ -339,12 +340,13 @@ def a_deleted_topic_needs_no_commit():
 
 
 def a_refused_acknowledgement_is_a_failure():
-    fill("unacknowledged", 1)
+    fill("unacknowledged")
+    penstock("produce unacknowledged", large := b"x" * 200000 + b"\n")  # more than a pipe holds
     penstock("configs set -G unacknowledged share.auto.offset.reset=earliest")
     with running("consume --share unacknowledged unacknowledged -c 1") as process:
         wait_for(lambda: unread(process.stdout) > 0, "the record", SECONDS)
         penstock("acls allow '*' describe topic unacknowledged")
-        assert process.stdout.read() == b"0\n" and process.wait(SECONDS) == 1 and b"acknowledge: " in process.stderr.read()
+        assert process.stdout.read() == large and process.wait(SECONDS) == 1 and b"acknowledge: " in process.stderr.read()
 
 
 try:
