@@ -34,7 +34,6 @@ struct consumed_partition {
     /* The highest `next` of the earlier readings; -1: none, or the log has changed since.  The commit of
      * their records may have failed, so the command succeeds only if the group gets this far. */
     int64_t earlier_next;
-    int64_t delivered, own_end, unread; /* unused */
 
     /* only with --exec */
     int64_t job_count; /* the jobs that it has had */
