@@ -75,14 +75,14 @@ ALL_CFLAGS  := -std=c11 -D_GNU_SOURCE -I. -I$(GEN) -fPIC -fvisibility=hidden -pt
                -DPENSTOCK_VERSION='"$(VERSION)"' $(if $(filter yes,$(ASSERTIONS)),-DASSERTIONS_ENABLED=1) $(CFLAGS)
 ALL_LDFLAGS := -pthread -Wl,--gc-sections $(filter -fsanitize%,$(MODE)) $(if $(filter release,$(CONFIG)),-Wl$(comma)-z$(comma)relro$(comma)-z$(comma)now) $(LDFLAGS)
 BASE_LIBS   := -lssl -lcrypto -lz -ldeflate -llz4 -lzstd -lsnappy -lpcre2-8
-DAEMON_LIBS := -levent_core -levent_extra -levent_openssl -ljansson -lyaml
+DAEMON_LIBS := -levent_core -levent_extra -levent_openssl -ljansson -lyaml -lexpat
 SANITIZED   := $(filter -fsanitize%,$(MODE) $(CFLAGS))
 # ASan refers to every variable, so the linker keeps the broker's event loop even in a program that never starts it.
-TOOL_LIBS   := $(if $(SANITIZED),$(DAEMON_LIBS),-lyaml)
+TOOL_LIBS   := $(if $(SANITIZED),$(DAEMON_LIBS),-lyaml -lexpat)
 # What a static link needs differs between distributions. Not all of them have a pkg-config file for snappy, which is C++.
 static_libs  = $(or $(strip $(shell $(PKG_CONFIG) --static --libs-only-l $(1))),$(2))
 BASE_STATIC_LIBS   = $(call static_libs,libssl libcrypto zlib libdeflate liblz4 libzstd libpcre2-8,$(BASE_LIBS)) -lsnappy -lstdc++ -lm
-DAEMON_STATIC_LIBS = $(call static_libs,libevent_core libevent_extra libevent_openssl jansson yaml-0.1,$(DAEMON_LIBS))
+DAEMON_STATIC_LIBS = $(call static_libs,libevent_core libevent_extra libevent_openssl jansson yaml-0.1 expat,$(DAEMON_LIBS))
 
 # --- sources: a new file below one of these folders is found automatically ---
 sources = $(if $(wildcard $(1)),$(sort $(shell find $(1) -name '$(or $(2),*).c')))

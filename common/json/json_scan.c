@@ -1,12 +1,12 @@
 #include "common/json/json_scan.h"
 
 #include "common/hex.h"
-#include "common/json/json_reader.h"
 #include "common/utf8.h"
 
 #include <stdio.h>
 
 #define ESCAPED_NAME_BYTES_MAX 1024u /* a longer name with escapes equals no name in a path */
+#define REPLACEMENT_CHARACTER  0xfffd
 
 struct json_walk {
     const char *end;
@@ -16,14 +16,19 @@ struct json_walk {
     bool is_ended;          /* by fn */
     const char *non_finite; /* the last NaN or Infinity */
     const char *mistake;    /* where the text stops being JSON */
-    bool is_too_deep;
+    const char *detail;     /* why */
+    const char *member;     /* the name of the outermost member whose value has the mistake */
 };
 
+static const char json_too_deep[] = "a value is nested too deeply";
+
 /* Returns NULL. The innermost value reports first. */
-static const char *note_json_mistake(struct json_walk *walk, const char *at)
+static const char *note_json_mistake(struct json_walk *walk, const char *at, const char *detail)
 {
-    if (walk->mistake == NULL)
+    if (walk->mistake == NULL) {
         walk->mistake = at;
+        walk->detail = detail;
+    }
     return NULL;
 }
 
@@ -107,13 +112,65 @@ static struct str inside_quotes(struct str quoted)
     return str_of_bytes(quoted.at + 1, quoted.length - 2);
 }
 
-/* `copy` has room for the string with its quotes. A string with half a surrogate pair keeps its escapes. */
+/* Returns the UTF-16 code unit of an escape such as \u00e4, or -1. */
+static int32_t escaped_code_unit(const char *at, const char *end)
+{
+    int32_t unit = end - at >= 6 && at[0] == '\\' && at[1] == 'u' ? 0 : -1;
+
+    for (int i = 2; i < 6 && unit >= 0; i++)
+        unit = hex_digit_value(at[i]) < 0 ? -1 : unit << 4 | hex_digit_value(at[i]);
+    return unit;
+}
+
+/* `at` is a backslash. A surrogate pair becomes one character. */
+static const char *unescape_json_character(const char *at, const char *end, bool is_lossy, char **to)
+{
+    static const char names[] = "\"\\/bfnrt", bytes[] = "\"\\/\b\f\n\r\t";
+    const char *name = end - at < 2 ? NULL : memchr(names, at[1], sizeof names - 1);
+    int32_t unit = escaped_code_unit(at, end);
+    uint32_t code = (uint32_t)unit;
+
+    if (name != NULL) {
+        *(*to)++ = bytes[name - names];
+        return at + 2;
+    }
+    if (unit < 0)
+        return NULL;
+    if (code >= 0xd800 && code < 0xe000) {
+        code = utf16_join(code, (uint32_t)escaped_code_unit(at + 6, end));
+        if (code != 0)
+            at += 6;
+        else if (is_lossy)
+            code = REPLACEMENT_CHARACTER;
+        else
+            return NULL;
+    }
+    *to += utf8_encode(code, *to);
+    return at + 6;
+}
+
+const char *json_unescape(const char *at, const char *end, bool is_lossy, char **to)
+{
+    char *next = *to;
+
+    while (at != NULL && at < end && *at != '"') {
+        if (*at == '\\')
+            at = unescape_json_character(at, end, is_lossy, &next);
+        else
+            *next++ = *at++;
+    }
+    *to = next;
+    return at != NULL && at < end ? at + 1 : NULL;
+}
+
+/* `copy` has room for the string. A string with half a surrogate pair keeps its escapes. */
 static struct str unescape_into(struct str quoted, char *copy)
 {
-    struct json_reader reader = json_reader_of(memcpy(copy, quoted.at, quoted.length), quoted.length);
-    struct str text;
+    char *to = copy;
 
-    return json_text(&reader, &text) ? text : inside_quotes(quoted);
+    if (json_unescape(quoted.at + 1, quoted.at + quoted.length, false, &to) == NULL)
+        return inside_quotes(quoted);
+    return str_of_bytes(copy, (size_t)(to - copy));
 }
 
 static __attribute__((noinline)) uint64_t states_of_member(const struct json_path *path, uint64_t states,
@@ -138,27 +195,30 @@ static const char *scan_json_container(struct json_walk *walk, const char *at, u
     if (at < end && *at == close)
         return at + 1;
     for (int64_t index = 0;; index++) {
+        const char *name = at;
         uint64_t next = 0;
 
         if (close == '}') {
-            const char *name = at;
-
             at = at < end && *at == '"' ? scan_json_string(at, end) : NULL;
             if (at == NULL)
-                return note_json_mistake(walk, name);
+                return note_json_mistake(walk, name, "expected a field name");
             if (states != 0)
                 next = states_of_member(walk->path, states, str_of_bytes(name, (size_t)(at - name)));
             at = scan_json_space(at, end);
             if (at == end || *at != ':')
-                return note_json_mistake(walk, at);
+                return note_json_mistake(walk, at, "expected a colon");
             at = scan_json_space(at + 1, end);
         } else if (states != 0) {
             next = json_path_child_states(walk->path, states, str_null(), index);
         }
         at = scan_json_value(walk, at, next, depth + 1);
+        if (at == NULL && close == '}')
+            walk->member = name;
         at = at == NULL ? end : scan_json_space(at, end);
         if (at == end || *at != ',')
-            return at < end && *at == close ? at + 1 : note_json_mistake(walk, at);
+            return at < end && *at == close
+                       ? at + 1
+                       : note_json_mistake(walk, at, "expected a comma, or the end of the object or array");
         at = scan_json_space(at + 1, end);
     }
 }
@@ -169,19 +229,20 @@ static const char *scan_json_value(struct json_walk *walk, const char *at, uint6
     uint64_t selected = states == 0 ? 0 : states & UINT64_C(1) << walk->path->count;
     const char *after;
 
-    if (at == walk->end || depth > JSON_PATH_DEPTH_MAX) {
-        walk->is_too_deep = at != walk->end;
-        return note_json_mistake(walk, at);
-    }
+    if (at == walk->end || depth > JSON_PATH_DEPTH_MAX)
+        return note_json_mistake(walk, at, at == walk->end ? "expected a JSON value" : json_too_deep);
     after = *at == '{' || *at == '[' ? scan_json_container(walk, at, states & ~selected, depth)
                                      : scan_json_scalar(at, walk->end);
     if (after == NULL && walk->fn != NULL)
         after = scan_non_finite(walk, at);
     if (after == NULL)
-        return note_json_mistake(walk, at);
+        return note_json_mistake(walk, at,
+                                 *at == '"' ? "a string has an invalid escape, a control character or no end"
+                                            : "expected a JSON value");
     /* "12 apples" is not the number 12 */
     if (depth == 0 && scan_json_space(after, walk->end) != walk->end)
-        return note_json_mistake(walk, scan_json_space(after, walk->end));
+        return note_json_mistake(walk, scan_json_space(after, walk->end),
+                                 "unexpected data follows the document");
     if (selected != 0 && (walk->non_finite == NULL || walk->non_finite < at))
         walk->is_ended = walk->fn(walk->arg, str_of_bytes(at, (size_t)(after - at)));
     return walk->is_ended ? NULL : after;
@@ -222,22 +283,27 @@ struct str json_first_value(struct str text)
 
 struct json_mistake json_find_mistake(struct str document)
 {
-    struct json_mistake found = {"it is not JSON: it ends too early"};
+    struct json_mistake found = {"it is not JSON: it ends too early", "expected a JSON value"};
     struct json_walk walk = {0};
     size_t line = 1, column = 1;
 
     if (document.length == 0)
         return found;
     walk.end = document.at + document.length;
-    if (scan_json_value(&walk, scan_json_space(document.at, walk.end), 0, 0) != NULL ||
-        walk.mistake == walk.end)
+    if (scan_json_value(&walk, scan_json_space(document.at, walk.end), 0, 0) != NULL)
+        return found;
+    found.detail = walk.detail;
+    if (walk.member != NULL)
+        found.member = inside_quotes(first_json_value(walk.member, walk.end, 1));
+    found.offset = (size_t)(walk.mistake - document.at);
+    if (walk.mistake == walk.end)
         return found;
     for (const char *at = document.at; at < walk.mistake; at++) {
         line += *at == '\n';
         column = *at == '\n' ? 1 : column + 1;
     }
     snprintf(found.text, sizeof found.text, "it is %s at line %zu, column %zu",
-             walk.is_too_deep ? "nested too deeply" : "not JSON", line, column);
+             walk.detail == json_too_deep ? "nested too deeply" : "not JSON", line, column);
     return found;
 }
 

@@ -1,4 +1,4 @@
-/* Reads JSON without changing it, unlike common/json/json_reader.h. A value is a view of its JSON text, so
+/* Reads JSON without changing it. A value is a view of its JSON text, so
  * numbers stay exact and a document can be read many times. UTF-8 is not checked. Thread: any. */
 #ifndef PENSTOCK_COMMON_JSON_JSON_SCAN_H
 #define PENSTOCK_COMMON_JSON_JSON_SCAN_H
@@ -21,7 +21,10 @@ struct str json_checked(struct str document);
 struct str json_first_value(struct str text);
 
 struct json_mistake {
-    char text[96];
+    char text[96];      /* "it is not JSON at line 1, column 7" */
+    const char *detail; /* static, such as "expected a colon" */
+    size_t offset;      /* of the wrong byte */
+    struct str member;  /* the name of the outermost member that holds it, with escapes; null: none */
 };
 
 /* Says where and why json_checked has refused the document. The column counts bytes. */
@@ -55,6 +58,10 @@ static inline char json_kind(struct str value)
 struct str json_unquote(struct str value, struct arena *arena);
 /* The same, with the copy in `scratch`, which is emptied first. */
 struct str json_unquote_into(struct str value, struct buf *scratch);
+/* Decodes a string, which need not have been checked. `at` is just past its opening quote. The bytes go to
+ * *to, which advances and may begin at or before `at`. Returns the position past the closing quote, or NULL
+ * if the string is invalid. With is_lossy, half of a surrogate pair is valid, and becomes U+FFFD. */
+const char *json_unescape(const char *at, const char *end, bool is_lossy, char **to);
 /* Appends the value with spaces in place of its line breaks. */
 void json_append_one_line(struct buf *to, struct str value);
 
