@@ -163,10 +163,7 @@ static bool send_one_job(struct job_sender *sender, struct str body)
 
 static bool send_input_jobs(struct job_sender *sender)
 {
-    struct lines lines = {.cli = &sender->command->cli,
-                          .file = stdin,
-                          .name = "standard input",
-                          .cr_advice = "pass it through tr '\\r' '\\n'"};
+    struct lines lines = {.cli = &sender->command->cli, .file = stdin, .name = "standard input"};
     enum lines_result result;
     size_t length;
     char *line;

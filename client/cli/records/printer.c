@@ -4,7 +4,7 @@
 #include "client/cli/core/escape.h"
 #include "client/cli/records/deserializers.h"
 #include "common/base64.h"
-#include "common/json/json_escape.h"
+#include "common/utf8.h"
 #include "protocol/decode/decoded_line.h"
 
 #include <stdlib.h>
@@ -236,7 +236,7 @@ static bool print_record_headers(struct buf *json, const char *name, const struc
 
         put(json, NULL, key);
         put(json, NULL, value);
-        is_text = is_text && json_is_lossless(key) && json_is_lossless(value);
+        is_text = is_text && utf8_is_valid(key) && utf8_is_valid(value);
     }
     json_close(json, ']');
     return is_text;

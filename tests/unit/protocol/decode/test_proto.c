@@ -83,6 +83,14 @@ static void only_a_new_schema_is_refused_for_small_mistakes(void **state)
     }
 }
 
+static void a_mark_is_skipped_and_utf16_is_named(void **state)
+{
+    (void)state;
+    assert_non_null(parse("\xef\xbb\xbfmessage M {}"));
+    assert_null(try_to_parse("", "\xff\xfem", false));
+    expect_part(taken(&reason), "the text is UTF-16");
+}
+
 /* A GUID is a hash of the printed text, so these forms must not change. */
 static void text_and_descriptor_have_one_normal_form(void **state)
 {
@@ -287,6 +295,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_new_schema_is_refused_for_small_mistakes),
+        cmocka_unit_test(a_mark_is_skipped_and_utf16_is_named),
         cmocka_unit_test(text_and_descriptor_have_one_normal_form),
         cmocka_unit_test(the_stored_text_keeps_the_message_indexes),
         cmocka_unit_test(incompatible_changes_name_the_field),
