@@ -9,6 +9,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/records/deserializers.h"
 #include "common/minmax.h"
+#include "common/utf8.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -447,7 +448,7 @@ static struct str trim_tail(const struct exec_stream *stream)
 {
     const unsigned char *start = (const unsigned char *)stream->tail, *end = start + stream->tail_bytes;
 
-    while (start < end && (isspace(*start) || (*start & 0xc0) == 0x80))
+    while (start < end && (isspace(*start) || utf8_is_continuation(*start)))
         start++;
     while (start < end && isspace(end[-1]))
         end--;
@@ -458,7 +459,7 @@ struct str exec_job_reason(const struct exec_job *job, char room[EXEC_REASON_BYT
 {
     struct str tail = trim_tail(&job->streams[trim_tail(&job->streams[1]).length > 0 ? 1 : 0]);
     size_t length = (size_t)describe_job_end(job, room);
-    bool is_text = json_is_lossless(tail);
+    bool is_text = utf8_is_valid(tail);
 
     if (tail.length > 0) {
         room[length++] = ':';

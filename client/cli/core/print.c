@@ -1,6 +1,6 @@
 #include "client/cli/core/print.h"
 
-#include "common/json/json_escape.h"
+#include "common/utf8.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -9,6 +9,7 @@
 #include "common/array_length.h"
 #include "common/minmax.h"
 #include "common/text/extension.h"
+#include "common/utf8.h"
 #include "protocol/error_texts.h"
 
 #include <errno.h>
@@ -289,14 +290,15 @@ static struct str read_schema_file(const struct registry_client *registry, const
     char *text = registry_require_memory(arena_alloc(registry->arena, SCHEMA_FILE_BYTES_MAX));
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     size_t length = file == NULL ? 0 : fread(text, 1, SCHEMA_FILE_BYTES_MAX, file);
-    struct str schema = str_null();
+    struct str schema = str_null(), content = str_of_bytes(text, length);
+    const char *fault = utf8_take_mark(&content);
 
-    if (file == NULL || ferror(file))
-        cli_error(registry->cli, "%s: %s", path, strerror(errno));
-    else if (length == SCHEMA_FILE_BYTES_MAX || !json_is_lossless(str_of_bytes(text, length)))
+    if (file == NULL || ferror(file) || fault != NULL)
+        cli_error(registry->cli, "%s: %s", path, fault != NULL ? fault : strerror(errno));
+    else if (length == SCHEMA_FILE_BYTES_MAX || !utf8_is_valid(content))
         cli_error(registry->cli, "%s: expected less than 1 MB of UTF-8 text", path);
     else
-        schema = json_without_mark(str_of_bytes(text, length));
+        schema = content;
     if (file != NULL && file != stdin)
         fclose(file);
     return schema;
