@@ -1,16 +1,12 @@
 """Measures how long writes pause when a broker crashes under systemd: python3 -m tests.deploy.failover [PASSES]
 
-Three machines run the manual's cluster. Each pass kills penstockd on the active controller's node and on another node, with today's unit and with
-that of 0.9.0. The result is the longest wait of a record that librdkafka sends with acks=all. It needs root and `make controller`."""
+Three machines run the manual's cluster. Each pass kills penstockd on the active controller's node and on another node.
+The result is the longest wait of a record that librdkafka sends with acks=all. It needs root and `make controller`."""
 import collections, itertools, json, os, statistics, subprocess, sys
 
 from tests import ROOT
 from tests.deploy.host import Host, debian_root, manual_block, poll
-from tests.deploy.service import INSTALLED_UNIT, JARS, PROGRAMS, ServiceMachine
-from tests.harness.releases import RELEASES
-
-UNIT_TEXTS = {"0.9.0": subprocess.check_output(["git", "show", RELEASES["0.9.0"] + ":conf/penstock.service"], cwd=ROOT, text=True),
-              "today": INSTALLED_UNIT}
+from tests.deploy.service import JARS, PROGRAMS, ServiceMachine
 
 
 def start_node(number):
@@ -47,11 +43,10 @@ with Host([PROGRAMS, JARS], cgroup_v2=True) as host:
     machines = {number: start_node(number) for number in (1, 2, 3)}
     await_health()
     waits, passes = collections.defaultdict(list), int(sys.argv[1]) if sys.argv[1:] else 3
-    for index, (_, has_controller, unit) in enumerate(itertools.product(range(passes), (False, True), UNIT_TEXTS)):
+    for index, (_, has_controller) in enumerate(itertools.product(range(passes), (False, True))):
         active = poll(active_controller, "the active controller")
         node = machines[active if has_controller else active % 3 + 1]
-        node.install_unit(UNIT_TEXTS[unit])
-        case = "%s, unit of %s" % ("the active controller's node" if has_controller else "another node", unit)
+        case = "the active controller's node" if has_controller else "another node"
         waits[case].append(longest_wait(node, f"run-{index}"))
         print("%s: %.2f s at load %.1f" % (case, waits[case][-1], os.getloadavg()[0]), flush=True)
     for case, found in waits.items():

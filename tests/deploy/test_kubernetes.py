@@ -190,34 +190,31 @@ def apply_manifest(namespace, path):
     shell("kubectl -n {0} apply --validate=strict -f {1}; kubectl -n {0} rollout status statefulset/penstock".format(namespace, path))
 
 
-def upgrade_manifest(namespace, name):
-    """Applies the manifest of release 0.3 and then today's. Returns a function that checks the record from before."""
+def install_manifest(namespace, name):
+    """Applies the manifest and writes a record. Returns a function that checks the record."""
     def read_the_record():
         poll(lambda: host.attempt(client("consume orders -o beginning -e -b " + address)).stdout == "kept\n", "the record")
 
     address = "penstock.%s:9092" % namespace
-    shell("kubectl label node control kubernetes.io/hostname-")  # the earlier cluster does not start beside that node
-    apply_manifest(namespace, HERE / "earlier" / name)
-    shell("kubectl label node control kubernetes.io/hostname=control")
+    apply_manifest(namespace, "conf/kubernetes/" + name)
     poll(lambda: host.succeeds(client("topics create orders -b " + address)), "the Service")
     shell("echo kept | " + client("produce -t orders -b " + address))
-    apply_manifest(namespace, "conf/kubernetes/" + name)
     read_the_record()
     return read_the_record
 
 
-def the_single_manifest_keeps_the_data_of_the_earlier_one():
+def the_single_manifest_keeps_its_data():
     cluster.add_namespace("single", volumes=1)
-    read_the_record = upgrade_manifest("single", "penstock.yaml")
+    read_the_record = install_manifest("single", "penstock.yaml")
     assert "Forbidden" in host.attempt("kubectl -n single apply -f conf/kubernetes/cluster.yaml").stderr
     shell("kubectl -n single delete pod penstock-0")
     read_the_record()
     shell("kubectl delete namespace single")
 
 
-def the_cluster_manifest_keeps_the_data_of_the_earlier_one_and_grows():
+def the_cluster_manifest_grows():
     cluster.add_namespace("plain", volumes=4)
-    upgrade_manifest("plain", "cluster.yaml")
+    install_manifest("plain", "cluster.yaml")
     shell("kubectl -n plain scale statefulset/penstock --replicas=4; kubectl -n plain rollout status statefulset/penstock")
     shell(client("topics create wide -r 4 -b penstock.plain:9092"))
     poll(lambda: host.succeeds(client("cluster status -b penstock.plain:9092")), "a healthy cluster")
@@ -236,7 +233,7 @@ with Host(shared=[PENSTOCK.parent]) as host:
         run(the_pages_path_gives_a_secured_cluster, outside_clients_get_node_ports_and_racks, users_follow_their_secret,
             changes_that_would_break_the_cluster_are_refused, a_rolling_update_loses_no_write, a_renewed_certificate_reaches_every_port,
             a_broker_is_added_and_removed, a_volume_is_replaced, a_single_node_keeps_its_data_and_secrets_when_it_is_reinstalled,
-            the_single_manifest_keeps_the_data_of_the_earlier_one, the_cluster_manifest_keeps_the_data_of_the_earlier_one_and_grows,
+            the_single_manifest_keeps_its_data, the_cluster_manifest_grows,
             an_upgrade_from_the_first_chart_keeps_the_data, no_write_has_waited_long)
     except Exception:
         print(cluster.describe())

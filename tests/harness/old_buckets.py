@@ -1,7 +1,7 @@
 """Buckets of earlier releases, their data directories, and the code that created them.
 
 `PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_buckets NAME...` creates them again, if FOLDER has the programs of 0.4.0, of 0.5.0
-for the names that begin with manifests_, or of 0.N.0 for those that begin with format_N_. Never replace the ones in
+for the names that begin with manifests_, or of the Nth release for those that begin with format_N_. Never replace the ones in
 tests/vectors/buckets, because every later release must read them."""
 import json
 import os
@@ -28,7 +28,7 @@ VECTORS = os.path.join(ROOT, "tests/vectors/buckets")
 # Nothing may expire, although the files may be years old.
 SETTINGS = ["log.retention.ms=-1", "offsets.retention.minutes=2000000000", "penstock.tier.delete.delay.ms=604800000",
             "super.users=User:ANONYMOUS", AUTHORIZER, "penstock.cluster.id=shop"]
-WITH_QUEUE = tuple(release + end for release in ("manifests", "format_6", "format_7", "format_8", "format_9") for end in ("_stopped", "_killed"))
+WITH_QUEUE = tuple(release + end for release in ("manifests", *("format_%d" % number for number in range(6, 11))) for end in ("_stopped", "_killed"))
 State = dict[str, Any]
 
 

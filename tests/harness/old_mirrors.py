@@ -1,6 +1,6 @@
 """The data directories of an earlier release's mirror and of its source, and the code that created them.
 
-`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_mirrors NAME...` creates them again, if FOLDER has the programs of 0.N.0 for the names
+`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_mirrors NAME...` creates them again, if FOLDER has the programs of the Nth release for the names
 that begin with format_N_. Never replace the ones in tests/vectors/mirrors, because every later release must read them."""
 import os
 import sys
@@ -16,13 +16,13 @@ from tests.harness.penstock import TMP, Broker, wait_for
 from tests.harness.transactions import Producer
 
 VECTORS = os.path.join(ROOT, "tests/vectors/mirrors")
-FIXTURES = tuple("format_%d_%s" % (number, end) for number in range(6, 10) for end in ("stopped", "killed"))
+FIXTURES = tuple("format_%d_%s" % (number, end) for number in range(6, 11) for end in ("stopped", "killed"))
 # Nothing may expire, although the files may be years old.
 SETTINGS = ["log.retention.ms=-1", "transaction.state.log.num.partitions=1", "offsets.topic.num.partitions=1", "log.index.size.max.bytes=4096"]
 SOURCE_PRODUCER = 0, 0, 0  # the first id that a broker gives out, with its epoch and sequence
 # 0.6.0 ends the source's producers with a marker in each promoted log.
 # Later releases give out higher ids, unless they have given out the same ones before.
-WITH_MARKER = "format_6_stopped", "format_6_killed", "format_7_stopped", "format_8_stopped", "format_9_stopped"
+WITH_MARKER = "format_6_stopped", "format_6_killed", "format_7_stopped", "format_8_stopped", "format_9_stopped", "format_10_stopped"
 
 
 def unpack(fixture: str) -> tuple[Broker, Target]:

@@ -1,4 +1,4 @@
-"""The programs of earlier commits, built from git below build/. As a command, this builds the releases that the tests compare with.
+"""The programs of earlier commits, built from git below build/. As a command, this builds the release that the tests compare with.
 
 With PENSTOCK_EARLIER_RELEASES=no, the cases that are marked with @needs_earlier_release are left out, and building a commit is an error."""
 import argparse
@@ -13,12 +13,10 @@ from pathlib import Path
 from tests import ROOT
 from tests.harness.skips import left_out
 
-# No other file names the commit of a release. The releases write formats 1 to 9, in this order. The second one still prints 0.1.0 as its version.
+# No other file names the commit of a release. The releases wrote formats 1 to 10, in this order, and tests/vectors has data of each.
 RELEASES = {"0.1.0": "af1d173", "0.2.0": "6e35cba", "0.3.0": "60a87a8a", "0.4.0": "c1aefc54", "0.5.0": "21c9f605", "0.6.0": "13cff411",
-            "0.7.0": "29fbaf41", "0.8.0": "8101eefe", "0.9.0": "1b58ec66"}
-# The tests run the programs of these releases. A test that depends on what one release lacks names that version, and not PREVIOUS_RELEASE.
-COMPARED_RELEASES = tuple(RELEASES)[3:]
-PREVIOUS_RELEASE = COMPARED_RELEASES[-1]
+            "0.7.0": "29fbaf41", "0.8.0": "8101eefe", "0.9.0": "1b58ec66", "1.0.0": "0be51c41"}
+PREVIOUS_RELEASE = "1.0.0"  # the only one whose programs the tests run
 PROGRAMS = ("penstockd", "penstock", "libpenstock.so")
 
 
@@ -84,8 +82,8 @@ def main() -> None:
     if parser.parse_args().list_tests:
         print(*marked_tests(), sep="\n")
         return
-    for release in filter(has_commit, COMPARED_RELEASES):
-        build_commit(release, PROGRAMS)
+    if has_commit(PREVIOUS_RELEASE):
+        build_commit(PREVIOUS_RELEASE, PROGRAMS)
 
 
 if __name__ == "__main__":

@@ -20,8 +20,6 @@ class Move:
     def move(self, first: str, copy: str) -> None:
         """first: the applications that move first. copy: what happens to the new node while it copies."""
         site, apps, operator = self.site, self.apps, self.operator
-        if site.shell("penstock mirror --help", False).returncode:  # --build names an earlier release
-            return
         new = self.install_successor()
         self.work_until(lambda: any(disks.segments(folder) for folder in disks.partition_folders(new.disks, "payments")), "the copy to begin")
         if copy == "killed":

@@ -13,7 +13,6 @@ from tests.harness import admin
 from tests.harness.batches import batch
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.penstock import Broker
-from tests.harness.releases import build_commit
 from tests.harness.seeding import Brokers
 
 RELEASES = "3.5.2", "3.6.2", "3.9.1"
@@ -103,10 +102,6 @@ for release in sys.argv[1:] or RELEASES:
         installation.run_kafka()
         installation.run_penstock(Broker.stop)
         installation.run_kafka()
-        earlier = installation.penstock()  # it writes records that Kafka before 3.7 cannot read
-        earlier.program = build_commit("0.6.0") + "/penstockd"
-        installation.applications.take_turn(earlier.start())
-        earlier.kill()
         installation.run_penstock(Broker.kill, "metadata.log.max.record.bytes.between.snapshots=1024")
         installation.run_kafka()
     assert not installation.errors, installation.errors

@@ -1,18 +1,17 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """A new broker without a retention setting gets the replicas of a broker that has kept its records for longer."""
-import os
 import time
 
-from tests.cluster.nodes import Broker, Cluster, eventually
+from tests.clients.kafka import START_SECONDS
+from tests.cluster.nodes import Broker, Cluster, Node, eventually
 from tests.harness.admin import create
 from tests.harness.ageing import (FREQUENT_CHECKS, NINETY_DAYS, confirm_as_the_status_says, days_ago, first_offset, let_retention_run,
                                   missing_defaults, write_aged)
 from tests.harness.batches import batch
-from tests.harness.client import Client
+from tests.harness.client import Client, kafka_responds
 from tests.harness.messages import ask
 from tests.harness.penstock import run
 from tests.harness.permissions import SETTINGS, acl_filter, creation
-from tests.harness.releases import PROGRAMS, build_commit
 
 DENY = 2
 
@@ -24,12 +23,6 @@ def fill_and_move(port: int, topic: str, source: int, target: Broker, days: int)
     assert ask(target.client(), "AlterPartitionReassignments", 0, move)["responses"][0]["partitions"][0]["errorCode"] == 0
     eventually(lambda: target.client().list_offset(topic, -1)[::2] == (0, 1), 60, "the move")
     let_retention_run(target, [[target.node_id]])
-
-
-def start_release_0_5(node_id: int, *settings: str) -> Broker:
-    broker = cluster.add(node_id, settings)
-    broker.program = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
-    return broker.start()
 
 
 def warnings_of(broker: Broker) -> list[str]:
@@ -44,26 +37,34 @@ def replay_expires(broker: Broker) -> None:
     assert not warnings_of(broker)
 
 
-def set_denied(broker: Broker, operation: str, is_denied: bool) -> None:
+def start_again(apache: Node) -> Node:
+    apache.start()
+    eventually(lambda: kafka_responds(apache.port), START_SECONDS, "the start of Kafka's broker")
+    return apache
+
+
+def set_denied(broker: Node, operation: str, is_denied: bool) -> None:
     acl = creation(operation + " Cluster", "*") | {"permissionType": DENY}
     if is_denied:
-        (result,) = ask(broker.client(), "CreateAcls", 3, {"creations": [acl]})["results"]
+        (result,) = ask(Client(broker.port), "CreateAcls", 3, {"creations": [acl]})["results"]
     else:
         denial = acl_filter("*") | {"operation": acl["operation"], "permissionType": DENY}
-        (result,) = ask(broker.client(), "DeleteAcls", 3, {"filters": [denial]})["filterResults"]
+        (result,) = ask(Client(broker.port), "DeleteAcls", 3, {"filters": [denial]})["filterResults"]
     assert result["errorCode"] == 0
 
 
 def a_broker_that_is_switched_off_holds_nothing_up() -> None:
-    start_release_0_5(1).stop()
+    cluster.add_apache(1).stop()
     broker = cluster.add(2, [FREQUENT_CHECKS]).start()
     replay_expires(broker)
     broker.stop()
 
 
 def retention_goes_on_without_the_permissions() -> None:
-    old = start_release_0_5(1, *SETTINGS)
-    assert ask(old.client(), "CreateAcls", 3, {"creations": [creation("ALL Cluster", "*")]})["results"][0]["errorCode"] == 0
+    old = cluster.apache[1]
+    old.configure(SETTINGS)
+    start_again(old)
+    assert ask(Client(old.port), "CreateAcls", 3, {"creations": [creation("ALL Cluster", "*")]})["results"][0]["errorCode"] == 0
     for operation in "DESCRIBE_CONFIGS", "ALTER_CONFIGS":
         set_denied(old, operation, True)
     broker = cluster.add(3, [FREQUENT_CHECKS, *SETTINGS]).start().wait_for_event(" options.unrecorded ")
@@ -74,8 +75,8 @@ def retention_goes_on_without_the_permissions() -> None:
     set_denied(old, "ALTER_CONFIGS", False)
     replay_expires(broker.start().wait_for_event(" options.unrecorded "))
     old.stop()
-    old.settings.append("offsets.retention.minutes=20000")
-    set_denied(old.start(), "DESCRIBE_CONFIGS", False)
+    old.configure(["offsets.retention.minutes=20000"])
+    set_denied(start_again(old), "DESCRIBE_CONFIGS", False)
     eventually(lambda: "offsets.retention.minutes=20000." in "".join(warnings_of(broker)), 120, "a later attempt")
     old.stop()
     for node_id in 1, 2:

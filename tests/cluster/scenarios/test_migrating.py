@@ -4,7 +4,6 @@ import contextlib
 import itertools
 import os
 import re
-import shlex
 import signal
 import subprocess
 import threading
@@ -18,8 +17,7 @@ from tests.cluster.scenarios.migration_steps import PATIENCE_SECONDS, Machine, S
 from tests.harness import seeding
 from tests.harness.ageing import NINETY_DAYS
 from tests.harness.batches import batch
-from tests.harness.penstock import FREE_HTTP_PORT, run
-from tests.harness.releases import PROGRAMS, build_commit
+from tests.harness.penstock import run
 from tests.harness.seeding import Brokers, Queue, Seed
 
 START_KAFKA, START_PENSTOCK = "kafka-server-start.sh server.properties", "penstockd --config server.properties"
@@ -198,14 +196,6 @@ def penstock_takes_over_a_directory_and_gives_it_back() -> None:
         seed.queues.append(Queue(seed.brokers, "mail", "mail", "mail.dead", 1))  # dead letters that are set up on Penstock must work on Kafka too
         follow(go_back, addresses(machine, machine), machine)
         seed.check_and_go_on(commit=False)
-
-        # Release 0.5.0 writes a metadata record on which Kafka's start fails. One start of this build must repair that.
-        earlier = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
-        for command in "%s --set %s --config server.properties" % (shlex.quote(earlier), FREE_HTTP_PORT), START_PENSTOCK, START_KAFKA:
-            machine.stop()
-            machine.launch(command)
-            machine.wait_until_serving()
-        seed.check_and_go_on(commit=True)
 
 
 def penstock_replaces_the_brokers_and_kafka_replaces_them_again() -> None:

@@ -1,14 +1,14 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""One broker of a cluster creates the copies, once no broker of an earlier release is left, and another takes that over."""
+"""One broker of a cluster creates the copies, once no broker of Apache Kafka is left, and another takes that over."""
 import os
 
 from tests.cluster.nodes import Broker, Cluster, eventually
 from tests.harness import penstock
 from tests.harness.admin import TOPIC, alter, create, own_settings
 from tests.harness.batches import batch
+from tests.harness.client import Client
 from tests.harness.messages import ask
 from tests.harness.mirroring import describe, mirror_settings
-from tests.harness.releases import PROGRAMS, build_commit
 
 POLICY_VIOLATION = 44
 
@@ -21,19 +21,17 @@ def await_copy_of(broker: Broker, topic: str, retention: str, partitions: int) -
     eventually(lambda: retention_of(broker, topic) == retention and len(describe(broker, topic)) == partitions, 60, "the copy of " + topic)
 
 
-def an_older_broker_holds_the_copies_up() -> None:
-    second = cluster.add(2, [])
-    program, second.program = second.program, os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
-    second.start()
+def kafkas_broker_holds_the_copies_up() -> None:
+    apache = cluster.add_apache(2)
     for name in ("empty", "live"):
-        create(second.client(), name, partitions=[[2]])
-    eventually(lambda: second.client().produce("live", batch([b"local"]))[0] == 0, 60)
+        create(Client(apache.port), name, partitions=[[2]])
+    eventually(lambda: Client(apache.port).produce("live", batch([b"local"]))[0] == 0, 60)
     first = cluster.add(1, mirror).start().wait_for_event("broker 2 runs a release without mirroring")
     assert {topic["name"] for topic in ask(first.client(), "Metadata", 9, {"topics": None})["topics"]} == {"empty", "live"}
     assert retention_of(first, "empty") is None
-    second.stop()
-    second.program = program
-    second.settings += mirror
+    apache.stop()
+    second = cluster.add(2, mirror)
+    os.rename(os.path.join(apache.folder, "data"), second.dir)
     second.start()
     await_copy_of(first, "orders", "-1", 2)
 
@@ -60,5 +58,5 @@ for source_topic in ("orders", "empty", "live"):
     create(source.client(), source_topic, partitions=2)
 mirror = mirror_settings(os.path.join(penstock.TMP, "source.properties"), source, properties=("metadata.max.age.ms=100",))
 with Cluster() as cluster:
-    penstock.run(an_older_broker_holds_the_copies_up, the_leaders_say_whether_a_topic_has_records, the_next_broker_takes_over)
+    penstock.run(kafkas_broker_holds_the_copies_up, the_leaders_say_whether_a_topic_has_records, the_next_broker_takes_over)
 source.stop()

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""An operator's scripts use three combined nodes of each release since 0.6.0, and of this build. Each build has its own command line.
+"""An operator's scripts use three combined nodes of the previous release, and of this build. Each build has its own command line.
 
 tests/integration/releases/README.md explains the comparison. Each function yields its cases with their results."""
 import json
@@ -11,7 +11,7 @@ from tests.cluster.combined import START_SECONDS, CombinedCluster, describe_quor
 from tests.cluster.nodes import eventually
 from tests.cluster.routes import Routes
 from tests.harness.penstock import FREE_HTTP_PORT, run
-from tests.integration.releases.comparison import RELEASES_SINCE_0_6, compare
+from tests.integration.releases.comparison import BUILDS, compare
 from tests.integration.releases.installation import home_of, programs_of
 
 OF_THE_MACHINE = {"disk_low", "inodes_low"}
@@ -120,7 +120,7 @@ def observe(release):
 
 def the_releases_agree():
     """The clusters run one after another, so that nine controllers do not compete for the CPUs."""
-    compare("cluster", {release: observe(release) for release in RELEASES_SINCE_0_6}, RIGHT)
+    compare("cluster", {release: observe(release) for release in BUILDS}, RIGHT)
 
 
 run(the_releases_agree)

@@ -20,7 +20,7 @@ from tests.harness.client import Client, kafka_responds
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, wait_for
 from tests.harness.recorded_requests import API_KEYS
-from tests.harness.releases import build_commit
+from tests.harness.releases import PREVIOUS_RELEASE, build_commit
 
 # release: the metadata.version that it formats with
 SUPPORTED = {"3.9.1": 21, "4.0.0": 25, "4.1.0": 27, "4.2.0": 29, "4.3.1": 30, "4.4.0": 33}
@@ -129,15 +129,15 @@ def is_joined(release: str) -> None:
                     broker.kill()
 
 
-def the_jars_of_release_0_5_found_a_cluster() -> None:
+def the_jars_of_the_previous_release_found_a_cluster() -> None:
     """An operator has upgraded penstockd, but not the controller's package."""
-    with CombinedCluster(controller_settings(os.path.join(build_commit("0.5.0"), "penstockd")), count=2) as cluster:
+    with CombinedCluster(controller_settings(os.path.join(build_commit(PREVIOUS_RELEASE), "penstockd")), count=2) as cluster:
         routes = Routes(cluster)
         eventually(lambda: routes.create_topic("t", 1, 2) or True, START_SECONDS)
         write(routes, "t", b"record")
         cluster.brokers[1].cli("cluster", "upgrade", "--execute")
         levels = finalized_levels(cluster.brokers[1])
-        assert (levels["metadata.version"], levels["share.version"]) == (SUPPORTED["4.3.1"], 1), levels
+        assert (levels["metadata.version"], levels["share.version"]) == (SUPPORTED["4.4.0"], 2), levels
 
 
 def is_refused(case: str, release: str, flags: list[str], settings: str, *texts: str) -> None:
@@ -159,7 +159,7 @@ for name in sys.argv[1:] or [*SUPPORTED, "jars", *REFUSED]:
     if name in SUPPORTED:
         is_joined(name)
     elif name == "jars":
-        the_jars_of_release_0_5_found_a_cluster()
+        the_jars_of_the_previous_release_found_a_cluster()
     else:
         is_refused(name, *REFUSED[name])
     print("ok", name, flush=True)

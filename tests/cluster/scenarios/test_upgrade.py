@@ -1,8 +1,8 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Three combined nodes go from an older build to this one under load, by the procedure of broker/docs/operate/cluster-operations.md.
 
-Each build runs the controller that it bundles. The nodes also go back to an earlier release before the features are raised.
-The argument is the older build's folder or commit. Without one, the test runs for the compared releases and for an early commit with combined nodes."""
+Each build runs the controller that it bundles. The nodes also go back once, before the features are raised.
+The argument is the older build's folder or commit, and the default is the previous release."""
 import json
 import os
 import subprocess
@@ -14,11 +14,10 @@ from tests.cluster.nodes import eventually
 from tests.cluster.readback import check_replicas, check_writer
 from tests.cluster.routes import Routes
 from tests.cluster.workers import Writer
-from tests.harness.penstock import BUILD, TMP, run
-from tests.harness.releases import COMPARED_RELEASES, build_commit
+from tests.harness.penstock import BUILD, run
+from tests.harness.releases import PREVIOUS_RELEASE, build_commit
 
 NEWEST_LEVELS = {"metadata.version": 33, "share.version": 2, "streams.version": 1}
-WITH_OLDER_CONTROLLER = "0.4.0", "0.5.0"  # the later releases bundle the same version of Kafka as this build
 TOPIC, PARTITIONS = "orders", 3
 
 
@@ -81,8 +80,6 @@ def the_nodes_go_back_with_the_changes_of_the_new_controllers() -> None:
     penstock("topics", "create", "later", "-r", "3")
     penstock("configs", "set", "-t", "later", "retention.ms=123456789")
     replace_each_node(older)
-    if sys.argv[1] in WITH_OLDER_CONTROLLER:
-        assert not any(map(runs_the_newest_controller, cluster.brokers.values()))
     eventually(lambda: has_whole_quorum(routes, identities), START_SECONDS)
     assert "retention.ms=123456789" in penstock("configs", "describe", "-t", "later")
     wait_for_writes("after going back")
@@ -105,14 +102,8 @@ def the_voters_and_the_records_are_the_same() -> None:
     eventually(lambda: check_replicas(routes, TOPIC, PARTITIONS, list(cluster.brokers)) == [], START_SECONDS, "equal replicas")
 
 
-if len(sys.argv) == 1:
-    for commit in (*COMPARED_RELEASES, "c00347fc"):
-        os.mkdir(scratch := os.path.join(TMP, commit))
-        subprocess.run([sys.executable, __file__, commit], env=dict(os.environ, PENSTOCK_TMP=scratch), check=True)
-    sys.exit()
-older = os.path.abspath(os.path.join(sys.argv[1] if os.path.isdir(sys.argv[1]) else build_commit(sys.argv[1]), "penstockd"))
-is_release = sys.argv[1] in COMPARED_RELEASES
-back_and_forth = (the_nodes_go_back_with_the_changes_of_the_new_controllers, a_ready_node_lets_the_next_one_stop) if is_release else ()
+origin = sys.argv[1] if sys.argv[1:] else PREVIOUS_RELEASE
+older = os.path.abspath(os.path.join(origin if os.path.isdir(origin) else build_commit(origin), "penstockd"))
 cluster = CombinedCluster()
 # With a longer session, a busy machine does not fence a node that has just become ready.
 settings = ["penstock.http.listener=http://127.0.0.1:0", "min.insync.replicas=2", "broker.session.timeout.ms=9000"]
@@ -122,4 +113,5 @@ for member in cluster.brokers.values():
 with cluster:
     routes, writers = Routes(cluster), [Writer(cluster, TOPIC, partition) for partition in range(PARTITIONS)]
     identities = {node_id: directory_id(node.dir) for node_id, node in cluster.brokers.items()}
-    run(the_older_build_serves, a_ready_node_lets_the_next_one_stop, *back_and_forth, the_voters_and_the_records_are_the_same)
+    run(the_older_build_serves, a_ready_node_lets_the_next_one_stop, the_nodes_go_back_with_the_changes_of_the_new_controllers,
+        a_ready_node_lets_the_next_one_stop, the_voters_and_the_records_are_the_same)

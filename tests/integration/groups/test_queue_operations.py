@@ -1,16 +1,14 @@
 """Purging and pausing a queue, choosing dead letters, and the commands of release 0.5.0."""
 import json
 import os
-import re
 import subprocess
 
 from tests.harness.http_workers import answer_of, await_waiting
 from tests.harness.messages import ask
-from tests.harness.penstock import BUILD, left_out, run, wait_for
+from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.queue_status import await_counts
 from tests.harness.relaying import HOUR
-from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.share_client import RELEASE, SETTINGS, Queue
 from tests.harness.teams import TeamBroker
 from tests.harness.transactions import Producer
@@ -215,39 +213,10 @@ def workers_and_senders_see_their_queue_but_cannot_empty_it() -> None:
     await_counts(broker, "team", [0, 0, 0, 0])
 
 
-@needs_earlier_release
-def the_commands_of_release_0_5_still_work() -> None:
-    if not has_commit("0.5.0"):
-        left_out("release 0.5.0 is not in this clone")
-        return
-
-    def earlier(line: str, status: int = 0) -> str:
-        done = subprocess.run([os.path.join(build_commit("0.5.0", PROGRAMS), "penstock"), "queues", *line.split(), "-b",
-                               "127.0.0.1:%d" % broker.port], capture_output=True, text=True, timeout=120)
-        assert done.returncode == status, done
-        return done.stderr if status else done.stdout
-
-    for line in ("create old --max-attempts 3", "set old -p 2 --retention 1m", "send old a b -k key", "receive old -c 2 --ack reject"):
-        earlier(line)
-    wait_for(lambda: len(letters("old")) == 2, "the dead letters", 60)
-    await_counts(broker, "old", [0, 0, 0, 2])
-    assert set(earlier("describe old").splitlines()) <= set(queues("describe old").splitlines())
-    assert re.sub(r"  position \d+:\d+$", "", queues("dead-letters old"), flags=re.M) == earlier("dead-letters old")
-    first, second = letters("old").values()
-    queues("discard old " + second)
-    assert "use the release that wrote it" in earlier("redrive old", 1), "it would send the discarded job"
-    queues("discard old " + first)
-    earlier("send old c")
-    earlier("receive old -c 1 --ack reject")
-    wait_for(lambda: list(letters("old")) == ["c"], "the dead letter", 60)
-    assert "sent 1 " in earlier("redrive old") and not letters("old")
-    assert earlier("delete old") == "deleted old\n" and not broker.get("/topics?find=old")["topics"]
-
-
 broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
                              "transaction.state.log.num.partitions=1"]).start()
 run(a_purge_spares_only_running_jobs_and_dead_letters, a_purge_reaches_partitions_that_no_worker_has_seen,
     a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen, only_its_holder_can_undo_a_delivery,
     a_purge_passes_an_open_transaction, the_progress_of_redrives_is_a_part_of_its_queue, a_filter_is_shown_with_the_rules,
-    scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it, the_commands_of_release_0_5_still_work)
+    scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it)
 broker.stop()

@@ -1,11 +1,9 @@
 """What Kafka 4.4 added to streams groups, over the wire: static members, task offsets, settings, and the description of a topology."""
-import os
 
 from tests.harness.admin import GROUP, alter, create
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker, left_out, run
-from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
+from tests.harness.penstock import Broker, run
 from tests.harness.streams_example import SETTINGS, TOPOLOGY
 from tests.harness.streams_protocol import MISSING_CLIENT_TAGS, Member, StreamsClient, settle
 from tests.harness.teams import SECURITY, grant, log_in
@@ -22,9 +20,8 @@ def connect():
     client.find_coordinator("count")
 
 
-def restart(program="penstockd"):
+def restart():
     broker.kill()
-    broker.program = program
     broker.start()
     connect()
 
@@ -110,7 +107,9 @@ def the_settings_reach_the_members_and_their_offsets_are_described():
     assert (described["taskOffsets"], described["taskEndOffsets"]) == (offsets, offsets[1:])
 
 
-def replace_static_member(group, earlier_program=None):
+def a_static_member_is_replaced_after_a_kill():
+    group = "static"
+
     def static_member(name, instance):
         return Member(client, group, name, TOPOLOGY, instanceId=instance, processId=instance)
 
@@ -121,25 +120,11 @@ def replace_static_member(group, earlier_program=None):
     assert first.stop()["memberEpoch"] == -2
     before = client.streams_describe(group)
     assert [(one["instanceId"], one["memberEpoch"]) for one in before["members"]] == [("one", -2), ("two", other.epoch)]
-    if earlier_program:
-        restart(earlier_program)
-        assert client.streams_describe(group) == before and client.committed(group) == {("words", 0): (1, "")}
     restart()
     successor = static_member("a2", "one")
     successor.beat()
     assert (successor.epoch, successor.active, successor.standby) == (first.epoch, first.active, first.standby)
     assert [client.commit(group, {("words", 0): 2}, first.epoch, name, version=9) for name in ("a", "a2")] == [UNKNOWN_MEMBER_ID, 0]
-
-
-def a_static_member_is_replaced_after_a_kill():
-    replace_static_member("static")
-
-
-@needs_earlier_release
-def a_static_member_is_replaced_after_release_0_5():
-    if not has_commit("0.5.0"):
-        return left_out("this clone lacks the commit of 0.5.0")
-    replace_static_member("static-with-0.5", os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
 
 
 broker = Broker("data", [*SETTINGS, *SECURITY, AUTHORIZER, "offsets.topic.num.partitions=1"]).start()
@@ -148,5 +133,5 @@ create(client, "words", partitions=2)
 create(client, "more")
 run(each_member_is_asked_for_the_description_and_the_latest_is_shown, a_wrong_description_is_refused,
     a_description_is_shown_only_to_those_who_may_see_all_its_topics, the_settings_reach_the_members_and_their_offsets_are_described,
-    a_static_member_is_replaced_after_a_kill, a_static_member_is_replaced_after_release_0_5)
+    a_static_member_is_replaced_after_a_kill)
 broker.stop()

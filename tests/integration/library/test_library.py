@@ -1,6 +1,6 @@
 """libpenstock as a user meets it: the C example against a daemon, the header in C++, and what the shared library exports
 and needs."""
-import gzip, os, pathlib, re, shutil, subprocess, sys, time
+import gzip, os, pathlib, re, shutil, subprocess, sys, tarfile, time
 
 from tests import ROOT
 from tests.harness.penstock import BUILD, TMP, Broker, left_out
@@ -45,7 +45,7 @@ def the_shared_library_has_its_soname_and_needs_only_what_it_uses():
         assert not re.search(r" (prometheus|workers)_\w+", subprocess.check_output(["nm", os.path.join(BUILD, library)], text=True)), library
 
 
-def programs_linked_with_the_first_release_go_on_working():
+def programs_linked_with_the_previous_release_go_on_working():
     if shutil.which("abidiff") is None:
         left_out("no abidiff (Debian's abigail-tools): the ABI is not compared")
         return
@@ -55,26 +55,20 @@ def programs_linked_with_the_first_release_go_on_working():
     now = os.path.join(TMP, "now.abi")  # generated like the baseline
     subprocess.run(["abidw", "--headers-dir", os.path.join(ROOT, "client/include"), "--drop-private-types", "--no-show-locs",
                     "--out-file", now, os.path.join(BUILD, "libpenstock.so.0")], check=True)
-    harmless = os.path.join(TMP, "harmless")  # fields that replaced padding, which old programs do not read
-    with open(harmless, "w") as f:
-        f.write("[suppress_type]\ntype_kind = struct\nname = pst_replica_size\nhas_data_member_inserted_at = end\n")
-        f.write("[suppress_type]\ntype_kind = struct\nname = pst_message\n"
-                "has_data_member_inserted_between = {offset_of(log_append_time), offset_of(key)}\n")
-    done = subprocess.run(["abidiff", "--no-added-syms", "--no-architecture", "--suppressions", harmless, baseline, now],
-                          capture_output=True, text=True)
+    done = subprocess.run(["abidiff", "--no-added-syms", "--no-architecture", baseline, now], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def unpack_released_header():
-    path = pathlib.Path(TMP, "released/penstock/penstock.h")
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_bytes(gzip.decompress(pathlib.Path(ROOT, "tests/vectors/penstock-0.4.0.h.gz").read_bytes()))
-    return path
+def unpack_released_headers():
+    """Returns the folder for -I."""
+    with tarfile.open(os.path.join(ROOT, "tests/vectors/headers.tar.xz")) as archive:
+        archive.extractall(folder := pathlib.Path(TMP, "released"))
+    return folder
 
 
 def the_released_header_keeps_its_prototypes_layouts_and_constants():
-    header = unpack_released_header()
-    text = re.sub(r"/\*.*?\*/", "", header.read_text(), flags=re.S)
+    folder = unpack_released_headers()
+    text = re.sub(r"/\*.*?\*/", "", "".join(header.read_text() for header in sorted(folder.glob("penstock/*.h"))), flags=re.S)
     may_grow = {"pst_broker_health", "pst_log_dirs"}  # results that the library allocates, one at a time
     numbers = re.findall(r"^    (PST_\w+)(?: =|, *$)", text, re.M) + re.findall(r"^#define (PST_\w+) +[(\dI]", text, re.M)
     for name, body in re.findall(r"^struct (\w+) \{(.*?)\};", text, re.M | re.S):
@@ -83,20 +77,20 @@ def the_released_header_keeps_its_prototypes_layouts_and_constants():
             numbers += ["offsetof(struct %s, %s)" % (name, field), "sizeof(((struct %s *)0)->%s)" % (name, field)]
     prototypes = re.findall(r"^(?:PST_PUBLIC|typedef) .*?;", text, re.M | re.S)
     functions = re.findall(r"\b(pst_\w+)\(", "".join(prototypes))
-    assert len(numbers) > 800 and len(functions) == 104, (len(numbers), len(functions))
+    assert len(numbers) > 800 and len(functions) == 130, (len(numbers), len(functions))
     source = pathlib.Path(TMP, "layout.c")
     source.write_text("\n".join(["#include <penstock/penstock.h>", "#include <stdio.h>", *prototypes,
                                  *("void (*used_%s)(void) = (void (*)(void))%s;" % (name, name) for name in functions), "int main(void) {",
                                  *('printf("%s %%lld\\n", (long long)%s);' % (number, number) for number in numbers), "}\n"]))
     then, now = (set(subprocess.check_output(compile(os.environ.get("CC", "cc"), source, os.path.join(TMP, "layout"), *flags)).splitlines())
-                 for flags in (["-I", header.parents[1]], []))
+                 for flags in (["-I", folder], []))
     assert then == now, then ^ now
 
 
 def the_example_runs_with_the_released_header_too():
     broker = Broker("library").start()
     try:
-        for offset, flags in enumerate([[], ["-I", unpack_released_header().parents[1]]]):
+        for offset, flags in enumerate([[], ["-I", unpack_released_headers()]]):
             example = compile(os.environ.get("CC", "cc"), os.path.join(ROOT, "tests/clients/example.c"),
                               os.path.join(TMP, "example"), "-std=c11", *flags)
             out = subprocess.run([example, "127.0.0.1:%d" % broker.port], check=True, capture_output=True, text=True,
@@ -137,7 +131,7 @@ if SANITIZED:
     sys.exit(77)
 for test in [the_shared_library_exports_the_header_and_nothing_else, the_static_library_exports_only_pst_names,
              the_shared_library_has_its_soname_and_needs_only_what_it_uses,
-             programs_linked_with_the_first_release_go_on_working,
+             programs_linked_with_the_previous_release_go_on_working,
              the_released_header_keeps_its_prototypes_layouts_and_constants, the_example_runs_with_the_released_header_too,
              a_zeroed_timestamp_means_now_and_the_thread_blocks_signals, the_header_works_in_cplusplus]:
     test()

@@ -6,12 +6,11 @@ import subprocess
 from pathlib import Path
 
 from tests.harness.admin import TOPIC, alter, create, own_settings, replace
-from tests.harness.batches import batch
+from tests.harness.batches import batch, raw_batches
 from tests.harness.client import Client
 from tests.harness.messages import ask
-from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
+from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.relaying import RelayBroker, read, read_until, values
-from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
 from tests.harness.restoring import FREQUENT, BackedUpBroker
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.teams import TeamBroker, grant
@@ -207,35 +206,30 @@ def an_undeleted_copy_is_an_ordinary_topic_without_the_sources_producers():
     broker.stop()
 
 
-@needs_earlier_release
-def release_0_5_starts_only_without_copies():
-    if not has_commit("0.5.0"):
-        return left_out("this clone lacks the commit of 0.5.0")
-    broker = Broker("older", SMALL).start()
-    newest, older = broker.program, os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd")
+def is_closed_to_kafka(broker: Broker) -> bool:
+    """Kafka's start reads the newest snapshot and the log after it, and fails on a feature that it does not know."""
+    folder = Path(broker.dir, "__cluster_metadata-0")
+    snapshots = sorted(folder.glob("*.checkpoint"))[-1:]
+    start = int(snapshots[0].name.split("-")[0]) if snapshots else 0
+    batches = [raw for path in sorted(folder.glob("*.log")) for raw in raw_batches(path.read_bytes()) if raw.base >= start]
+    return any(b"penstock.mirroring\0\1" in data for data in (*map(Path.read_bytes, snapshots), *(raw.data for raw in batches)))
 
-    def assert_older_refuses() -> None:
-        broker.program = older
-        broker.launch()
-        wait_for(lambda: not broker.is_alive() or " daemon.ready " in broker.text(broker.log_offset), "the start")
-        assert "feature penstock.mirroring is at level 1" in broker.text(broker.log_offset) and broker.process.wait() != 0
-        broker.program = newest
 
+def kafka_can_take_the_directory_only_without_copies():
+    broker = Broker("closed", SMALL).start()
     write_old_producers(broker.client(), "copy", "deleted")
     for topic in "copy", "deleted":
         make_copy(broker.client(), topic)
     broker.stop()
-    assert_older_refuses()
+    assert is_closed_to_kafka(broker)
     for command in ["recover", broker.dir], ["dump", os.path.join(broker.dir, "copy-0")]:
         subprocess.run([Path(BUILD, "penstock"), *command], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True, timeout=120)
     promote(broker.start().client(), "copy")
     assert broker.client().delete_topic("deleted") == 0
     broker.kill()
-    assert_older_refuses()  # it would replay the log, and ignore the reset record
+    assert is_closed_to_kafka(broker)  # Kafka would replay the log, and ignore the reset record
     broker.start().stop()
-    broker.program = older
-    assert broker.start().client().produce("copy", batch([b"new"]))[0] == 0
-    broker.stop()
+    assert not is_closed_to_kafka(broker)
 
 
 def the_controllers_of_a_grown_node_get_no_unknown_feature():
@@ -276,5 +270,5 @@ def the_registry_reads_a_copy_and_refuses_changes():
 run(clients_cannot_change_a_copy, only_a_promotion_opens_a_copy, the_transaction_watch_leaves_a_copy_alone,
     a_lost_end_gets_no_gap_and_consumers_wait_for_it, a_restore_adds_nothing_to_a_copy, a_promoted_log_that_loses_synced_records_forgets_its_producers,
     a_restored_promoted_log_forgets_its_producers, an_undeleted_copy_is_an_ordinary_topic_without_the_sources_producers,
-    release_0_5_starts_only_without_copies, a_delayed_record_waits_until_its_target_is_promoted,
+    kafka_can_take_the_directory_only_without_copies, a_delayed_record_waits_until_its_target_is_promoted,
     the_controllers_of_a_grown_node_get_no_unknown_feature, the_registry_reads_a_copy_and_refuses_changes)

@@ -1,13 +1,11 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """After a promotion, a filtered topic goes on with the first record that it lacks, or the command says why its link stays behind."""
-import os
 
 from tests.harness.admin import GROUP, TOPIC, alter, create, own_settings
 from tests.harness.batches import batch, record
 from tests.harness.messages import ask
 from tests.harness.mirroring import Target, await_copy, committed_records, mirror_settings
-from tests.harness.penstock import Broker, left_out, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
+from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW, promote_by_force_and_resume, resume_commands
 from tests.harness.teams import TeamBroker, grant
 
@@ -17,9 +15,8 @@ WIDEN = ["configs", "set", "-t", "view", "penstock.copy.filter=tag:a|b"]
 LARGE = b"x" * 1000  # it waits until the filtered topic's limit is raised
 
 
-def first_node(name: str, partitions: int = 1, program: str = Broker.program) -> Broker:
+def first_node(name: str, partitions: int = 1) -> Broker:
     node = Broker(name, FAST_GROUPS).keep_port()
-    node.program = program
     create(node.start().client(), "orders", {}, partitions)
     create(node.client(), "view", {COPY_OF: "orders", "max.message.bytes": "500"})
     send(node, b"first")
@@ -266,23 +263,6 @@ def a_filter_that_is_changed_before_the_topic_resumes_gets_no_withheld_record():
     source.stop()
 
 
-@needs_earlier_release
-def the_records_that_an_older_source_has_withheld_stay_out():
-    source = withhold_a_record(first_node("older", program=os.path.join(build_commit("0.7.0", PROGRAMS), "penstockd")))
-    source.cli(*WIDEN)
-    node = standby_of(source, "older-standby")
-    promote_without_link(node, "the source does not tell", "--idle", "0s")
-    source.stop()
-    assert node.client().produce("orders", tagged(b"meanwhile", b"b"))[0] == 0
-    node.restart().cli(*RESUME)
-    assert send(node, b"last") == [b"first", b"second", b"meanwhile", b"last"]
-    node.stop()
-
-
-if has_commit("0.7.0"):
-    run(the_records_that_an_older_source_has_withheld_stay_out)
-else:
-    left_out("the older source needs the history of the repository")
 run(a_filter_that_is_changed_before_the_topic_resumes_gets_no_withheld_record,
     a_stop_that_the_mirror_has_not_seen_lasts, no_switch_applies_a_new_filter_to_withheld_records,
     a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated,

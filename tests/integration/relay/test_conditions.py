@@ -1,11 +1,9 @@
 """Share groups and filtered topics select records by a condition on the headers and the key."""
-import os
 
 from tests.harness.admin import GROUP, TOPIC, alter, create
 from tests.harness.batches import Sent
-from tests.harness.penstock import left_out, run
-from tests.harness.relaying import RelayBroker, read, read_until, send, values
-from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
+from tests.harness.penstock import run
+from tests.harness.relaying import RelayBroker, read_until, send, values
 from tests.harness.share_client import SETTINGS, Queue, offsets
 
 SHARE, COPY, SOURCE = "penstock.share.filter", "penstock.copy.filter", "penstock.copy.of"
@@ -62,28 +60,8 @@ def a_filtered_topic_waits_at_such_a_record() -> None:
     assert values(read_until(client, "seven", b"last")) == [b"first", b"last"]
 
 
-@needs_earlier_release
-def release_0_5_drops_nothing() -> None:
-    if not has_commit("0.5.0"):
-        return left_out("this clone lacks the commit of 0.5.0")
-    condition, newest = ":key = 'user:7'", broker.program
-    queue = Queue(broker, "older", {SHARE: condition})
-    create(queue.client, "older.copy", {SOURCE: "older", COPY: condition})
-    broker.stop()
-    broker.program = os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd")
-    broker.start()
-    queue.reconnect()
-    queue.add_records([(b"user:8", b"other", {}), (b"user:7", b"wanted", {})])
-    assert offsets(queue.member().take()) == [0, 1]
-    broker.await_status("older.copy", "copy", problem="invalid")
-    assert read(queue.client, "older.copy") == []
-    broker.stop()
-    broker.program = newest
-    assert values(read_until(broker.start().client(120), "older.copy", b"wanted")) == [b"wanted"]
-
-
 if __name__ == "__main__":
     broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1"]).start()
     run(both_select_the_same_records, a_bad_or_expensive_condition_is_refused_with_its_remedy, a_group_gets_the_records_that_cannot_be_tested,
-        a_filtered_topic_waits_at_such_a_record, release_0_5_drops_nothing)
+        a_filtered_topic_waits_at_such_a_record)
     broker.stop()

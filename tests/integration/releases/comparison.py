@@ -1,4 +1,4 @@
-"""Compares what earlier releases did in a case with what this build did, and checks the differences against differences.toml."""
+"""Compares what the previous release did in a case with what this build did, and checks the differences against differences.toml."""
 import fnmatch
 import sys
 import tomllib
@@ -9,14 +9,12 @@ from pathlib import Path
 from typing import Any
 
 from tests import ROOT
-from tests.harness.releases import COMPARED_RELEASES, has_commit
+from tests.harness.releases import PREVIOUS_RELEASE, has_commit
 
 THIS_BUILD, RIGHT = "this build", "the right result"
-OLDER_RELEASE = COMPARED_RELEASES[0]
-ALL_RELEASES = (*COMPARED_RELEASES, THIS_BUILD)
-LAST_RELEASES = ALL_RELEASES[1:]
-RELEASES_SINCE_0_6 = ALL_RELEASES[ALL_RELEASES.index("0.6.0"):]
+BUILDS = PREVIOUS_RELEASE, THIS_BUILD
 LIST = Path(__file__).with_name("differences.toml")
+STEPS = Path(ROOT, "broker/docs/reference/upgrade-steps.md")
 SCENARIOS = Path(ROOT, "tests/cluster/scenarios")
 
 Results = dict[str, dict[str, Any]]  # by the name of the case
@@ -33,11 +31,11 @@ def in_parallel(function: Callable[[Any], Any], items: Iterable[Any]) -> dict[An
         return dict(zip(items, pool.map(function, items), strict=True))
 
 
-def observe(function: Callable[[str], Results], releases: tuple[str, ...]) -> dict[str, Results]:
-    """Calls the function for each release."""
-    if not all(has_commit(release) for release in releases if release != THIS_BUILD):
+def observe(function: Callable[[str], Results]) -> dict[str, Results]:
+    """Calls the function for the previous release and for this build."""
+    if not has_commit(PREVIOUS_RELEASE):
         skip("needs the history of the repository")
-    return in_parallel(function, releases)
+    return in_parallel(function, BUILDS)
 
 
 @dataclass
@@ -90,36 +88,38 @@ def has_path(value: Any, path: str) -> bool:
         (path + "/").startswith(name + "/") and has_path(each, path[len(name) + 1:]) for name, each in value.items())
 
 
-def problems(entries: dict[str, list[dict]], results: dict[str, Results], right: Results) -> Iterator[str]:
-    """An entry claims that each of its parts differs in each of its cases from each of its releases."""
-    claims = {(kind, case, release, part) for kind, rows in entries.items() for row in rows
-              for case in row["cases"] for release in row["releases"] for part in row["parts"]}
+def problems(entries: list[dict], results: dict[str, Results], right: Results) -> Iterator[str]:
+    """An entry claims that each of its parts differs from the previous release in each of its cases."""
+    claims = {(case, part) for row in entries for case in row["cases"] for part in row["parts"]}
     unused, found = set(claims), results[THIS_BUILD]
-    for release, cases in (results | {RIGHT: right}).items():
+    for source, cases in (PREVIOUS_RELEASE, results[PREVIOUS_RELEASE]), (RIGHT, right):
         for case, expected in cases.items():
             for path, old, new in differences(expected, found.get(case, {})):
-                matching = {claim for claim in claims if claim[1] == case and is_within(path, claim[3]) and
-                            (claim[0] == "regression" if release == RIGHT else claim[2] == release)}
+                matching = {claim for claim in claims if source != RIGHT and claim[0] == case and is_within(path, claim[1])}
                 unused -= matching
                 if not matching:
-                    yield "%s: %s\n    %-18s%.400r\n    %-18s%.400r" % (case, path, release, old, THIS_BUILD, new)
-                elif any(claim[0] == "intended" for claim in matching) and not has_path(right.get(case, {}), path):
+                    yield "%s: %s\n    %-18s%.400r\n    %-18s%.400r" % (case, path, source, old, THIS_BUILD, new)
+                elif not has_path(right.get(case, {}), path):
                     yield "%s: %s is listed, so the case must state its right result; this build has %.400r" % (case, path, new)
-    for kind, case, release, part in sorted(unused):
-        yield "%s: %s no longer differs from %s; correct or remove the [[%s]] entry" % (case, part, release, kind)
+    for case, part in sorted(unused):
+        yield "%s: %s no longer differs from %s; correct or remove the entry" % (case, part, PREVIOUS_RELEASE)
+
+
+def listed_differences() -> list[dict]:
+    """Reads differences.toml, and checks that each entry names a test and quotes an upgrade step."""
+    entries, steps = tomllib.loads(LIST.read_text()), " ".join(STEPS.read_text().split())
+    assert entries.keys() <= {"difference"}, entries.keys()
+    for row in entries.get("difference", []):
+        assert row.keys() == {"test", "cases", "parts", "step"} and all(row.values()), row
+        assert any(Path(folder, "test_release_%s.py" % row["test"]).exists() for folder in (LIST.parent, SCENARIOS)), row
+        assert row["step"] in steps, "%s has no step with the words: %s" % (STEPS.name, row["step"])
+    return entries.get("difference", [])
 
 
 def compare(subject: str, results: dict[str, Results], right: Results) -> None:
-    """`right` has, for some cases, the parts of the result that this build must give whatever the earlier releases did."""
-    entries = tomllib.loads(LIST.read_text())
-    assert entries.keys() <= {"intended", "regression"}, entries.keys()
-    for row in sum(entries.values(), []):
-        assert row.keys() == {"test", "cases", "releases", "parts", "wrong"} and all(row.values()), row
-        assert any(Path(folder, "test_release_%s.py" % row["test"]).exists() for folder in (LIST.parent, SCENARIOS)), row
-    own = {kind: [row for row in rows if row["test"] == subject] for kind, rows in entries.items()}
-    for row in own.get("regression", []):
-        print("known regression:", row["wrong"])
-    found = list(problems(own, results, right))
+    """`right` has, for some cases, the parts of the result that this build must give whatever the previous release did."""
+    found = list(problems([row for row in listed_differences() if row["test"] == subject], results, right))
     if found:
-        sys.exit("\n".join([*found, "Restore the earlier behavior. If it was wrong, add the difference to tests/integration/releases/differences.toml."]))
-    print("%d cases compared with %s" % (len(results[THIS_BUILD]), " and ".join(release for release in results if release != THIS_BUILD)))
+        sys.exit("\n".join([*found, "Restore the earlier behavior. If users gain from the change, write an upgrade step, "
+                                    "and add the difference to tests/integration/releases/differences.toml."]))
+    print("%d cases compared with %s" % (len(results[THIS_BUILD]), PREVIOUS_RELEASE))

@@ -10,8 +10,8 @@ from typing import Any
 from tests.harness.batches import CONTROL, split_batches
 from tests.harness.groups import GroupClient
 from tests.harness.penstock import BUILD, TMP, Broker
-from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit
-from tests.integration.releases.comparison import THIS_BUILD, Results
+from tests.harness.releases import PROGRAMS, build_commit
+from tests.integration.releases.comparison import THIS_BUILD
 
 PATIENCE = 120  # seconds
 TIME = 1700000000000  # of the records that a case prepares
@@ -45,16 +45,6 @@ def parse_output(output: bytes) -> Any:
     except ValueError:
         return output
     return objects if output.endswith(b"\n") and all(isinstance(each, dict) for each in objects) else output
-
-
-def without_later_flags(results: dict[str, Results]) -> dict[str, Results]:
-    """A release refuses the commands and flags that came after it. Those cases are compared only with the later releases."""
-    later = {case for case, result in results[PREVIOUS_RELEASE].items() if result["status"] != USAGE_ERROR}
-    compared = {}
-    for release, cases in results.items():  # the oldest comes first
-        later -= {case for case, result in cases.items() if result["status"] != USAGE_ERROR}
-        compared[release] = {case: result for case, result in cases.items() if case not in later}
-    return compared
 
 
 class Installation(Broker):

@@ -1,4 +1,4 @@
-"""Undeletes, erasures, restores and repairs with earlier releases and this build.
+"""Undeletes, erasures, restores and repairs with the previous release and this build.
 
 Each function gets its own broker, and yields its cases with their results."""
 import os
@@ -9,11 +9,11 @@ from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
 from tests.harness.penstock import wait_for
-from tests.harness.releases import needs_earlier_release
+from tests.harness.releases import PREVIOUS_RELEASE, needs_earlier_release
 from tests.harness.restoring import FREQUENT, changed, flipped
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, LATEST, QUICK, SMALL_SEGMENTS, TIERED, listed_offset, value_at
 from tests.harness.transactions import Producer, patient
-from tests.integration.releases.comparison import RELEASES_SINCE_0_6, THIS_BUILD, compare, observe
+from tests.integration.releases.comparison import compare, observe
 from tests.integration.releases.installation import PATIENCE, Installation, home_of, programs_of
 
 RIGHT = {
@@ -106,7 +106,7 @@ def positions(release):
     site.commit("billing", "orders", 2)
     site.prepare("penstock topics delete orders")
     site.back_up()
-    site.programs = programs_of("0.7.0" if release == THIS_BUILD else release)
+    site.programs = programs_of(PREVIOUS_RELEASE)
     yield "the earlier command", {"status": site.status("undelete", "orders"), "billing": site.committed("billing"), "values": site.values("orders")}
     site.stop()
 
@@ -212,7 +212,7 @@ def run_cases(release):
 
 @needs_earlier_release
 def the_buckets_agree():
-    compare("bucket", observe(run_cases, RELEASES_SINCE_0_6), RIGHT)
+    compare("bucket", observe(run_cases), RIGHT)
 
 
 the_buckets_agree()

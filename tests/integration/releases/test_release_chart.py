@@ -1,4 +1,4 @@
-"""The same values with the charts of earlier releases and with this one, alone and as a dependency, as `helm template` renders them."""
+"""The same values with the chart of the previous release and with this one, alone and as a dependency, as `helm template` renders them."""
 import os
 import re
 import shutil
@@ -10,7 +10,7 @@ from tests import ROOT
 from tests.clients.install import Skip, conda_programs
 from tests.harness.charts import CHART, parent_of, parse_objects
 from tests.harness.releases import commit_of
-from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, THIS_BUILD, compare, mark_varying, observe, skip
+from tests.integration.releases.comparison import THIS_BUILD, compare, mark_varying, observe, skip
 from tests.integration.releases.installation import home_of
 
 PLAIN = "secured=false,"  # a render then makes no keys
@@ -29,8 +29,6 @@ ALONE = {
                     "tolerations[0].key=g,priorityClassName=high,serviceAccountName=own,extraEnv[0].name=H,extraEnv[0].value=i,minReadySeconds=5",
     "an option with backslashes": PLAIN + r"config.ssl\.key\.password=a\\\\b",
     "two replicas": PLAIN + "replicas=2",
-}
-NOT_IN_OLDER_RELEASE = {
     "a backup and queues": PLAIN + "backup.url=s3://bucket/prefix,backup.secretName=keys,queues[0].name=mail,serviceAccount.create=true",
     "a restore": PLAIN + "replicas=1,backup.url=s3://bucket/prefix,restore.enabled=true",
     "other names": PLAIN + "fullnameOverride=bus,commonLabels.team=a,storage.enabled=false",
@@ -41,8 +39,6 @@ DEPENDENCY = {
     "a dependency of helm create's chart": ("shop", "prod", ""),
     "a dependency whose parent has fullnameOverride": ("shop", "shop", "fullnameOverride=shop-web"),
     "a dependency with its parent's name": ("shop", "shop", ""),
-}
-DEPENDENCY_NOT_IN_OLDER_RELEASE = {
     "a dependency with nameOverride": ("shop", "shop", "penstock.nameOverride=penstock"),
     "a dependency without the release's name": ("shop", "shop", "penstock.useReleaseName=false"),
     "a dependency with the release's name": ("shop", "shop", "fullnameOverride=shop-web,penstock.useReleaseName=true"),
@@ -98,10 +94,8 @@ def run_cases(release):
     chart = chart_of(release)
     version = "|".join(map(re.escape, re.findall(r'(?m)^(?:version|appVersion): "?([\d.]+)', Path(chart, "Chart.yaml").read_text())))
     parents = parents_of(chart, home_of(release))
-    cases = ALONE if release == OLDER_RELEASE else ALONE | NOT_IN_OLDER_RELEASE
-    dependencies = DEPENDENCY if release == OLDER_RELEASE else DEPENDENCY | DEPENDENCY_NOT_IN_OLDER_RELEASE
-    return {case: render(chart, "kafka", values, version) for case, values in cases.items()} | {
-        case: render(parents[parent], name, "penstock." + PLAIN + values, version) for case, (parent, name, values) in dependencies.items()}
+    return {case: render(chart, "kafka", values, version) for case, values in ALONE.items()} | {
+        case: render(parents[parent], name, "penstock." + PLAIN + values, version) for case, (parent, name, values) in DEPENDENCY.items()}
 
 
 try:
@@ -110,4 +104,4 @@ except Skip as reason:
     if "could not be installed" in str(reason):
         sys.exit(str(reason))
     skip(str(reason))
-compare("chart", observe(run_cases, ALL_RELEASES), RIGHT)
+compare("chart", observe(run_cases), RIGHT)

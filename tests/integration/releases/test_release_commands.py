@@ -1,4 +1,4 @@
-"""Every family of commands with two earlier releases and this build. The lines run in order, so the later ones show what the earlier ones did."""
+"""Every family of commands with the previous release and this build. The lines run in order, so the later ones show what the earlier ones did."""
 import json
 import re
 import shutil
@@ -9,8 +9,8 @@ from tests.harness.http_api import AUTHORIZER
 from tests.harness.penstock import wait_for
 from tests.harness.releases import PREVIOUS_RELEASE, needs_earlier_release
 from tests.harness.transactions import Producer
-from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, compare, mark_varying, observe
-from tests.integration.releases.installation import PATIENCE, TIME, USAGE_ERROR, Installation, home_of, without_later_flags
+from tests.integration.releases.comparison import compare, mark_varying, observe
+from tests.integration.releases.installation import PATIENCE, TIME, USAGE_ERROR, Installation, home_of
 
 BACKUP = "penstock.tier.backup=true"
 FILES = {"int.avsc": '"int"', "long.avsc": '"long"', "text.avsc": '"string"', "password": "a long secret\n", "job": "job\n",
@@ -158,7 +158,7 @@ topics delete orders ledger
 export topics
 nonsense
 """
-NOT_IN_OLDER_RELEASE = """
+FROM_THE_BUCKET = """
 restore --download file://$HOME/bucket whole -J  # by=type vary=source,segmentBytes,copyBytes,generation
 dump --export whole/orders-0
 undelete file://$HOME/bucket orders --at 2100-01-01T00:00Z --as earlier -J  # vary=source
@@ -214,12 +214,11 @@ def run_cases(release):
     records = [Sent(b"v%d" % number, [("h", b"v")], b"k%d" % number) for number in range(5)]
     assert site.client().produce("orders", batch_of(records, step_ms=1000, timestamp=TIME))[0] == 0
     site.stop()
-    shutil.copytree(bucket, site.home / "bucket")  # 0.4.0's restore takes the bucket from its broker
+    shutil.copytree(bucket, site.home / "bucket")  # the running broker does not change this copy
     results = list(run_lines(site, STOPPED))
     site.settings.remove(BACKUP)  # what the commands say of a running backup depends on its progress
     site.start()
-    if release != OLDER_RELEASE:
-        results += run_lines(site, NOT_IN_OLDER_RELEASE)
+    results += run_lines(site, FROM_THE_BUCKET)
     create(site.client(), "ledger")
     assert Producer(site.client(), "open", timeout_ms=900000).send("ledger", [b"v"])[0] == 0
     results += run_lines(site, RUNNING)
@@ -232,7 +231,7 @@ def run_cases(release):
 
 @needs_earlier_release
 def the_commands_agree():
-    compare("commands", without_later_flags(observe(run_cases, ALL_RELEASES)), RIGHT)
+    compare("commands", observe(run_cases), RIGHT)
 
 
 the_commands_agree()

@@ -1,4 +1,4 @@
-"""Alerts, standbys, damaged logs and full disks with earlier releases and this build. Each function yields its cases with their results."""
+"""Alerts, standbys, damaged logs and full disks with the previous release and this build. Each function yields its cases with their results."""
 import os
 import signal
 import time
@@ -10,11 +10,11 @@ from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.metrics import read_metrics
 from tests.harness.mirroring import await_copy, mirror_settings
 from tests.harness.penstock import left_out, wait_for
-from tests.harness.releases import needs_earlier_release
+from tests.harness.releases import PREVIOUS_RELEASE, needs_earlier_release
 from tests.harness.switching import FAST_SOURCE, groups_of
 from tests.harness.tiering import listed_offset
 from tests.harness.transactions import Producer
-from tests.integration.releases.comparison import RELEASES_SINCE_0_6, THIS_BUILD, compare, observe
+from tests.integration.releases.comparison import compare, observe
 from tests.integration.releases.installation import PATIENCE, Installation, home_of, preloading
 
 EARLIEST, MB = -2, 1 << 20
@@ -77,7 +77,7 @@ def standbys(release):
     name = "source of " + release  # the standby is upgraded first
     bucket = home_of(release) / "bucket"
     bucket.mkdir()
-    source = Installation("0.7.0" if release == THIS_BUILD else release, ["penstock.tier.url=file://%s" % bucket], name.replace(" ", "-"))
+    source = Installation(PREVIOUS_RELEASE, ["penstock.tier.url=file://%s" % bucket], name.replace(" ", "-"))
     source.prepare("""penstock topics create history -c remote.storage.enable=true
                       penstock topics create orders -c segment.ms=100
                       seq 5 | penstock produce -t orders""")
@@ -168,7 +168,7 @@ def the_releases_agree():
         subjects.append(full_disks)
     except Unavailable as reason:
         left_out(str(reason))
-    compare("health", observe(lambda release: dict(case for cases in subjects for case in cases(release)), RELEASES_SINCE_0_6), RIGHT)
+    compare("health", observe(lambda release: dict(case for cases in subjects for case in cases(release))), RIGHT)
 
 
 the_releases_agree()

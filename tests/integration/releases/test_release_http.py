@@ -1,4 +1,4 @@
-"""The same HTTP requests with earlier releases and this build: the API, queues, the registry and the metrics.
+"""The same HTTP requests with the previous release and this build: the API, queues, the registry and the metrics.
 
 Each release gets the requests of its own table, which has one for each of its routes. This build gets those of the previous release."""
 import collections
@@ -11,7 +11,7 @@ from pathlib import Path
 from tests import ROOT
 from tests.harness.penstock import wait_for
 from tests.harness.releases import PREVIOUS_RELEASE, commit_tree, needs_earlier_release
-from tests.integration.releases.comparison import LAST_RELEASES, THIS_BUILD, compare, mark_varying, observe
+from tests.integration.releases.comparison import THIS_BUILD, compare, mark_varying, observe
 from tests.integration.releases.installation import PATIENCE, home_of, programs_of
 
 ADMIN, WORKER = "admin:secret", "alice:secret"
@@ -81,16 +81,15 @@ def life_of_a_job(broker):
 
 def documented_metrics(tree):
     """A metric without samples shows no labels. tests.harness.metrics checks that the manual has the labels that a broker sends."""
-    (page,) = Path(tree, "broker/docs").rglob("metrics.md")  # Releases up to 0.8.0 have the page in another folder.
+    page = Path(tree, "broker/docs/reference/generated/metrics.md")
     rows = re.findall(r"(?m)^- `(\w+)(?:\{(.*?)\})?` \((\w+)", page.read_text())
     assert rows
     return {name: {"type": kind} | dict.fromkeys(re.findall(r"\w+", labels), "a label") for name, labels, kind in rows}
 
 
 def run_cases(release):
-    table_release = PREVIOUS_RELEASE if release == THIS_BUILD else release
-    programs_of(table_release)
-    table = runpy.run_path(commit_tree(table_release) + "/tests/harness/http_routes.py")
+    programs_of(PREVIOUS_RELEASE)
+    table = runpy.run_path(commit_tree(PREVIOUS_RELEASE) + "/tests/harness/http_routes.py")
     broker = table["RouteBroker"](str(home_of(release) / "data"))
     broker.program = programs_of(release) + "/penstockd"
     broker.start().prepare()
@@ -111,7 +110,7 @@ def run_cases(release):
 
 @needs_earlier_release
 def the_responses_agree():
-    compare("http", observe(run_cases, LAST_RELEASES), RIGHT)
+    compare("http", observe(run_cases), RIGHT)
 
 
 the_responses_agree()

@@ -1,4 +1,4 @@
-"""C programs that are compiled once, against an earlier release, and then run with its libpenstock.so.0 and with this build's."""
+"""C programs that are compiled once, against the previous release, and then run with its libpenstock.so.0 and with this build's."""
 import shutil
 import subprocess
 from pathlib import Path
@@ -6,8 +6,8 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.penstock import TMP, is_sanitized, wait_for
-from tests.harness.releases import commit_tree, has_commit, needs_earlier_release
-from tests.integration.releases.comparison import LAST_RELEASES, THIS_BUILD, compare, observe, skip
+from tests.harness.releases import PREVIOUS_RELEASE, commit_tree, has_commit, needs_earlier_release
+from tests.integration.releases.comparison import compare, observe, skip
 from tests.integration.releases.installation import PATIENCE, Installation, programs_of
 
 NUMBERS = [b"%02d" % number for number in range(50)]
@@ -82,10 +82,9 @@ def run_cases(release):
 def the_programs_run_with_this_library():
     if is_sanitized():
         skip("plain programs cannot load a library that has a sanitizer")
-    for earlier in LAST_RELEASES[:-1]:
-        if has_commit(earlier):
-            compile_programs(earlier)
-        compare("library", observe(run_cases, (earlier, THIS_BUILD)), RIGHT)
+    if has_commit(PREVIOUS_RELEASE):
+        compile_programs(PREVIOUS_RELEASE)
+    compare("library", observe(run_cases), RIGHT)
 
 
 the_programs_run_with_this_library()

@@ -1,4 +1,4 @@
-"""An operator's work with earlier releases and this build. Each function gets a broker of its own, and yields its cases with their results."""
+"""An operator's work with the previous release and this build. Each function gets a broker of its own, and yields its cases with their results."""
 import os
 import re
 import subprocess
@@ -11,7 +11,7 @@ from tests.harness.messages import ask
 from tests.harness.penstock import wait_for
 from tests.harness.releases import commit_tree, needs_earlier_release
 from tests.harness.tiering import listed_offset
-from tests.integration.releases.comparison import RELEASES_SINCE_0_6, THIS_BUILD, compare, observe
+from tests.integration.releases.comparison import THIS_BUILD, compare, observe
 from tests.integration.releases.installation import PATIENCE, Installation, home_of, preloading
 
 EARLIEST = -2
@@ -193,7 +193,7 @@ def run_cases(release):
 
 @needs_earlier_release
 def the_operations_agree():
-    compare("operations", observe(run_cases, RELEASES_SINCE_0_6), RIGHT)
+    compare("operations", observe(run_cases), RIGHT)
 
 
 the_operations_agree()

@@ -1,4 +1,4 @@
-"""consume -G with slow, late and dead readers and with a second member, in two earlier releases and this build.
+"""consume -G with slow, late and dead readers and with a second member, in the previous release and this build.
 
 A reader waits for an event, such as the exit of consume, so a case does not depend on the machine's speed. All cases run at once."""
 import contextlib
@@ -16,12 +16,12 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.penstock import wait_for
 from tests.harness.releases import needs_earlier_release
-from tests.integration.releases.comparison import ALL_RELEASES, OLDER_RELEASE, THIS_BUILD, compare, in_parallel, observe
+from tests.integration.releases.comparison import THIS_BUILD, compare, in_parallel, observe
 from tests.integration.releases.installation import PATIENCE, Installation
 
 CONSUME = "penstock consume -G $NAME $NAME -o beginning"
 SHORT_INTERVAL = " -X max.poll.interval.ms=20000"  # instead of five minutes
-PAUSE = 35  # seconds; 0.5.0 gives a reader up after 30
+PAUSE = 35  # seconds
 JOBS = [b"job-%03d" % number for number in range(200)]
 
 
@@ -103,8 +103,6 @@ def a_reader_that_pauses(site, name):
 def a_reader_that_dies(site, name):
     fill(site, name)
     pipeline = Pipeline(site, name, " -e", 1, "true").await_jobs(1)
-    if site.release == OLDER_RELEASE:  # which does not wait for its reader
-        status_of(pipeline.consume)
     pipeline.resume()
     status = pipeline.finish()  # which depends on whether consume has ended before its reader
     if site.release == THIS_BUILD:
@@ -209,7 +207,7 @@ def run_cases(release):
 
 @needs_earlier_release
 def the_readers_get_the_same():
-    compare("pipes", observe(run_cases, ALL_RELEASES), by_name(CASES))
+    compare("pipes", observe(run_cases), by_name(CASES))
 
 
 the_readers_get_the_same()

@@ -1,12 +1,12 @@
-"""The same produce and consume commands with two earlier releases and this build: their output, their status, and what they store and commit."""
+"""The same produce and consume commands with the previous release and this build: their output, their status, and what they store and commit."""
 from tests.harness.admin import create
 from tests.harness.batches import Sent, batch_of
 from tests.harness.groups import GroupClient
 from tests.harness.releases import needs_earlier_release
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.transactions import Producer
-from tests.integration.releases.comparison import ALL_RELEASES, compare, observe
-from tests.integration.releases.installation import TIME, Installation, without_later_flags
+from tests.integration.releases.comparison import compare, observe
+from tests.integration.releases.installation import TIME, Installation
 
 HL7 = b"MSH|^~\\&|WARD\rPID|7\rOBX|1|NM"
 BOM = b"\xef\xbb\xbf"
@@ -162,7 +162,7 @@ def run_cases(release):
 
 @needs_earlier_release
 def the_records_agree():
-    compare("records", without_later_flags(observe(run_cases, ALL_RELEASES)),
+    compare("records", observe(run_cases),
             {"%s: %s" % (command, case[0]): case[-1] for command, cases in (("produce", PRODUCE), ("consume", CONSUME)) for case in cases if case[-1]})
 
 

@@ -1,4 +1,4 @@
-"""The same traffic with earlier releases and this build: the states of synced transactions, a burst, and requests in small TLS records."""
+"""The same traffic with the previous release and this build: the states of synced transactions, a burst, and requests in small TLS records."""
 import itertools
 import socket
 import ssl
@@ -13,7 +13,7 @@ from tests.harness.messages import ask
 from tests.harness.penstock import wait_for
 from tests.harness.releases import needs_earlier_release
 from tests.harness.transactions import Producer, patient, read_committed
-from tests.integration.releases.comparison import RELEASES_SINCE_0_6, compare, observe
+from tests.integration.releases.comparison import compare, observe
 from tests.integration.releases.installation import Installation, home_of
 
 BURST_PARTITIONS, BURST_REQUESTS, BURST_VALUE = 10, 100, bytes(100000)  # less than the smallest limit of a disk's backlog
@@ -30,7 +30,7 @@ def described(client, name):
 
 
 def completed(client, name):
-    """A kill right after EndTxn can lose the completion, which 0.7.0 wrote before its response. The state is then Prepare until the marker is repeated."""
+    """A kill right after EndTxn can lose the completion. The state is then Prepare until the marker is repeated."""
     wait_for(lambda: not described(client, name).startswith("Prepare"), "the markers")
     return described(client, name)
 
@@ -117,7 +117,7 @@ def run_cases(release):
 
 @needs_earlier_release
 def the_traffic_agrees():
-    compare("traffic", observe(run_cases, RELEASES_SINCE_0_6), right)
+    compare("traffic", observe(run_cases), right)
 
 
 the_traffic_agrees()

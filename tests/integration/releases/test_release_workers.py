@@ -1,4 +1,4 @@
-"""The same workers, queues and filtered topics with earlier releases and this build: what the commands get, and what becomes of the records."""
+"""The same workers, queues and filtered topics with the previous release and this build: what the commands get, and what becomes of the records."""
 from tests.harness.admin import create
 from tests.harness.batches import Sent, batch, batch_of
 from tests.harness.penstock import wait_for
@@ -7,8 +7,8 @@ from tests.harness.relaying import read_until
 from tests.harness.releases import needs_earlier_release
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.transactions import Producer
-from tests.integration.releases.comparison import RELEASES_SINCE_0_6, compare, observe
-from tests.integration.releases.installation import PATIENCE, TIME, Installation, without_later_flags
+from tests.integration.releases.comparison import compare, observe
+from tests.integration.releases.installation import PATIENCE, TIME, Installation
 
 BINARY, FIELDS, AVRO, KEY = b"\1\2\0\xff", b"8=FIX.4.4\x0135=D\x01", b"\0\0\0\0\1\x0e", b"1234"
 SCRIPTS = {"lines": 'while read -r job; do printf "<%s>" "$job"; done',
@@ -220,7 +220,7 @@ def run_cases(release):
 @needs_earlier_release
 def the_workers_agree():
     right = RIGHT | {case[0]: case[-1] for case in GROUPS + QUEUES if case[-1]}
-    compare("workers", without_later_flags(observe(run_cases, RELEASES_SINCE_0_6)), right)
+    compare("workers", observe(run_cases), right)
 
 
 the_workers_agree()

@@ -1,6 +1,6 @@
 """Every full disk has a way out: all cases of harness/full_disks.py and cluster/full_disks.py. Needs root.
 
-    python3 -m tests.integration.storage.test_all_ways_out --release 0.7.0 'xfs-queue-*'"""
+    python3 -m tests.integration.storage.test_all_ways_out --release 1.0.0 'xfs-queue-*'"""
 import argparse
 import fnmatch
 import sys

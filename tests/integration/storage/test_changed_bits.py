@@ -16,8 +16,7 @@ from tests.harness.admin import TOPIC, create, own_settings
 from tests.harness.batches import CONTROL, batch, is_intact, parse_batches, raw_batches
 from tests.harness.groups import GroupClient, by_partition
 from tests.harness.messages import ask
-from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
+from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.schemas import Schemas
 from tests.harness.share_client import initialize, topic_id
@@ -435,28 +434,7 @@ def summaries_come_along_in_a_restore_and_a_move():
     node.stop()
 
 
-@needs_earlier_release
-def release_0_5_opens_the_directory_and_leaves_no_stale_summary():
-    if not has_commit("0.5.0"):
-        left_out("going back needs the commit of release 0.5.0")
-        return
-    for ending in "stop", "kill":
-        broker.go_back_to(ending)
-        healthy = observe(broker.start())
-        broker.kill()
-        broker.go_back_to(ending)
-        broker.program = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
-        assert observe(broker.start()) == healthy and not complaints(broker), broker.text(broker.log_offset)
-        assert not list(Path(broker.dir).glob("events-0/.summaries*"))
-        assert broker.client().delete_records("events", 3) == (0, 3)
-        broker.stop()
-        broker.program = "penstockd"
-        del healthy["events", 2]
-        assert observe(broker.start()) == healthy | {("events", "start"): 3} and not complaints(broker), broker.text(broker.log_offset)
-        broker.kill()
-
-
 broker = Node()
 write_directory(broker)
 run(every_kind_of_file_has_a_case, no_bit_does_harm_after_a_clean_stop, no_bit_does_harm_after_a_kill, no_bit_does_harm_with_two_directories,
-    summaries_come_along_in_a_restore_and_a_move, release_0_5_opens_the_directory_and_leaves_no_stale_summary)
+    summaries_come_along_in_a_restore_and_a_move)

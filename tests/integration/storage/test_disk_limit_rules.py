@@ -5,12 +5,11 @@ import time
 
 from tests.harness.admin import BROKER, alter, create
 from tests.harness.batches import batch
-from tests.harness.disk_limit import KEY, VALUE, await_limit, fill, first_dir, set_limit, start_of
+from tests.harness.disk_limit import KEY, VALUE, await_limit, fill, set_limit, start_of
 from tests.harness.messages import ask
 from tests.harness.mirroring import Target, await_copy
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.queue_client import create_queue
-from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
 from tests.harness.tiering import EARLIEST_LOCAL, TieredBroker
 from tests.harness.transactions import Producer
 
@@ -176,22 +175,6 @@ def a_failed_deletion_leaves_a_whole_suffix() -> None:
         broker.stop()
 
 
-@needs_earlier_release
-def the_last_release_opens_the_data_and_ignores_the_limit() -> None:
-    broker = Broker("back", [KEY + "=80%"]).start()
-    set_limit(broker, "10MB")
-    overfill(broker)
-    broker.stop()
-    newest, broker.program = broker.program, os.path.join(build_commit("0.9.0", PROGRAMS), "penstockd")
-    assert_suffix(broker.start())
-    fill(broker, "busy", 10)
-    assert first_dir(broker)["bytes"] > 10**7
-    broker.stop()
-    broker.program = newest
-    await_limit(broker.start())
-    broker.stop()
-
-
 run(only_records_that_expire_anyway_are_deleted, finished_jobs_go_without_waiting_for_retention, a_paused_broker_deletes_nothing_and_says_why,
     tiered_segments_go_first, the_backup_gets_each_segment_first, a_move_must_fit_under_the_limit, a_failed_deletion_leaves_a_whole_suffix,
-    old_jobs_go_first_after_a_restart_but_not_after_a_reset, the_last_release_opens_the_data_and_ignores_the_limit)
+    old_jobs_go_first_after_a_restart_but_not_after_a_reset)

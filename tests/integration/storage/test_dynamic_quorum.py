@@ -4,21 +4,24 @@
 Kafka's start reads the newest snapshot and the log after it, and decodes each LeaderChangeMessage as version 0."""
 import os
 import signal
+import tempfile
 from pathlib import Path
 
 from tests.harness.batches import CONTROL, decode_records, raw_batches
 from tests.harness.kafka_data import unpack
 from tests.harness.messages import decode
+from tests.harness.old_situations import left_by
 from tests.harness.penstock import TMP, Broker, run
-from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
 
 LEADER_CHANGE = b"\0\0\0\2"
-RELEASE_WITH_VERSION_1 = "0.5.0"
 
 
-def broker_on_kafkas_directory(name: str, faults: bool = False) -> Broker:
-    broker = Broker(name, ["node.id=1", "log.retention.ms=-1"], faults=faults)  # the archive's records grow older
-    broker.dir = unpack("dynamic-quorum", os.path.join(TMP, name))
+def new_broker(name: str, faults: bool = False) -> Broker:
+    return Broker(name, ["node.id=1", "log.retention.ms=-1"], faults=faults)  # the archive's records grow older
+
+
+def on_kafkas_directory(broker: Broker, archive: str = "dynamic-quorum") -> Broker:
+    os.rename(unpack(archive, tempfile.mkdtemp(dir=TMP)), broker.dir)
     return broker
 
 
@@ -31,21 +34,17 @@ def versions_that_kafka_reads(broker: Broker) -> list[int]:
 
 
 def a_start_writes_the_version_that_kafka_writes() -> None:
-    broker = broker_on_kafkas_directory("new")
+    broker = on_kafkas_directory(new_broker("new"))
     broker.start().stop()
     assert versions_that_kafka_reads(broker) == [0, 0]
 
 
-def start_earlier_release(broker: Broker) -> Broker:
-    program, broker.program = broker.program, os.path.abspath(os.path.join(build_commit(RELEASE_WITH_VERSION_1, PROGRAMS), "penstockd"))
-    broker.start().program = program
-    return broker
+def kafkas_directory_after_0_5(broker: Broker) -> None:
+    on_kafkas_directory(broker).start().stop()
 
 
-@needs_earlier_release
 def a_start_hides_the_version_that_an_earlier_release_wrote() -> None:
-    broker = broker_on_kafkas_directory("old")
-    start_earlier_release(broker).stop()
+    broker = left_by(kafkas_directory_after_0_5, new_broker("old"))
     assert versions_that_kafka_reads(broker) == [0, 1]
     broker.start().kill()
     assert versions_that_kafka_reads(broker) == []
@@ -54,29 +53,26 @@ def a_start_hides_the_version_that_an_earlier_release_wrote() -> None:
     assert versions_that_kafka_reads(broker) == [0]
 
 
-@needs_earlier_release
-def an_interrupted_repair_loses_nothing_and_allows_a_rollback() -> None:
-    """Each round begins with the earlier release, which opens what the last round has left, and writes version 1 again."""
-    broker, topics = broker_on_kafkas_directory("interrupted", faults=True), ["audit"]
-    for operation, path, error in (("*", ".checkpoint.part", "ENOSPC"), ("rename", ".checkpoint", "KILL"),
-                                   ("unlink", "__cluster_metadata-0/*.log", "KILL"), ("rename", "metadata.copy", "KILL")):
-        start_earlier_release(broker).stop()
+def an_interrupted_repair_loses_nothing() -> None:
+    for turn, (operation, path, error) in enumerate((("*", ".checkpoint.part", "ENOSPC"), ("rename", ".checkpoint", "KILL"),
+                                                     ("unlink", "__cluster_metadata-0/*.log", "KILL"), ("rename", "metadata.copy", "KILL"))):
+        broker, topics = left_by(kafkas_directory_after_0_5, new_broker("interrupted%d" % turn, faults=True)), {"audit": [b"login", b"logout"]}
         assert 1 in versions_that_kafka_reads(broker)
         broker.fail(operation, path, error)
         if error == "KILL":
             assert broker.launch().process.wait(broker.patience) == -signal.SIGKILL
         else:
             broker.start().wait_for_event(" metadata.snapshot ")
-            topics.append("created-without-a-snapshot")
-            broker.client().create_topic(topics[-1])
+            topics["created-without-a-snapshot"] = []
+            broker.client().create_topic("created-without-a-snapshot")
             broker.kill()
         broker.work()
         broker.start().stop()
         assert 1 not in versions_that_kafka_reads(broker), (operation, path)
-    client = start_earlier_release(broker).client()
-    assert [client.read_all(topic) for topic in topics] == [[b"login", b"logout"], []]
-    broker.stop()
+        client = broker.start().client()
+        assert {topic: client.read_all(topic) for topic in topics} == topics
+        broker.stop()
 
 
 run(a_start_writes_the_version_that_kafka_writes, a_start_hides_the_version_that_an_earlier_release_wrote,
-    an_interrupted_repair_loses_nothing_and_allows_a_rollback)
+    an_interrupted_repair_loses_nothing)

@@ -6,6 +6,7 @@ from pathlib import Path
 from tests.harness import kafka_data
 from tests.harness.admin import create
 from tests.harness.batches import CONTROL, batch, split_batches
+from tests.harness.old_situations import NOTHING_EXPIRES, left_by
 from tests.harness.penstock import BUILD, TMP, Broker, run
 
 # The highest version of each type of record in Kafka 3.6, if it is not 0.
@@ -32,6 +33,20 @@ def the_log_and_the_snapshots_keep_their_versions() -> None:
         assert broker.restart().client().read_all("events") == [b"from Kafka"]
         broker.stop()
         assert not too_new_records(broker)
+
+
+def kafka_3_6_directory_after_0_6(broker: Broker) -> None:
+    shutil.copytree(Path(kafka_data.unpack("kafka3", TMP + "/unused")).with_name("3.6"), broker.dir)
+    create(broker.start().client(), "later")
+    broker.kill()
+
+
+def a_start_repairs_the_records_that_release_0_6_wrote() -> None:
+    broker = left_by(kafka_3_6_directory_after_0_6, Broker("repaired", NOTHING_EXPIRES))
+    assert too_new_records(broker)
+    assert [broker.start().client().read_all("events"), broker.client().read_all("later")] == [[b"from Kafka"], []]
+    broker.stop()
+    assert not too_new_records(broker)
 
 
 def another_spelling_of_the_cluster_id_causes_no_warning() -> None:
@@ -108,4 +123,4 @@ def a_directory_that_an_earlier_release_has_used_is_served_and_repaired() -> Non
 run(the_log_and_the_snapshots_keep_their_versions, another_spelling_of_the_cluster_id_causes_no_warning,
     a_missing_folder_is_reported_although_the_metadata_names_no_directory, an_upgrade_of_the_features_allows_newer_records,
     a_directory_of_zookeeper_mode_is_refused, an_older_kafka_is_refused, an_old_level_under_a_newer_kafka_is_served,
-    a_directory_that_an_earlier_release_has_used_is_served_and_repaired)
+    a_directory_that_an_earlier_release_has_used_is_served_and_repaired, a_start_repairs_the_records_that_release_0_6_wrote)

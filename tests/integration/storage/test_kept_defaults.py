@@ -1,7 +1,6 @@
 """A retention or cleanup default that goes missing deletes nothing until the operator confirms the built-in one.
 
 tests/cluster/scenarios/test_kept_defaults_in_cluster.py has the promotion and the move from Apache Kafka's broker."""
-import os
 import signal
 from pathlib import Path
 
@@ -11,15 +10,14 @@ from tests.harness.ageing import (DAY_MS, FREQUENT_CHECKS, NINETY_DAYS, confirm_
 from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.metrics import scrape
-from tests.harness.penstock import TMP, Broker, left_out, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
+from tests.harness.old_situations import left_by
+from tests.harness.penstock import TMP, Broker, run, wait_for
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TieredBroker
 
 
-def with_history(name, *settings, program=None, ages=(60, 30, 1), **more):
+def with_history(name, *settings, ages=(60, 30, 1), **more):
     broker = Broker(name, [FREQUENT_CHECKS, *settings], **more)
-    broker.program = program or broker.program
     create(broker.start().client(), "history")
     write_aged(broker, "history", *ages)
     return broker
@@ -196,77 +194,82 @@ def a_restore_brings_the_default_along():
 
 # ---- data without a record ----
 
-def previous_daemon():
-    return os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
+# The functions whose names end with 0_5 ran on that release, which did not record its defaults.
 
-
-def upgrade(broker, *settings):
+def kept_for_two_weeks_by_0_5(broker):
+    """The second record is from the future, so that it never expires."""
+    broker.settings += ["log.retention.hours=336", "log.message.timestamp.after.max.ms=%d" % (40000 * DAY_MS)]
+    create(broker.start().client(), "history")
+    write_aged(broker, "history", 10, -30000)
     broker.stop()
-    broker.program = "penstockd-faults" if hasattr(broker, "shift") else "penstockd"
-    return restart_with(broker, *settings)
 
 
-@needs_earlier_release
 def old_records_show_that_the_line_went_missing_in_an_upgrade():
-    broker = upgrade(with_history("upgraded", "log.retention.hours=336", program=previous_daemon(), ages=(10, 1)))
+    broker = left_by(kept_for_two_weeks_by_0_5, Broker("upgraded", [FREQUENT_CHECKS])).start()
     assert "nothing expires" in missing_defaults(broker)[0]
     assert start_after_retention(broker) == 0 and start_after_retention(broker.restart()) == 0
-
-    broker.stop()
-    broker.program = previous_daemon()
-    assert not own_settings(restart_with(broker, NINETY_DAYS).client(), BROKER, ""), "the way back shows no records"
-    confirm_as_the_status_says(upgrade(broker))
+    confirm_as_the_status_says(broker)
     assert start_after_retention(broker) == 1
     broker.stop()
 
 
-@needs_earlier_release
-def old_objects_show_it_too():
-    broker = TieredBroker("tiered", [NINETY_DAYS])
-    broker.program = previous_daemon()
+def tiered_for_ninety_days_by_0_5(broker):
+    broker.settings.append(NINETY_DAYS)
     broker.start().create_tiered("history")
     broker.fill("history", 8, timestamp=days_ago(30))
     broker.fill("history", 6)
     broker.wait_for_offset("history", EARLIEST_LOCAL, 12)
     broker.stop()
-    broker.program = "penstockd"
-    broker.settings.remove(NINETY_DAYS)
+
+
+def old_objects_show_it_too():
+    broker = left_by(tiered_for_ninety_days_by_0_5, TieredBroker("tiered"))
     broker.start().wait_for_event(" options.missing ").restart().let_rounds_pass()
     assert broker.offset("history", EARLIEST) == 0 and missing_defaults(broker)
     broker.stop()
 
 
-@needs_earlier_release
-def a_producer_with_an_unset_clock_proves_nothing():
-    broker = with_history("unset", program=previous_daemon(), ages=(30,))
+def a_record_from_1970_in_0_5(broker):
+    create(broker.start().client(), "history")
+    write_aged(broker, "history", 30)
     wait_for(lambda: first_offset(broker, "history") == 1, "retention")
     broker.stop()
     restart_with(broker, "log.retention.check.interval.ms=36000000")
     assert broker.client().produce("history", batch([b"v"], 1000))[0] == 0
-    assert start_after_retention(upgrade(broker)) == 2 and not missing_defaults(broker)
     broker.stop()
 
 
-@needs_earlier_release
-def a_replay_expires_while_the_store_is_still_checked():
-    broker = TieredBroker("replayed", [FREQUENT_CHECKS])
-    broker.program = previous_daemon()
+def a_producer_with_an_unset_clock_proves_nothing():
+    broker = left_by(a_record_from_1970_in_0_5, Broker("unset", [FREQUENT_CHECKS])).start()
+    assert start_after_retention(broker) == 2 and not missing_defaults(broker)
+    broker.stop()
+
+
+def young_objects_of_0_5(broker):
     broker.start().create_tiered("tiered")
     broker.fill("tiered", 6)
     broker.wait_for_offset("tiered", EARLIEST_LOCAL, 4)
     broker.stop()
-    broker.program = "penstockd"
+
+
+def a_replay_expires_while_the_store_is_still_checked():
+    broker = left_by(young_objects_of_0_5, TieredBroker("replayed", [FREQUENT_CHECKS]))
     create(broker.start().client(), "history")
     write_aged(broker, "history", 30)
     assert start_after_retention(broker) == 1 and not missing_defaults(broker)
     broker.stop()
 
 
-@needs_earlier_release
+def six_days_old_in_0_5(broker):
+    create(broker.start().client(), "history")
+    write_aged(broker, "history", 6)
+    broker.stop()
+
+
 def a_user_who_set_nothing_sees_nothing():
-    broker = with_history("absent", program=previous_daemon(), ages=(6,), faults=True)
+    broker = left_by(six_days_old_in_0_5, Broker("absent", [FREQUENT_CHECKS], faults=True))
     broker.shift_clock(14 * DAY_MS)
-    upgrade(broker)
+    broker.start()
     wait_for(lambda: first_offset(broker, "history") == 1, "retention after two weeks")
     assert broker.client().produce("history", batch([b"old"], days_ago(400)))[0] == 0
     wait_for(lambda: first_offset(broker, "history") == 2, "the expiry of a record that was sent with an old timestamp")
@@ -277,8 +280,5 @@ def a_user_who_set_nothing_sees_nothing():
 run(a_missing_line_waits_for_the_confirmation, a_written_value_is_obeyed_at_once, a_reload_is_like_a_restart, every_default_that_deletes_is_kept,
     the_record_survives_a_full_disk_and_a_changed_bit, a_restore_brings_the_default_along, deleting_a_dynamic_value_needs_no_confirmation,
     a_missing_policy_compacts_nothing)
-if has_commit("0.5.0"):
-    run(old_records_show_that_the_line_went_missing_in_an_upgrade, old_objects_show_it_too, a_user_who_set_nothing_sees_nothing,
-        a_producer_with_an_unset_clock_proves_nothing, a_replay_expires_while_the_store_is_still_checked)
-else:
-    left_out("the upgrade needs the commit of release 0.5.0")
+run(old_records_show_that_the_line_went_missing_in_an_upgrade, old_objects_show_it_too, a_user_who_set_nothing_sees_nothing,
+    a_producer_with_an_unset_clock_proves_nothing, a_replay_expires_while_the_store_is_still_checked)

@@ -7,11 +7,12 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
+from tests.harness.old_situations import left_by
 from tests.harness.penstock import run, wait_for
-from tests.harness.releases import build_commit, needs_earlier_release
+from tests.harness.releases import PREVIOUS_RELEASE, build_commit, needs_earlier_release
 from tests.harness.restoring import flipped
 from tests.harness.stores import KEY_CHECK, S3Mock
-from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, value_at
 
 
 def flip(path, position):
@@ -146,51 +147,48 @@ def test_the_files_of_the_bucket_move_with_the_metadata():
     assert broker.bucket_files() == before and "rehearsal" in problems["backup_behind"]
 
 
-@needs_earlier_release
-def test_a_downgrade_leaves_one_history():
-    broker = CopyingBroker("downgraded", [WEEK]).start_with_table(NEVER_CLEANED, 3)
-    broker.stop_completely()
-    broker.program = os.path.join(build_commit("0.4.0"), "penstockd")
+def downgraded_to_0_4(broker):
+    old, broker.program = broker.program, "penstockd"
+    broker.start_with_table(NEVER_CLEANED, 3).stop_completely()
+    broker.program = old
     create(broker.start().client(), "later")
-    wanted = broker.fill("later", 2)
+    broker.fill("later", 2)
     broker.stop_completely()
-    broker.program = "penstockd"
+
+
+def test_a_downgrade_leaves_one_history():
+    broker = left_by(downgraded_to_0_4, CopyingBroker("downgraded", [WEEK, "log.retention.ms=-1"]))
     broker.start().stop_completely()
     broker.look("verify")
     broker.come_back()
-    assert broker.values("later") == wanted
+    assert broker.values("later") == [value_at(0), value_at(1)]
     broker.kill()
 
 
 @needs_earlier_release
 def test_a_node_goes_back_and_forth():
-    for release, ending in itertools.product(("0.6.0", "0.7.0", "0.8.0", "0.9.0"), ("stop", "kill")):
-        broker, wanted = CopyingBroker("back-%s-%s" % (release, ending), [WEEK]), []
-        for turn, program in enumerate([os.path.join(build_commit(release), "penstockd"), "penstockd"] * 2):
+    for ending in "stop", "kill":
+        broker, wanted = CopyingBroker("back-" + ending, [WEEK]), []
+        for turn, program in enumerate([os.path.join(build_commit(PREVIOUS_RELEASE), "penstockd"), "penstockd"] * 2):
             broker.program = program
             client = broker.start().client()
             if turn == 0:
                 create(client, "kept")
             wanted.append(b"turn %d" % turn)
-            assert client.produce("kept", batch(wanted[-1:]))[:2] == (0, turn), (release, ending)
+            assert client.produce("kept", batch(wanted[-1:]))[:2] == (0, turn), ending
             create(client, "deleted")
             client.delete_topic("deleted")
-            assert broker.values("kept") == wanted and not broker.has_logged("log.loss"), (release, ending)
+            assert broker.values("kept") == wanted and not broker.has_logged("log.loss"), ending
             getattr(broker, ending)()
 
 
-@needs_earlier_release
-def test_a_release_without_writers_sees_no_copy():
-    """The chart names the writer with an upgrade, and takes the name away with a rollback."""
-    broker = CopyingBroker("rolled-back", [WEEK])
-    old = os.path.join(build_commit("0.6.0"), "penstockd")
-    broker.program = old
-    broker.start_with_table(NEVER_CLEANED, 3).stop_completely()
-    unnamed = broker.settings
-    for program, more in ("penstockd", ["penstock.tier.writer=shop/penstock-0"]), (old, []):
-        broker.program, broker.settings = program, [*unnamed, *more]
-        broker.start().stop_completely()
-        assert len(broker.heads()) == 1, program
+def test_a_writer_that_gets_a_name_is_no_copy():
+    """The chart names the writer with an upgrade."""
+    broker = CopyingBroker("named", [WEEK]).start_with_table(NEVER_CLEANED, 3)
+    broker.stop_completely()
+    broker.settings.append("penstock.tier.writer=shop/penstock-0")
+    broker.start().stop_completely()
+    assert len(broker.heads()) == 1
     broker.lose_disk()
     assert "--head" not in broker.restore().errors
 
@@ -223,5 +221,5 @@ run(test_damaged_objects_are_uploaded_again, test_archived_objects_are_uploaded_
     test_an_audit_reads_a_large_segment_in_several_steps, test_an_upload_checks_its_key_once_and_needs_no_answer,
     test_an_upload_spares_the_segment_of_a_clone_that_it_has_not_seen, test_the_files_of_the_bucket_move_with_the_metadata,
     test_a_downgrade_leaves_one_history, test_a_node_goes_back_and_forth,
-    test_a_release_without_writers_sees_no_copy, test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind,
+    test_a_writer_that_gets_a_name_is_no_copy, test_a_restart_does_not_hide_for_how_long_the_backup_has_been_behind,
     test_a_store_that_hangs_does_not_hold_up_the_stop)

@@ -8,14 +8,18 @@ from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch, raw_batches
-from tests.harness.penstock import Broker, left_out, run, wait_for
-from tests.harness.releases import build_commit, has_commit, needs_earlier_release
+from tests.harness.old_situations import NOTHING_EXPIRES, left_by
+from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.transactions import Producer, patient, read_committed
 
 
 def filled(name, settings=KEEP_ROUNDS):
-    broker = BackedUpBroker(name, settings).start()
+    return fill(BackedUpBroker(name, settings))
+
+
+def fill(broker):
+    broker.start()
     for topic in "orders", "payments":
         create(broker.client(), topic)
         assert broker.client().produce(topic, batch([b"one", b"two"])) == (0, 0)
@@ -79,15 +83,20 @@ def the_groups_of_other_topics_keep_their_positions():
     assert "download the backup again" in recover(broker, source, code=1)
 
 
-@needs_earlier_release
+def old_download(broker, suffix, *flags):
+    """Uses the command of the broker's release."""
+    program = Path(broker.program).with_name("penstock")
+    subprocess.run([program, "restore", "-q", "--download", *flags, broker.url, broker.dir + suffix], check=True, timeout=120)
+
+
+def one_topic_downloaded_by_0_9(broker):
+    fill(broker).stop()
+    old_download(broker, ".download", "--topic", "orders")
+
+
 def the_download_of_an_earlier_release_is_limited_too():
-    if not has_commit("0.9.0"):
-        return left_out("this clone lacks the commit of 0.9.0")
-    program = Path(build_commit("0.9.0", ("penstock",)), "penstock")
-    broker = filled("earlier")
-    broker.stop()
+    broker = left_by(one_topic_downloaded_by_0_9, BackedUpBroker("earlier", [*KEEP_ROUNDS, *NOTHING_EXPIRES]))
     source = broker.dir + ".download"
-    subprocess.run([program, "restore", "-q", "--download", "--topic", "orders", broker.url, source], check=True, timeout=120)
     spoil_metadata(broker)
     assert "with --topic" in recover(broker, source, code=1)
     assert "Any changes after" in recover(broker, source, "--accept-loss")
@@ -95,25 +104,23 @@ def the_download_of_an_earlier_release_is_limited_too():
     broker.stop()
 
 
-@needs_earlier_release
-def the_download_of_an_earlier_release_needs_consent_unless_it_is_current():
-    def old_download(name, *flags):
-        subprocess.run([program, "restore", "-q", "--download", *flags, broker.url, broker.dir + name], check=True, timeout=120)
-        return broker.dir + name
-
-    if not has_commit("0.9.0"):
-        return left_out("this clone lacks the commit of 0.9.0")
-    program = Path(build_commit("0.9.0", ("penstock",)), "penstock")
-    broker = filled("consent")
-    broker.stop()
+def two_rounds_downloaded_by_0_9(broker):
+    fill(broker).stop()
     first = broker.heads()[-1]
     broker.start().cli("configs", "set", "-t", "payments", "retention.bytes=987654321")
     broker.stop()
     # This copy of the broker has a change that no round has.
-    ahead = Broker(Path(shutil.copytree(broker.dir, broker.dir + "-ahead")).name).start()
-    ahead.cli("configs", "set", "-t", "payments", "retention.ms=-1")
+    ahead = Broker(Path(shutil.copytree(broker.dir, broker.dir + "-ahead")).name)
+    ahead.program = broker.program
+    ahead.start().cli("configs", "set", "-t", "payments", "retention.ms=-1")
     ahead.stop()
-    stale, current = old_download(".stale", "--head", first), old_download(".current")
+    old_download(broker, ".stale", "--head", first)
+    old_download(broker, ".current")
+
+
+def the_download_of_an_earlier_release_needs_consent_unless_it_is_current():
+    broker = left_by(two_rounds_downloaded_by_0_9, BackedUpBroker("consent", [*KEEP_ROUNDS, *NOTHING_EXPIRES]))
+    ahead, stale, current = Broker("consent-ahead"), broker.dir + ".stale", broker.dir + ".current"
     spoil_metadata(ahead)
     spoil_metadata(broker)
     assert "Any changes after" in broker.offline("recover", "--from", current, ahead.dir, code=1).stdout
@@ -123,15 +130,15 @@ def the_download_of_an_earlier_release_needs_consent_unless_it_is_current():
     broker.stop()
 
 
-@needs_earlier_release
-def the_download_of_an_earlier_release_may_lack_later_rounds():
-    if not has_commit("0.9.0"):
-        return left_out("this clone lacks the commit of 0.9.0")
-    program = Path(build_commit("0.9.0", ("penstock",)), "penstock")
-    broker = filled("later", FREQUENT)
-    broker.wait_for_round()
-    subprocess.run([program, "restore", "-q", "--download", broker.url, source := broker.dir + ".download"], check=True, timeout=120)
+def downloaded_before_the_stop_by_0_9(broker):
+    fill(broker).wait_for_round()
+    old_download(broker, ".download")
     broker.stop()
+
+
+def the_download_of_an_earlier_release_may_lack_later_rounds():
+    broker = left_by(downloaded_before_the_stop_by_0_9, BackedUpBroker("later", [*FREQUENT, *NOTHING_EXPIRES]))
+    source = broker.dir + ".download"
     spoil_metadata(broker)
     assert "check your latest changes" in recover(broker, source)
     assert broker.start().positions("billing") == {("payments", 0): 1}

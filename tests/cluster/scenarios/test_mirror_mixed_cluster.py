@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""A broker of an earlier release joins a cluster that has copies. Our commands put no copy on it, and a copy that gets there is reported."""
+"""Apache Kafka's broker joins a cluster that has copies. Our commands put no copy on it, and a copy that gets there is reported."""
 import json
 import os
 import subprocess
@@ -9,7 +9,6 @@ from tests.harness import penstock
 from tests.harness.admin import create
 from tests.harness.messages import ask
 from tests.harness.mirroring import await_copy, mirror_settings
-from tests.harness.releases import PROGRAMS, build_commit
 
 PATIENCE = 120
 
@@ -59,8 +58,6 @@ with Cluster() as cluster:
     first = cluster.add(1, mirror_settings(source.dir + ".properties", source, properties=("metadata.max.age.ms=200",))).start()
     await_copy(source, first, "orders")
     create(first.client(), "own")
-    older = cluster.add(2, [])
-    older.program = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
-    older.start()
+    cluster.add_apache(2)
     penstock.run(only_ordinary_topics_move_to_it, a_replica_on_it_is_reported, the_copy_can_move_back)
 source.stop()

@@ -1,8 +1,8 @@
-"""Data directories in format 1, a broker's responses about them, and the code that created them.
+"""Data directories of earlier releases, a broker's responses about them, and the code that created them.
 
-`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.format_1` creates them again with the programs in FOLDER. Never
-replace the ones in tests/vectors/format-1, because every later release must open them."""
-import gzip, hashlib, json, os, shutil, subprocess, tarfile
+`PENSTOCK_BUILD=FOLDER python3 -m tests.harness.old_directories N` creates those of format N, if FOLDER has the daemon of the Nth release. Never
+replace the ones in tests/vectors/format-N, because every later release must open them."""
+import gzip, hashlib, json, os, shutil, subprocess, sys, tarfile
 
 from tests import ROOT
 from tests.harness.batches import batch
@@ -11,7 +11,8 @@ from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, TMP, Broker, wait_for
 from tests.harness.transactions import Producer, patient
 
-VECTORS = os.path.join(ROOT, "tests/vectors/format-1")
+VECTORS = os.path.join(ROOT, "tests/vectors/format-%d")
+FORMATS = 1, 2, 3, 10  # The directories of the others are in the archives of old_buckets.py.
 STATES = ("stopped", "killed")
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 NEVER = [("retention.ms", "-1")]
@@ -30,14 +31,14 @@ def data_broker(name, folder, settings=()):
     return broker
 
 
-def unpack(state, folder):
-    with tarfile.open(os.path.join(VECTORS, state + ".tar.xz")) as archive:
+def unpack(number, state, folder):
+    with tarfile.open(os.path.join(VECTORS % number, state + ".tar.xz")) as archive:
         archive.extractall(folder)
     return os.path.join(folder, "data")
 
 
-def expected(state):
-    with gzip.open(os.path.join(VECTORS, state + ".json.gz"), "rt") as f:
+def expected(number, state):
+    with gzip.open(os.path.join(VECTORS % number, state + ".json.gz"), "rt") as f:
         return json.load(f)
 
 
@@ -160,11 +161,11 @@ def write_cluster(client):
         {"entity": entity, "ops": [{"key": "producer_byte_rate", "value": 1048576.0}]}]})["entries"][0]["errorCode"] == 0
 
 
-def make(state):
+def make(number, state):
     folder = os.path.join(TMP, state, "data")
     os.makedirs(folder)
-    broker = data_broker(state + "-made", folder, ["log.cleaner.enable=true", "log.cleaner.backoff.ms=100",
-                                                   "penstock.log.map.landing.enable=" + str(state == "killed").lower()])
+    mapped = "penstock.log.map.landing.enable=true" if number <= 3 else "penstock.log.append.mode=mmap"
+    broker = data_broker(state + "-made", folder, ["log.cleaner.enable=true", "log.cleaner.backoff.ms=100", *[mapped] * (state == "killed")])
     client = ConsumerClient(broker.start().port)
     for write in (lambda c: write_topics(broker, c), write_groups, write_transactions, write_cluster):
         write(client)
@@ -172,14 +173,14 @@ def make(state):
         write_busily(broker, client)
     told = answers(broker.port)
     broker.stop() if state == "stopped" else broker.kill()
-    os.makedirs(VECTORS, exist_ok=True)
+    os.makedirs(VECTORS % number, exist_ok=True)
     subprocess.run(["tar", "-C", os.path.dirname(folder), "-S", "--sort=name", "--owner=0", "--group=0", "-cJf",
-                    os.path.join(VECTORS, state + ".tar.xz"), "data"], check=True)
-    with gzip.GzipFile(os.path.join(VECTORS, state + ".json.gz"), "wb", mtime=0) as f:
+                    os.path.join(VECTORS % number, state + ".tar.xz"), "data"], check=True)
+    with gzip.GzipFile(os.path.join(VECTORS % number, state + ".json.gz"), "wb", mtime=0) as f:
         f.write(json.dumps(told, indent=0).encode())
 
 
 if __name__ == "__main__":
     for each in STATES:
-        make(each)
+        make(int(sys.argv[1]), each)
     shutil.rmtree(TMP)
