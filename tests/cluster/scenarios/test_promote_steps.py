@@ -28,9 +28,8 @@ from tests.harness.ageing import NINETY_DAYS
 from tests.harness.client import kafka_responds
 from tests.harness.manual import write
 from tests.harness.node_pem import internal_pem
-from tests.harness.penstock import BUILD, TMP, Broker, left_out, run
+from tests.harness.penstock import BUILD, TMP, Broker, run
 from tests.harness.promotion import Machine, free_port_range
-from tests.harness.releases import PROGRAMS, build_commit, has_commit
 
 SECONDS = 300
 PROGRAM = os.path.join(BUILD, "penstock")
@@ -357,15 +356,19 @@ def keep_only_copied_files(site: Site) -> str:
     return own
 
 
+def write_files_with_one_ca(site: Site) -> None:
+    """Releases up to 0.5.0 wrote today's files without the lines of the internal CA. Certificates expire, so there is no archive of them."""
+    offline("certs", "-q", site.folder, "--user", "admin", "--nodes", site.hosts())
+    for path in Path(site.folder).glob("node?.*"):
+        path.write_text(re.sub(r"(?m)^(internal\.|listener\.name\.\w+\.ssl\.(key|trust)store\.).*\n", "", path.read_text()))
+
+
 def an_old_cluster_moves_to_the_internal_ca() -> None:
-    if not has_commit("0.5.0"):
-        return left_out("this clone lacks the commit of 0.5.0")
-    with open(os.path.join(ROOT, "broker/docs/reference/upgrade-steps.md")) as page:
+    with open(os.path.join(ROOT, "broker/docs/reference/controller.md")) as page:
         changes = re.findall(r"^```text\n(ssl\..*?)^```", page.read(), re.M | re.S)
     assert len(changes) == 3, changes
     with Site("old") as site:
-        subprocess.run([os.path.join(build_commit("0.5.0", PROGRAMS), "penstock"), "certs", "-q", site.folder, "--user", "admin",
-                        "--nodes", site.hosts()], check=True, timeout=SECONDS)
+        write_files_with_one_ca(site)
         own = keep_only_copied_files(site)
         site.start({node_id: site.path("node%d.properties" % node_id) for node_id in (1, 2, 3)})
         site.wait_for_nodes(3)

@@ -5,8 +5,7 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import raw_batches
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker, left_out, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, has_commit, needs_earlier_release
+from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.transactions import Producer, fetch, patient, read_committed
 
 STATE, OFFSETS = "__transaction_state", "__consumer_offsets"
@@ -167,26 +166,21 @@ def a_clock_that_is_behind_after_the_power_loss_changes_nothing():
     broker.stop()
 
 
-@needs_earlier_release
-def a_change_of_release_after_a_kill_is_no_power_loss():
-    """The machine has lost power long ago, and release 0.5.0 has noted the time."""
-    if not has_commit("0.5.0"):
-        left_out("the upgrade needs the commit of release 0.5.0")
-        return
-    previous = os.path.abspath(os.path.join(build_commit("0.5.0", PROGRAMS), "penstockd"))
-    broker = Broker("releases", ["transaction.state.log.num.partitions=1"])
-    broker.program = previous
+def an_upgrade_after_a_kill_is_no_power_loss():
+    """Releases up to 0.5.0 wrote no boot-id, and noted only the time of a power loss, which here was long ago.
+
+    The file names this machine's mounts, so it cannot come from an archive."""
+    broker = Broker("upgraded", ["transaction.state.log.num.partitions=1"])
     create(broker.start().client(), "t")
-    for program in "penstockd", previous, "penstockd":
-        producer = Producer(broker.client(), "app")
-        send(producer, "t", b"debit")
-        broker.kill()
-        path = Path(broker.dir, "last-boot")
-        path.write_text(path.read_text().replace("loss 0", "loss 1700000000000"))
-        broker.program = program
-        producer.client = broker.start().client()
-        assert end(producer) == 0, program
-    assert settled(broker.client(), "t") == [b"debit"] * 3
+    producer = Producer(broker.client(), "app")
+    send(producer, "t", b"debit")
+    broker.kill()
+    Path(broker.dir, "boot-id").unlink()
+    path = Path(broker.dir, "last-boot")
+    path.write_text(path.read_text().replace("loss 0", "loss 1700000000000"))
+    producer.client = broker.start().client()
+    assert end(producer) == 0
+    assert settled(broker.client(), "t") == [b"debit"]
     broker.stop()
 
 
@@ -315,7 +309,7 @@ def only_a_broker_may_have_a_producer_fenced():
 
 run(no_pair_of_lost_tails_commits_an_unfinished_transaction, forgotten_offsets_are_not_committed_by_the_next_transaction,
     a_producer_cannot_commit_the_rest_of_a_forgotten_transaction, only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics,
-    a_clock_that_is_behind_after_the_power_loss_changes_nothing, a_change_of_release_after_a_kill_is_no_power_loss,
+    a_clock_that_is_behind_after_the_power_loss_changes_nothing, an_upgrade_after_a_kill_is_no_power_loss,
     an_added_disk_is_no_power_loss, a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
     health_reports_a_transaction_that_the_broker_may_not_abort, a_new_epoch_does_not_continue_a_transaction_without_a_marker,
     a_running_broker_aborts_a_hanging_transaction_once_it_verifies,

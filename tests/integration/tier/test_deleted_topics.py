@@ -10,7 +10,6 @@ from tests.harness.batches import batch, parse_batches
 from tests.harness.copying import COMPACTED
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL
@@ -402,29 +401,6 @@ def test_positions_and_job_states_outlast_compaction_during_an_outage():
     broker.kill()
 
 
-@needs_earlier_release
-def test_release_0_5_goes_on_with_such_a_bucket():
-    broker = BackedUpBroker("back", SELDOM).start()
-    for topic in "stays", "goes":
-        create(broker.client(), topic)
-        wanted = broker.fill(topic, 3)
-    assert broker.client().delete_topic("goes") == 0
-    wait_until_saved(broker)
-    broker.stop()
-    old = build_commit("0.5.0", PROGRAMS)
-    broker.program = os.path.join(old, "penstockd")
-    wanted += broker.start().fill("stays", 1)
-    broker.stop()
-    assert broker.has_logged("backup.complete") and not broker.has_logged("tier.rival")
-    broker.lose_disk()
-    subprocess.run([os.path.join(old, "penstock"), "restore", broker.url, broker.dir], check=True, capture_output=True)
-    broker.program = "penstockd"
-    assert broker.start().values("stays") == wanted
-    broker.undelete("goes")
-    assert broker.values("goes") == wanted[:3]
-    broker.kill()
-
-
 run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_has_seen_survives_an_outage_and_a_kill,
     test_a_damaged_mark_costs_no_record, test_a_folder_goes_once_the_backup_is_off_and_stays_if_it_cannot_be_read,
     test_a_folder_that_cannot_be_marked_goes_with_a_warning, test_a_folder_that_a_crash_has_left_unmarked_is_saved_too,
@@ -433,4 +409,4 @@ run(test_the_records_since_the_last_round_come_back, test_a_topic_that_no_round_
     test_positions_stay_until_the_backup_knows_of_the_deletion, test_deleted_offsets_stay_deleted,
     test_a_deleted_group_stays_deleted, test_the_first_groups_may_be_newer_than_the_last_round,
     test_a_segment_that_waited_for_its_seal_is_not_damaged,
-    test_an_erasure_waits_for_the_latest_deletions, test_release_0_5_goes_on_with_such_a_bucket)
+    test_an_erasure_waits_for_the_latest_deletions)

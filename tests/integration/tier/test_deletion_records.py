@@ -8,22 +8,27 @@ from tests.harness.admin import create
 from tests.harness.batches import batch, parse_batches
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.messages import ask
+from tests.harness.old_situations import NOTHING_EXPIRES, left_by
 from tests.harness.penstock import left_out, run, wait_for
-from tests.harness.releases import PROGRAMS, build_commit, needs_earlier_release
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, changed, flipped
 from tests.harness.share_client import ACCEPT, Member, topic_id
 from tests.harness.tiering import EARLIEST_LOCAL, LATEST
 from tests.harness.transactions import Producer, patient, read_committed
 
+HOURLY = [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=3600000"]
+LARGE_VALUES = [bytes([index]) * 900000 for index in range(7)]
 FILE = "penstock-deletions"
 EXACT, OF_LAST_ROUND = ({"billing": 2}, False), ({"billing": 1}, True)
 
 
-def during_an_outage(name: str, program: str = "", disk: Disk | None = None) -> BackedUpBroker:
-    """The last round has the group at 1, and the group has committed 2 since."""
-    broker = BackedUpBroker(name, [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=3600000"], faults=not program)
-    broker.program = program or broker.program
+def during_an_outage(name: str, disk: Disk | None = None) -> BackedUpBroker:
+    broker = BackedUpBroker(name, HOURLY, faults=True)
     broker.dir = disk.path + "/data" if disk else broker.dir
+    return begin_outage(broker)
+
+
+def begin_outage(broker: BackedUpBroker) -> BackedUpBroker:
+    """The last round has the group at 1, and the group has committed 2 since."""
     create(broker.start().client(), "t")
     broker.fill("t", 3)
     assert broker.groups().commit("billing", {("t", 0): 1}) == 0
@@ -220,9 +225,8 @@ def test_a_queue_that_a_restore_has_left_out_keeps_its_job_states() -> None:
     broker.kill()
 
 
-@needs_earlier_release
-def test_the_state_is_inferred_for_a_deletion_by_release_0_7() -> None:
-    broker = during_an_outage("inferred", os.path.join(build_commit("0.7.0", PROGRAMS), "penstockd"))
+def deleted_in_an_outage_by_0_7(broker: BackedUpBroker) -> None:
+    begin_outage(broker)
     delete_offset(broker)
     broker.cli("consume", "t", "-G", "gone", "-c", "1", "-X", "auto.offset.reset=earliest", "-X", "group.protocol=consumer")
     broker.cli("groups", "delete", "gone")
@@ -235,7 +239,10 @@ def test_the_state_is_inferred_for_a_deletion_by_release_0_7() -> None:
     assert producer.end() == 0
     os.rename(broker.bucket + ".away", broker.bucket)
     broker.stop()
-    broker.program = "penstockd"
+
+
+def test_the_state_is_inferred_for_a_deletion_by_release_0_7() -> None:
+    broker = left_by(deleted_in_an_outage_by_0_7, BackedUpBroker("inferred", [*HOURLY, *NOTHING_EXPIRES]))
     assert planned(broker.start()) == ({"billing": 2, "pipeline": 3}, False)
     for topic in "t", "mail":
         broker.undelete(topic)
@@ -243,18 +250,14 @@ def test_the_state_is_inferred_for_a_deletion_by_release_0_7() -> None:
     broker.kill()
 
 
-@needs_earlier_release
-def test_a_gap_that_release_0_7_has_left_is_not_taken_for_records() -> None:
+def half_undeleted_by_0_7(broker: BackedUpBroker) -> None:
     """The restore takes the topic's end beyond the gap that the half-filled log gets."""
-    broker = BackedUpBroker("half", FREQUENT)
-    broker.program, broker.keeps_gaps = os.path.join(build_commit("0.7.0", PROGRAMS), "penstockd"), True
     broker.start().create_tiered("t", {"internal.segment.bytes": "3000000"})
-    wanted = [bytes([index]) * 900000 for index in range(7)]
-    assert all(broker.client().produce("t", batch([value]))[0] == 0 for value in wanted)
+    assert all(broker.client().produce("t", batch([value]))[0] == 0 for value in LARGE_VALUES)
     broker.wait_for_offset("t", EARLIEST_LOCAL, 6)
     broker.stop()
     broker.come_back("--at", "now")
-    wanted += broker.fill("t", 1)
+    assert broker.client().produce("t", batch([b"after the restore"]))[0] == 0
     end = broker.offset("t", LATEST)
     assert broker.client().delete_topic("t") == 0
     broker.undelete("t", "--dry-run")
@@ -265,11 +268,16 @@ def test_a_gap_that_release_0_7_has_left_is_not_taken_for_records() -> None:
     broker.start()
     wait_for(lambda: 7 < broker.offset("t", LATEST) < end, "the gap")
     broker.stop()
-    broker.program = "penstockd"
+
+
+def test_a_gap_that_release_0_7_has_left_is_not_taken_for_records() -> None:
+    broker = BackedUpBroker("half", [*FREQUENT, *NOTHING_EXPIRES])
+    broker.keeps_gaps = True
+    left_by(half_undeleted_by_0_7, broker)
     assert "delete the topic, and run the command again" in broker.start().undelete("t", code=1).errors
     assert broker.client().delete_topic("t") == 0
     broker.undelete("t")
-    assert read_committed(broker.client(), "t") == wanted
+    assert read_committed(broker.client(), "t") == [*LARGE_VALUES, b"after the restore"]
     broker.kill()
 
 
