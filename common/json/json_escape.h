@@ -3,7 +3,7 @@
 #define PENSTOCK_COMMON_JSON_JSON_ESCAPE_H
 
 #include "common/buf.h"
-#include "common/utf8.h"
+#include "common/str.h"
 
 #define JSON_CHARACTER_BYTES_MAX 6u
 

@@ -1,7 +1,7 @@
 #include "client/cli/core/json_line.h"
 
 #include "common/base64.h"
-#include "common/json/json_escape.h"
+#include "common/utf8.h"
 
 #include <stdlib.h>
 
@@ -57,28 +57,12 @@ void json_put_base64(struct buf *to, const char *name, struct str bytes)
     json_close(to, '"');
 }
 
-bool json_is_lossless(struct str bytes)
-{
-    char character[JSON_CHARACTER_BYTES_MAX];
-    size_t used;
-
-    for (size_t at = 0; at < bytes.length; at += used) {
-        used = 1;
-        if ((bytes.at[at] & 0x80) == 0)
-            continue;
-        json_character(str_of_bytes(bytes.at + at, bytes.length - at), character, &used);
-        if (used == 1)
-            return false;
-    }
-    return true;
-}
-
 void json_put_lossless(struct buf *to, const char *name, struct str bytes)
 {
     char second[64];
 
     json_put_text(to, name, bytes);
-    if (json_is_lossless(bytes))
+    if (utf8_is_valid(bytes))
         return;
     snprintf(second, sizeof second, "%s_base64", name);
     json_put_base64(to, second, bytes);

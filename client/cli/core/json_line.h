@@ -24,7 +24,5 @@ void json_put_base64(struct buf *to, const char *name, struct str bytes);
 /* Writes the bytes as a string. If they are not UTF-8, a second field NAME_base64 follows with the exact
  * bytes. */
 void json_put_lossless(struct buf *to, const char *name, struct str bytes);
-/* Returns whether a JSON string can hold these bytes without loss. */
-bool json_is_lossless(struct str bytes);
 
 #endif
