@@ -50,6 +50,7 @@ libevent      2.1.10  programs   event2/event.h        libevent      libevent-de
 Jansson       2.13.1  programs   jansson.h             jansson       libjansson-dev        jansson-devel       jansson            jansson-dev
 xxHash        0.8.0   programs   xxhash.h              libxxhash     libxxhash-dev         xxhash-devel        xxhash             xxhash-dev
 libyaml       0.2.2   programs   yaml.h                yaml-0.1      libyaml-dev           libyaml-devel       libyaml            yaml-dev
+expat         2.2.10  programs   expat.h               expat         libexpat1-dev         expat-devel         expat              expat-dev
 libcurl       7.81    programs   curl/curl.h           libcurl       libcurl4-openssl-dev  libcurl-devel       curl               curl-dev
 awk           -       programs   -                     -             mawk                  gawk                gawk               gawk
 gzip          -       programs   -                     -             gzip                  gzip                gzip               gzip

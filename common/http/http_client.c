@@ -1,6 +1,6 @@
 #include "common/http/http_client.h"
 
-#include "common/http/http_basic.h"
+#include "common/base64.h"
 #include "common/http/http_proxy.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
@@ -11,84 +11,11 @@
 #include <openssl/crypto.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #define READ_BYTES      16384u
 #define NEXT_ADDRESS_US 3500000 /* allows for two lost SYNs */
-
-/* ---- URLs ---- */
-
-bool http_url_parse(const char *text, struct http_url *ret)
-{
-    const char *host, *port, *path;
-    size_t host_length;
-
-    *ret = (struct http_url){0};
-    if (strncasecmp(text, "https://", 8) == 0)
-        ret->encrypted = true;
-    else if (strncasecmp(text, "http://", 7) != 0)
-        return false;
-    host = text + (ret->encrypted ? 8 : 7);
-    path = host + strcspn(host, "/?#");
-    if (memchr(host, '@', (size_t)(path - host)) != NULL || strpbrk(text, " \t\r\n") != NULL)
-        return false;
-    port = memrchr(host, ':', (size_t)(path - host));
-    if (host[0] == '[') {
-        const char *close = memchr(host, ']', (size_t)(path - host));
-
-        if (close == NULL)
-            return false;
-        port = close[1] == ':' ? close + 1 : NULL;
-        host_length = (size_t)(close - ++host);
-    } else {
-        host_length = (size_t)((port == NULL ? path : port) - host);
-    }
-    ret->authority = str_dup(
-        str_of_bytes(text + (ret->encrypted ? 8 : 7), (size_t)(path - text) - (ret->encrypted ? 8 : 7)));
-    ret->host = str_dup(str_of_bytes(host, host_length));
-    ret->port = port == NULL ? strdup(ret->encrypted ? "443" : "80")
-                             : str_dup(str_of_bytes(port + 1, (size_t)(path - port - 1)));
-    if (asprintf(&ret->target, "%s%.*s", path[0] == '/' ? "" : "/", (int)strcspn(path, "#"), path) < 0)
-        ret->target = NULL;
-    return host_length > 0 && ret->authority != NULL && ret->host != NULL && ret->port != NULL &&
-           ret->port[0] != '\0' && ret->target != NULL;
-}
-
-bool http_url_resolve(const struct http_url *base, const char *location, struct http_url *ret)
-{
-    const char *scheme = base->encrypted ? "https" : "http";
-    size_t kept = strcspn(base->target, "?"); /* how much of the base's target comes before the location */
-    char *text;
-    int length;
-    bool parsed;
-
-    if (location[strcspn(location, ":/?#")] == ':')
-        return http_url_parse(location, ret);
-    while (location[0] != '?' && kept > 0 && (location[0] == '/' || base->target[kept - 1] != '/'))
-        kept--;
-    if (text_starts_with(location, "//"))
-        length = asprintf(&text, "%s:%s", scheme, location);
-    else
-        length = asprintf(&text, "%s://%s%.*s%s", scheme, base->authority, (int)kept, base->target, location);
-    *ret = (struct http_url){0};
-    if (length < 0)
-        return false;
-    parsed = http_url_parse(text, ret);
-    free(text);
-    return parsed;
-}
-
-void http_url_free(struct http_url *url)
-{
-    free(url->authority);
-    free(url->host);
-    free(url->port);
-    free(url->target);
-    *url = (struct http_url){0};
-}
 
 /* ---- waiting for the socket ---- */
 
@@ -195,6 +122,25 @@ static enum pst_status finish_tls_handshake(struct http_client_connection *conne
 
 /* ---- request and response ---- */
 
+void http_append_basic(struct buf *to, const char *header, struct str login, bool is_escaped)
+{
+    buf_printf(to, "%s: Basic ", header);
+    while (login.length > 0) {
+        char group[3], encoded[4];
+        size_t count = 0;
+
+        for (; count < sizeof group && login.length > 0; count++) {
+            struct str next = str_of_bytes(login.at, is_escaped ? login.length : 1);
+
+            url_take_byte(&next, &group[count]);
+            login = str_of_bytes(next.at, login.length - (size_t)(next.at - login.at));
+        }
+        base64_encode((const uint8_t *)group, count, encoded);
+        buf_append(to, encoded, sizeof encoded);
+    }
+    buf_append_text(to, "\r\n");
+}
+
 static enum pst_status send_text(struct http_client_connection *connection, struct str text)
 {
     while (text.length > 0) {
@@ -233,8 +179,7 @@ static enum pst_status receive_http_response(struct http_client_connection *conn
         } else if (count >= 0) {
             bytes.length += (size_t)count;
             status = http_response_read(buf_view(&bytes), count == 0, response, ret);
-            if (status == PST_AGAIN && connection->is_opening_tunnel &&
-                memmem(bytes.at, bytes.length, "\r\n\r\n", 4) != NULL)
+            if (status == PST_AGAIN && connection->is_opening_tunnel && response->code != 0)
                 status = PST_OK;
             if (status != PST_OK && status != PST_AGAIN)
                 buf_append_text(connection->reason, "the response is not HTTP, or is truncated");
@@ -260,7 +205,7 @@ static enum pst_status exchange_http_request(struct http_client_connection *conn
     struct buf text;
 
     buf_init(&text, HTTP_RESPONSE_BYTES_MAX);
-    buf_printf(&text, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n",
+    buf_printf(&text, "%s %s HTTP/1.1\r\nHost: %s\r\n" HTTP_USER_AGENT "\r\nConnection: close\r\n",
                request->method != NULL ? request->method : usual_method, request->url->target,
                request->url->authority);
     if (!str_is_null(request->body))
@@ -277,22 +222,6 @@ static enum pst_status exchange_http_request(struct http_client_connection *conn
 
 /* ---- proxies ---- */
 
-bool http_proxy_url_parse(const char *text, struct http_url *ret, struct str *ret_login)
-{
-    const char *rest = strncasecmp(text, "http://", 7) == 0 ? text + 7 : text;
-    const char *sign = strrchr(rest, '@');
-    bool is_valid;
-    char *url;
-
-    *ret = (struct http_url){0};
-    *ret_login = sign == NULL ? str_null() : str_of_bytes(rest, (size_t)(sign - rest));
-    if (strstr(rest, "://") != NULL || asprintf(&url, "http://%s", sign == NULL ? rest : sign + 1) < 0)
-        return false;
-    is_valid = http_url_parse(url, ret);
-    free(url);
-    return is_valid;
-}
-
 static enum pst_status open_tunnel(struct http_client_connection connection, int fd,
                                    const struct http_url *url, struct str login)
 {
@@ -304,8 +233,8 @@ static enum pst_status open_tunnel(struct http_client_connection connection, int
     connection.transport = transport_plain(fd);
     connection.is_opening_tunnel = true;
     buf_init(&text, HTTP_RESPONSE_BYTES_MAX);
-    buf_printf(&text, "CONNECT %s%s%s:%s HTTP/1.1\r\nHost: %s\r\n", is_ipv6 ? "[" : "", url->host,
-               is_ipv6 ? "]" : "", url->port, url->authority);
+    buf_printf(&text, "CONNECT %s%s%s:%s HTTP/1.1\r\nHost: %s\r\n" HTTP_USER_AGENT "\r\n", is_ipv6 ? "[" : "",
+               url->host, is_ipv6 ? "]" : "", url->port, url->authority);
     if (!str_is_null(login))
         http_append_basic(&text, "Proxy-Authorization", login, true);
     buf_append_text(&text, "\r\n");
@@ -368,7 +297,6 @@ static bool open_through_proxy(struct http_client_connection *connection,
     } else {
         buf_append_text(note, "directly, because https_proxy must be http://[USER:PASSWORD@]HOST:PORT");
     }
-    http_url_free(&proxy);
     buf_reset(connection->reason);
     connection->until_us = max_i64(until_us, clock_monotonic_us(&real_clock) + half_us);
     return is_open;

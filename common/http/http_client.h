@@ -5,34 +5,20 @@
 #define PENSTOCK_COMMON_HTTP_HTTP_CLIENT_H
 
 #include "common/auth/tls.h"
-#include "common/buf.h"
+#include "common/url.h"
 
+#define HTTP_USER_AGENT         "User-Agent: penstock/" PENSTOCK_VERSION
 #define HTTP_RESPONSE_BYTES_MAX (1u << 20) /* with its headers */
 #define HTTP_LOCATION_BYTES_MAX 4096u
 #define HTTP_PROXY_NOTE_BYTES   320u
 
-struct http_url {
-    bool encrypted;  /* https */
-    char *authority; /* host and port as they were written */
-    char *host;
-    char *port;
-    char *target; /* "/path?query" */
-};
-
-/* Returns false if `text` is not an http or https URL, or if out of memory. Call http_url_free whatever
- * the result. */
-MUST_CHECK bool http_url_parse(const char *text, struct http_url *ret);
-/* Like http_url_parse, for the Location of a redirect from `base`, which may be relative. */
-MUST_CHECK bool http_url_resolve(const struct http_url *base, const char *location, struct http_url *ret);
-/* Parses [http://][USER:PASSWORD@]HOST[:PORT]. *ret_login is null or points into `text`. The caller calls
- * http_url_free in any case. */
-bool http_proxy_url_parse(const char *text, struct http_url *ret, struct str *ret_login);
-void http_url_free(struct http_url *url);
+/* Appends a header line for "USER:PASSWORD". With is_escaped, %XX stands for a byte, as in a URL. */
+void http_append_basic(struct buf *to, const char *header, struct str login, bool is_escaped);
 
 struct http_client_request {
     const struct http_url *url;
     struct tls_context *tls; /* borrowed; for https */
-    const char *headers;     /* lines, each with \r\n, other than Host, Content-Length and Connection */
+    const char *headers;     /* lines with \r\n, but no Host, User-Agent, Connection or Content-Length */
     struct str body;         /* null for GET; otherwise the request is a POST */
     int64_t timeout_ms;      /* covers everything but the DNS lookup */
     const int *cancel_fd;    /* the request fails when this descriptor becomes readable; may be NULL */
@@ -56,7 +42,8 @@ MUST_CHECK enum pst_status http_client_send(const struct http_client_request *re
                                             struct buf *reason);
 
 /* Parses the bytes of a response that have arrived so far; `ended` means that no more will. Returns
- * PST_AGAIN if the response is incomplete, or PST_INVALID. */
+ * PST_AGAIN if the response is incomplete, or PST_INVALID. Skips interim responses (1xx). The code is 0 until
+ * the final response's headers are complete. */
 MUST_CHECK enum pst_status http_response_read(struct str bytes, bool ended,
                                               struct http_client_response *response, struct buf *ret);
 

@@ -55,3 +55,12 @@ const char *http_proxy_for(const char *host)
         return NULL;
     return proxy_variable("https_proxy", "HTTPS_PROXY");
 }
+
+bool http_proxy_url_parse(const char *text, struct http_url *ret, struct str *ret_login)
+{
+    struct str rest = str_of(text);
+    bool is_http = str_is_null(url_take_scheme(&rest)) || strncasecmp(text, "http://", 7) == 0;
+
+    *ret_login = url_take_login(&rest);
+    return is_http && http_url_format(ret, "http://%s", rest.at);
+}

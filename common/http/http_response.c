@@ -74,50 +74,61 @@ static enum pst_status read_chunks(struct str rest, struct buf *ret)
     return PST_AGAIN;
 }
 
-static bool read_status_line(struct str line, int *ret_code)
-{
+struct response_head {
     int64_t code;
+    int64_t body_bytes; /* -1 without Content-Length */
+    bool is_chunked;
+    struct str location;
+};
 
-    if (line.length < strlen("HTTP/1.1 200") || memcmp(line.at, "HTTP/1.", 7) != 0 || line.at[8] != ' ' ||
-        !str_parse_i64(str_of_bytes(line.at + 9, 3), &code))
-        return false;
-    *ret_code = (int)code;
-    return true;
+static enum pst_status take_response_head(struct str *rest, struct response_head *ret)
+{
+    struct str line, value;
+
+    *ret = (struct response_head){.body_bytes = -1, .location = STR_LITERAL("")};
+    if (!take_http_line(rest, &line))
+        return PST_AGAIN;
+    if (line.length < strlen("HTTP/1.1 200") || !str_starts_with(line, "HTTP/1.") || line.at[8] != ' ' ||
+        !str_parse_i64(str_of_bytes(line.at + 9, 3), &ret->code))
+        return PST_INVALID;
+    while (take_http_line(rest, &line)) {
+        if (line.length == 0)
+            return PST_OK;
+        if (header_is(line, "Content-Length", &value) &&
+            (!str_parse_i64(value, &ret->body_bytes) || ret->body_bytes < 0))
+            return PST_INVALID;
+        ret->is_chunked |= header_is(line, "Transfer-Encoding", &value);
+        if (header_is(line, "Location", &value) && value.length < HTTP_LOCATION_BYTES_MAX)
+            ret->location = value;
+    }
+    return PST_AGAIN;
+}
+
+static enum pst_status read_response_body(const struct response_head *head, struct str rest, bool ended,
+                                          struct buf *ret)
+{
+    if (head->is_chunked)
+        return read_chunks(rest, ret);
+    if (head->body_bytes < 0 ? !ended : (uint64_t)head->body_bytes > rest.length)
+        return PST_AGAIN;
+    buf_append(ret, rest.at, head->body_bytes < 0 ? rest.length : (size_t)head->body_bytes);
+    return PST_OK;
 }
 
 enum pst_status http_response_read(struct str bytes, bool ended, struct http_client_response *response,
                                    struct buf *ret)
 {
-    struct str rest = bytes, line, value;
+    struct response_head head;
     enum pst_status status;
-    int64_t length = -1;
-    bool chunked = false;
 
     buf_reset(ret);
-    response->location[0] = '\0';
-    if (!take_http_line(&rest, &line))
-        return ended ? PST_INVALID : PST_AGAIN;
-    if (!read_status_line(line, &response->code))
-        return PST_INVALID;
-    do {
-        if (!take_http_line(&rest, &line))
-            return ended ? PST_INVALID : PST_AGAIN;
-        if (header_is(line, "Content-Length", &value) && (!str_parse_i64(value, &length) || length < 0))
-            return PST_INVALID;
-        if (header_is(line, "Transfer-Encoding", &value))
-            chunked = true;
-        if (header_is(line, "Location", &value) && value.length < sizeof response->location)
-            snprintf(response->location, sizeof response->location, "%.*s", STR_FORMAT(value));
-    } while (line.length > 0);
-    if (chunked) {
-        status = read_chunks(rest, ret);
-    } else if (length >= 0 && (size_t)length <= rest.length) {
-        buf_append(ret, rest.at, (size_t)length);
-        status = PST_OK;
-    } else {
-        buf_append_str(ret, rest);
-        status = length < 0 && ended ? PST_OK : PST_AGAIN;
-    }
+    do
+        status = take_response_head(&bytes, &head);
+    while (status == PST_OK && head.code / 100 == 1);
+    response->code = status == PST_OK ? (int)head.code : 0;
+    snprintf(response->location, sizeof response->location, "%.*s", STR_FORMAT(head.location));
+    if (status == PST_OK)
+        status = read_response_body(&head, bytes, ended, ret);
     if (status == PST_AGAIN && ended)
         return PST_INVALID;
     return status == PST_OK ? ret->status : status;

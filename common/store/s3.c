@@ -6,6 +6,7 @@
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/random.h"
+#include "common/url.h"
 
 #include <arpa/inet.h>
 #include <openssl/evp.h>
@@ -66,8 +67,8 @@ static void append_path(struct buf *url, const struct s3_address *address, const
     if (key != NULL || address->bucket_path[0] == '\0')
         buf_put_u8(url, '/');
     if (key != NULL) {
-        s3_escape(url, str_of(address->prefix), "/");
-        s3_escape(url, str_of(key), "/");
+        url_escape(url, str_of(address->prefix), "/");
+        url_escape(url, str_of(key), "/");
     }
 }
 
@@ -356,8 +357,8 @@ static enum pst_status s3_put(struct store *store, const char *key, const struct
 static void add_parameter(struct buf *query, const char *name, const char *prefix, const char *value)
 {
     buf_printf(query, "%s%s=", query->length > 0 ? "&" : "", name);
-    s3_escape(query, str_of(prefix), "");
-    s3_escape(query, str_of(value), "");
+    url_escape(query, str_of(prefix), "");
+    url_escape(query, str_of(value), "");
 }
 
 static enum pst_status fetch_page(struct store *store, const struct store_listing *listing, const char *token,

@@ -3,6 +3,7 @@
 #include "common/os/clock.h"
 #include "common/os/file_ops.h"
 #include "common/store/s3.h"
+#include "common/url.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -85,7 +86,7 @@ static void add_field(struct buf *form, const char *name, const char *value)
     if (value == NULL)
         return;
     buf_printf(form, "&%s=", name);
-    s3_escape(form, first_line(str_of(value)), "");
+    url_escape(form, first_line(str_of(value)), "");
 }
 
 static enum pst_status prepare_web_identity(struct s3_credentials *credentials, struct s3_exchange *exchange,
@@ -163,7 +164,7 @@ static enum pst_status prepare_instance(struct s3_credentials *credentials, stru
         status = ask(credentials, &role, error);
     }
     address_roles(credentials, &session, exchange);
-    s3_escape(&exchange->url, first_line(buf_view(&role.response)), "+=,@");
+    url_escape(&exchange->url, first_line(buf_view(&role.response)), "+=,@");
     s3_exchange_free(&session);
     s3_exchange_free(&role);
     return status;
@@ -205,22 +206,16 @@ static enum pst_status use_permanent_keys(struct s3_keys *keys, const char *id, 
                       "the store's access key is incomplete or malformed");
 }
 
-static bool is_local_host(struct str host)
+static bool is_local_host(struct str authority)
 {
-    static const char *const names[] = {"localhost", "[::1]", "169.254.170.2", "169.254.170.23",
-                                        "[fd00:ec2::23]"};
     struct in_addr address;
+    struct str host, port;
     char name[256];
-    char *port;
 
+    url_split_address(authority, &host, &port);
     snprintf(name, sizeof name, "%.*s", STR_FORMAT(host));
-    port = strrchr(name, ':');
-    if (port != NULL && strchr(port, ']') == NULL)
-        *port = '\0';
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (strcmp(name, names[i]) == 0)
-            return true;
-    return inet_pton(AF_INET, name, &address) == 1 && ntohl(address.s_addr) >> 24 == IN_LOOPBACKNET;
+    return str_list_has(STR_LITERAL("localhost,::1,169.254.170.2,169.254.170.23,fd00:ec2::23"), host) ||
+           (inet_pton(AF_INET, name, &address) == 1 && ntohl(address.s_addr) >> 24 == IN_LOOPBACKNET);
 }
 
 static enum pst_status use_source(struct s3_credentials *credentials, const struct key_source *source,

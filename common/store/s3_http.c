@@ -1,5 +1,6 @@
 /* A request runs on its caller's thread. It uses libcurl's multi interface, so that it can also wait for a
  * cancellation. It measures its speed itself, because libcurl would count the waits for the rate limit. */
+#include "common/http/http_client.h"
 #include "common/minmax.h"
 #include "common/store/libcurl.h"
 #include "common/store/s3.h"
@@ -295,7 +296,7 @@ static struct curl_slist *list_headers(struct buf *lines)
     buf_put_u8(lines, 0);
     if (lines->status != PST_OK)
         return NULL;
-    list = libcurl.slist_append(NULL, "User-Agent: penstock/" PENSTOCK_VERSION);
+    list = libcurl.slist_append(NULL, HTTP_USER_AGENT);
     for (const char *line = strtok_r((char *)lines->at, "\n", &rest); line != NULL && list != NULL;
          line = strtok_r(NULL, "\n", &rest)) {
         if (libcurl.slist_append(list, line) == NULL) {

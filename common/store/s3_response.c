@@ -1,100 +1,116 @@
 #include "common/store/s3_response.h"
 
 #include "common/array.h"
-#include "common/hex.h"
 #include "common/json/json_reader.h"
+#include "common/list.h"
 
+#include <expat.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define KEY_BYTES  1025
 #define TIME_BYTES 48
 
-/* Advances past the next occurrence of `text`. */
-static bool skip_past(struct str *rest, const char *text)
-{
-    const char *found = rest->length == 0 ? NULL : memmem(rest->at, rest->length, text, strlen(text));
+/* ---- XML ---- */
 
-    if (found == NULL)
-        return false;
-    rest->length -= (size_t)(found - rest->at) + strlen(text);
-    rest->at = found + strlen(text);
-    return true;
+struct xml_walk {
+    /* Gets each element at its end. Anything but PST_OK ends the walk, and is its result. */
+    enum pst_status (*visit)(struct xml_walk *walk, const char *name);
+    unsigned depth;  /* of that element; the root's is 0 */
+    bool is_leaf;    /* it contains no other element */
+    struct buf text; /* of a leaf */
+    enum pst_status status;
+    XML_Parser parser;
+};
+
+static void start_xml_element(void *arg, const char *name, const char **attributes)
+{
+    struct xml_walk *walk = arg;
+
+    (void)name, (void)attributes;
+    walk->depth++;
+    walk->is_leaf = true;
+    buf_reset(&walk->text);
 }
 
-/* Takes the content of the next element of that name. Returns PST_EOF if there is none, and PST_INVALID if it
- * has no end. */
-static enum pst_status next_element(struct str *rest, const char *name, struct str *ret)
+static void add_xml_text(void *arg, const char *text, int length)
 {
-    char tag[48];
-
-    snprintf(tag, sizeof tag, "<%s", name);
-    do {
-        if (!skip_past(rest, tag))
-            return PST_EOF;
-    } while (rest->length > 0 && strchr("> \t\r\n", rest->at[0]) == NULL);
-    if (!skip_past(rest, ">"))
-        return PST_INVALID;
-    ret->at = rest->at;
-    snprintf(tag, sizeof tag, "</%s>", name);
-    if (!skip_past(rest, tag))
-        return PST_INVALID;
-    ret->length = (size_t)(rest->at - ret->at) - strlen(tag);
-    return PST_OK;
+    buf_append(&((struct xml_walk *)arg)->text, text, (size_t)length);
 }
 
-/* Takes what follows an ampersand. Returns 0 unless it stands for an ASCII character. */
-static char take_xml_entity(struct str *rest)
+static void end_xml_element(void *arg, const char *name)
 {
-    static const char *const names[] = {"amp;", "lt;", "gt;", "quot;", "apos;"};
-    int value = 0;
-    int base;
+    struct xml_walk *walk = arg;
 
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (str_take_prefix(rest, names[i]))
-            return "&<>\"'"[i];
-    if (!str_take_prefix(rest, "#"))
-        return 0;
-    base = str_take_prefix(rest, "x") ? 16 : 10;
-    for (; !str_take_prefix(rest, ";"); rest->at++, rest->length--) {
-        int digit = rest->length > 0 ? hex_digit_value(rest->at[0]) : -1;
-
-        value = value * base + digit;
-        if (digit < 0 || digit >= base || value > 127)
-            return 0;
-    }
-    return (char)value;
+    walk->depth--;
+    if (walk->status == PST_OK)
+        walk->status = walk->visit(walk, name);
+    walk->is_leaf = false;
 }
 
-static bool decode_text(struct str rest, char *to, size_t size)
+/* A DOCTYPE can define entities that expand without limit. */
+static void refuse_doctype(void *arg, const char *name, const char *system, const char *public,
+                           int has_subset)
 {
-    size_t length = 0;
+    (void)name, (void)system, (void)public, (void)has_subset;
+    XML_StopParser(((struct xml_walk *)arg)->parser, XML_FALSE);
+}
 
-    while (rest.length > 0) {
-        char c = *rest.at++;
+static enum pst_status walk_xml(struct xml_walk *walk, struct str xml)
+{
+    walk->parser = XML_ParserCreate(NULL);
+    if (walk->parser == NULL)
+        return PST_NOMEM;
+    buf_init(&walk->text, xml.length + 1);
+    XML_SetUserData(walk->parser, walk);
+    XML_SetElementHandler(walk->parser, start_xml_element, end_xml_element);
+    XML_SetCharacterDataHandler(walk->parser, add_xml_text);
+    XML_SetStartDoctypeDeclHandler(walk->parser, refuse_doctype);
+    if (XML_Parse(walk->parser, xml.at, (int)xml.length, XML_TRUE) != XML_STATUS_OK && walk->status == PST_OK)
+        walk->status = XML_GetErrorCode(walk->parser) == XML_ERROR_NO_MEMORY ? PST_NOMEM : PST_INVALID;
+    XML_ParserFree(walk->parser);
+    buf_free(&walk->text);
+    return walk->status;
+}
 
-        rest.length--;
-        if (c == '<')
-            return false;
-        if (c == '&')
-            c = take_xml_entity(&rest);
-        if (c == '\0' || length + 1 == size)
-            return false;
-        to[length++] = c;
-    }
-    to[length] = '\0';
-    return true;
+static bool copy_response_text(struct str text, char *to, size_t size)
+{
+    return text.length < size && snprintf(to, size, "%.*s", STR_FORMAT(text)) >= 0;
+}
+
+static enum pst_status copy_xml_text(const struct xml_walk *walk, char *to, size_t size)
+{
+    if (walk->text.status != PST_OK)
+        return walk->text.status;
+    return walk->is_leaf && copy_response_text(buf_view(&walk->text), to, size) ? PST_OK : PST_INVALID;
+}
+
+struct xml_search {
+    struct xml_walk walk;
+    const char *name;
+    char *to;
+    size_t size;
+};
+
+/* Returns PST_EOF once it has the text. */
+static enum pst_status visit_searched_element(struct xml_walk *walk, const char *name)
+{
+    const struct xml_search *search = CONTAINER_OF(walk, struct xml_search, walk);
+
+    if (strcmp(name, search->name) != 0)
+        return PST_OK;
+    return copy_xml_text(walk, search->to, search->size) == PST_OK ? PST_EOF : PST_INVALID;
 }
 
 bool s3_xml_text(struct str xml, const char *name, char *to, size_t size)
 {
-    struct str content;
+    struct xml_search search = {{.visit = visit_searched_element}, name, to, size};
 
-    if (next_element(&xml, name, &content) == PST_OK && decode_text(content, to, size))
-        return true;
     to[0] = '\0';
-    return false;
+    return walk_xml(&search.walk, xml) == PST_EOF;
 }
+
+/* ---- listings ---- */
 
 /* Parses Z, +hh, +hhmm or +hh:mm. musl's strptime cannot do that. */
 static bool parse_utc_offset(const char *text, long *ret_seconds)
@@ -123,79 +139,86 @@ static bool parse_time(const char *text, int64_t *ret_ms)
     return true;
 }
 
-static bool parse_size_and_time(struct str xml, struct s3_page_entry *entry)
-{
-    char text[TIME_BYTES];
+struct listed_entry {
+    char key[KEY_BYTES]; /* or a folder's prefix */
+    char size[TIME_BYTES];
+    char time[TIME_BYTES];
+    bool is_archived;
+};
 
-    if (!s3_xml_text(xml, "Size", text, sizeof text) || !str_parse_i64(str_of(text), &entry->size_bytes) ||
-        entry->size_bytes < 0)
-        return false;
-    return s3_xml_text(xml, "LastModified", text, sizeof text) && parse_time(text, &entry->modified_ms);
+struct page_walk {
+    struct xml_walk walk;
+    struct s3_page *page;
+    size_t object_count;
+    struct listed_entry entry; /* what the current entry has said so far */
+    char truncated[8];
+};
+
+static enum pst_status visit_entry_field(const struct xml_walk *walk, const char *name,
+                                         struct listed_entry *entry)
+{
+    char class[TIME_BYTES];
+
+    if (strcmp(name, "Key") == 0 || strcmp(name, "Prefix") == 0)
+        return entry->key[0] != '\0' ? PST_INVALID : copy_xml_text(walk, entry->key, sizeof entry->key);
+    if (strcmp(name, "Size") == 0)
+        return copy_xml_text(walk, entry->size, sizeof entry->size);
+    if (strcmp(name, "LastModified") == 0)
+        return copy_xml_text(walk, entry->time, sizeof entry->time);
+    /* GLACIER_IR allows downloads at once. */
+    if (strcmp(name, "StorageClass") == 0 && copy_xml_text(walk, class, sizeof class) == PST_OK)
+        entry->is_archived = strcmp(class, "GLACIER") == 0 || strcasestr(class, "archive") != NULL;
+    return PST_OK;
 }
 
-/* GLACIER_IR allows downloads at once. */
-static bool has_archive_class(struct str xml)
+static enum pst_status add_page_entry(struct page_walk *it, bool is_folder)
 {
-    char name[32];
+    struct s3_page *page = it->page;
+    struct s3_page_entry entry = {.is_folder = is_folder, .is_archived = it->entry.is_archived};
+    size_t place = is_folder ? page->count : it->object_count++;
 
-    s3_xml_text(xml, "StorageClass", name, sizeof name);
-    return strcmp(name, "GLACIER") == 0 || strcasestr(name, "archive") != NULL;
-}
-
-static enum pst_status add_page_entry(struct s3_page *page, struct str xml, bool is_folder)
-{
-    const char *name = is_folder ? "Prefix" : "Key";
-    struct s3_page_entry entry = {.is_folder = is_folder, .is_archived = has_archive_class(xml)};
-    struct str rest = xml;
-    struct str content;
-    char key[KEY_BYTES];
-
-    if (next_element(&rest, name, &content) != PST_OK || !decode_text(content, key, sizeof key))
-        return PST_INVALID;
-    if (next_element(&rest, name, &content) != PST_EOF || (!is_folder && !parse_size_and_time(xml, &entry)))
+    if (it->entry.key[0] == '\0' ||
+        (!is_folder && (!str_parse_i64(str_of(it->entry.size), &entry.size_bytes) || entry.size_bytes < 0 ||
+                        !parse_time(it->entry.time, &entry.modified_ms))))
         return PST_INVALID;
     if (!ARRAY_RESERVE(page->entries, page->capacity, page->count + 1))
         return PST_NOMEM;
-    entry.key = str_of(strdup(key));
-    page->entries[page->count++] = entry;
+    entry.key = str_of(strdup(it->entry.key));
+    memmove(&page->entries[place + 1], &page->entries[place], (page->count++ - place) * sizeof entry);
+    page->entries[place] = entry;
     return str_is_null(entry.key) ? PST_NOMEM : PST_OK;
 }
 
-static enum pst_status add_entries(struct s3_page *page, struct str xml, bool are_folders)
+static enum pst_status visit_page_element(struct xml_walk *walk, const char *name)
 {
+    struct page_walk *it = CONTAINER_OF(walk, struct page_walk, walk);
     enum pst_status status = PST_OK;
-    struct str element;
 
-    while (status == PST_OK) {
-        status = next_element(&xml, are_folders ? "CommonPrefixes" : "Contents", &element);
-        if (status == PST_OK)
-            status = add_page_entry(page, element, are_folders);
-    }
-    return status == PST_EOF ? PST_OK : status;
-}
-
-static bool parse_continuation(struct str xml, struct s3_page *page)
-{
-    char truncated[8];
-
-    s3_xml_text(xml, "IsTruncated", truncated, sizeof truncated);
-    if (strcmp(truncated, "true") != 0)
-        return strcmp(truncated, "false") == 0;
-    s3_xml_text(xml, "NextContinuationToken", page->next_token, sizeof page->next_token);
-    return page->next_token[0] != '\0';
+    if (walk->depth == 0)
+        return strcmp(name, "ListBucketResult") == 0 ? PST_OK : PST_INVALID;
+    if (walk->depth > 1)
+        return walk->depth == 2 ? visit_entry_field(walk, name, &it->entry) : PST_OK;
+    if (strcmp(name, "Contents") == 0 || strcmp(name, "CommonPrefixes") == 0)
+        status = add_page_entry(it, strcmp(name, "Contents") != 0);
+    else if (strcmp(name, "IsTruncated") == 0)
+        status = copy_xml_text(walk, it->truncated, sizeof it->truncated);
+    else if (strcmp(name, "NextContinuationToken") == 0)
+        status = copy_xml_text(walk, it->page->next_token, sizeof it->page->next_token);
+    it->entry = (struct listed_entry){0};
+    return status;
 }
 
 enum pst_status s3_parse_page(struct str xml, struct s3_page *ret)
 {
+    struct page_walk it = {.walk.visit = visit_page_element, .page = ret};
     enum pst_status status;
-    struct str result;
 
     *ret = (struct s3_page){0};
-    if (next_element(&xml, "ListBucketResult", &result) != PST_OK || !parse_continuation(result, ret))
-        return PST_INVALID;
-    status = add_entries(ret, result, false);
-    if (status == PST_OK)
-        status = add_entries(ret, result, true);
+    status = walk_xml(&it.walk, xml);
+    if (strcmp(it.truncated, "false") == 0)
+        ret->next_token[0] = '\0';
+    else if (status == PST_OK && (strcmp(it.truncated, "true") != 0 || ret->next_token[0] == '\0'))
+        status = PST_INVALID;
     return status;
 }
 
@@ -205,6 +228,8 @@ void s3_page_free(struct s3_page *page)
         free((char *)page->entries[i].key.at);
     free(page->entries);
 }
+
+/* ---- keys ---- */
 
 static bool is_one_word(const char *text)
 {
@@ -219,33 +244,18 @@ bool s3_keys_are_valid(const struct s3_keys *keys)
            is_one_word(keys->token);
 }
 
-static void read_json_text(struct json_reader *reader, char *to, size_t size)
+static bool parse_json_keys(char *text, size_t length, struct s3_keys *keys, char expiration[TIME_BYTES])
 {
-    struct str text;
+    struct json_reader reader = {.allows_unknown_fields = true};
+    struct str id = STR_LITERAL(""), secret = id, token = id, time = id;
 
-    if (json_text(reader, &text) && !str_is_null(text) &&
-        (size_t)snprintf(to, size, "%.*s", STR_FORMAT(text)) >= size)
-        json_fail(reader, "too long");
-}
-
-static bool parse_json_keys(struct json_reader reader, struct s3_keys *keys, char expiration[TIME_BYTES])
-{
-    struct str name;
-
-    json_enter(&reader, '{');
-    while (json_more(&reader, '}') && json_name(&reader, &name)) {
-        if (str_equal_text(name, "AccessKeyId"))
-            read_json_text(&reader, keys->id, sizeof keys->id);
-        else if (str_equal_text(name, "SecretAccessKey"))
-            read_json_text(&reader, keys->secret, sizeof keys->secret);
-        else if (str_equal_text(name, "Token"))
-            read_json_text(&reader, keys->token, sizeof keys->token);
-        else if (str_equal_text(name, "Expiration"))
-            read_json_text(&reader, expiration, TIME_BYTES);
-        else
-            json_skip(&reader);
-    }
-    return json_end(&reader);
+    return JSON_READ_FIELDS(json_reader_open(&reader, text, length), {"AccessKeyId", .text = &id},
+                            {"SecretAccessKey", .text = &secret}, {"Token", .text = &token},
+                            {"Expiration", .text = &time}) &&
+           copy_response_text(id, keys->id, sizeof keys->id) &&
+           copy_response_text(secret, keys->secret, sizeof keys->secret) &&
+           copy_response_text(token, keys->token, sizeof keys->token) &&
+           copy_response_text(time, expiration, TIME_BYTES);
 }
 
 static bool parse_xml_keys(struct str xml, struct s3_keys *keys, char expiration[TIME_BYTES])
@@ -264,7 +274,7 @@ bool s3_parse_keys(char *text, size_t length, struct s3_keys *ret)
     if (length == 0)
         return false;
     if (!parse_xml_keys(str_of_bytes(text, length), ret, expiration) &&
-        !parse_json_keys(json_reader_of(text, length), ret, expiration))
+        !parse_json_keys(text, length, ret, expiration))
         return false;
     return s3_keys_are_valid(ret) && parse_time(expiration, &ret->expires_ms);
 }

@@ -1,11 +1,10 @@
-/* Parses the responses of S3 and of the services that give out keys. Their XML has no comments, CDATA or
- * namespace prefixes, and no element contains another of its name. Any thread. */
+/* Parses the responses of S3 and of the services that give out keys. Any thread. */
 #ifndef PENSTOCK_COMMON_STORE_S3_RESPONSE_H
 #define PENSTOCK_COMMON_STORE_S3_RESPONSE_H
 
 #include "common/store/s3_signature.h"
 
-/* Copies the text of the first element of that name, with its entities decoded. Returns false and leaves `to`
+/* Copies the text of the first element of that name, whatever follows it. Returns false and leaves `to`
  * empty if the element is missing, malformed or too long. */
 bool s3_xml_text(struct str xml, const char *name, char *to, size_t size);
 

@@ -1,6 +1,5 @@
 #include "common/store/s3_signature.h"
 
-#include <ctype.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -14,18 +13,6 @@ struct signing {
     char names[128];
     struct buf text;
 };
-
-void s3_escape(struct buf *to, struct str text, const char *kept)
-{
-    for (size_t i = 0; i < text.length; i++) {
-        unsigned char c = (unsigned char)text.at[i];
-
-        if (c > 0 && c < 128 && (isalnum(c) || strchr("-._~", c) != NULL || strchr(kept, c) != NULL))
-            buf_put_u8(to, c);
-        else
-            buf_printf(to, "%%%02X", c);
-    }
-}
 
 static void append_digest(struct buf *to, const uint8_t digest[SHA256_DIGEST_LENGTH])
 {

@@ -26,8 +26,6 @@ struct s3_signed_request {
     time_t time;
 };
 
-/* Appends `text` with %XX for all but letters, digits, "-._~" and the characters of `kept`. */
-void s3_escape(struct buf *to, struct str text, const char *kept);
 /* Appends the signed headers and Authorization, each as "name:value\n". Returns false if memory runs out. */
 MUST_CHECK bool s3_sign(const struct s3_signed_request *request, const struct s3_keys *keys,
                         struct buf *headers);

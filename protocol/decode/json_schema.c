@@ -2,8 +2,8 @@
 #include "protocol/decode/json_schema_internal.h"
 
 #include "common/hashmap.h"
-#include "common/hex.h"
 #include "common/json/json_value.h"
+#include "common/url.h"
 
 enum keyword_form {
     FORM_ANY,
@@ -322,15 +322,13 @@ static struct str unescape_pointer_token(struct json_schema_parser *it, struct s
     char *name = arena_str_dup(it->walk.arena, token);
     size_t length = 0;
 
-    for (const char *at = name; at != NULL && *at != '\0'; at++) {
-        if (at[0] == '%' && hex_digit_value(at[1]) >= 0 && hex_digit_value(at[2]) >= 0) {
-            name[length++] = (char)(hex_digit_value(at[1]) * 16 + hex_digit_value(at[2]));
-            at += 2;
-        } else if (at[0] == '~' && (at[1] == '0' || at[1] == '1')) {
-            name[length++] = *++at == '0' ? '~' : '/';
-        } else {
-            name[length++] = *at;
-        }
+    for (; name != NULL && token.length > 0; length++) {
+        if (str_take_prefix(&token, "~0"))
+            name[length] = '~';
+        else if (str_take_prefix(&token, "~1"))
+            name[length] = '/';
+        else
+            url_take_byte(&token, &name[length]);
     }
     return str_of_bytes(name, length);
 }

@@ -1,7 +1,6 @@
 /* The HTTP side of fetching a schema: URLs, the login and TLS. */
 #include "protocol/decode/schema_fetch.h"
 
-#include "common/http/http_basic.h"
 #include "common/http/http_client.h"
 #include "common/os/clock.h"
 
@@ -23,34 +22,24 @@ static bool has_setting(const char *text)
     return text != NULL && text[0] != '\0';
 }
 
-/* Leaves out the login. The caller calls http_url_free in any case. */
-static bool parse_registry_url(struct str base, const char *path, struct http_url *ret)
+/* *ret_login is null, or the "USER:PASSWORD" in `base`. */
+static bool parse_registry_url(struct str base, const char *path, struct http_url *ret, struct str *ret_login)
 {
-    struct str login = http_login_in_url(base);
-    struct buf text;
-    bool is_valid;
+    struct str scheme = url_take_scheme(&base);
 
-    *ret = (struct http_url){0};
-    buf_init(&text, REQUEST_TEXT_BYTES_MAX);
-    if (!str_is_null(login)) {
-        size_t skipped = (size_t)(login.at - base.at) + login.length + 1;
-
-        buf_append(&text, base.at, (size_t)(login.at - base.at));
-        base = str_of_bytes(base.at + skipped, base.length - skipped);
-    }
-    while (base.length > 0 && base.at[base.length - 1] == '/')
+    *ret_login = url_take_login(&base);
+    while (str_ends_with(base, "/"))
         base.length--;
-    buf_printf(&text, "%.*s%s", STR_FORMAT(base), path);
-    is_valid = text.status == PST_OK && http_url_parse((const char *)text.at, ret);
-    buf_free(&text);
-    return is_valid;
+    return !str_is_null(scheme) &&
+           http_url_format(ret, "%.*s://%.*s%s", STR_FORMAT(scheme), STR_FORMAT(base), path);
 }
 
-static void append_registry_headers(const struct registry_settings *settings, struct str url, struct buf *to)
+static void append_registry_headers(const struct registry_settings *settings, struct str login,
+                                    struct buf *to)
 {
     buf_append_text(to, "Accept: application/vnd.schemaregistry.v1+json, application/json\r\n");
-    if (!str_is_null(http_login_in_url(url)))
-        http_append_basic(to, "Authorization", http_login_in_url(url), true);
+    if (!str_is_null(login))
+        http_append_basic(to, "Authorization", login, true);
     else if (has_setting(settings->user_info))
         http_append_basic(to, "Authorization", str_of(settings->user_info), false);
     else if (has_setting(settings->token))
@@ -72,12 +61,13 @@ static int get_from_url(struct registry_session *session, struct str base, const
     struct http_client_response response;
     struct http_url url;
     struct buf headers;
-    enum pst_status status = parse_registry_url(base, path, &url) ? PST_OK : PST_NOMEM;
+    struct str login;
+    enum pst_status status = parse_registry_url(base, path, &url, &login) ? PST_OK : PST_INVALID;
 
     buf_init(&headers, REQUEST_TEXT_BYTES_MAX);
     if (!str_is_null(session->json))
         buf_append_text(&headers, "Content-Type: application/vnd.schemaregistry.v1+json\r\n");
-    append_registry_headers(session->settings, base, &headers);
+    append_registry_headers(session->settings, login, &headers);
     if (status == PST_OK)
         status = headers.status;
     if (status == PST_OK && url.encrypted && session->tls == NULL)
@@ -97,7 +87,6 @@ static int get_from_url(struct registry_session *session, struct str base, const
     if (headers.at != NULL)
         explicit_bzero(headers.at, headers.length);
     buf_free(&headers);
-    http_url_free(&url);
     /* a response that is too long is the fault of one schema, and the registry is not down */
     return status == PST_OK ? response.code : status == PST_FULL ? SCHEMA_RESPONSE_TOO_LONG : 0;
 }
@@ -163,13 +152,12 @@ static const char *problem_with_registry(const struct registry_settings *setting
 
     for (struct str rest = str_items(str_of(settings->urls)); str_next_item(&rest, &base);) {
         struct http_url url;
-        bool is_valid = parse_registry_url(base, "/", &url) && strchr(url.target, '?') == NULL;
+        struct str login;
 
-        *ret_uses_tls = *ret_uses_tls || url.encrypted;
-        http_url_free(&url);
-        if (!is_valid)
+        if (!parse_registry_url(base, "/", &url, &login) || strchr(url.target, '?') != NULL)
             return "schema.registry.url: expected http://HOST:PORT or https://HOST:PORT, and optionally a "
                    "path";
+        *ret_uses_tls = *ret_uses_tls || url.encrypted;
     }
     if (settings->timeout_ms < 1 || settings->timeout_ms > SCHEMA_TIMEOUT_MS_MAX)
         return "schema.registry.timeout.ms: expected a time from 1ms to 1h";

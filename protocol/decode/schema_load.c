@@ -5,7 +5,6 @@
 #include "common/http/http_client.h"
 #include "common/json/json_scan.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #define SUBJECT_BYTES_MAX 1024u
@@ -96,16 +95,16 @@ static bool explain_registry_status(struct schema_loader *loader, int status)
 /* Returns NULL if the subject is too long or memory runs out. */
 const char *schema_subject_escape(struct arena *arena, struct str subject)
 {
-    char *escaped =
-        subject.length > SUBJECT_BYTES_MAX ? NULL : arena_alloc_zero(arena, 3 * subject.length + 1);
-    char *at = escaped;
+    const char *copy;
+    struct buf escaped;
 
-    for (size_t i = 0; escaped != NULL && i < subject.length; i++) {
-        unsigned char c = (unsigned char)subject.at[i];
-
-        at += snprintf(at, 4, isalnum(c) || c == '-' || c == '_' || c == '.' ? "%c" : "%%%02X", c);
-    }
-    return escaped;
+    buf_init(&escaped, 4 * SUBJECT_BYTES_MAX);
+    url_escape(&escaped, subject, "");
+    copy = subject.length <= SUBJECT_BYTES_MAX && escaped.status == PST_OK
+               ? arena_str_dup(arena, buf_view(&escaped))
+               : NULL;
+    buf_free(&escaped);
+    return copy;
 }
 
 /* Returns the ":.NAME:" before a subject, or `otherwise`. */

@@ -1,6 +1,5 @@
 #include "protocol/settings/token_endpoint.h"
 
-#include "common/base64.h"
 #include "common/json/json_reader.h"
 #include "common/list.h"
 #include "common/os/clock.h"
@@ -23,26 +22,6 @@ struct endpoint {
 
 /* ---- the request ---- */
 
-static void append_credentials(struct buf *out, struct str bytes)
-{
-    for (size_t at = 0; at < bytes.length; at += 3) {
-        char group[4];
-
-        base64_encode((const uint8_t *)bytes.at + at, bytes.length - at, group);
-        buf_append(out, group, sizeof group);
-    }
-}
-
-static void append_form_value(struct buf *out, const char *text)
-{
-    for (; *text != '\0'; text++)
-        if ((*text >= '0' && *text <= '9') || ((*text | 0x20) >= 'a' && (*text | 0x20) <= 'z') ||
-            strchr("-._~", *text) != NULL)
-            buf_put_u8(out, (uint8_t)*text);
-        else
-            buf_printf(out, "%%%02X", (unsigned char)*text);
-}
-
 static enum pst_status write_request(struct endpoint *endpoint,
                                      const struct token_endpoint_settings *settings)
 {
@@ -51,62 +30,35 @@ static enum pst_status write_request(struct endpoint *endpoint,
     buf_init(&secret, HEADERS_BYTES_MAX);
     buf_printf(&secret, "%s:%s", settings->client_id, settings->client_secret);
     buf_append_text(&endpoint->headers, "Accept: application/json\r\n"
-                                        "Content-Type: application/x-www-form-urlencoded\r\n"
-                                        "Authorization: Basic ");
-    append_credentials(&endpoint->headers, buf_view(&secret));
-    buf_append(&endpoint->headers, "\r\n", 3);
+                                        "Content-Type: application/x-www-form-urlencoded\r\n");
+    http_append_basic(&endpoint->headers, "Authorization", buf_view(&secret), false);
+    buf_put_u8(&endpoint->headers, 0);
     OPENSSL_cleanse(secret.at, secret.length);
     buf_free(&secret);
     buf_append_text(&endpoint->body, "grant_type=client_credentials");
     if (settings->scope[0] != '\0') {
         buf_append_text(&endpoint->body, "&scope=");
-        append_form_value(&endpoint->body, settings->scope);
+        url_escape(&endpoint->body, str_of(settings->scope), "");
     }
     return endpoint->headers.status == PST_OK ? endpoint->body.status : endpoint->headers.status;
 }
 
 /* ---- the response ---- */
 
-/* Some providers send numbers as strings. */
-static bool read_seconds(struct json_reader *reader, int64_t *ret)
-{
-    struct json_reader before = *reader;
-    struct str text;
-
-    if (json_number(reader, ret))
-        return true;
-    *reader = before;
-    return json_text(reader, &text) && str_parse_i64(text, ret);
-}
-
-static bool read_token_field(struct json_reader *reader, struct token_response *ret)
-{
-    struct str name;
-
-    if (!json_name(reader, &name))
-        return false;
-    if (str_equal_text(name, "access_token"))
-        return json_text(reader, &ret->token);
-    if (str_equal_text(name, "expires_in"))
-        return read_seconds(reader, &ret->lifetime_s);
-    if (str_equal_text(name, "error"))
-        return json_text(reader, &ret->error);
-    if (str_equal_text(name, "error_description"))
-        return json_text(reader, &ret->error_description);
-    return json_skip(reader); /* providers add fields of their own */
-}
-
 bool token_response_read(char *text, size_t length, struct token_response *ret)
 {
-    struct json_reader reader = json_reader_of(text, length);
+    struct json_reader reader = {.allows_unknown_fields = true};
+    struct json_item lifetime;
+    struct str digits;
 
     *ret = (struct token_response){0};
-    if (!json_enter(&reader, '{'))
-        return false;
-    while (json_more(&reader, '}'))
-        if (!read_token_field(&reader, ret))
-            return false;
-    return json_end(&reader);
+    JSON_READ_FIELDS(json_reader_open(&reader, text, length), {"access_token", .text = &ret->token},
+                     {"expires_in", .item = &lifetime}, {"error", .text = &ret->error},
+                     {"error_description", .text = &ret->error_description});
+    if (json_kind(lifetime.json) == '"') /* some providers send numbers as strings */
+        return json_text(lifetime, &digits) && str_parse_i64(digits, &ret->lifetime_s);
+    json_number(lifetime, &ret->lifetime_s);
+    return reader.problem == NULL;
 }
 
 /* ---- the token source ---- */
@@ -198,7 +150,6 @@ static void endpoint_free(struct token_source *source)
     buf_free(&endpoint->headers);
     buf_free(&endpoint->body);
     tls_context_unref(endpoint->tls);
-    http_url_free(&endpoint->url);
     free(endpoint);
 }
 

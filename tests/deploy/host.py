@@ -14,7 +14,7 @@ IMAGES = PACKAGES / "penstock-image.tar"
 RELEASE = "trixie"
 TOOLS = """busybox-static ca-certificates conntrack containerd containernetworking-plugins curl dbus default-jre-headless docker-buildx docker-cli
     docker-compose docker.io git iproute2 iptables libdeflate0 libevent-core-2.1-7t64 libevent-extra-2.1-7t64 libevent-openssl-2.1-7t64
-    libjansson4 libsnappy1v5 libyaml-0-2 mount openssl procps prometheus promtool python3-confluent-kafka runc systemd
+    libexpat1 libjansson4 libsnappy1v5 libyaml-0-2 mount openssl procps prometheus promtool python3-confluent-kafka runc systemd
     systemd-container systemd-sysv""".split()
 NAMESPACES = ["--net", "--mount", "--pid", "--cgroup", "--uts", "--ipc"]
 JOIN_CGROUPS = 'while [ "$1" != -- ]; do echo 0 > "$1/cgroup.procs" || exit; shift; done; shift; exec "$@"'

@@ -7,7 +7,7 @@ from tests.deploy.host import Host, debian_root, poll
 from tests.deploy.service import JARS, PROGRAMS, UNITS, ServiceMachine
 from tests.harness.penstock import run
 
-BOOKWORM = "dbus libdeflate0 libevent-extra-2.1-7 libevent-openssl-2.1-7 libjansson4 libsnappy1v5 libyaml-0-2 procps systemd-sysv".split()
+BOOKWORM = "dbus libdeflate0 libevent-extra-2.1-7 libevent-openssl-2.1-7 libexpat1 libjansson4 libsnappy1v5 libyaml-0-2 procps systemd-sysv".split()
 FILE = "/etc/penstock/penstock.properties"
 
 

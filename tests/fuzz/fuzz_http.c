@@ -1,9 +1,9 @@
 /* An identity provider's HTTP response to the client library. For every prefix of it, the library must
  * know whether more bytes are needed.
  *
- * Input: the response. It also serves as https_proxy. */
+ * Input: the response. It also serves as https_proxy, as an address, and as text to escape. */
 #include "common/bug.h"
-#include "common/http/http_basic.h"
+#include "common/http/http_proxy.h"
 #include "protocol/settings/token_endpoint.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -26,8 +26,25 @@ static void check_proxy_url(struct str input)
         BUG_ON(memchr(header.at, '\n', header.length - 1) != NULL);
     }
     buf_free(&header);
-    http_url_free(&url);
     free(text);
+}
+
+static void check_escapes_and_addresses(struct str input)
+{
+    struct str rest, host, port;
+    struct buf escaped;
+    char byte;
+
+    buf_init(&escaped, 3 * input.length + 1);
+    url_escape(&escaped, input, "/");
+    rest = buf_view(&escaped);
+    for (size_t i = 0; i < input.length && escaped.status == PST_OK; i++)
+        BUG_ON(!url_take_byte(&rest, &byte) || byte != input.at[i]);
+    buf_free(&escaped);
+    for (rest = input; rest.length > 0;)
+        url_take_byte(&rest, &byte);
+    url_split_address(input, &host, &port);
+    BUG_ON(host.length + port.length > input.length);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -40,6 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *text;
 
     check_proxy_url(reply);
+    check_escapes_and_addresses(reply);
     buf_init(&body, HTTP_RESPONSE_BYTES_MAX);
     buf_init(&early, HTTP_RESPONSE_BYTES_MAX);
     whole = http_response_read(reply, true, &response, &body);

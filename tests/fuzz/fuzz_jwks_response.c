@@ -15,8 +15,6 @@ static void resolve_location(const char *location)
     if (http_url_resolve(&base, location, &next))
         BUG_ON(next.target[0] != '/' || next.host[0] == '\0' || strpbrk(next.target, " \r\n") != NULL ||
                strpbrk(next.authority, " \r\n@/") != NULL);
-    http_url_free(&next);
-    http_url_free(&base);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

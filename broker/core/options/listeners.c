@@ -1,5 +1,6 @@
 #include "broker/core/options/listeners.h"
 #include "common/text/properties.h"
+#include "common/url.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -13,31 +14,22 @@ static enum pst_status refuse_listener(struct str entry, const char *why, struct
 
 static enum pst_status parse_one(struct str entry, struct listener_address *ret, struct buf *reason)
 {
-    const char *scheme_end = memmem(entry.at, entry.length, "://", 3);
-    struct str host;
-    struct str port;
-    const char *colon;
+    struct str address = entry, name = url_take_scheme(&address), host, port;
     int64_t number;
-    size_t name_length;
 
-    if (scheme_end == NULL || scheme_end == entry.at)
+    if (name.length == 0)
         return refuse_listener(entry, "no listener name", reason);
-    name_length = (size_t)(scheme_end - entry.at);
-    if (name_length >= sizeof ret->name)
+    if (name.length >= sizeof ret->name)
         return refuse_listener(entry, "the listener name is too long", reason);
-    for (size_t i = 0; i < name_length; i++)
-        ret->name[i] = (char)toupper((unsigned char)entry.at[i]);
-    ret->name[name_length] = '\0';
-    host = str_of_bytes(scheme_end + 3, entry.length - name_length - 3);
-    colon = memrchr(host.at, ':', host.length);
-    if (colon == NULL)
+    for (size_t i = 0; i < name.length; i++)
+        ret->name[i] = (char)toupper((unsigned char)name.at[i]);
+    ret->name[name.length] = '\0';
+    if (!url_split_address(address, &host, &port))
+        return refuse_listener(entry, "the brackets do not enclose the host", reason);
+    if (str_is_null(port))
         return refuse_listener(entry, "no port", reason);
-    port = str_of_bytes(colon + 1, host.length - (size_t)(colon - host.at) - 1);
-    host.length = (size_t)(colon - host.at);
     if (!str_parse_i64(port, &number) || number < 0 || number > UINT16_MAX)
         return refuse_listener(entry, "the port is not a number from 0 to 65535", reason);
-    if (host.length >= 2 && host.at[0] == '[' && host.at[host.length - 1] == ']')
-        host = str_of_bytes(host.at + 1, host.length - 2);
     if (host.length >= sizeof ret->host)
         return refuse_listener(entry, "the host is too long", reason);
     for (size_t i = 0; i < host.length; i++) {

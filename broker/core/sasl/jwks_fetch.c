@@ -21,10 +21,8 @@ const char *jwks_file_path(const char *url)
 bool jwks_is_url(const char *url)
 {
     struct http_url parsed;
-    bool is_http = http_url_parse(url, &parsed);
 
-    http_url_free(&parsed);
-    return is_http || jwks_file_path(url) != NULL;
+    return http_url_parse(url, &parsed) || jwks_file_path(url) != NULL;
 }
 
 static enum pst_status read_jwks_file(const char *path, struct buf *document, struct buf *reason)
@@ -75,10 +73,8 @@ static enum pst_status follow_redirect(struct http_url *url, const char *locatio
     if (!http_url_resolve(url, location, &next) || (url->encrypted && !next.encrypted)) {
         buf_printf(reason, "%s redirects to a location that is not an %s URL", url->authority,
                    url->encrypted ? "https" : "http or https");
-        http_url_free(&next);
         return PST_DENIED;
     }
-    http_url_free(url);
     *url = next;
     return PST_OK;
 }
@@ -92,7 +88,7 @@ enum pst_status jwks_fetch(const char *url, const struct tls_store *trust, int c
 
     if (jwks_file_path(url) != NULL)
         return read_jwks_file(jwks_file_path(url), document, reason);
-    status = http_url_parse(url, &at) ? PST_OK : PST_NOMEM;
+    status = http_url_parse(url, &at) ? PST_OK : PST_INVALID;
     for (unsigned redirects = 0; status == PST_OK; redirects++) {
         status = get_document(&at, trust, cancel_fd, &response, document, reason);
         if (status != PST_OK || response.code == 200)
@@ -105,6 +101,5 @@ enum pst_status jwks_fetch(const char *url, const struct tls_store *trust, int c
             status = PST_IO;
         }
     }
-    http_url_free(&at);
     return status;
 }

@@ -7,6 +7,7 @@
 #include "common/os/conditions.h"
 #include "common/os/logger.h"
 #include "common/os/ticker.h"
+#include "common/url.h"
 #include "protocol/health_report.h"
 
 #include <pthread.h>
@@ -221,12 +222,12 @@ const char *jwks_source_url(const struct jwks_source *source)
 /* Java does not send the "user:password@" of a URL either.  Without it the URL can be logged. */
 static const char *without_userinfo(struct arena *arena, const char *url)
 {
-    const char *slashes = jwks_file_path(url) == NULL ? strstr(url, "://") : NULL;
-    const char *host = slashes == NULL ? NULL : slashes + strlen("://");
-    const char *at = host == NULL ? NULL : memrchr(host, '@', strcspn(host, "/?#"));
+    struct str rest = str_of(url), scheme = url_take_scheme(&rest), authority = url_take_authority(&rest);
 
-    return at == NULL ? arena_str_dup(arena, str_of(url))
-                      : arena_printf(arena, "%.*s%s", (int)(host - url), url, at + 1);
+    if (jwks_file_path(url) != NULL || str_is_null(scheme))
+        return arena_str_dup(arena, str_of(url));
+    url_take_login(&authority);
+    return arena_printf(arena, "%.*s://%s", STR_FORMAT(scheme), authority.at);
 }
 
 static int64_t clamp_pause_ms(int64_t pause_ms, const char *url)

@@ -47,34 +47,27 @@ bool api_flag(const struct http_call *call, const char *name)
 
 /* ---- bodies ---- */
 
-struct json_reader api_body(const struct http_call *call)
+struct json_item api_body(struct http_call *call)
 {
-    /* the call's own, writable copy */
-    return json_reader_of((char *)(uintptr_t)call->body.at, call->body.length);
+    return json_reader_open(&call->body_reader, (char *)(uintptr_t)call->body.at, call->body.length);
 }
 
 #define INVALID_BODY "invalid request body (see /api/v1/openapi.json): "
 
-static const char unknown_field[] = "it has an unknown field";
-
-void api_body_unknown(struct json_reader *reader)
+bool api_body_end(struct http_call *call)
 {
-    json_fail(reader, unknown_field);
-}
-
-bool api_body_end(struct http_call *call, struct json_reader *reader)
-{
+    const struct json_reader *reader = &call->body_reader;
     char name[101];
 
-    if (json_end(reader))
+    if (reader->problem == NULL)
         return true;
     if (str_is_null(reader->name)) {
         http_problem(call, 400, NULL, NULL, INVALID_BODY "%s", reader->problem);
         return false;
     }
     snprintf(name, sizeof name, "%.*s", STR_FORMAT(reader->name));
-    if (reader->problem == unknown_field)
-        http_problem(call, 400, NULL, name, INVALID_BODY "%s, '%s'", unknown_field, name);
+    if (reader->problem == json_unknown_field)
+        http_problem(call, 400, NULL, name, INVALID_BODY "%s, '%s'", json_unknown_field, name);
     else
         http_problem(call, 400, NULL, name, INVALID_BODY "%s: %s", name, reader->problem);
     return false;
@@ -82,20 +75,8 @@ bool api_body_end(struct http_call *call, struct json_reader *reader)
 
 bool api_body_text(struct http_call *call, const char *member, const char *missing, struct str *ret)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
-
-    *ret = str_null();
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, member))
-            json_text(&reader, ret);
-        else
-            api_body_unknown(&reader);
-    }
-    if (reader.problem == NULL && str_is_null(*ret))
-        json_fail(&reader, missing);
-    return api_body_end(call, &reader);
+    JSON_READ_FIELDS(api_body(call), {member, .text = ret, .if_missing = missing});
+    return api_body_end(call);
 }
 
 static void release_held_image(void *arg)

@@ -27,18 +27,14 @@ bool api_segment_number(struct http_call *call, unsigned index, int64_t max, int
 /* Returns whether the query parameter is "1" or "true". Never ends the call. */
 bool api_flag(const struct http_call *call, const char *name);
 
-/* ---- request bodies: a JSON object, read with common/json/json_reader.h ----
- *
- * JSON libraries write null for an absent field, so a handler reads its fields with json_next_field. */
+/* ---- request bodies: a JSON object, read with common/json/json_reader.h ---- */
 
-struct json_reader api_body(const struct http_call *call);
-/* Responds with 400 if the reader has failed, or if more input follows the object. The response
- * names the field in which the reader has failed. */
-bool api_body_end(struct http_call *call, struct json_reader *reader);
+/* Call it once, because reading decodes the call's own copy of the body in place. Never ends the call. */
+struct json_item api_body(struct http_call *call);
+/* Responds with 400 if reading the body has failed. The response names the wrong field. */
+bool api_body_end(struct http_call *call);
 /* Reads a body that has a single string field. `missing` is the error message if the field is absent. */
 bool api_body_text(struct http_call *call, const char *member, const char *missing, struct str *ret);
-/* Makes the reader fail because the field whose name it has just read is unknown. */
-void api_body_unknown(struct json_reader *reader);
 
 /* Returns the current metadata image, which stays valid until the call ends. Returns NULL, and ends the
  * call, if out of memory. */

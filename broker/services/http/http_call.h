@@ -9,6 +9,7 @@
 #include "broker/services/http/http_path.h"
 #include "common/arena.h"
 #include "common/buf.h"
+#include "common/json/json_reader.h"
 #include "common/list.h"
 #include "protocol/access/principal.h"
 
@@ -88,9 +89,10 @@ struct http_call {
     struct str values[HTTP_VALUES_MAX]; /* the path segments that matched "{}" */
     struct http_query query;
     struct str body;
-    struct str if_none_match; /* the If-None-Match header; null if absent */
-    bool takes_new_fields;    /* of the registry; see penstock.registry.old.clients */
-    bool may_be_old_java;     /* has the JDK's User-Agent, and does not ask for those fields */
+    struct json_reader body_reader; /* see api_body */
+    struct str if_none_match;       /* the If-None-Match header; null if absent */
+    bool takes_new_fields;          /* of the registry; see penstock.registry.old.clients */
+    bool may_be_old_java;           /* has the JDK's User-Agent, and does not ask for those fields */
 
     /* The handler writes the response body here. */
     struct buf response_body;

@@ -1,6 +1,7 @@
 #include "broker/services/http/http_guard.h"
 
 #include "broker/core/options/environment.h"
+#include "common/url.h"
 
 #include <arpa/inet.h>
 #include <strings.h>
@@ -15,20 +16,11 @@ const char *http_hosts_setting(void)
 
 struct str http_host_name(struct str host)
 {
-    const char *end = host.length == 0 ? NULL : memmem(host.at, host.length, "://", 3);
-    struct str name = end == NULL ? host : str_of_bytes(end + 3, host.length - (size_t)(end + 3 - host.at));
+    struct str name, port;
 
-    if (name.length == 0)
-        return name;
-    if (name.at[0] == '[') {
-        end = memchr(name.at, ']', name.length);
-        return end == NULL ? name : str_of_bytes(name.at + 1, (size_t)(end - name.at) - 1);
-    }
-    end = memchr(name.at, ':', name.length);
-    if (end != NULL)
-        name.length = (size_t)(end - name.at);
-    if (name.length > 0 && name.at[name.length - 1] == '.')
-        name.length--;
+    url_take_scheme(&host);
+    url_split_address(host, &name, &port);
+    name.length -= str_ends_with(name, ".");
     return name;
 }
 

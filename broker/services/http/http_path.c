@@ -1,15 +1,6 @@
 #include "broker/services/http/http_path.h"
 
-#include "common/hex.h"
-
-/* Returns the byte of an escape such as "%41", or -1 if the escape is malformed. */
-static int escaped_byte(struct str text)
-{
-    int high = text.length < 3 ? -1 : hex_digit_value(text.at[1]);
-    int low = high < 0 ? -1 : hex_digit_value(text.at[2]);
-
-    return low < 0 ? -1 : high * 16 + low;
-}
+#include "common/url.h"
 
 struct str http_decode(struct str text, bool in_query, struct arena *arena)
 {
@@ -18,18 +9,11 @@ struct str http_decode(struct str text, bool in_query, struct arena *arena)
 
     if (to == NULL)
         return str_null();
-    for (size_t i = 0; i < text.length; i++) {
-        int c = (unsigned char)text.at[i];
-
-        if (c == '%') {
-            c = escaped_byte(str_of_bytes(text.at + i, text.length - i));
-            if (c < 0)
-                return str_null();
-            i += 2;
-        } else if (c == '+' && in_query) {
-            c = ' ';
-        }
-        to[length++] = (char)c;
+    for (; text.length > 0; length++) {
+        if (in_query && str_take_prefix(&text, "+"))
+            to[length] = ' ';
+        else if (!url_take_byte(&text, &to[length]))
+            return str_null();
     }
     to[length] = '\0';
     return str_of_bytes(to, length);

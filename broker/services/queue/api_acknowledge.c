@@ -4,6 +4,7 @@
 #include "broker/services/queue/queue_input.h"
 #include "broker/services/queue/receipt_list.h"
 #include "common/json/json_writer.h"
+#include "common/utf8.h"
 #include "protocol/error_codes.h"
 
 /* It lives in the call's arena, and is call->state. */
@@ -41,53 +42,31 @@ static void ack_call_done(struct job_acks *acks)
 
 /* ---- the request; a function that returns false has ended the call ---- */
 
-/* A long reason, such as a stack trace, is cut between two characters, and half a character is replaced.
- * Refusing either would leave the job locked. */
-static void read_ack_reason(struct json_reader *reader, struct str *ret)
-{
-    size_t length = REASON_BYTES_MAX;
-
-    if (!json_lossy_text(reader, ret) || ret->length <= length)
-        return;
-    while (length > 0 && ((uint8_t)ret->at[length] & 0xc0) == 0x80)
-        length--;
-    ret->length = length;
-}
-
 static bool read_ack_body(struct ack_call *ack)
 {
     struct http_call *call = ack->list.call;
-    struct json_reader reader = api_body(call);
     struct ack_options *options = &ack->list.acks.options;
-    bool has_receipts = false;
-    bool has_delay = false;
-    bool has_lock = false;
+    struct json_item receipts, delay, reason, lock;
+    bool is_release = ack->type == ACK_RELEASE, has_delay, has_lock;
     int64_t delay_ms = GROUP_BACKOFF;
     int64_t lock_ms = 0;
-    struct str name;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "receipts")) {
-            has_receipts = true;
-            receipt_list_read(&ack->list, &reader);
-        } else if (str_equal_text(name, "delay_ms") && ack->type == ACK_RELEASE) {
-            has_delay = json_number(&reader, &delay_ms);
-        } else if (str_equal_text(name, "count_attempt") && ack->type == ACK_RELEASE) {
-            json_bool(&reader, &ack->counts_attempt);
-        } else if (str_equal_text(name, "reason") && (ack->type == ACK_RELEASE || ack->type == ACK_REJECT)) {
-            read_ack_reason(&reader, &options->reason);
-        } else if (str_equal_text(name, "lock_ms") && ack->type == ACK_RENEW) {
-            has_lock = json_number(&reader, &lock_ms);
-        } else {
-            api_body_unknown(&reader);
-        }
-    }
-    if (reader.problem == NULL && !has_receipts)
-        json_fail(&reader, "the field receipts is missing");
+    JSON_READ_FIELDS(api_body(call),
+                     {"receipts", .item = &receipts, .if_missing = "the field receipts is missing"},
+                     {is_release ? "delay_ms" : NULL, .item = &delay},
+                     {is_release ? "count_attempt" : NULL, .flag = &ack->counts_attempt},
+                     {is_release || ack->type == ACK_REJECT ? "reason" : NULL, .item = &reason},
+                     {ack->type == ACK_RENEW ? "lock_ms" : NULL, .item = &lock});
+    receipt_list_read(&ack->list, receipts);
+    has_delay = json_number(delay, &delay_ms);
+    has_lock = json_number(lock, &lock_ms);
+    /* A long reason, such as a stack trace, is cut between two characters, and half a character is replaced.
+     * Refusing either would leave the job locked. */
+    if (json_lossy_text(reason, &options->reason))
+        options->reason.length = utf8_cut_length(options->reason, REASON_BYTES_MAX);
     options->delay_ms = (int32_t)delay_ms;
     options->lock_ms = (int32_t)lock_ms;
-    return api_body_end(call, &reader) &&
+    return api_body_end(call) &&
            (!has_delay || queue_require_range(call, "delay_ms", delay_ms, 0, DUE_MS_MAX)) &&
            (!has_lock || queue_require_range(call, "lock_ms", lock_ms, LOCK_MS_MIN, DUE_MS_MAX));
 }

@@ -260,71 +260,63 @@ void handle_get_queue_dead_letters(struct http_call *call)
         list_dead_letters(call, queue, true);
 }
 
-static void read_redrive_limit(struct json_reader *reader, int64_t max, const char *problem, int64_t *ret)
+static void read_redrive_group(struct json_item group, struct str *ret)
 {
-    if (json_number(reader, ret) && (*ret < 1 || *ret > max))
-        json_fail(reader, problem);
+    if (json_text(group, ret) && ret->length == 0)
+        json_fail(group, "a group's name must not be empty");
 }
 
-static void read_redrive_group(struct json_reader *reader, struct str *ret)
-{
-    if (json_text(reader, ret) && ret->length == 0)
-        json_fail(reader, "a group's name must not be empty");
-}
-
-static void read_redrive_field(struct json_reader *reader, struct str name, struct redrive_options *options)
-{
-    struct str text;
-
-    if (str_equal_text(name, "count"))
-        read_redrive_limit(reader, INT64_MAX, "\"count\" must be at least 1", &options->count_max);
-    else if (str_equal_text(name, "rate"))
-        read_redrive_limit(reader, REDRIVE_RATE_MAX, "\"rate\" must be from 1 to 1000000", &options->rate);
-    else if (str_equal_text(name, "dry_run"))
-        json_bool(reader, &options->is_dry_run);
-    else if (str_equal_text(name, "skip_missing"))
-        json_bool(reader, &options->skips_missing);
-    else if (!str_equal_text(name, "in_doubt"))
-        api_body_unknown(reader);
-    else if (json_text(reader, &text) && !redrive_doubt_parse(text, &options->doubt))
-        json_fail(reader, "\"in_doubt\" must be stop, send or skip");
-}
-
-static void read_topic_redrive_field(struct json_reader *reader, struct str name,
-                                     struct redrive_options *options)
-{
-    if (str_equal_text(name, "topic"))
-        json_text(reader, &options->topic);
-    else if (str_equal_text(name, "share_group"))
-        read_redrive_group(reader, &options->share_group);
-    else if (str_equal_text(name, "progress_group"))
-        read_redrive_group(reader, &options->progress_group);
-    else
-        read_redrive_field(reader, name, options);
-}
-
-static void read_chosen_positions(struct json_reader *reader,
+static void read_chosen_positions(struct json_item positions,
                                   struct letter_position chosen[REDRIVE_CHOSEN_MAX],
                                   struct redrive_options *options)
 {
+    struct json_item item;
     struct str text;
 
+    if (str_is_null(positions.json))
+        return;
     options->chosen = chosen;
-    options->chosen_count = 0;
-    if (json_take_null(reader))
-        json_fail(reader, "list the dead letters, or leave the field out to redrive all");
-    json_enter(reader, '[');
-    while (json_more(reader, ']') && json_text(reader, &text)) {
-        if (options->chosen_count == REDRIVE_CHOSEN_MAX)
-            json_fail(reader, "\"positions\" takes at most 1000 dead letters");
-        else if (!letter_position_parse(text, &chosen[options->chosen_count]))
-            json_fail(reader, "a position has a partition and an offset, such as \"0:17\"");
-        else
+    /* Go writes null for an empty list, and an empty choice must not redrive all dead letters. */
+    if (json_is_null(positions))
+        json_fail(positions, "list the dead letters, or leave the field out to redrive all");
+    while (json_next_up_to(&positions, '[', REDRIVE_CHOSEN_MAX,
+                           "\"positions\" takes at most 1000 dead letters", &item) &&
+           json_text(item, &text)) {
+        if (letter_position_parse(text, &chosen[options->chosen_count]))
             options->chosen_count++;
+        else
+            json_fail(item, "a position has a partition and an offset, such as \"0:17\"");
     }
-    if (options->chosen_count == 0 && reader->problem == NULL) /* it would otherwise stand for all */
-        json_fail(reader, "\"positions\" must not be empty");
+    if (options->chosen_count == 0)
+        json_fail(positions, "\"positions\" must not be empty");
     letter_positions_sort(chosen, options->chosen_count);
+}
+
+/* The body names the topic unless `options` has that of a queue. */
+static bool read_redrive(struct http_call *call, struct letter_position chosen[REDRIVE_CHOSEN_MAX],
+                         struct redrive_options *options)
+{
+    bool is_of_queue = !str_is_null(options->topic);
+    struct json_item count, rate, doubt, share_group, progress_group, positions;
+    struct str text;
+
+    JSON_READ_FIELDS(api_body(call), {"count", .item = &count}, {"rate", .item = &rate},
+                     {"dry_run", .flag = &options->is_dry_run},
+                     {"skip_missing", .flag = &options->skips_missing}, {"in_doubt", .item = &doubt},
+                     {is_of_queue ? NULL : "topic", .text = &options->topic},
+                     {is_of_queue ? NULL : "share_group", .item = &share_group},
+                     {is_of_queue ? NULL : "progress_group", .item = &progress_group},
+                     {"positions", .item = &positions, .takes_null = true});
+    json_number_in(count, 1, INT64_MAX, "\"count\" must be at least 1", &options->count_max);
+    json_number_in(rate, 1, REDRIVE_RATE_MAX, "\"rate\" must be from 1 to 1000000", &options->rate);
+    if (json_text(doubt, &text) && !redrive_doubt_parse(text, &options->doubt))
+        json_fail(doubt, "\"in_doubt\" must be stop, send or skip");
+    read_redrive_group(share_group, &options->share_group);
+    read_redrive_group(progress_group, &options->progress_group);
+    if (!is_of_queue && !str_is_null(positions.json))
+        json_fail(positions, json_unknown_field);
+    read_chosen_positions(positions, chosen, options);
+    return api_body_end(call);
 }
 
 /* `queue` is null if the body names the topic. */
@@ -332,23 +324,9 @@ static void redrive_dead_letters(struct http_call *call, struct str queue)
 {
     struct http_redrive redrive = {.call = call, .options.topic = queue};
     struct letter_position chosen[REDRIVE_CHOSEN_MAX];
-    struct json_reader reader = api_body(call);
     struct buf *to = &call->response_body;
-    struct str name;
 
-    json_enter(&reader, '{');
-    while (json_more(&reader, '}') && json_name(&reader, &name)) {
-        /* Go writes null for an empty list, and an empty choice must not redrive all dead letters. */
-        if (!str_equal_text(name, "positions") && json_take_null(&reader))
-            continue;
-        if (str_is_null(queue))
-            read_topic_redrive_field(&reader, name, &redrive.options);
-        else if (str_equal_text(name, "positions"))
-            read_chosen_positions(&reader, chosen, &redrive.options);
-        else
-            read_redrive_field(&reader, name, &redrive.options);
-    }
-    if (!api_body_end(call, &reader) || !run_http_redrive(&redrive))
+    if (!read_redrive(call, chosen, &redrive.options) || !run_http_redrive(&redrive))
         return;
     json_open(to, NULL, '{');
     json_put_number(to, "sent", redrive.result.sent);
@@ -377,23 +355,15 @@ void handle_discard_dead_letters(struct http_call *call)
 {
     struct http_redrive redrive = {.call = call, .options = {.topic = call->values[0], .discards = true}};
     struct letter_position chosen[REDRIVE_CHOSEN_MAX];
-    struct json_reader reader = api_body(call);
+    struct json_item positions;
     struct buf *to = &call->response_body;
     bool takes_all = false;
-    struct str name;
 
     if (!api_enter_queue_topic(call, QUEUE_DEAD, ACL_READ))
         return;
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "positions"))
-            read_chosen_positions(&reader, chosen, &redrive.options);
-        else if (str_equal_text(name, "all"))
-            json_bool(&reader, &takes_all);
-        else
-            api_body_unknown(&reader);
-    }
-    if (!api_body_end(call, &reader))
+    JSON_READ_FIELDS(api_body(call), {"positions", .item = &positions}, {"all", .flag = &takes_all});
+    read_chosen_positions(positions, chosen, &redrive.options);
+    if (!api_body_end(call))
         return;
     if (takes_all == (redrive.options.chosen_count > 0)) {
         http_problem(call, 422, NULL, "positions", "give either \"positions\", or \"all\": true");

@@ -193,51 +193,51 @@ void handle_get_queues(struct http_call *call)
 
 /* ---- changing ---- */
 
-static void read_rule_value(struct json_reader *reader, enum queue_rule rule, struct buf *to)
+static void read_rule_value(struct json_item value, enum queue_rule rule, struct buf *to)
 {
+    struct json_item step;
     int64_t number;
     bool is_on;
 
     if (rule == QUEUE_ORDERED) {
-        if (json_bool(reader, &is_on))
+        if (json_bool(value, &is_on))
             buf_append_text(to, is_on ? "true" : "false");
     } else if (rule == QUEUE_BACKOFF_MS) {
-        json_enter(reader, '[');
-        while (json_more(reader, ']') && json_number(reader, &number))
+        while (json_next(&value, '[', &step) && json_number(step, &number))
             buf_printf(to, "%s%" PRId64, to->length > 0 ? "," : "", number);
-    } else if (json_number(reader, &number)) {
+    } else if (json_number(value, &number)) {
         buf_printf(to, "%" PRId64, number);
     }
 }
 
-static void read_queue_rule(struct json_reader *reader, enum queue_rule rule, struct queue_rules *rules)
+static void read_queue_rule(struct json_item value, enum queue_rule rule, struct queue_rules *rules)
 {
     const char *fault;
     struct buf text;
 
     buf_init(&text, 4 * QUEUE_RULE_BYTES);
-    read_rule_value(reader, rule, &text);
+    read_rule_value(value, rule, &text);
     fault = text.status == PST_OK ? queue_rule_set(rules, rule, buf_view(&text)) : "a rule is too long";
-    if (reader->problem == NULL && fault != NULL)
-        json_fail(reader, fault);
+    if (fault != NULL)
+        json_fail(value, fault);
     buf_free(&text);
 }
 
 static bool read_queue_rules(struct http_call *call, struct queue_rules *ret)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item body, field;
 
-    if (reader.at == reader.end)
+    if (call->body.length == 0)
         return true;
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (queue_rule_find(name) == QUEUE_RULE_COUNT)
-            api_body_unknown(&reader);
+    for (body = api_body(call); json_next(&body, '{', &field);) {
+        if (json_is_null(field))
+            continue;
+        if (queue_rule_find(field.name) == QUEUE_RULE_COUNT)
+            json_fail(field, json_unknown_field);
         else
-            read_queue_rule(&reader, queue_rule_find(name), ret);
+            read_queue_rule(field, queue_rule_find(field.name), ret);
     }
-    return api_body_end(call, &reader);
+    return api_body_end(call);
 }
 
 static void put_queue_of_call(struct queue_admin_call *admin)
@@ -305,17 +305,15 @@ static void operate_queue(struct http_call *call, enum acl_operation operation, 
 {
     const struct metadata_image *image =
         api_require(call, operation, resource, call->values[0]) ? api_image(call) : NULL;
-    struct json_reader reader;
-    struct str name;
+    struct json_item body, field;
 
     if (image == NULL || !queue_require_ready(call, image)) /* the response has freed the call */
         return;
-    reader = api_body(call);
-    if (reader.at != reader.end) {
-        json_enter(&reader, '{');
-        while (json_more(&reader, '}') && json_name(&reader, &name))
-            api_body_unknown(&reader);
-        if (!api_body_end(call, &reader))
+    if (call->body.length > 0) {
+        body = api_body(call);
+        if (json_next(&body, '{', &field))
+            json_fail(field, json_unknown_field);
+        if (!api_body_end(call))
             return;
     }
     run_queue_admin(call, run);

@@ -138,47 +138,29 @@ static void respond_to_receive(struct http_call *call)
     }
 }
 
-/* Returns false if out of memory. */
-static bool read_accepted_receipts(struct job_receive *receive, struct json_reader *reader)
-{
-    if (receive->accepted == NULL) {
-        receive->accepted = arena_alloc(receive->call->arena, sizeof *receive->accepted);
-        if (receive->accepted == NULL)
-            return false;
-        receipt_list_init(receive->accepted, receive->call, "accept");
-    }
-    receipt_list_read(receive->accepted, reader);
-    return true;
-}
-
 static bool read_receive_body(struct http_call *call, struct job_receive *receive)
 {
-    struct json_reader reader = api_body(call);
+    struct json_item body = api_body(call), accept;
     int64_t limit = 1;
     int64_t wait_ms = 0;
-    struct str name;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "topic") && !receive->is_of_queue)
-            json_text(&reader, &receive->topic);
-        else if (str_equal_text(name, "limit"))
-            json_number(&reader, &limit);
-        else if (str_equal_text(name, "wait_ms"))
-            json_number(&reader, &wait_ms);
-        else if (!str_equal_text(name, "accept"))
-            api_body_unknown(&reader);
-        else if (!read_accepted_receipts(receive, &reader)) {
+    JSON_READ_FIELDS(body, {receive->is_of_queue ? NULL : "topic", .text = &receive->topic},
+                     {"limit", .number = &limit}, {"wait_ms", .number = &wait_ms},
+                     {"accept", .item = &accept});
+    if (!str_is_null(accept.json)) {
+        receive->accepted = arena_alloc(call->arena, sizeof *receive->accepted);
+        if (receive->accepted == NULL) {
             api_no_memory(call);
             return false;
         }
+        receipt_list_init(receive->accepted, call, "accept");
+        receipt_list_read(receive->accepted, accept);
     }
-    if (reader.problem == NULL && receive->topic.length == 0)
-        json_fail(&reader, "the field topic is missing");
+    if (receive->topic.length == 0)
+        json_fail(body, "the field topic is missing");
     receive->jobs_max = (int32_t)limit;
     receive->wait_ms = (int32_t)wait_ms;
-    return api_body_end(call, &reader) &&
-           queue_require_range(call, "limit", limit, 1, JOBS_PER_REQUEST_MAX) &&
+    return api_body_end(call) && queue_require_range(call, "limit", limit, 1, JOBS_PER_REQUEST_MAX) &&
            queue_require_range(call, "wait_ms", wait_ms, 0, RECEIVE_WAIT_MS_MAX);
 }
 

@@ -188,41 +188,31 @@ void handle_get_scheduled(struct http_call *call)
         end_scheduled_call(&scheduled, scheduled_walk_read(&scheduled.walk, limit, PAGE_US), 200);
 }
 
-static void read_change_number(struct json_reader *reader, int64_t *ret)
+static void read_change_number(struct json_item item, int64_t *ret)
 {
-    if (json_number(reader, ret) && (*ret < 0 || *ret > SCHEDULE_NUMBER_MAX))
-        json_fail(reader, "a number is negative or too large");
+    json_number_in(item, 0, SCHEDULE_NUMBER_MAX, "a number is negative or too large", ret);
 }
 
 static bool read_scheduled_change(struct scheduled_call *scheduled, bool has_time, int64_t *ret_due_ms)
 {
-    struct json_reader reader = api_body(scheduled->call);
+    struct json_item body = api_body(scheduled->call), partition, offset, due, delay;
     int64_t delay_ms = -1;
-    struct str name;
 
     *ret_due_ms = SCHEDULED_CANCEL;
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "id"))
-            json_text(&reader, &scheduled->walk.id);
-        else if (str_equal_text(name, "partition"))
-            read_change_number(&reader, &scheduled->partition);
-        else if (str_equal_text(name, "offset"))
-            read_change_number(&reader, &scheduled->walk.offset);
-        else if (has_time && str_equal_text(name, "due_ms"))
-            read_change_number(&reader, ret_due_ms);
-        else if (has_time && str_equal_text(name, "delay_ms"))
-            read_change_number(&reader, &delay_ms);
-        else
-            api_body_unknown(&reader);
-    }
-    if (reader.problem == NULL && str_is_null(scheduled->walk.id) && scheduled->walk.offset < 0)
-        json_fail(&reader, "name the record by \"id\", or by \"partition\" and \"offset\"");
-    if (reader.problem == NULL && has_time && (*ret_due_ms < 0) == (delay_ms < 0))
-        json_fail(&reader, "give either \"due_ms\" or \"delay_ms\"");
-    if (reader.problem == NULL && delay_ms >= 0)
+    JSON_READ_FIELDS(body, {"id", .text = &scheduled->walk.id}, {"partition", .item = &partition},
+                     {"offset", .item = &offset}, {has_time ? "due_ms" : NULL, .item = &due},
+                     {has_time ? "delay_ms" : NULL, .item = &delay});
+    read_change_number(partition, &scheduled->partition);
+    read_change_number(offset, &scheduled->walk.offset);
+    read_change_number(due, ret_due_ms);
+    read_change_number(delay, &delay_ms);
+    if (str_is_null(scheduled->walk.id) && scheduled->walk.offset < 0)
+        json_fail(body, "name the record by \"id\", or by \"partition\" and \"offset\"");
+    if (has_time && (*ret_due_ms < 0) == (delay_ms < 0))
+        json_fail(body, "give either \"due_ms\" or \"delay_ms\"");
+    if (delay_ms >= 0)
         *ret_due_ms = clock_wall_ms(scheduled->call->admin->api->clock) + delay_ms;
-    return api_body_end(scheduled->call, &reader);
+    return api_body_end(scheduled->call);
 }
 
 static void change_scheduled_record(struct http_call *call, bool has_time)
@@ -260,36 +250,21 @@ void handle_reschedule(struct http_call *call)
 
 /* ---- the delayed jobs of a queue ---- */
 
-static void read_job_id_list(struct json_reader *reader, struct str *ids, size_t *count)
-{
-    struct str id;
-
-    json_enter(reader, '[');
-    while (json_more(reader, ']') && json_text(reader, &id)) {
-        if (*count == CANCELLED_IDS_MAX)
-            json_fail(reader, "a request takes at most 100 ids");
-        else if (id.length == 0 || id.length > SCHEDULE_ID_BYTES_MAX)
-            json_fail(reader, "an id has 1 to 255 bytes");
-        else
-            ids[(*count)++] = id;
-    }
-}
-
 static bool read_cancelled_ids(struct http_call *call, struct str *ids, size_t *count)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item body = api_body(call), list, item;
+    struct str id;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "ids"))
-            read_job_id_list(&reader, ids, count);
-        else
-            api_body_unknown(&reader);
+    JSON_READ_FIELDS(body, {"ids", .item = &list});
+    while (json_next_up_to(&list, '[', CANCELLED_IDS_MAX, "a request takes at most 100 ids", &item) &&
+           json_text(item, &id)) {
+        if (id.length == 0 || id.length > SCHEDULE_ID_BYTES_MAX)
+            json_fail(item, "an id has 1 to 255 bytes");
+        ids[(*count)++] = id;
     }
-    if (reader.problem == NULL && *count == 0)
-        json_fail(&reader, "\"ids\" must list the ids of the jobs to cancel");
-    return api_body_end(call, &reader);
+    if (*count == 0)
+        json_fail(body, "\"ids\" must list the ids of the jobs to cancel");
+    return api_body_end(call);
 }
 
 static void omit_scheduled_record(struct scheduled_walk *walk, const scheduled_record *record)

@@ -320,43 +320,24 @@ static bool route_sent_jobs(struct send_call *sending)
     return api_require(call, ACL_WRITE, ACL_TOPIC, sending->delay_topic);
 }
 
-static bool read_sent_jobs(struct send_call *sending, struct json_reader *reader)
-{
-    struct arena *arena = sending->call->arena;
-
-    json_enter(reader, '[');
-    while (json_more(reader, ']')) {
-        struct sent_job *sent = arena_alloc_zero(arena, sizeof *sent);
-
-        if (sent == NULL || !queue_job_read(reader, arena, &sent->job)) {
-            api_no_memory(sending->call);
-            return false;
-        }
-        if (sending->count == JOBS_PER_REQUEST_MAX)
-            json_fail(reader, "a request takes at most 100 jobs");
-        else
-            sending->jobs[sending->count++] = sent;
-    }
-    return true;
-}
-
 static bool read_send_body(struct send_call *sending)
 {
-    struct json_reader reader = api_body(sending->call);
-    bool has_jobs = false;
-    struct str name;
+    struct http_call *call = sending->call;
+    struct json_item jobs, job;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        has_jobs = str_equal_text(name, "jobs");
-        if (!has_jobs)
-            api_body_unknown(&reader);
-        else if (!read_sent_jobs(sending, &reader))
+    JSON_READ_FIELDS(api_body(call),
+                     {"jobs", .item = &jobs,
+                      .if_missing = "the field jobs is missing; send {\"jobs\": [{\"body\": \"text\"}]}"});
+    while (json_next_up_to(&jobs, '[', JOBS_PER_REQUEST_MAX, "a request takes at most 100 jobs", &job)) {
+        struct sent_job *sent = arena_alloc_zero(call->arena, sizeof *sent);
+
+        if (sent == NULL || !queue_job_read(job, call->arena, &sent->job)) {
+            api_no_memory(call);
             return false;
+        }
+        sending->jobs[sending->count++] = sent;
     }
-    if (!has_jobs)
-        json_fail(&reader, "the field jobs is missing; send {\"jobs\": [{\"body\": \"text\"}]}");
-    return api_body_end(sending->call, &reader);
+    return api_body_end(call);
 }
 
 void handle_send_jobs(struct http_call *call)

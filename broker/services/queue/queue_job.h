@@ -19,6 +19,6 @@ struct queue_job {
 };
 
 /* Reads an object; the reader reports a wrong one. Returns false if out of memory. */
-MUST_CHECK bool queue_job_read(struct json_reader *reader, struct arena *arena, struct queue_job *ret);
+MUST_CHECK bool queue_job_read(struct json_item object, struct arena *arena, struct queue_job *ret);
 
 #endif

@@ -16,15 +16,13 @@ void receipt_list_init(struct receipt_list *list, struct http_call *call, const 
                                    .group = call->values[0]};
 }
 
-void receipt_list_read(struct receipt_list *list, struct json_reader *reader)
+void receipt_list_read(struct receipt_list *list, struct json_item receipts)
 {
-    json_enter(reader, '[');
-    while (json_more(reader, ']')) {
-        if (list->acks.count == JOBS_PER_REQUEST_MAX)
-            json_fail(reader, "a request takes at most 100 receipts");
-        else
-            json_text(reader, &list->texts[list->acks.count++]);
-    }
+    struct json_item item;
+
+    while (
+        json_next_up_to(&receipts, '[', JOBS_PER_REQUEST_MAX, "a request takes at most 100 receipts", &item))
+        json_text(item, &list->texts[list->acks.count++]);
 }
 
 static bool parse_receipt_texts(struct receipt_list *list, int8_t type)

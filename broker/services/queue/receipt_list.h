@@ -19,7 +19,7 @@ struct receipt_list {
 /* The first value of the call's path is the group. */
 void receipt_list_init(struct receipt_list *list, struct http_call *call, const char *field);
 /* Reads an array; the reader reports a wrong one. */
-void receipt_list_read(struct receipt_list *list, struct json_reader *reader);
+void receipt_list_read(struct receipt_list *list, struct json_item receipts);
 /* Turns the receipts into acknowledgements of this type, as in struct job_ack. Returns false, and ends the
  * call, if a receipt is malformed or its topic is forbidden. */
 MUST_CHECK bool receipt_list_resolve(struct receipt_list *list, int8_t type);

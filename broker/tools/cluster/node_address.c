@@ -1,6 +1,7 @@
 #include "broker/tools/cluster/node_address.h"
 
 #include "broker/tools/cluster/node_settings.h"
+#include "common/url.h"
 
 #define VOTERS_KEY "controller.quorum.voters"
 
@@ -8,17 +9,13 @@
 
 bool node_listener_parse(struct str text, struct node_listener *ret)
 {
-    const char *scheme_end = memmem(text.at, text.length, "://", 3),
-               *colon = memrchr(text.at, ':', text.length);
-    const char *host = scheme_end != NULL ? scheme_end + 3 : text.at;
+    struct str name = url_take_scheme(&text), host, port;
 
-    if (colon == NULL || colon < host)
+    if (!url_split_address(text, &host, &port) || str_is_null(port))
         return false;
-    snprintf(ret->name, sizeof ret->name, "%.*s", scheme_end != NULL ? (int)(scheme_end - text.at) : 0,
-             text.at);
-    snprintf(ret->host, sizeof ret->host, "%.*s", (int)(colon - host), host);
-    return str_parse_i64(str_of_bytes(colon + 1, text.length - (size_t)(colon + 1 - text.at)), &ret->port) &&
-           ret->port >= 0 && ret->port <= UINT16_MAX;
+    snprintf(ret->name, sizeof ret->name, "%.*s", (int)name.length, str_is_null(name) ? "" : name.at);
+    snprintf(ret->host, sizeof ret->host, "%.*s", (int)(port.at - 1 - text.at), text.at); /* with brackets */
+    return str_parse_i64(port, &ret->port) && ret->port >= 0 && ret->port <= UINT16_MAX;
 }
 
 bool node_listener_names_machine(const struct node_listener *listener)

@@ -25,14 +25,12 @@ static bool find_api_server(struct node_request *request)
 {
     const char *host = getenv("KUBERNETES_SERVICE_HOST");
     const char *port = getenv("KUBERNETES_SERVICE_PORT");
-    const char *url = NULL;
 
-    if (host != NULL && port != NULL)
-        url = arena_printf(request->arena,
-                           strchr(host, ':') != NULL ? "https://[%s]:%s/api/v1/nodes/%s"
-                                                     : "https://%s:%s/api/v1/nodes/%s",
-                           host, port, request->node);
-    if (url != NULL && http_url_parse(url, &request->url))
+    if (host != NULL && port != NULL &&
+        http_url_format(&request->url,
+                        strchr(host, ':') != NULL ? "https://[%s]:%s/api/v1/nodes/%s"
+                                                  : "https://%s:%s/api/v1/nodes/%s",
+                        host, port, request->node))
         return true;
     buf_append_text(&request->reason,
                     "KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT name no API server; "
@@ -108,7 +106,6 @@ int node_label_save(void *arg)
     if (!is_saved)
         cli_error(cli, "node %s: %.*s", request.node, STR_FORMAT(buf_view(&request.reason)));
     tls_context_unref(request.http.tls);
-    http_url_free(&request.url);
     buf_free(&request.body);
     buf_free(&request.reason);
     arena_free(request.arena);

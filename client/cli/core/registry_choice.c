@@ -1,6 +1,7 @@
 #include "client/cli/core/registry_choice.h"
 
 #include "client/cli/core/registry_settings.h"
+#include "common/url.h"
 
 #include <netdb.h>
 #include <stdio.h>
@@ -18,16 +19,16 @@ struct registry_choice {
     const char *login;
 };
 
-/* Removes the last colon and what follows it, and returns that port. */
+/* Removes the port and returns it. An IPv6 address keeps its brackets. */
 static struct str take_address_port(struct str *address)
 {
-    const char *colon = address->length == 0 ? NULL : memrchr(address->at, ':', address->length);
-    struct str whole = *address;
+    struct str host, port;
 
-    if (colon == NULL)
+    url_split_address(*address, &host, &port);
+    if (str_is_null(port))
         return STR_LITERAL("");
-    address->length = (size_t)(colon - whole.at);
-    return str_of_bytes(colon + 1, whole.length - address->length - 1);
+    address->length -= port.length + 1;
+    return port;
 }
 
 static bool is_loopback_name(struct str host)

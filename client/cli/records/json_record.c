@@ -2,45 +2,16 @@
 
 #include "common/array.h"
 #include "common/json/json_reader.h"
-#include "common/json/json_scan.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { FIELD_KEY = 1, FIELD_KEY_BYTES = 2, FIELD_VALUE = 4, FIELD_VALUE_BYTES = 8, FIELD_HEADER_BYTES = 16 };
-
 struct record_parser {
     struct json_record *it;
-    struct json_reader reader;
-    unsigned seen;
+    bool has_value;
+    bool has_header_bytes;
     bool has_offset;
 };
-
-/* Skips white space and returns the next character, or '\0' at the end of the line. */
-static char peek_json(struct json_reader *reader)
-{
-    while (reader->at < reader->end && json_record_is_blank(reader->at, 1))
-        reader->at++;
-    return reader->at < reader->end ? *reader->at : '\0';
-}
-
-/* A string gives its content, null gives null, and any other value gives its JSON text. */
-static bool read_any(struct record_parser *parser, struct str *ret)
-{
-    struct json_reader *reader = &parser->reader;
-    char first = peek_json(reader);
-
-    if (first == '"' || first == 'n')
-        return json_text(reader, ret);
-    *ret = json_first_value(str_of_bytes(reader->at, (size_t)(reader->end - reader->at)));
-    reader->at += ret->length;
-    return !str_is_null(*ret) || json_fail(reader, "expected a JSON value that is not nested too deeply");
-}
-
-static bool read_base64(struct record_parser *parser, struct str *ret)
-{
-    return json_bytes(&parser->reader, ret);
-}
 
 static bool store_header(struct json_record *it, struct str name, struct str value)
 {
@@ -53,212 +24,187 @@ static bool store_header(struct json_record *it, struct str name, struct str val
 }
 
 /* Reads {"key": name, "value": value}, as rpk prints a header. */
-static bool read_header_object(struct record_parser *parser, struct str *ret_name, struct str *ret_value)
+static bool read_header_object(struct json_item header, struct str *ret_name, struct str *ret_value)
 {
-    struct json_reader *reader = &parser->reader;
-    struct str field;
+    struct json_item field;
 
-    json_enter(reader, '{');
-    while (json_more(reader, '}') && json_name(reader, &field)) {
-        if (str_equal_text(field, "key"))
-            json_text(reader, ret_name);
-        else if (str_equal_text(field, "value"))
-            read_any(parser, ret_value);
+    while (json_next(&header, '{', &field)) {
+        if (str_equal_text(field.name, "key"))
+            json_text(field, ret_name);
+        else if (str_equal_text(field.name, "value"))
+            json_text_or_json(field, ret_value);
         else
-            json_fail(reader, "a header has the fields key and value");
+            json_fail(header, "a header has the fields key and value");
     }
-    return reader->problem == NULL;
+    return header.reader->problem == NULL;
 }
 
-static bool read_listed_header(struct record_parser *parser, bool in_base64, struct str *ret_name,
-                               struct str *ret_value)
+/* `item` comes from the list, which also has the value if `item` is only a name. */
+static bool read_listed_header(struct json_item *list, struct json_item item, bool in_base64,
+                               struct str *ret_name, struct str *ret_value)
 {
-    struct json_reader *reader = &parser->reader;
-
     if (in_base64)
-        return json_bytes(reader, ret_name) && json_more(reader, ']') && json_bytes(reader, ret_value);
-    if (peek_json(reader) == '{')
-        return read_header_object(parser, ret_name, ret_value);
-    return json_text(reader, ret_name) && json_more(reader, ']') && read_any(parser, ret_value);
+        return json_bytes(item, ret_name) && json_next(list, '[', &item) && json_bytes(item, ret_value);
+    if (json_kind(item.json) == '{')
+        return read_header_object(item, ret_name, ret_value);
+    return json_text(item, ret_name) && json_next(list, '[', &item) && json_text_or_json(item, ret_value);
 }
 
-/* Reads [name, value, name, value, ...] as strings or base64, a list of objects, {name: value, ...}, or null.
- */
-static bool read_headers(struct record_parser *parser, bool in_base64)
+/* Reads [name, value, ...] as strings or base64, a list of objects, {name: value, ...}, or null. */
+static void read_headers(struct record_parser *parser, struct json_item list, bool in_base64)
 {
-    struct json_reader *reader = &parser->reader;
-    bool is_object = !in_base64 && peek_json(reader) == '{';
-    bool counts = in_base64 || (parser->seen & FIELD_HEADER_BYTES) == 0;
+    bool is_object = !in_base64 && json_kind(list.json) == '{';
+    bool counts = in_base64 || !parser->has_header_bytes;
+    struct json_item item;
 
-    if (json_take_null(reader))
-        return true;
-    if (!json_enter(reader, is_object ? '{' : '['))
-        return false;
+    if (json_is_null(list))
+        return;
     if (counts)
         parser->it->record.header_count = 0;
-    if (in_base64)
-        parser->seen |= FIELD_HEADER_BYTES;
-    while (json_more(reader, is_object ? '}' : ']')) {
-        struct str name = str_null(), value = str_null();
-        bool is_read = is_object ? json_name(reader, &name) && read_any(parser, &value)
-                                 : read_listed_header(parser, in_base64, &name, &value);
+    parser->has_header_bytes |= in_base64;
+    while (json_next(&list, is_object ? '{' : '[', &item)) {
+        struct str name = is_object ? item.name : str_null(), value = str_null();
+        bool is_read = is_object ? json_text_or_json(item, &value)
+                                 : read_listed_header(&list, item, in_base64, &name, &value);
 
-        if (!is_read || name.at == NULL)
-            return json_fail(reader, "expected alternating names and values");
-        if (counts && !store_header(parser->it, name, value))
-            return json_fail(reader, "out of memory");
+        if (!is_read || str_is_null(name))
+            json_fail(list, "expected alternating names and values");
+        else if (counts && !store_header(parser->it, name, value))
+            json_fail(list, "out of memory");
     }
-    return reader->problem == NULL;
 }
 
 /* A base64 field overrides the plain field, whichever comes first. */
-static bool read_record_part(struct record_parser *parser, unsigned field, const void **ret,
-                             size_t *ret_length)
+static void read_record_part(struct record_parser *parser, struct json_item field, bool is_value)
 {
-    bool in_base64 = (field & (FIELD_KEY_BYTES | FIELD_VALUE_BYTES)) != 0;
-    struct json_part *given = &parser->it->parts[field >= FIELD_VALUE];
-    bool is_string = peek_json(&parser->reader) == '"';
+    struct pst_record *record = &parser->it->record;
+    struct json_part *given = &parser->it->parts[is_value];
     struct str part = str_null();
 
-    if (!(in_base64 ? read_base64 : read_any)(parser, &part))
-        return false;
-    if (in_base64) {
-        given->has_bytes = true;
+    parser->has_value |= is_value;
+    if (str_ends_with(field.name, "_base64")) {
+        given->has_bytes = json_bytes(field, &part);
     } else {
+        given->is_string = json_kind(field.json) == '"';
+        json_text_or_json(field, &part);
         given->text = part;
-        given->is_string = is_string;
+        if (given->has_bytes)
+            return;
     }
-    if (in_base64 || !given->has_bytes) {
-        *ret = part.at;
-        *ret_length = part.length;
-    }
-    parser->seen |= field;
-    return true;
+    *(is_value ? &record->value : &record->key) = part.at;
+    *(is_value ? &record->value_bytes : &record->key_bytes) = part.length;
 }
 
-static bool read_topic(struct json_reader *reader, const char **ret)
+static void read_topic(struct json_item field, const char **ret)
 {
-    struct str topic;
+    struct str topic = str_null();
 
-    if (!json_text(reader, &topic))
-        return false;
-    if (topic.at != NULL)
+    if (json_text(field, &topic) && topic.at != NULL)
         ((char *)(uintptr_t)topic.at)[topic.length] = '\0';
     *ret = topic.at;
-    return true;
 }
 
 /* A "ts" of 0 was written on purpose, so a copied record keeps it. */
-static bool read_timestamp(struct json_reader *reader, int64_t *ret_ms)
+static void read_timestamp(struct json_item field, int64_t *ret_ms)
 {
-    if (!json_number(reader, ret_ms))
-        return false;
-    if (*ret_ms == 0)
+    if (json_number(field, ret_ms) && *ret_ms == 0)
         *ret_ms = PST_TIMESTAMP_EPOCH;
-    return true;
 }
 
-static bool read_partition(struct json_reader *reader, int32_t *ret)
+static void read_partition(struct json_item field, int32_t *ret)
 {
     int64_t partition;
 
-    if (!json_number(reader, &partition))
-        return false;
-    *ret = partition < 0 || partition > INT32_MAX ? PST_PARTITION_ANY : (int32_t)partition;
-    return true;
+    if (json_number(field, &partition))
+        *ret = partition < 0 || partition > INT32_MAX ? PST_PARTITION_ANY : (int32_t)partition;
 }
 
 /* Ignoring a misspelt "payload" would send a tombstone. */
-static bool refuse_record_field(struct json_reader *reader)
+static void refuse_record_field(struct json_item field)
 {
-    return json_fail(reader, "unknown field; the fields are topic, partition, ts, headers, key and payload");
+    json_fail(field, "unknown field; the fields are topic, partition, ts, headers, key and payload");
 }
 
 /* Reads a field that says how a key or value was decoded. `name` lacks the prefix, such as key_. */
-static bool read_part_origin(struct record_parser *parser, struct str name, struct json_part *part)
+static void read_part_origin(struct json_item field, struct str name, struct json_part *part)
 {
-    struct json_reader *reader = &parser->reader;
-    int64_t id;
+    int64_t id = 0;
 
-    if (str_equal_text(name, "branches"))
-        return read_any(parser, &part->branches);
-    if (str_equal_text(name, "type"))
-        return json_text(reader, &part->type);
-    if (str_equal_text(name, "schema_id")) {
-        if (!json_number(reader, &id) || id < 1 || id > INT32_MAX)
-            return json_fail(reader, "expected the ID of a schema");
-        part->has_schema = true;
+    if (str_equal_text(name, "branches")) {
+        json_text_or_json(field, &part->branches);
+    } else if (str_equal_text(name, "type")) {
+        json_text(field, &part->type);
+    } else if (str_equal_text(name, "schema_id")) {
+        part->has_schema = json_number_in(field, 1, INT32_MAX, "expected the ID of a schema", &id);
         part->schema_id = (int32_t)id;
-        return true;
-    }
-    if (str_equal_text(name, "schema_guid"))
+    } else if (str_equal_text(name, "schema_guid")) {
         part->has_schema = true;
-    else if (str_equal_text(name, "problem") || str_equal_text(name, "error"))
+    } else if (str_equal_text(name, "problem") || str_equal_text(name, "error")) {
         part->is_undecoded = true;
-    else if (!str_equal_text(name, "guess"))
-        return refuse_record_field(reader);
-    return json_skip(reader);
+    } else if (!str_equal_text(name, "guess")) {
+        refuse_record_field(field);
+    }
 }
 
-static bool read_record_field(struct record_parser *parser, struct str name)
+/* The broker assigns the first three. "fields" has the columns of an export, which repeat the record. */
+static bool is_ignored_record_field(struct str name)
+{
+    return str_equal_text(name, "offset") || str_equal_text(name, "tstype") ||
+           str_equal_text(name, "broker") || str_equal_text(name, "fields");
+}
+
+static void read_record_field(struct record_parser *parser, struct json_item field)
 {
     struct pst_record *record = &parser->it->record;
-    struct json_reader *reader = &parser->reader;
+    struct str name = field.name;
 
-    if (str_equal_text(name, "payload") || str_equal_text(name, "value"))
-        return read_record_part(parser, FIELD_VALUE, &record->value, &record->value_bytes);
-    if (str_equal_text(name, "payload_base64") || str_equal_text(name, "value_base64"))
-        return read_record_part(parser, FIELD_VALUE_BYTES, &record->value, &record->value_bytes);
-    if (str_equal_text(name, "key"))
-        return read_record_part(parser, FIELD_KEY, &record->key, &record->key_bytes);
-    if (str_equal_text(name, "key_base64"))
-        return read_record_part(parser, FIELD_KEY_BYTES, &record->key, &record->key_bytes);
-    if (str_equal_text(name, "headers") || str_equal_text(name, "headers_base64"))
-        return read_headers(parser, name.length > strlen("headers"));
-    if (str_equal_text(name, "topic"))
-        return read_topic(reader, &record->topic);
-    if (str_equal_text(name, "partition"))
-        return read_partition(reader, &record->partition);
-    if (str_equal_text(name, "ts") || str_equal_text(name, "timestamp"))
-        return read_timestamp(reader, &record->timestamp_ms);
-    parser->has_offset |= str_equal_text(name, "offset");
-    if (str_equal_text(name, "offset") || str_equal_text(name, "tstype") || str_equal_text(name, "broker"))
-        return json_skip(reader); /* the broker assigns these */
-    if (str_equal_text(name, "fields"))
-        return read_any(parser, &name); /* the columns of an export, which repeat parts of the record */
-    if (str_take_prefix(&name, "key_"))
-        return read_part_origin(parser, name, &parser->it->parts[0]);
-    if (str_take_prefix(&name, "value_") || str_take_prefix(&name, "payload_"))
-        return read_part_origin(parser, name, &parser->it->parts[1]);
-    if (str_equal_text(name, "incomplete"))
-        return json_fail(reader, "the export lacks records; this line says why");
-    if (str_equal_text(name, "transaction"))
-        return json_fail(reader, "the record was not committed; remove this field to send it anyway");
-    return refuse_record_field(reader);
+    if (str_equal_text(name, "payload") || str_equal_text(name, "value") ||
+        str_equal_text(name, "payload_base64") || str_equal_text(name, "value_base64"))
+        read_record_part(parser, field, true);
+    else if (str_equal_text(name, "key") || str_equal_text(name, "key_base64"))
+        read_record_part(parser, field, false);
+    else if (str_equal_text(name, "headers") || str_equal_text(name, "headers_base64"))
+        read_headers(parser, field, name.length > strlen("headers"));
+    else if (str_equal_text(name, "topic"))
+        read_topic(field, &record->topic);
+    else if (str_equal_text(name, "partition"))
+        read_partition(field, &record->partition);
+    else if (str_equal_text(name, "ts") || str_equal_text(name, "timestamp"))
+        read_timestamp(field, &record->timestamp_ms);
+    else if (is_ignored_record_field(name))
+        parser->has_offset |= str_equal_text(name, "offset");
+    else if (str_take_prefix(&name, "key_"))
+        read_part_origin(field, name, &parser->it->parts[0]);
+    else if (str_take_prefix(&name, "value_") || str_take_prefix(&name, "payload_"))
+        read_part_origin(field, name, &parser->it->parts[1]);
+    else if (str_equal_text(name, "incomplete"))
+        json_fail(field, "the export lacks records; this line says why");
+    else if (str_equal_text(name, "transaction"))
+        json_fail(field, "the record was not committed; remove this field to send it anyway");
+    else
+        refuse_record_field(field);
 }
 
 bool json_record_read(struct json_record *it, char *line, size_t length)
 {
-    struct record_parser parser = {.it = it, .reader = json_reader_of(line, length)};
-    struct json_reader *reader = &parser.reader;
-    struct str name, failed = str_null();
+    struct record_parser parser = {.it = it};
+    struct json_reader reader = {0};
+    struct json_item object = json_reader_open(&reader, line, length), field;
 
     it->record = (struct pst_record)PST_RECORD_INIT;
     memset(it->parts, 0, sizeof it->parts);
-    json_enter(reader, '{');
-    while (json_more(reader, '}') && json_name(reader, &name))
-        if (!read_record_field(&parser, name))
-            failed = name;
-    it->lacks_value = (parser.seen & (FIELD_VALUE | FIELD_VALUE_BYTES)) == 0;
-    if (json_end(reader) && (!it->lacks_value || (parser.has_offset && !it->parts[1].is_undecoded)))
+    while (json_next(&object, '{', &field))
+        read_record_field(&parser, field);
+    it->lacks_value = !parser.has_value;
+    if (it->lacks_value && (!parser.has_offset || it->parts[1].is_undecoded))
+        json_fail(object, "no payload; \"payload\":null sends a tombstone");
+    if (reader.problem == NULL)
         return true;
-    if (failed.at != NULL)
-        snprintf(it->problem, sizeof it->problem, "\"%.*s\": %s",
-                 (int)(failed.length < 40 ? failed.length : 40), failed.at, reader->problem);
+    if (str_is_null(reader.name))
+        snprintf(it->problem, sizeof it->problem, "%s", reader.problem);
     else
-        snprintf(it->problem, sizeof it->problem, "%s",
-                 reader->problem != NULL ? reader->problem
-                                         : "no payload; \"payload\":null sends a tombstone");
+        snprintf(it->problem, sizeof it->problem, "\"%.*s\": %s",
+                 (int)(reader.name.length < 40 ? reader.name.length : 40), reader.name.at, reader.problem);
     return false;
 }
 

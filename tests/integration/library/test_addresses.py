@@ -31,6 +31,11 @@ def frozen(port):
 
 
 class RegistryAndProxy(http.server.BaseHTTPRequestHandler):
+    def send_response(self, code, message=None):
+        """Sends an interim response first. Like some web firewalls, it refuses a client without a User-Agent."""
+        self.wfile.write(b"HTTP/1.1 103 Early Hints\r\n\r\n")
+        super().send_response(code if self.headers.get("User-Agent", "").startswith("penstock/") else 403, message)
+
     def do_GET(self):
         body = pathlib.Path(ROOT, "tests/vectors/security/oauth-jwks.json").read_bytes() if self.path == "/keys" else b"[]"
         self.send_response(403 if self.path.startswith("/private") else 200)

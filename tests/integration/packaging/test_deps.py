@@ -5,7 +5,7 @@ from pathlib import Path
 from tests.harness.penstock import TMP, run
 
 HEADERS = """linux/fs.h openssl/ssl.h zlib.h libdeflate.h lz4frame.h zstd.h snappy-c.h pcre2.h gssapi/gssapi_krb5.h event2/event.h jansson.h
-    xxhash.h yaml.h curl/curl.h cmocka.h""".split()
+    xxhash.h yaml.h expat.h curl/curl.h cmocka.h""".split()
 GLIBC = "#define __GLIBC__ 2\n#define __GLIBC_MINOR__ %d\n"
 RECORD = 'echo "${0##*/} $*" >>"$MOCK/calls"\n'
 

@@ -31,7 +31,7 @@ wait $!
 def the_image_has_the_licences_of_what_it_bundles():
     with open(Image("latest").folder + "/usr/share/doc/penstock/THIRD-PARTY-LICENSES", encoding="utf-8") as f:
         text = f.read()
-    libraries = ["openssl", "libdeflate", "libyaml", "curl", "ca-certificates"] if os.path.exists("/etc/debian_version") else []
+    libraries = ["openssl", "libdeflate", "libyaml", "expat", "curl", "ca-certificates"] if os.path.exists("/etc/debian_version") else []
     for name in ("preact", "Protocol Buffers", *libraries):
         assert "======== %s " % name in text, name
 

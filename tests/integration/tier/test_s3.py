@@ -138,7 +138,8 @@ def a_lasting_error_gets_advice_and_no_second_request():
     errors = {(404, "NoSuchBucket"): ("PST_IO", "create the bucket"), (404, ""): ("PST_IO", "is an S3 server"),
               (301, "PermanentRedirect"): ("eu-north-1", "penstock.tier.region"), (403, "AccessDenied"): ("PST_DENIED", "s3:GetObject"),
               (400, "TokenRefreshRequired"): ("PST_DENIED", "renew"), (400, "IllegalLocationConstraintException"): ("penstock.tier.region",),
-              (403, "RequestTimeTooSkewed"): ("clock",), (507, "Full"): ("PST_NOSPACE",), (400, "a\x1b[2J\nb"): ("a?[2J?b",)}
+              (403, "RequestTimeTooSkewed"): ("clock",), (507, "Full"): ("PST_NOSPACE",), (400, "a\x7f[2J\nb"): ("a?[2J?b",),
+              (400, "\x1b[2J"): ("HTTP 400; ",)}
     with mocked() as (mock, store):
         for fault, parts in errors.items():
             mock.fail(fault)

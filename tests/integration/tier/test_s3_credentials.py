@@ -32,7 +32,8 @@ class Cloud:
         self.bucket.accounts[key_id] = (SECRET, token)
         fields = {"AccessKeyId": key_id, "SecretAccessKey": SECRET, "SessionToken" if as_xml else "Token": token, "Code": "Success",
                   "Expiration": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + self.lifetime_seconds))}
-        return "".join("<%s>%s</%s>" % (name, value, name) for name, value in fields.items()) if as_xml else json.dumps(fields)
+        xml = "".join("<%s>%s</%s>" % (name, value, name) for name, value in fields.items())
+        return "<AssumeRoleWithWebIdentityResponse>%s</AssumeRoleWithWebIdentityResponse>" % xml if as_xml else json.dumps(fields)
 
     def open(self, key=("", ""), asks_instance=False, **variables):
         endpoints = {"AWS_ENDPOINT_URL": self.bucket.endpoint, "AWS_ENDPOINT_URL_STS": self.url, "AWS_EC2_METADATA_SERVICE_ENDPOINT": self.url}

@@ -456,25 +456,16 @@ bool clean_shutdown_exists(const char *dir_path)
 /* {"version":0,"brokerEpoch":12} */
 int64_t clean_shutdown_epoch(const char *dir_path)
 {
-    struct json_reader reader;
+    struct json_reader reader = {.allows_unknown_fields = true};
     const char *reason;
     char *content;
     size_t length;
-    struct str name;
     int64_t epoch = -1;
 
     if (text_file_load(dir_path, CLEAN_SHUTDOWN_FILE, CLEAN_SHUTDOWN_BYTES_MAX, &content, &length, &reason) !=
         PST_OK)
         return -1;
-    reader = json_reader_of(content, length);
-    json_enter(&reader, '{');
-    while (json_more(&reader, '}') && json_name(&reader, &name)) {
-        if (str_equal(name, STR_LITERAL("brokerEpoch")))
-            json_number(&reader, &epoch);
-        else
-            json_skip(&reader);
-    }
-    if (!json_end(&reader))
+    if (!JSON_READ_FIELDS(json_reader_open(&reader, content, length), {"brokerEpoch", .number = &epoch}))
         epoch = -1;
     free(content);
     return epoch;

@@ -1,21 +1,14 @@
 #include "broker/core/metadata/configs/extra_user.h"
 
 #include "broker/core/metadata/configs/config_check.h"
+#include "common/url.h"
 
 #define NOTE_BYTES_MAX (3 * (EXTRA_VALUE_BYTES_MAX + EXTRA_USER_BYTES_MAX) + 16)
 
-static const char note_digits[] = "0123456789ABCDEF";
-
+/* Of the visible ASCII characters, only $, % and the comma are escaped. */
 static void put_note_field(struct buf *to, struct str text)
 {
-    for (size_t i = 0; i < text.length; i++) {
-        uint8_t c = (uint8_t)text.at[i];
-
-        if (c > ' ' && c <= '~' && strchr("$%,", c) == NULL)
-            buf_put_u8(to, c);
-        else
-            buf_printf(to, "%%%02X", c);
-    }
+    url_escape(to, text, "!\"#&'()*+/:;<=>?@[\\]^`{|}");
 }
 
 struct str extra_user_format(struct arena *arena, struct str value, const struct principal *principal,
@@ -40,14 +33,6 @@ struct str extra_user_format(struct arena *arena, struct str value, const struct
     return str_of(copy);
 }
 
-/* Returns -1 for another character. */
-static int note_digit(char c)
-{
-    const char *found = memchr(note_digits, c, sizeof note_digits - 1);
-
-    return found == NULL ? -1 : (int)(found - note_digits);
-}
-
 /* Removes the next field from the note and decodes it. Returns a null string if there is none, or if it is
  * malformed or too long. */
 static struct str take_note_field(struct str *note, char *to, size_t room)
@@ -57,18 +42,9 @@ static struct str take_note_field(struct str *note, char *to, size_t room)
 
     if (!str_next_item(note, &field))
         return str_null();
-    for (size_t i = 0; i < field.length; i++) {
-        char c = field.at[i];
-
-        if (c == '%') {
-            if (i + 2 >= field.length || note_digit(field.at[i + 1]) < 0 || note_digit(field.at[i + 2]) < 0)
-                return str_null();
-            c = (char)(16 * note_digit(field.at[i + 1]) + note_digit(field.at[i + 2]));
-            i += 2;
-        }
-        if (length == room)
+    while (field.length > 0) {
+        if (length == room || !url_take_byte(&field, &to[length++]))
             return str_null();
-        to[length++] = c;
     }
     return str_of_bytes(to, length);
 }

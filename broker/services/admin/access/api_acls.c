@@ -107,81 +107,55 @@ struct acl_batch {
     int32_t count;
 };
 
-static void read_acl_code(struct json_reader *reader, enum acl_field field, const char *expected, int8_t *ret)
+static void read_acl_code(struct json_item item, enum acl_field field, const char *expected, int8_t *ret)
 {
     struct str text;
 
-    if (!json_text(reader, &text))
+    if (!json_text(item, &text))
         return;
     *ret = (int8_t)acl_code_of(field, text);
     if (*ret <= ACL_ANY || (field == ACL_FIELD_PATTERN && *ret == ACL_MATCH))
-        json_fail(reader, expected);
+        json_fail(item, expected);
 }
 
-static void read_acl_entry(struct json_reader *reader, struct acl *ret)
+static void read_acl_entry(struct json_item entry, struct acl *ret)
 {
-    struct str name;
+    struct json_item host, permission, pattern, operation, resource;
+    struct str warning; /* a client may send back what it has listed */
 
     *ret = (struct acl){.pattern = ACL_LITERAL, .permission = ACL_ALLOW, .host = STR_LITERAL(ACL_EVERYWHERE)};
-    json_enter(reader, '{');
-    while (json_more(reader, '}') && json_name(reader, &name)) {
-        /* In Kafka's filters a null host means any. A deletion that took it for * would leave other ACLs in
-         * force. */
-        if (json_take_null(reader)) {
-            if (str_equal_text(name, "host"))
-                json_fail(reader, "give an address or *, or leave the field out");
-            continue;
-        }
-        if (str_equal_text(name, "principal"))
-            json_text(reader, &ret->principal);
-        else if (str_equal_text(name, "name"))
-            json_text(reader, &ret->name);
-        else if (str_equal_text(name, "host"))
-            json_text(reader, &ret->host);
-        else if (str_equal_text(name, "warning")) /* a client may send back what it has listed */
-            json_text(reader, &(struct str){0});
-        else if (str_equal_text(name, "permission"))
-            read_acl_code(reader, ACL_FIELD_PERMISSION, "\"permission\" is ALLOW or DENY", &ret->permission);
-        else if (str_equal_text(name, "pattern"))
-            read_acl_code(reader, ACL_FIELD_PATTERN, "\"pattern\" is LITERAL or PREFIXED", &ret->pattern);
-        else if (str_equal_text(name, "operation"))
-            read_acl_code(reader, ACL_FIELD_OPERATION, "\"operation\" is a name such as READ, WRITE or ALL",
-                          &ret->operation);
-        else if (str_equal_text(name, "resource"))
-            read_acl_code(reader, ACL_FIELD_RESOURCE,
-                          "\"resource\" is a type such as TOPIC, GROUP, CLUSTER or TRANSACTIONAL_ID",
-                          &ret->resource);
-        else
-            api_body_unknown(reader);
-    }
+    JSON_READ_FIELDS(entry, {"principal", .text = &ret->principal}, {"name", .text = &ret->name},
+                     {"host", .item = &host, .takes_null = true}, {"warning", .text = &warning},
+                     {"permission", .item = &permission}, {"pattern", .item = &pattern},
+                     {"operation", .item = &operation}, {"resource", .item = &resource});
+    /* In Kafka's filters a null host means any. A deletion that took it for * would leave other ACLs in
+     * force. */
+    if (json_text(host, &ret->host) && str_is_null(ret->host))
+        json_fail(host, "give an address or *, or leave the field out");
+    read_acl_code(permission, ACL_FIELD_PERMISSION, "\"permission\" is ALLOW or DENY", &ret->permission);
+    read_acl_code(pattern, ACL_FIELD_PATTERN, "\"pattern\" is LITERAL or PREFIXED", &ret->pattern);
+    read_acl_code(operation, ACL_FIELD_OPERATION, "\"operation\" is a name such as READ, WRITE or ALL",
+                  &ret->operation);
+    read_acl_code(resource, ACL_FIELD_RESOURCE,
+                  "\"resource\" is a type such as TOPIC, GROUP, CLUSTER or TRANSACTIONAL_ID", &ret->resource);
     if (ret->resource == ACL_CLUSTER && str_is_null(ret->name))
         ret->name = ACL_CLUSTER_NAME;
-    if (reader->problem == NULL &&
-        (str_is_null(ret->principal) || str_is_null(ret->name) || ret->operation == 0 || ret->resource == 0))
-        json_fail(reader, "an ACL needs \"principal\", \"operation\", \"resource\" and \"name\"");
+    if (str_is_null(ret->principal) || str_is_null(ret->name) || ret->operation == 0 || ret->resource == 0)
+        json_fail(entry, "an ACL needs \"principal\", \"operation\", \"resource\" and \"name\"");
 }
 
 static bool read_acl_batch(struct http_call *call, struct acl_batch *ret)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item body = api_body(call), acls, entry;
 
     ret->count = 0;
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (!str_equal_text(name, "acls"))
-            api_body_unknown(&reader);
-        json_enter(&reader, '[');
-        while (json_more(&reader, ']')) {
-            if (ret->count == ACLS_PER_REQUEST_MAX)
-                json_fail(&reader, "there are too many ACLs; send at most 100 at a time");
-            else
-                read_acl_entry(&reader, &ret->at[ret->count++]);
-        }
-    }
-    if (reader.problem == NULL && ret->count == 0)
-        json_fail(&reader, "\"acls\" must have at least one ACL");
-    return api_body_end(call, &reader) && api_require_cluster(call, ACL_ALTER);
+    JSON_READ_FIELDS(body, {"acls", .item = &acls});
+    while (json_next_up_to(&acls, '[', ACLS_PER_REQUEST_MAX,
+                           "there are too many ACLs; send at most 100 at a time", &entry))
+        read_acl_entry(entry, &ret->at[ret->count++]);
+    if (ret->count == 0)
+        json_fail(body, "\"acls\" must have at least one ACL");
+    return api_body_end(call) && api_require_cluster(call, ACL_ALTER);
 }
 
 /* Ends the walk at an ACL that equals `arg`. */

@@ -94,56 +94,38 @@ struct quota_edit {
     struct alter_client_quotas_request_op_data ops[QUOTA_CHANGES_MAX];
 };
 
-static void read_quota_entity(struct json_reader *reader, struct quota_edit *edit)
-{
-    json_enter(reader, '{');
-    while (json_more(reader, '}')) {
-        if (edit->entry.entity_count == QUOTA_PARTS_MAX) {
-            json_fail(reader, "the entity has too many parts");
-        } else {
-            json_name(reader, &edit->parts[edit->entry.entity_count].entity_type);
-            json_text(reader, &edit->parts[edit->entry.entity_count++].entity_name);
-        }
-    }
-}
-
 /* Reads "set", an object of numbers, or "reset", an array of names. */
-static void read_quota_ops(struct json_reader *reader, bool removes, struct quota_edit *edit)
+static void read_quota_ops(struct json_item list, bool removes, struct quota_edit *edit)
 {
-    json_enter(reader, removes ? '[' : '{');
-    while (json_more(reader, removes ? ']' : '}')) {
-        struct alter_client_quotas_request_op_data *op;
+    size_t room = (size_t)(QUOTA_CHANGES_MAX - edit->entry.ops_count);
+    struct json_item item;
 
-        if (edit->entry.ops_count == QUOTA_CHANGES_MAX) {
-            json_fail(reader, "there are too many quotas");
-            return;
-        }
-        op = &edit->ops[edit->entry.ops_count++];
+    while (json_next_up_to(&list, removes ? '[' : '{', room, "there are too many quotas", &item)) {
+        struct alter_client_quotas_request_op_data *op = &edit->ops[edit->entry.ops_count++];
+
         op->remove = removes;
-        if (!removes && json_name(reader, &op->key))
-            json_double(reader, &op->value);
-        else if (removes && json_text(reader, &op->key) && str_is_null(op->key))
-            json_fail(reader, "expected the name of a quota");
+        op->key = item.name;
+        if (!removes)
+            json_double(item, &op->value);
+        else if (json_text(item, &op->key) && str_is_null(op->key))
+            json_fail(item, "expected the name of a quota");
     }
 }
 
 static bool read_quota_edit(struct http_call *call, struct quota_edit *edit)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item body = api_body(call), entity, set, reset, part;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "entity"))
-            read_quota_entity(&reader, edit);
-        else if (str_equal_text(name, "set") || str_equal_text(name, "reset"))
-            read_quota_ops(&reader, str_equal_text(name, "reset"), edit);
-        else
-            api_body_unknown(&reader);
+    JSON_READ_FIELDS(body, {"entity", .item = &entity}, {"set", .item = &set}, {"reset", .item = &reset});
+    while (json_next_up_to(&entity, '{', QUOTA_PARTS_MAX, "the entity has too many parts", &part)) {
+        edit->parts[edit->entry.entity_count].entity_type = part.name;
+        json_text(part, &edit->parts[edit->entry.entity_count++].entity_name);
     }
-    if (reader.problem == NULL && (edit->entry.entity_count == 0 || edit->entry.ops_count == 0))
-        json_fail(&reader, "\"entity\" and one of \"set\" and \"reset\" are required");
-    return api_body_end(call, &reader);
+    read_quota_ops(set, false, edit);
+    read_quota_ops(reset, true, edit);
+    if (edit->entry.entity_count == 0 || edit->entry.ops_count == 0)
+        json_fail(body, "\"entity\" and one of \"set\" and \"reset\" are required");
+    return api_body_end(call);
 }
 
 static bool is_edited_entity(const struct quota_edit *edit, const struct metadata_quota *quota)

@@ -8,21 +8,13 @@
 
 void handle_post_session(struct http_call *call)
 {
-    struct json_reader reader = api_body(call);
-    struct str user = str_null(), password = str_null(), name;
+    struct json_item body = api_body(call);
+    struct str user = str_null(), password = str_null();
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "user"))
-            json_text(&reader, &user);
-        else if (str_equal_text(name, "password"))
-            json_text(&reader, &password);
-        else
-            api_body_unknown(&reader);
-    }
-    if (reader.problem == NULL && (str_is_null(user) || str_is_null(password)))
-        json_fail(&reader, "\"user\" and \"password\" are required");
-    if (api_body_end(call, &reader) && http_login_start_session(call, user, password))
+    JSON_READ_FIELDS(body, {"user", .text = &user}, {"password", .text = &password});
+    if (str_is_null(user) || str_is_null(password))
+        json_fail(body, "\"user\" and \"password\" are required");
+    if (api_body_end(call) && http_login_start_session(call, user, password))
         http_respond(call, 204, API_JSON);
 }
 

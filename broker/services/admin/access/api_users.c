@@ -192,22 +192,13 @@ static bool check_new_password(struct http_call *call, struct str password)
 
 void handle_post_user(struct http_call *call)
 {
-    struct json_reader reader = api_body(call);
+    struct json_item body = api_body(call);
     struct user_change change = {0};
-    struct str name;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "name"))
-            json_text(&reader, &change.name);
-        else if (str_equal_text(name, "password"))
-            json_text(&reader, &change.password);
-        else
-            api_body_unknown(&reader);
-    }
-    if (reader.problem == NULL && (str_is_null(change.name) || str_is_null(change.password)))
-        json_fail(&reader, "\"name\" and \"password\" are required");
-    if (!api_body_end(call, &reader) || !check_new_password(call, change.password))
+    JSON_READ_FIELDS(body, {"name", .text = &change.name}, {"password", .text = &change.password});
+    if (str_is_null(change.name) || str_is_null(change.password))
+        json_fail(body, "\"name\" and \"password\" are required");
+    if (!api_body_end(call) || !check_new_password(call, change.password))
         return;
     if (change.name.length == 0 || change.name.length > SCRAM_USER_BYTES_MAX ||
         !is_valid_user_name(change.name)) {

@@ -54,64 +54,34 @@ struct reset {
 
 /* ---- parsing the request ---- */
 
-static bool read_reset_partitions(struct http_call *call, struct json_reader *reader,
-                                  struct reset_topic *topic)
+static void read_reset_partitions(struct http_call *call, struct json_item list, struct reset_topic *topic)
 {
+    struct json_item item;
     int64_t partition;
 
-    if (json_take_null(reader))
-        return true;
+    if (json_is_null(list))
+        return;
     topic->partitions = arena_array(call->arena, TOPIC_PARTITIONS_MAX, sizeof *topic->partitions);
-    if (topic->partitions == NULL || !json_enter(reader, '['))
-        return json_fail(reader, "a topic's partitions must be a list, or null for all");
-    while (json_more(reader, ']')) {
-        if (topic->partition_count == TOPIC_PARTITIONS_MAX)
-            return json_fail(reader, "there are too many partitions");
-        if (!json_number(reader, &partition) || partition < 0 || partition > INT32_MAX)
-            return json_fail(reader, "a partition must be a non-negative integer");
+    if (topic->partitions == NULL || json_kind(list.json) != '[')
+        json_fail(list, "a topic's partitions must be a list, or null for all");
+    while (json_next_up_to(&list, '[', TOPIC_PARTITIONS_MAX, "there are too many partitions", &item) &&
+           json_number_in(item, 0, INT32_MAX, "a partition must be a non-negative integer", &partition))
         topic->partitions[topic->partition_count++] = (int32_t)partition;
-    }
-    return reader->problem == NULL;
-}
-
-/* Parses {"t": null} or {"t": [0, 1]}. */
-static bool read_reset_topics(struct http_call *call, struct json_reader *reader, struct reset *reset)
-{
-    struct str name;
-
-    if (!json_enter(reader, '{'))
-        return false;
-    while (json_more(reader, '}') && json_name(reader, &name)) {
-        if (reset->topic_count == TOPICS_MAX)
-            return json_fail(reader, "there are too many topics");
-        reset->topics[reset->topic_count].name = name;
-        if (!read_reset_partitions(call, reader, &reset->topics[reset->topic_count++]))
-            return false;
-    }
-    return reader->problem == NULL;
 }
 
 static bool read_reset(struct http_call *call, struct reset *ret)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item value, topics, topic;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "to"))
-            json_text(&reader, &ret->to);
-        else if (str_equal_text(name, "value"))
-            ret->has_value = json_number(&reader, &ret->value);
-        else if (str_equal_text(name, "topics"))
-            read_reset_topics(call, &reader, ret);
-        else if (str_equal_text(name, "execute"))
-            json_bool(&reader, &ret->execute);
-        else if (str_equal_text(name, "digest"))
-            json_text(&reader, &ret->digest);
-        else
-            api_body_unknown(&reader);
+    JSON_READ_FIELDS(api_body(call), {"to", .text = &ret->to}, {"value", .item = &value},
+                     {"topics", .item = &topics}, {"execute", .flag = &ret->execute},
+                     {"digest", .text = &ret->digest});
+    ret->has_value = json_number(value, &ret->value);
+    while (json_next_up_to(&topics, '{', TOPICS_MAX, "there are too many topics", &topic)) {
+        ret->topics[ret->topic_count].name = topic.name;
+        read_reset_partitions(call, topic, &ret->topics[ret->topic_count++]);
     }
-    return api_body_end(call, &reader);
+    return api_body_end(call);
 }
 
 static bool check_reset(struct http_call *call, struct reset *reset)

@@ -153,20 +153,13 @@ void handle_get_partitions(struct http_call *call)
 
 static bool read_wanted_count(struct http_call *call, int64_t *ret)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item body = api_body(call);
 
     *ret = -1;
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "count"))
-            json_number(&reader, ret);
-        else
-            api_body_unknown(&reader);
-    }
-    if (reader.problem == NULL && (*ret < 0 || *ret > INT32_MAX))
-        json_fail(&reader, "\"count\" must be the new total number of partitions");
-    return api_body_end(call, &reader);
+    JSON_READ_FIELDS(body, {"count", .number = ret});
+    if (*ret < 0 || *ret > INT32_MAX)
+        json_fail(body, "\"count\" must be the new total number of partitions");
+    return api_body_end(call);
 }
 
 static bool has_last_partition(const struct metadata_image *image, const void *arg)

@@ -28,48 +28,22 @@
 #define HEADERS_MAX     1000
 #define PARTITIONS_MAX  10000
 
-static bool read_header(struct json_reader *reader, struct record_header *ret)
+static void read_header(struct json_item header, struct record_header *ret)
 {
-    struct new_part value = {0};
-    struct str name;
+    struct json_item value;
+    struct new_part part;
 
-    *ret = (struct record_header){.key = str_null(), .value = str_null()};
-    if (!json_enter(reader, '{'))
-        return false;
-    while (json_next_field(reader, &name)) {
-        if (str_equal_text(name, "name"))
-            json_text(reader, &ret->key);
-        else if (str_equal_text(name, "value"))
-            new_part_read(reader, &value);
-        else
-            api_body_unknown(reader);
-    }
-    if (reader->problem == NULL && str_is_null(ret->key))
-        return json_fail(reader, "a header needs a name");
-    if (reader->problem == NULL && !str_is_null(value.json))
-        return json_fail(reader, "a header has no schema; give its value as \"text\" or \"base64\"");
-    ret->value = value.bytes;
-    return reader->problem == NULL;
-}
-
-static bool read_new_headers(struct json_reader *reader, struct new_record *record)
-{
-    if (!json_enter(reader, '['))
-        return false;
-    while (json_more(reader, ']')) {
-        if (record->header_count == HEADERS_MAX)
-            return json_fail(reader, "there are too many headers");
-        if (!read_header(reader, &record->headers[record->header_count]))
-            return false;
-        record->header_count++;
-    }
-    return reader->problem == NULL;
+    JSON_READ_FIELDS(header, {"name", .text = &ret->key, .if_missing = "a header needs a name"},
+                     {"value", .item = &value});
+    new_part_read(value, &part);
+    if (!str_is_null(part.json))
+        json_fail(header, "a header has no schema; give its value as \"text\" or \"base64\"");
+    ret->value = part.bytes;
 }
 
 static bool read_new_record(struct http_call *call, struct new_record *ret, struct new_part parts[2])
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item body = api_body(call), key, value, headers, header;
 
     *ret = (struct new_record){.partition = -1,
                                .time_ms = clock_wall_ms(call->admin->api->clock),
@@ -80,24 +54,15 @@ static bool read_new_record(struct http_call *call, struct new_record *ret, stru
         api_no_memory(call);
         return false;
     }
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "partition"))
-            json_number(&reader, &ret->partition);
-        else if (str_equal_text(name, "time_ms"))
-            json_number(&reader, &ret->time_ms);
-        else if (str_equal_text(name, "key"))
-            new_part_read(&reader, &parts[RECORD_KEY]);
-        else if (str_equal_text(name, "value"))
-            new_part_read(&reader, &parts[RECORD_VALUE]);
-        else if (str_equal_text(name, "headers"))
-            read_new_headers(&reader, ret);
-        else
-            api_body_unknown(&reader);
-    }
-    if (reader.problem == NULL && (ret->partition < -1 || ret->partition > INT32_MAX))
-        json_fail(&reader, "\"partition\" must be a partition number or null");
-    return api_body_end(call, &reader);
+    JSON_READ_FIELDS(body, {"partition", .number = &ret->partition}, {"time_ms", .number = &ret->time_ms},
+                     {"key", .item = &key}, {"value", .item = &value}, {"headers", .item = &headers});
+    new_part_read(key, &parts[RECORD_KEY]);
+    new_part_read(value, &parts[RECORD_VALUE]);
+    while (json_next_up_to(&headers, '[', HEADERS_MAX, "there are too many headers", &header))
+        read_header(header, &ret->headers[ret->header_count++]);
+    if (ret->partition < -1 || ret->partition > INT32_MAX)
+        json_fail(body, "\"partition\" must be a partition number or null");
+    return api_body_end(call);
 }
 
 /* Returns the broker that leads the partition, or -1 if this broker does or none does. */
@@ -380,45 +345,22 @@ void handle_post_record(struct http_call *call)
 
 /* ---- deleting ---- */
 
-/* Parses {"0": 100}: for each partition, the offset below which records are deleted. */
-static bool read_deletion_offsets(struct json_reader *reader, struct delete_records_request_topic *topic)
-{
-    int64_t partition;
-    struct str name;
-
-    if (!json_enter(reader, '{'))
-        return false;
-    while (json_more(reader, '}') && json_name(reader, &name)) {
-        struct delete_records_request_partition *part = &topic->partitions[topic->partitions_count];
-
-        if (topic->partitions_count == PARTITIONS_MAX)
-            return json_fail(reader, "there are too many partitions");
-        if (!str_parse_i64(name, &partition) || partition < 0 || partition > INT32_MAX)
-            return json_fail(reader, "the keys of \"before\" must be partition numbers");
-        part->partition_index = (int32_t)partition;
-        if (!json_number(reader, &part->offset))
-            return false;
-        topic->partitions_count++;
-    }
-    return reader->problem == NULL;
-}
-
 static bool read_deletion(struct http_call *call, struct delete_records_request_topic *ret)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item body = api_body(call), before, offset;
+    int64_t partition = 0;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "before"))
-            read_deletion_offsets(&reader, ret);
-        else
-            api_body_unknown(&reader);
+    JSON_READ_FIELDS(body, {"before", .item = &before});
+    while (json_next_up_to(&before, '{', PARTITIONS_MAX, "there are too many partitions", &offset)) {
+        if (!str_parse_i64(offset.name, &partition) || partition < 0 || partition > INT32_MAX)
+            json_fail(offset, "the keys of \"before\" must be partition numbers");
+        ret->partitions[ret->partitions_count].partition_index = (int32_t)partition;
+        json_number(offset, &ret->partitions[ret->partitions_count++].offset);
     }
-    if (reader.problem == NULL && ret->partitions_count == 0)
-        json_fail(&reader,
+    if (ret->partitions_count == 0)
+        json_fail(body,
                   "\"before\" is required: {\"0\": 100} deletes the records of partition 0 below offset 100");
-    return api_body_end(call, &reader);
+    return api_body_end(call);
 }
 
 static void put_starts(struct http_call *call, const struct delete_records_response_partition_result *results,

@@ -219,63 +219,39 @@ struct wanted_changes {
     struct str warning; /* of the broker that has made the changes; null: none */
 };
 
-static change *add_change(struct json_reader *reader, struct wanted_changes *to, int8_t operation)
+/* Reads "set", an object of strings, or "reset", an array of names. */
+static void read_changes(struct json_item list, int8_t operation, struct wanted_changes *to)
 {
-    change *made = &to->at[to->count];
+    size_t room = (size_t)(CHANGES_MAX - to->count);
+    struct json_item item;
 
-    if (to->count == CHANGES_MAX) {
-        json_fail(reader, "there are too many changes");
-        return NULL;
-    }
-    message_init(&incremental_alter_configs_request_alterable_config_schema, made);
-    made->config_operation = operation;
-    made->value = str_null();
-    to->count++;
-    return made;
-}
+    while (
+        json_next_up_to(&list, operation == OP_SET ? '{' : '[', room, "there are too many changes", &item)) {
+        change *one = &to->at[to->count++];
 
-static void read_set_member(struct json_reader *reader, struct wanted_changes *to)
-{
-    json_enter(reader, '{');
-    while (json_more(reader, '}')) {
-        change *one = add_change(reader, to, OP_SET);
-
-        if (one != NULL && json_name(reader, &one->name) && json_text(reader, &one->value) &&
-            str_is_null(one->value))
-            json_fail(reader, "a value must not be null; use \"reset\" to restore a setting's default");
-    }
-}
-
-static void read_reset_member(struct json_reader *reader, struct wanted_changes *to)
-{
-    json_enter(reader, '[');
-    while (json_more(reader, ']')) {
-        change *one = add_change(reader, to, OP_DELETE);
-
-        if (one != NULL && json_text(reader, &one->name) && str_is_null(one->name))
-            json_fail(reader, "expected the name of a setting");
+        message_init(&incremental_alter_configs_request_alterable_config_schema, one);
+        one->config_operation = operation;
+        one->name = item.name;
+        one->value = str_null();
+        if (json_is_null(item))
+            json_fail(item, operation == OP_SET
+                                ? "a value must not be null; use \"reset\" to restore a setting's default"
+                                : "expected the name of a setting");
+        json_text(item, operation == OP_SET ? &one->value : &one->name);
     }
 }
 
 static bool read_wanted_changes(struct http_call *call, struct wanted_changes *ret)
 {
-    struct json_reader reader = api_body(call);
-    struct str name;
+    struct json_item body = api_body(call), set, reset;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "set"))
-            read_set_member(&reader, ret);
-        else if (str_equal_text(name, "reset"))
-            read_reset_member(&reader, ret);
-        else if (str_equal_text(name, "execute"))
-            json_bool(&reader, &ret->execute);
-        else
-            api_body_unknown(&reader);
-    }
-    if (reader.problem == NULL && ret->count == 0)
-        json_fail(&reader, "\"set\" or \"reset\" must contain at least one setting");
-    if (!api_body_end(call, &reader))
+    JSON_READ_FIELDS(body, {"set", .item = &set}, {"reset", .item = &reset},
+                     {"execute", .flag = &ret->execute});
+    read_changes(set, OP_SET, ret);
+    read_changes(reset, OP_DELETE, ret);
+    if (ret->count == 0)
+        json_fail(body, "\"set\" or \"reset\" must contain at least one setting");
+    if (!api_body_end(call))
         return false;
     for (int32_t i = 0; i < ret->count; i++) {
         if (ret->at[i].config_operation == OP_SET &&

@@ -279,45 +279,20 @@ void handle_get_topics(struct http_call *call)
 
 /* ---- creating and deleting ---- */
 
-static bool read_settings(struct json_reader *reader, struct create_topics_request_creatable_topic *topic)
-{
-    if (!json_enter(reader, '{'))
-        return false;
-    while (json_more(reader, '}')) {
-        struct create_topics_request_creatable_topic_config *config = &topic->configs[topic->configs_count];
-
-        if (topic->configs_count == SETTINGS_MAX)
-            return json_fail(reader, "there are too many settings");
-        if (!json_name(reader, &config->name) || !json_text(reader, &config->value))
-            return false;
-        topic->configs_count++;
-    }
-    return reader->problem == NULL;
-}
-
 static bool read_topic_to_make(struct http_call *call, struct create_topics_request_creatable_topic *ret)
 {
-    struct json_reader reader = api_body(call);
+    struct json_item settings, setting;
     int64_t partitions = -1; /* use num.partitions */
     int64_t replicas = -1;   /* use default.replication.factor */
-    struct str name;
 
-    json_enter(&reader, '{');
-    while (json_next_field(&reader, &name)) {
-        if (str_equal_text(name, "name"))
-            json_text(&reader, &ret->name);
-        else if (str_equal_text(name, "partitions"))
-            json_number(&reader, &partitions);
-        else if (str_equal_text(name, "replication_factor"))
-            json_number(&reader, &replicas);
-        else if (str_equal_text(name, "settings"))
-            read_settings(&reader, ret);
-        else
-            api_body_unknown(&reader);
+    JSON_READ_FIELDS(api_body(call), {"name", .text = &ret->name, .if_missing = "\"name\" is required"},
+                     {"partitions", .number = &partitions}, {"replication_factor", .number = &replicas},
+                     {"settings", .item = &settings});
+    while (json_next_up_to(&settings, '{', SETTINGS_MAX, "there are too many settings", &setting)) {
+        ret->configs[ret->configs_count].name = setting.name;
+        json_text(setting, &ret->configs[ret->configs_count++].value);
     }
-    if (reader.problem == NULL && str_is_null(ret->name))
-        json_fail(&reader, "\"name\" is required");
-    if (!api_body_end(call, &reader))
+    if (!api_body_end(call))
         return false;
     for (int32_t i = 0; i < ret->configs_count; i++) {
         if (!api_convert_units(call, ret->configs[i].name, &ret->configs[i].value))

@@ -7,73 +7,39 @@
 
 #define ENCODED_BYTES_MAX (2u << 20)
 
-/* A string holds the JSON, because many JSON libraries would round its large numbers. */
-static void read_json_to_encode(struct json_reader *reader, struct str *ret)
+static int32_t read_schema_number(struct json_item item)
 {
-    *ret = json_first_value(str_of_bytes(reader->at, (size_t)(reader->end - reader->at)));
-    if (json_kind(*ret) == '"' || json_kind(*ret) == 'n')
-        json_text(reader, ret);
-    else if (str_is_null(*ret))
-        json_fail(reader, "the JSON is malformed, or is nested too deeply");
-    else
-        reader->at += ret->at + ret->length - reader->at;
+    int64_t number = 0;
+
+    json_number_in(item, 1, INT32_MAX, "a schema's ID or version must be a number from 1 to 2147483647",
+                   &number);
+    return (int32_t)number;
 }
 
-static void read_schema_number(struct json_reader *reader, int32_t *ret)
+void new_part_read(struct json_item item, struct new_part *ret)
 {
-    int64_t number;
-
-    if (!json_number(reader, &number))
-        return;
-    if (number < 1 || number > INT32_MAX)
-        json_fail(reader, "a schema's ID or version must be a number from 1 to 2147483647");
-    *ret = (int32_t)number;
-}
-
-static void read_new_part_field(struct json_reader *reader, struct str name, struct new_part *part)
-{
-    if (str_equal_text(name, "text"))
-        json_text(reader, &part->bytes);
-    else if (str_equal_text(name, "base64"))
-        json_bytes(reader, &part->bytes);
-    else if (str_equal_text(name, "json"))
-        read_json_to_encode(reader, &part->json);
-    else if (str_equal_text(name, "branches"))
-        read_json_to_encode(reader, &part->branches);
-    else if (str_equal_text(name, "schema_id"))
-        read_schema_number(reader, &part->choice.id);
-    else if (str_equal_text(name, "version"))
-        read_schema_number(reader, &part->choice.version);
-    else if (str_equal_text(name, "subject"))
-        json_text(reader, &part->choice.subject);
-    else if (str_equal_text(name, "type"))
-        json_text(reader, &part->choice.message);
-    else
-        api_body_unknown(reader);
-}
-
-bool new_part_read(struct json_reader *reader, struct new_part *ret)
-{
-    const struct schema_choice *choice = &ret->choice;
-    struct str name;
+    struct schema_choice *choice = &ret->choice;
+    struct json_item base64, json, branches, id, version;
+    bool has_text;
 
     *ret = (struct new_part){0};
-    if (json_take_null(reader))
-        return true;
-    json_enter(reader, '{');
-    while (json_next_field(reader, &name))
-        read_new_part_field(reader, name, ret);
-    if (reader->problem != NULL)
-        return false;
-    if (str_is_null(ret->bytes) == str_is_null(ret->json))
-        return json_fail(
-            reader, "a key or value must be null, {\"text\": ...}, {\"base64\": ...} or {\"json\": ...}");
+    if (!JSON_READ_FIELDS(item, {"text", .text = &ret->bytes}, {"base64", .item = &base64},
+                          {"json", .item = &json}, {"branches", .item = &branches},
+                          {"schema_id", .item = &id}, {"version", .item = &version},
+                          {"subject", .text = &choice->subject}, {"type", .text = &choice->message}))
+        return;
+    has_text = !str_is_null(ret->bytes);
+    /* A string may hold the JSON, because many JSON libraries would round its large numbers. */
+    if (has_text + json_bytes(base64, &ret->bytes) + json_text_or_json(json, &ret->json) != 1)
+        json_fail(item, "a key or value must be null, {\"text\": ...}, {\"base64\": ...} or {\"json\": ...}");
+    json_text_or_json(branches, &ret->branches);
+    choice->id = read_schema_number(id);
+    choice->version = read_schema_number(version);
     if (choice->id != 0 && choice->version != 0)
-        return json_fail(reader, "give either \"schema_id\" or \"version\"");
+        json_fail(item, "give either \"schema_id\" or \"version\"");
     if (str_is_null(ret->json) && (choice->id != 0 || choice->version != 0 || !str_is_null(choice->subject) ||
                                    !str_is_null(choice->message) || !str_is_null(ret->branches)))
-        return json_fail(reader, "only \"json\" is encoded with a schema");
-    return true;
+        json_fail(item, "only \"json\" is encoded with a schema");
 }
 
 static enum pst_status encode_for_call(struct http_call *call, enum record_part which, struct new_part *part,

@@ -16,8 +16,9 @@ struct new_part {
     const char *warning; /* about an ambiguous value, in the call's arena; may be NULL */
 };
 
-/* Parses null, {"text": ...}, {"base64": ...} or {"json": ...}. The result borrows from the request. */
-bool new_part_read(struct json_reader *reader, struct new_part *ret);
+/* Reads {"text": ...}, {"base64": ...} or {"json": ...}, if `item` is there. The result borrows from the
+ * request. */
+void new_part_read(struct json_item item, struct new_part *ret);
 /* Sets `bytes` and `warning` from `json`, for the topic in the call's path. May wait for the registry.
  * Returns false if it has ended the call with an error. */
 MUST_CHECK bool new_part_encode(struct http_call *call, enum record_part which, struct new_part *part);

@@ -1,6 +1,5 @@
 #include "broker/services/admin/search/record_filter.h"
 
-#include "common/json/json_reader.h"
 #include "common/json/json_scan.h"
 
 #include <stdio.h>
@@ -141,19 +140,19 @@ static char *copy_for_reader(struct record_filter *filter, struct str document)
 /* Decodes all strings in place and keeps their quotes.  An invalid string ends the result. */
 static struct str decode_json_strings(char *document, size_t length)
 {
-    struct json_reader reader = json_reader_of(document, length);
+    const char *at = document, *end = document + length;
     char *to = document;
-    struct str text;
 
-    while (reader.at < reader.end) {
-        if (*reader.at != '"') {
-            *to++ = *reader.at++;
-        } else if (json_text(&reader, &text)) {
-            *to++ = '"';
-            memmove(to, text.at, text.length);
-            to += text.length;
-            *to++ = '"';
-        }
+    while (at < end) {
+        char *start = to;
+
+        *to++ = *at++;
+        if (*start != '"')
+            continue;
+        at = json_unescape(at, end, false, &to);
+        if (at == NULL)
+            return str_of_bytes(document, (size_t)(start - document));
+        *to++ = '"';
     }
     return str_of_bytes(document, (size_t)(to - document));
 }

@@ -5,55 +5,105 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
+static char line[1024];
+static struct json_reader reader;
+
+static struct json_item open_document(const char *json)
+{
+    reader = (struct json_reader){0};
+    return json_reader_open(&reader, line, (size_t)snprintf(line, sizeof line, "%s", json));
+}
+
+/* Returns the value as the only field of an object. */
+static struct json_item open_value(const char *json)
+{
+    char document[sizeof line];
+    struct json_item value;
+
+    snprintf(document, sizeof document, "{\"v\":%s}", json);
+    JSON_READ_FIELDS(open_document(document), {"v", .item = &value, .takes_null = true});
+    return value;
+}
+
 static void objects_and_arrays_are_iterated(void **state)
 {
-    char line[] = " {\"a\" : [1, -2],\"b\":null , \"c\":[],\"d\":true, \"e\":{}}\r\n";
-    struct json_reader reader = json_reader_of(line, strlen(line));
-    int64_t numbers[2];
-    struct str name = str_null();
+    struct json_item object = open_document(" {\"a\" : [1, -2],\"\\u0062\":null , \"c\":[], \"e\":{}}\r\n"),
+                     field, item;
+    int64_t numbers[2] = {0};
     struct str text;
 
     (void)state;
-    assert_true(json_enter(&reader, '{') && json_more(&reader, '}') && json_name(&reader, &name));
-    assert_true(str_equal_text(name, "a") && json_enter(&reader, '['));
+    assert_true(json_next(&object, '{', &field) && str_equal_text(field.name, "a"));
     for (size_t i = 0; i < 2; i++)
-        assert_true(json_more(&reader, ']') && json_number(&reader, &numbers[i]));
-    assert_false(json_more(&reader, ']'));
+        assert_true(json_next(&field, '[', &item) && json_number(item, &numbers[i]));
+    assert_false(json_next(&field, '[', &item));
     assert_int_equal(numbers[0] * 10 + numbers[1], 8);
-    assert_true(json_more(&reader, '}') && json_name(&reader, &name) && json_text(&reader, &text));
-    assert_true(str_equal_text(name, "b") && text.at == NULL);
-    assert_true(json_more(&reader, '}') && json_name(&reader, &name) && json_enter(&reader, '['));
-    assert_false(json_more(&reader, ']'));
-    assert_true(json_more(&reader, '}') && json_name(&reader, &name) && json_skip(&reader));
-    assert_true(json_more(&reader, '}') && json_name(&reader, &name) && json_enter(&reader, '{'));
-    assert_false(json_more(&reader, '}'));
-    assert_false(json_more(&reader, '}'));
-    assert_true(json_end(&reader));
+    assert_true(json_next(&object, '{', &field) && str_equal_text(field.name, "b"));
+    assert_true(json_text(field, &text) && str_is_null(text));
+    assert_true(json_next(&object, '{', &field) && !json_next(&field, '[', &item));
+    assert_true(json_next(&object, '{', &field) && !json_next(&field, '{', &item));
+    assert_false(json_next(&object, '{', &field));
+    assert_null(reader.problem);
 }
 
-static bool is_skipped_whole(const char *json)
+static void a_wrong_document_gets_its_field_and_its_problem(void **state)
 {
-    char line[64];
-    struct json_reader reader = json_reader_of(line, strlen(json));
-
-    memcpy(line, json, strlen(json));
-    return json_skip(&reader) && json_end(&reader);
-}
-
-static void nested_values_are_skipped(void **state)
-{
-    static const char *const invalid[] = {"", "{", "[1,]", "[1}", "{1}", "{\"a\"}", "{\"a\":}", "[[] []]"};
+    static const struct {
+        const char *json, *name, *problem;
+    } rows[] = {{"{\"n\":1,\"f\":null,\"x\":null,\"l\":[1,2]}", NULL, NULL},
+                {"{\"n\":null}", NULL, "no n"},
+                {"{\"n\":1,\"x\":1}", "x", "it has an unknown field"},
+                {"{\"n\":1,\"n\\u0000\":1}", NULL, "it has an unknown field"},
+                {"{\"n\":1,\"\\u006e\":1}", "n", "the field appears twice; give it once"},
+                {"{\"n\":\"1\",\"f\":1}", "n", "expected a whole number"},
+                {"{\"n\":1,\"f\":1}", "f", "expected true or false"},
+                {"{\"n\":1,\"l\":{}}", "l", "expected an array"},
+                {"{\"n\":1,\"l\":[1,2,3]}", "l", "too many"},
+                {"", NULL, "expected an object"},
+                {"[{}]", NULL, "expected an object"},
+                {"{\"n\" 1}", NULL, "at byte 6: expected a colon"},
+                {"{\"n\":1,}", NULL, "at byte 8: expected a field name"},
+                {"{\"f\":yes}", "f", "at byte 6: expected a JSON value"},
+                {"{} x", NULL, "at byte 4: unexpected data follows the document"}};
 
     (void)state;
-    assert_true(is_skipped_whole(" {\"a\": [1, {}, \"]}\"], \"b\": {\"c\": null}}"));
-    assert_true(is_skipped_whole("[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]"));
-    assert_false(is_skipped_whole("[[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]]"));
-    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
-        if (is_skipped_whole(invalid[i]))
-            fail_msg("%s was skipped", invalid[i]);
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
+        struct json_item list, item;
+        int64_t number;
+        bool flag;
+
+        JSON_READ_FIELDS(open_document(rows[i].json), {"n", .number = &number, .if_missing = "no n"},
+                         {"f", .flag = &flag}, {"l", .item = &list}, {NULL, .flag = &flag});
+        while (json_next_up_to(&list, '[', 2, "too many", &item))
+            json_number(item, &number);
+        if (!str_equal_text(str_of(reader.problem), rows[i].problem) ||
+            (rows[i].name != NULL && !str_equal_text(reader.name, rows[i].name)))
+            fail_msg("%s: %s", rows[i].json, reader.problem);
+    }
+}
+
+static void nested_values_are_checked_and_kept_unchanged(void **state)
+{
+    static const char *const invalid[] = {"", "{", "[1,]", "[1}", "{1}", "{\"a\"}", "{\"a\":}", "[[] []]"};
+    static const char nested[] =
+        "{\"a\": [18446744073709551615, 0.10, {}, \"]}\\\"\\\\\"], \"b\": {\"c\": null}}";
+    char deep[2 * JSON_PATH_DEPTH_MAX + 3] = "";
+    struct str text;
+
+    (void)state;
+    assert_true(json_text_or_json(open_value(nested), &text) && str_equal_text(text, nested));
+    for (size_t depth = JSON_PATH_DEPTH_MAX; depth <= JSON_PATH_DEPTH_MAX + 1; depth++) {
+        memset(deep, '[', depth);
+        memset(deep + depth, ']', depth);
+        assert_int_equal(json_text_or_json(open_value(deep), &text), depth == JSON_PATH_DEPTH_MAX);
+    }
+    for (size_t i = 0; i < ARRAY_LENGTH(invalid); i++)
+        if (json_text_or_json(open_value(invalid[i]), &text))
+            fail_msg("%s was accepted", invalid[i]);
 }
 
 static void strings_are_decoded_in_place(void **state)
@@ -68,32 +118,21 @@ static void strings_are_decoded_in_place(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        char line[64];
-        struct json_reader reader = json_reader_of(line, strlen(texts[i].json));
         struct str text;
 
-        memcpy(line, texts[i].json, strlen(texts[i].json));
-        if (!json_text(&reader, &text) || !json_end(&reader) || !str_equal_text(text, texts[i].text))
+        if (!json_text(open_value(texts[i].json), &text) || !str_equal_text(text, texts[i].text))
             fail_msg("%s", texts[i].json);
     }
 }
 
-static void values_may_be_missing_or_wrong(void **state)
+static void strings_keep_any_bytes(void **state)
 {
-    char line[] = "[null, 7, true, false, yes]";
-    struct json_reader reader = json_reader_of(line, strlen(line));
-    int64_t number = 0;
-    bool flag = false;
+    struct str text;
 
     (void)state;
-    assert_true(json_enter(&reader, '[') && json_more(&reader, ']') && json_take_null(&reader));
-    assert_true(json_more(&reader, ']') && !json_take_null(&reader) && json_number(&reader, &number));
-    assert_int_equal(number, 7);
-    assert_true(json_more(&reader, ']') && json_bool(&reader, &flag) && flag);
-    assert_true(json_more(&reader, ']') && json_bool(&reader, &flag) && !flag);
-    assert_true(json_more(&reader, ']') && !json_bool(&reader, &flag));
-    assert_false(json_fail(&reader, "later"));
-    assert_string_equal(reader.problem, "expected true or false");
+    assert_true(json_text(open_value("\"\xff\\u0000.\""), &text) && str_equal(text, STR_LITERAL("\xff\0.")));
+    assert_true(json_lossy_text(open_value("\"\\ud83d\\u00e4\\ude00\""), &text));
+    assert_true(str_equal_text(text, "\ufffd\u00e4\ufffd"));
 }
 
 static void invalid_strings_are_rejected(void **state)
@@ -110,17 +149,14 @@ static void invalid_strings_are_rejected(void **state)
                                         "\"\\udc00\"",
                                         "\"\\ud800\\u0041\"",
                                         "nul",
+                                        "\"a\nb\"",
                                         "\"a\" b"};
 
     (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        char line[64];
-        struct json_reader reader = json_reader_of(line, strlen(texts[i]));
         struct str text;
 
-        memcpy(line, texts[i], strlen(texts[i]));
-        json_text(&reader, &text);
-        if (json_end(&reader) || reader.problem == NULL || json_more(&reader, '}'))
+        if (json_text(open_value(texts[i]), &text) || reader.problem == NULL)
             fail_msg("%s was accepted as a string", texts[i]);
     }
 }
@@ -159,14 +195,6 @@ static void invalid_base64_is_rejected(void **state)
     }
 }
 
-static bool reads_as_integer(const char *text, int64_t *ret)
-{
-    char copy[64];
-    struct json_reader reader = json_reader_of(memcpy(copy, text, strlen(text)), strlen(text));
-
-    return json_number(&reader, ret) && json_end(&reader);
-}
-
 static void a_whole_number_may_have_a_fraction_and_an_exponent(void **state)
 {
     static const struct {
@@ -188,11 +216,11 @@ static void a_whole_number_may_have_a_fraction_and_an_exponent(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof whole / sizeof whole[0]; i++) {
-        if (!reads_as_integer(whole[i].text, &value) || value != whole[i].value)
+        if (!json_number(open_value(whole[i].text), &value) || value != whole[i].value)
             fail_msg("%s was not read", whole[i].text);
     }
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-        if (reads_as_integer(wrong[i], &value))
+        if (json_number(open_value(wrong[i]), &value))
             fail_msg("%s was accepted", wrong[i]);
     }
 }
@@ -202,11 +230,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(objects_and_arrays_are_iterated),
         cmocka_unit_test(strings_are_decoded_in_place),
-        cmocka_unit_test(values_may_be_missing_or_wrong),
+        cmocka_unit_test(strings_keep_any_bytes),
+        cmocka_unit_test(a_wrong_document_gets_its_field_and_its_problem),
         cmocka_unit_test(invalid_strings_are_rejected),
         cmocka_unit_test(base64_gives_every_byte_back),
         cmocka_unit_test(invalid_base64_is_rejected),
-        cmocka_unit_test(nested_values_are_skipped),
+        cmocka_unit_test(nested_values_are_checked_and_kept_unchanged),
         cmocka_unit_test(a_whole_number_may_have_a_fraction_and_an_exponent),
     };
 

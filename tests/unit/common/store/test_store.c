@@ -236,6 +236,43 @@ static void a_time_needs_a_zone_in_any_notation(void **state)
     }
 }
 
+#define LISTED_OBJECT(key)                                                                                   \
+    "<Contents><Key>" key "</Key><LastModified>2026-01-01T00:00:00Z</LastModified><Size>7</Size></Contents>"
+#define LISTING(entries) "<ListBucketResult><IsTruncated>false</IsTruncated>" entries "</ListBucketResult>"
+
+static void a_listing_may_use_all_of_xml(void **state)
+{
+    static const char xml[] =
+        LISTING("<Prefix/><CommonPrefixes><Prefix>f/</Prefix></CommonPrefixes><!-- " LISTED_OBJECT(
+            "gone") " -->" LISTED_OBJECT("&#228;<![CDATA[<&>]]>"));
+    struct s3_page page;
+
+    (void)state;
+    assert_int_equal(s3_parse_page(str_of(xml), &page), PST_OK);
+    assert_int_equal(page.count, 2);
+    assert_string_equal(page.entries[0].key.at, "\u00e4<&>");
+    assert_true(page.entries[1].is_folder && str_equal_text(page.entries[1].key, "f/"));
+    s3_page_free(&page);
+}
+
+static void a_doubtful_listing_is_refused(void **state)
+{
+    static const char *const listings[] = {
+        "<!DOCTYPE a [<!ENTITY b \"c\">]>" LISTING(LISTED_OBJECT("&b;")),
+        LISTING(LISTED_OBJECT("a</Key><Key>b")),
+        LISTING(LISTED_OBJECT("a<b/>c")),
+        LISTING("<Contents><Key>a</Key></Contents>"),
+        "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>",
+        "<Error><IsTruncated>false</IsTruncated></Error>"};
+    struct s3_page page;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof listings / sizeof *listings; i++) {
+        assert_int_equal(s3_parse_page(str_of(listings[i]), &page), PST_INVALID);
+        s3_page_free(&page);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +281,8 @@ int main(void)
         cmocka_unit_test(the_signature_is_that_of_botocore),
         cmocka_unit_test(addresses_follow_the_settings),
         cmocka_unit_test(a_time_needs_a_zone_in_any_notation),
+        cmocka_unit_test(a_listing_may_use_all_of_xml),
+        cmocka_unit_test(a_doubtful_listing_is_refused),
         cmocka_unit_test(no_part_of_a_listing_is_a_listing),
     };
 

@@ -44,6 +44,11 @@ static void responses_are_read_in_every_form(void **state)
         {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n", false, PST_INVALID, 0,
          NULL},
         {"HTTP/1.1 200 OK\r\nContent-Length: -2\r\n\r\nhi", false, PST_INVALID, 0, NULL},
+        {"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nContent-Length: 1\r\n\r\nHTTP/1.1 201 "
+         "Created\r\n\r\nhi",
+         true, PST_OK, 201, "hi"},
+        {"HTTP/1.1 100 Continue\r\nContent-Length: 0\r\n\r\n", false, PST_AGAIN, 0, NULL},
+        {"HTTP/1.1 100 Continue\r\n\r\n", true, PST_INVALID, 0, NULL},
         {"SSH-2.0-OpenSSH_9\r\n", false, PST_INVALID, 0, NULL},
         {"", true, PST_INVALID, 0, NULL},
     };
@@ -62,36 +67,6 @@ static void responses_are_read_in_every_form(void **state)
         assert_true(str_equal_text(buf_view(&body), rows[i].body));
     }
     buf_free(&body);
-}
-
-static void urls_are_taken_apart(void **state)
-{
-    static const struct {
-        const char *text, *host, *port, *target;
-    } rows[] = {
-        {"https://id.example/token", "id.example", "443", "/token"},
-        {"http://id.example:8080/a?b=c#d", "id.example", "8080", "/a?b=c"},
-        {"https://[::1]:8443", "::1", "8443", "/"},
-        {"https://id.example?b", "id.example", "443", "/?b"},
-        {"https:///token", NULL, NULL, NULL},
-        {"https://user:password@id.example/", NULL, NULL, NULL},
-        {"https://id.example/a b", NULL, NULL, NULL},
-        {"https://id.example:/", NULL, NULL, NULL},
-        {"id.example", NULL, NULL, NULL},
-    };
-
-    (void)state;
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct http_url url;
-
-        assert_int_equal(http_url_parse(rows[i].text, &url), rows[i].host != NULL);
-        if (rows[i].host != NULL) {
-            assert_string_equal(url.host, rows[i].host);
-            assert_string_equal(url.port, rows[i].port);
-            assert_string_equal(url.target, rows[i].target);
-        }
-        http_url_free(&url);
-    }
 }
 
 /* ---- an identity provider ---- */
@@ -222,6 +197,7 @@ static void a_token_of_a_provider_is_used_until_it_grows_old_or_is_refused(void 
     pthread_join(provider.thread, NULL);
     assert_non_null(strstr(provider.requests[0], "POST /token HTTP/1.1\r\n"));
     assert_non_null(strstr(provider.requests[0], "Authorization: Basic bWU6bWluZQ==\r\n")); /* me:mine */
+    assert_non_null(strstr(provider.requests[0], "\r\nUser-Agent: penstock/" PENSTOCK_VERSION "\r\n"));
     source->free(source);
     buf_free(&token);
     buf_free(&reason);
@@ -268,7 +244,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(responses_are_read_in_every_form),
-        cmocka_unit_test(urls_are_taken_apart),
         cmocka_unit_test(a_token_of_a_provider_is_used_until_it_grows_old_or_is_refused),
         cmocka_unit_test(an_unsecured_token_is_taken_by_a_daemon_that_allows_them),
     };
