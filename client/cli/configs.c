@@ -48,28 +48,22 @@ static const struct cli_flag flags[] = {
 
 static void print_value(const struct configs *configs, const struct pst_config_value *value)
 {
-    if (configs->cli.json) {
-        struct buf *json = json_line_begin();
+    const char *source = pst_config_source_name(value->source), *note = value->read_only ? ", read-only" : "";
 
-        json_put_text(json, "name", str_of(value->name));
-        json_put_text(json, "value", str_of(value->value));
-        json_put_text(json, "source", str_of(pst_config_source_name(value->source)));
-        json_put_bool(json, "read_only", value->read_only);
-        json_put_bool(json, "sensitive", value->sensitive);
-        json_line_end(stdout);
+    if (configs->docs && !configs->cli.json && !configs->cli.quiet) {
+        cli_printf(stdout, "%s=%s  (%s%s)\n", value->name, value->value != NULL ? value->value : "", source,
+                   note);
+        if (value->doc != NULL)
+            cli_printf(stdout, "    %s\n", value->doc);
         return;
     }
-    if (table_is_open()) {
-        table_text(value->name);
-        table_text(pst_config_source_name(value->source));
-        table_append("%s", value->read_only ? ", read-only" : "");
-        table_text(value->value);
-        return;
-    }
-    cli_printf(stdout, "%s=%s  (%s%s)\n", value->name, value->value != NULL ? value->value : "",
-               pst_config_source_name(value->source), value->read_only ? ", read-only" : "");
-    if (configs->docs && value->doc != NULL)
-        cli_printf(stdout, "    %s\n", value->doc);
+    table_text(value->name);
+    table_text(source);
+    table_append("%s", note);
+    table_text(value->value);
+    json_put_bool(table_json(), "read_only", value->read_only);
+    json_put_bool(table_json(), "sensitive", value->sensitive);
+    table_end_row();
 }
 
 static bool is_named(const struct configs *configs, const char *name)
@@ -156,8 +150,7 @@ static int configs_describe(void *arg)
                   found->count == 0 ? "no response" : found->resources[0].text);
         code = CLI_FAILED;
     }
-    if (!configs->docs)
-        table_begin(&configs->cli, "SETTING,SOURCE,VALUE");
+    table_begin(&configs->cli, "*SETTING:name,SOURCE:source,VALUE:value");
     for (size_t i = 0; code == CLI_OK && i < found->resources[0].value_count; i++) {
         const struct pst_config_value *value = &found->resources[0].values[i];
 

@@ -1,6 +1,5 @@
 /* penstock du: the disk usage of topics, as brokers report it or as measured in data directories. */
 #include "client/cli/du.h"
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
 
@@ -21,16 +20,13 @@ static const char usage[] =
     "       penstock du -d DIRECTORY [OPTION]... [TOPIC]...\n"
     "       penstock du -l [OPTION]...\n"
     "\n"
-    "Shows the size of each topic's records as the brokers report it, largest last.  With -d it measures "
-    "the\n"
-    "files of a Penstock or Apache Kafka data directory instead, including indexes, space that is allocated\n"
-    "ahead, and files that await deletion.\n"
-    "\"mapped\" counts busy partitions that the broker writes through mapped memory.  -q omits the total.\n"
-    "The first column is the size on the brokers' disks.  A tiered or backed-up topic also shows its size in "
-    "the\n"
-    "bucket, and the size of the sealed segments that wait for their upload.\n"
-    "\"already deleted\" is the part of the size that deleted records hold until their segments are "
-    "removed.\n"
+    "Shows the size of each topic's records as the brokers report it, largest last.  With -d it measures\n"
+    "the files of a Penstock or Apache Kafka data directory instead, including indexes, space that is\n"
+    "allocated ahead, and files that await deletion.  These columns appear where they are needed:\n"
+    "  MAPPED     busy partitions that the broker writes through mapped memory\n"
+    "  DELETED    the part of the size that deleted records hold until their segments are removed\n"
+    "  IN BUCKET  the size of a tiered or backed-up topic in the bucket; SIZE is on the brokers' disks\n"
+    "  TO UPLOAD  the size of the sealed segments that wait for their upload\n"
     "Under a disk limit, the last lines show its use, and how far back the records reach.\n";
 
 static const char examples[] = "  penstock du\n"
@@ -269,38 +265,6 @@ static int by_size(const void *left, const void *right)
     return strcmp(a->name, b->name);
 }
 
-static void print_du_size(bool whole_bytes, uint64_t bytes, bool is_padded)
-{
-    static const char *const units[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-    double size = (double)bytes;
-    unsigned unit = 0;
-
-    if (whole_bytes) {
-        printf("%*llu", is_padded ? 15 : 0, (unsigned long long)bytes);
-        return;
-    }
-    for (; size >= 999.5 && unit < 6; unit++)
-        size /= 1000;
-    printf("%*.*f %-*s", is_padded ? 5 : 0, unit == 0 || size >= 99.5 ? 0 : 1, size, is_padded ? 2 : 0,
-           units[unit]);
-}
-
-void du_print_size(bool whole_bytes, uint64_t bytes)
-{
-    print_du_size(whole_bytes, bytes, true);
-}
-
-void du_print_labelled(const char *label, bool whole_bytes, uint64_t bytes)
-{
-    char text[UNITS_TEXT_BYTES];
-
-    fputs(label, stdout);
-    if (!whole_bytes && cli_screen_width(stdout) > 0)
-        fputs(units_format_size((int64_t)bytes, text), stdout);
-    else
-        print_du_size(whole_bytes, bytes, false);
-}
-
 void du_add_size_cell(bool whole_bytes, int64_t bytes)
 {
     (whole_bytes ? table_number : table_size)(bytes);
@@ -311,57 +275,11 @@ static bool has_remote_sizes(const struct du_row *row)
     return row->is_remote_unknown || row->remote_bytes > 0 || row->backlog_bytes > 0;
 }
 
-/* Scripts may rely on the padding of these sizes. */
-static void print_du_field(const struct du *du, const char *label, uint64_t bytes)
+static void add_du_row(const struct du *du, const struct du_row *row, const struct du_row *total)
 {
-    printf("  %s: ", label);
-    du_print_size(du->whole_bytes, bytes);
-}
+    int64_t remote_bytes = row->is_remote_unknown ? -1 : (int64_t)row->remote_bytes;
+    struct buf *json = table_json();
 
-static void print_remote_sizes(const struct du *du, const struct du_row *row)
-{
-    if (row->is_remote_unknown) {
-        fputs("  in the bucket: unknown (see `penstock cluster status`)", stdout);
-    } else if (row->remote_bytes > 0) {
-        print_du_field(du, "in the bucket", row->remote_bytes);
-    }
-    if (row->backlog_bytes > 0)
-        print_du_field(du, "to upload", row->backlog_bytes);
-}
-
-static void print_du_row(const struct du *du, const struct du_row *row)
-{
-    if (du->cli.json) {
-        struct buf *json = json_line_begin();
-
-        json_put_text(json, du->by_partition ? "partition" : "topic", str_of(row->name));
-        json_put_number(json, "bytes", (int64_t)row->bytes);
-        json_put_number(json, "partitions", (int64_t)row->partitions);
-        if (du->directory_count == 0)
-            json_put_number(json, "mapped", (int64_t)row->mapped);
-        if (row->deleted_bytes > 0)
-            json_put_number(json, "deleted_bytes", (int64_t)row->deleted_bytes);
-        if (has_remote_sizes(row)) {
-            json_put_known(json, "remote_bytes", row->is_remote_unknown ? -1 : (int64_t)row->remote_bytes);
-            json_put_number(json, "backlog_bytes", (int64_t)row->backlog_bytes);
-        }
-        json_line_end(stdout);
-        return;
-    }
-    du_print_size(du->whole_bytes, row->bytes);
-    cli_printf(stdout, "  %s", row->name);
-    if (row->partitions > 1)
-        printf("  (%llu partitions)", (unsigned long long)row->partitions);
-    if (row->mapped > 0)
-        printf("  %llu mapped", (unsigned long long)row->mapped);
-    if (row->deleted_bytes > 0)
-        print_du_field(du, "already deleted", row->deleted_bytes);
-    print_remote_sizes(du, row);
-    putchar('\n');
-}
-
-static void add_du_cells(const struct du *du, const struct du_row *row, const struct du_row *total)
-{
     table_text(row->name);
     du_add_size_cell(du->whole_bytes, (int64_t)row->bytes);
     if (!du->by_partition)
@@ -371,9 +289,20 @@ static void add_du_cells(const struct du *du, const struct du_row *row, const st
     if (total->deleted_bytes > 0)
         du_add_size_cell(du->whole_bytes, (int64_t)row->deleted_bytes);
     if (has_remote_sizes(total)) {
-        du_add_size_cell(du->whole_bytes, row->is_remote_unknown ? -1 : (int64_t)row->remote_bytes);
+        du_add_size_cell(du->whole_bytes, remote_bytes);
+        table_append("%s", row->is_remote_unknown ? "unknown" : "");
         du_add_size_cell(du->whole_bytes, (int64_t)row->backlog_bytes);
     }
+    json_put_number(json, "partitions", (int64_t)row->partitions);
+    if (du->directory_count == 0)
+        json_put_number(json, "mapped", (int64_t)row->mapped);
+    if (row->deleted_bytes > 0)
+        json_put_number(json, "deleted_bytes", (int64_t)row->deleted_bytes);
+    if (has_remote_sizes(row)) {
+        json_put_known(json, "remote_bytes", remote_bytes);
+        json_put_number(json, "backlog_bytes", (int64_t)row->backlog_bytes);
+    }
+    table_end_row();
 }
 
 /* The table has only the columns that some row needs. */
@@ -383,19 +312,15 @@ static void print_du_rows(const struct du *du, const struct du_row *total)
     char headings[128];
 
     snprintf(headings, sizeof headings, "%s%s%s%s",
-             du->by_partition ? "PARTITION,>SIZE" : "TOPIC,>SIZE,>PARTITIONS",
+             du->by_partition ? "*PARTITION:partition,>SIZE:bytes" : "*TOPIC:topic,>SIZE:bytes,>PARTITIONS",
              total->mapped > 0 ? ",>MAPPED" : "", total->deleted_bytes > 0 ? ",>DELETED" : "",
              has_remote_sizes(total) ? ",>IN BUCKET,>TO UPLOAD" : "");
     table_begin(&du->cli, headings);
-    for (size_t i = 0; i < du->count + has_total; i++) {
-        const struct du_row *row = i < du->count ? du->rows[i] : total;
-
-        if (table_is_open())
-            add_du_cells(du, row, total);
-        else
-            print_du_row(du, row);
-    }
+    for (size_t i = 0; i < du->count + has_total; i++)
+        add_du_row(du, i < du->count ? du->rows[i] : total, total);
     table_end();
+    if (total->is_remote_unknown && !du->cli.json && !du->cli.quiet)
+        puts("`penstock cluster status` says why a size in the bucket is unknown.");
 }
 
 /* Says so if the space that mapped partitions hold is large beside their records. */

@@ -4,10 +4,6 @@
 
 #include "client/cli/core/cli.h"
 
-/* Prints a size in a fixed-width column, as "1.2 GB" or in exact bytes. */
-void du_print_size(bool whole_bytes, uint64_t bytes);
-/* Prints `label` and then the size, without padding. */
-void du_print_labelled(const char *label, bool whole_bytes, uint64_t bytes);
 /* Prints a line for each directory that has a disk limit. */
 void du_print_limits(const struct pst_log_dirs *found, bool whole_bytes);
 /* Returns the exit status. */

@@ -1,5 +1,4 @@
 /* penstock du -l: the log directories of the brokers. */
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
 #include "client/cli/du.h"
@@ -29,6 +28,16 @@ static void print_history_age(int64_t from_ms)
     printf("; the records reach back %s", units_format_duration(age_ms - age_ms % step_ms, age));
 }
 
+static void print_labelled_size(const char *label, bool whole_bytes, int64_t bytes)
+{
+    char text[UNITS_TEXT_BYTES];
+
+    if (whole_bytes)
+        printf("%s%" PRId64, label, bytes);
+    else
+        printf("%s%s", label, units_format_size(bytes, text));
+}
+
 void du_print_limits(const struct pst_log_dirs *found, bool whole_bytes)
 {
     for (size_t i = 0; i < found->count; i++) {
@@ -37,52 +46,36 @@ void du_print_limits(const struct pst_log_dirs *found, bool whole_bytes)
         if (found->limits[i].limit_bytes <= 0 || dir->code != PST_ERR_NONE)
             continue;
         cli_printf(stdout, "broker %" PRId32 " %s", dir->broker, dir->path);
-        du_print_labelled(" uses ", whole_bytes, (uint64_t)sum_dir_bytes(dir));
-        du_print_labelled(" of its limit of ", whole_bytes, (uint64_t)found->limits[i].limit_bytes);
+        print_labelled_size(" uses ", whole_bytes, sum_dir_bytes(dir));
+        print_labelled_size(" of its limit of ", whole_bytes, found->limits[i].limit_bytes);
         if (found->limits[i].history_from_ms > 0)
             print_history_age(found->limits[i].history_from_ms);
         putchar('\n');
     }
 }
 
-static void print_dir_json(const struct pst_log_dir *dir, const struct pst_dir_limit *limit, bool cordoned,
-                           int64_t bytes)
+static void add_dir_row(const struct cli *cli, const struct pst_log_dirs *found, size_t index,
+                        bool whole_bytes)
 {
-    struct buf *json = json_line_begin();
+    const struct pst_log_dir *dir = &found->dirs[index];
+    const struct pst_dir_limit *limit = &found->limits[index];
+    struct buf *json = table_json();
 
-    json_put_number(json, "broker", dir->broker);
-    json_put_text(json, "dir", str_of(dir->path));
+    table_text(dir->path);
+    table_append("%s", found->cordoned[index] && !cli->quiet ? " (cordoned)" : "");
+    table_number(dir->broker);
+    du_add_size_cell(whole_bytes, sum_dir_bytes(dir));
+    du_add_size_cell(whole_bytes, dir->usable_bytes);
+    table_number((int64_t)dir->replica_count);
     json_put_bool(json, "online", dir->code == PST_ERR_NONE);
-    json_put_bool(json, "cordoned", cordoned);
-    json_put_number(json, "bytes", bytes);
-    json_put_number(json, "partitions", (int64_t)dir->replica_count);
+    json_put_bool(json, "cordoned", found->cordoned[index]);
     json_put_number(json, "total_bytes", dir->total_bytes);
     json_put_number(json, "usable_bytes", dir->usable_bytes);
     if (limit->limit_bytes > 0) {
         json_put_number(json, "limit_bytes", limit->limit_bytes);
         json_put_known(json, "history_from_ms", limit->history_from_ms > 0 ? limit->history_from_ms : -1);
     }
-    json_line_end(stdout);
-}
-
-static void print_dir(const struct pst_log_dir *dir, bool cordoned, int64_t bytes, bool whole_bytes)
-{
-    if (table_is_open()) {
-        table_text(dir->path);
-        table_append("%s", cordoned ? " (cordoned)" : "");
-        table_number(dir->broker);
-        du_add_size_cell(whole_bytes, bytes);
-        du_add_size_cell(whole_bytes, dir->usable_bytes);
-        table_number((int64_t)dir->replica_count);
-        return;
-    }
-    du_print_size(whole_bytes, (uint64_t)bytes);
-    if (dir->usable_bytes >= 0) {
-        fputs("  free ", stdout);
-        du_print_size(whole_bytes, (uint64_t)dir->usable_bytes);
-    }
-    cli_printf(stdout, "  broker %" PRId32 " %s  (%zu partitions)%s\n", dir->broker, dir->path,
-               dir->replica_count, cordoned ? "  cordoned" : "");
+    table_end_row();
 }
 
 int du_show_dirs(struct cli *cli, bool whole_bytes)
@@ -97,19 +90,16 @@ int du_show_dirs(struct cli *cli, bool whole_bytes)
         cli_report_error(cli, "describe log directories", &error);
         return CLI_FAILED;
     }
-    table_begin(cli, "DIRECTORY,>BROKER,>SIZE,>FREE,>PARTITIONS");
+    table_begin(cli, "*DIRECTORY:dir,>BROKER:broker,>SIZE:bytes,>FREE,>PARTITIONS:partitions");
     for (size_t i = 0; i < found->count; i++) {
         const struct pst_log_dir *dir = &found->dirs[i];
-        int64_t bytes = sum_dir_bytes(dir);
 
         if (dir->code != PST_ERR_NONE) {
             cli_error(cli, "broker %" PRId32 ", %s: %s", dir->broker, dir->path, pst_err_text(dir->code));
             code = CLI_FAILED;
         }
-        if (cli->json)
-            print_dir_json(dir, &found->limits[i], found->cordoned[i], bytes);
-        else if (dir->code == PST_ERR_NONE)
-            print_dir(dir, found->cordoned[i], bytes, whole_bytes);
+        if (cli->json || dir->code == PST_ERR_NONE)
+            add_dir_row(cli, found, i, whole_bytes);
     }
     table_end();
     if (!cli->json && !cli->quiet)

@@ -52,23 +52,17 @@ static const char main_examples[] = "\nExamples:\n"
                                     "  echo hello | penstock produce -t orders\n"
                                     "  penstock consume orders -o beginning -e\n";
 
-static void print_commands_by_task(FILE *out)
+/* The text fits a terminal of 80 by 24 characters. */
+static void print_help(FILE *out)
 {
+    fputs(MAIN_USAGE, out);
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
         if (command->task != NULL)
             fprintf(out, "\n%-21s%s", command->task, command->name);
         else
             fprintf(out, ", %s", command->name);
     }
-    fputc('\n', out);
-}
-
-/* The text fits a terminal of 80 by 24 characters. */
-static void print_help(FILE *out)
-{
-    fputs(MAIN_USAGE, out);
-    print_commands_by_task(out);
-    fputs("\n"
+    fputs("\n\n"
           "  -b HOST:PORT, --profile NAME   the broker (default: 127.0.0.1:9092)\n"
           "  -F FILE, -X KEY=VALUE          client settings, such as a login\n"
           "  -J, -q, -v                     print JSON, print less, print more\n"
@@ -80,22 +74,21 @@ static void print_help(FILE *out)
 }
 
 /* The manual pages and the completion scripts read this text. */
-static void print_long_help(bool shows_tasks)
+static void print_long_help(void)
 {
     puts(MAIN_USAGE
          "\nThe command line of the Penstock log broker; works with Apache Kafka as well.\n\nCommands:");
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++) {
-        if (shows_tasks && command->task != NULL)
+        if (command->task != NULL)
             printf(" %s\n", command->task);
         printf("  %-12s %s\n", command->name, command->summary);
     }
-    if (!shows_tasks)
-        print_commands_by_task(stdout);
     puts("\npenstock status is short for penstock cluster status, and penstock version for --version.\n"
          "\nOptions of every command:");
     cli_print_common_flags(stdout);
     puts("\nExit status: 0 on success, 1 on failure, 2 for a wrong command line, and 3 if mirror finds a "
-         "copy\nthat is only behind.");
+         "copy\n"
+         "that is only behind.");
     fputs("\n" MANUAL_PLACE, stdout);
     fputs(main_examples, stdout);
 }
@@ -152,13 +145,11 @@ static int run_help_command(int count, char **words)
         return command->run(
             3, (char *[]){words[0], count > 1 && words[1][0] != '-' ? words[1] : flag, flag, NULL});
     if (count > 0 && strcmp(words[0], "all") == 0)
-        print_long_help(true);
+        print_long_help();
     else if (count > 0 && words[0][0] != '-')
         return report_unknown_command(words[0]);
-    else if (isatty(STDOUT_FILENO))
+    else
         print_help(stdout);
-    else /* scripts expect one command on each line */
-        print_long_help(false);
     return CLI_OK;
 }
 

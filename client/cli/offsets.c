@@ -1,12 +1,10 @@
 /* penstock offsets shows the start and end offsets of partitions, or finds offsets by time. */
 #include "client/admin/admin_offsets.h"
 #include "client/cli/core/cli.h"
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
 #include "client/cli/core/when.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,49 +28,27 @@ static const struct cli_flag offsets_flags[] = {
      "followed by +02:00), -1h for an hour ago, or milliseconds since 1970"},
 };
 
-static void print_bounds(const struct offsets *offsets, const struct pst_offset_query *low,
-                         const struct pst_offset_query *high, const struct offset_gaps *gaps)
+static void add_bounds_row(const struct pst_offset_query *low, const struct pst_offset_query *high,
+                           const struct offset_gaps *gaps)
 {
-    if (offsets->cli.json) {
-        struct buf *json = json_line_begin();
-
-        json_put_text(json, "topic", str_of(low->topic));
-        json_put_number(json, "partition", low->partition);
-        json_put_number(json, "start", low->offset);
-        json_put_number(json, "end", high->offset);
-        json_line_end(stdout);
-    } else if (table_is_open()) {
-        table_text(low->topic);
-        table_number(low->partition);
-        table_number(low->offset);
-        table_number(high->offset);
-        table_number(offset_gaps_count_records(gaps, low->offset, high->offset));
-    } else {
-        cli_printf(stdout, "%s %d  start %" PRId64 "  end %" PRId64 "  records %" PRId64 "\n", low->topic,
-                   low->partition, low->offset, high->offset,
-                   offset_gaps_count_records(gaps, low->offset, high->offset));
-    }
+    table_text(low->topic);
+    table_number(low->partition);
+    table_number(low->offset);
+    table_number(high->offset);
+    table_number(offset_gaps_count_records(gaps, low->offset, high->offset));
+    table_end_row();
 }
 
-static void print_time(const struct offsets *offsets, const struct pst_offset_query *found)
+/* If there is no such record, JSON has Kafka's -1. */
+static void add_time_row(const struct pst_offset_query *found)
 {
-    if (offsets->cli.json) {
-        struct buf *json = json_line_begin();
-
-        json_put_text(json, "topic", str_of(found->topic));
-        json_put_number(json, "partition", found->partition);
-        json_put_number(json, "offset", found->offset);
-        json_put_number(json, "timestamp", found->record_timestamp_ms);
-        json_line_end(stdout);
-    } else if (table_is_open()) {
-        table_text(found->topic);
-        table_number(found->partition);
-        table_number(found->offset);
-        table_time(found->record_timestamp_ms);
-    } else {
-        cli_printf(stdout, "%s %d  offset %" PRId64 "  timestamp %" PRId64 "\n", found->topic,
-                   found->partition, found->offset, found->record_timestamp_ms);
-    }
+    table_text(found->topic);
+    table_number(found->partition);
+    table_number(found->offset);
+    table_time(found->record_timestamp_ms);
+    json_put_number(table_json(), "offset", found->offset);
+    json_put_number(table_json(), "timestamp", found->record_timestamp_ms);
+    table_end_row();
 }
 
 static bool read_time(const struct offsets *offsets, int64_t *ret)
@@ -124,7 +100,7 @@ static int show_topic(struct offsets *offsets, const char *topic, int64_t timest
         return CLI_FAILED;
     if (first >= count) {
         cli_error(&offsets->cli, "%s has %d partition%s, numbered from 0", topic, count,
-                  cli_plural(stderr, (uint64_t)count));
+                  cli_plural((uint64_t)count));
         return CLI_FAILED;
     }
     if (offsets->partition >= 0)
@@ -147,15 +123,12 @@ static int show_topic(struct offsets *offsets, const char *topic, int64_t timest
     }
     found = query_offsets(offsets, queries, (size_t)count, NULL) &&
             (offsets->time != NULL || query_offsets(offsets, queries + count, (size_t)count, gaps));
-    table_begin(&offsets->cli, offsets->time != NULL ? "TOPIC,>PARTITION,>OFFSET,TIME"
-                                                     : "TOPIC,>PARTITION,>START,>END,>RECORDS");
     for (int32_t i = 0; found && i < count; i++) {
         if (offsets->time != NULL)
-            print_time(offsets, &queries[i]);
+            add_time_row(&queries[i]);
         else
-            print_bounds(offsets, &queries[i], &queries[count + i], &gaps[i]);
+            add_bounds_row(&queries[i], &queries[count + i], &gaps[i]);
     }
-    table_end();
     free(gaps);
     free(queries);
     return found ? CLI_OK : CLI_FAILED;
@@ -172,8 +145,13 @@ static int show(struct offsets *offsets)
         return CLI_USAGE;
     if (!cli_connect(&offsets->cli))
         return CLI_FAILED;
+    table_begin(&offsets->cli,
+                offsets->time != NULL
+                    ? "TOPIC:topic,>PARTITION:partition,>OFFSET,TIME"
+                    : "TOPIC:topic,>PARTITION:partition,>START:start,>END:end,>RECORDS:records");
     for (int i = 0; i < offsets->cli.argc; i++)
         code |= show_topic(offsets, offsets->cli.argv[i], timestamp_ms);
+    table_end();
     return code;
 }
 

@@ -303,7 +303,7 @@ static bool assign_perf_consumer(struct perf *perf, int64_t where)
         return false;
     if (perf->partition >= count) {
         cli_error(&perf->cli, "%s has %d partition%s, numbered from 0", perf->topic, count,
-                  cli_plural(stderr, (uint64_t)count));
+                  cli_plural((uint64_t)count));
         return false;
     }
     if (perf->partition >= 0)

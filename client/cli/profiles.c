@@ -22,11 +22,9 @@ static const char usage[] =
     "       penstock profiles use (NAME | none)\n"
     "       penstock profiles delete NAME\n"
     "\n"
-    "A profile holds the address and the client settings of a cluster, in a file in ~/.config/penstock that "
-    "only\n"
-    "you can read.  Give secrets with -F, because other users can see a command line.\n"
-    "For Kerberos, set security.protocol and sasl.mechanism=GSSAPI, and run kinit or set "
-    "sasl.kerberos.keytab.\n"
+    "A profile holds the address and the client settings of a cluster, in a file in ~/.config/penstock\n"
+    "that only you can read.  Give secrets with -F, because other users can see a command line.  For\n"
+    "Kerberos, set security.protocol and sasl.mechanism=GSSAPI, and run kinit or set sasl.kerberos.keytab.\n"
     "\n"
     "--profile NAME selects a profile for one command.  A command without --profile, -b and -F uses\n"
     "$PENSTOCK_PROFILE, else $PENSTOCK_BROKER, else the profile that use has chosen.\n";
@@ -136,22 +134,6 @@ static int save_profile(void *arg)
     return is_saved ? CLI_OK : CLI_FAILED;
 }
 
-static void print_profile_name(const struct cli *cli, const char *name, bool is_current)
-{
-    if (cli->json) {
-        struct buf *json = json_line_begin();
-
-        json_put_text(json, "profile", str_of(name));
-        json_put_bool(json, "current", is_current);
-        json_line_end(stdout);
-    } else if (table_is_open()) {
-        table_text(name);
-        table_text(is_current ? "yes" : "no");
-    } else {
-        cli_printf(stdout, "%s%s\n", name, is_current ? "  current" : "");
-    }
-}
-
 /* Warns even with -q, because the next command would go to another cluster. */
 static void warn_of_overriding_variable(const struct cli *cli)
 {
@@ -174,13 +156,16 @@ static int list_profiles(void *arg)
         return report_profile_error(cli, path);
     if (count > 0)
         warn_of_overriding_variable(cli);
-    table_begin(cli, "PROFILE,CURRENT");
+    table_begin(cli, "*PROFILE:profile,CURRENT");
     for (int i = 0; i < count; i++) {
         char *name = entries[i]->d_name, *suffix = strrchr(name, '.');
 
         if (suffix != NULL && strcmp(suffix, PROFILE_SUFFIX) == 0) {
             *suffix = '\0';
-            print_profile_name(cli, name, str_equal_text(current, name));
+            table_text(name);
+            table_text(str_equal_text(current, name) ? "yes" : "no");
+            json_put_bool(table_json(), "current", str_equal_text(current, name));
+            table_end_row();
         }
         free(entries[i]);
     }

@@ -3,6 +3,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 
 #include <inttypes.h>
@@ -16,9 +17,8 @@ static const char usage[] =
     "       penstock transactions abort ID... [--execute]\n"
     "       penstock transactions hanging [TOPIC]... [--older-than DURATION] [--execute]\n"
     "\n"
-    "An open transaction holds back all later records of its partitions from read_committed consumers.  ID "
-    "is\n"
-    "a transactional.id.  abort also fences the producer, which must then be restarted.\n"
+    "An open transaction holds back all later records of its partitions from read_committed consumers.\n"
+    "ID is a transactional.id.  abort also fences the producer, which must then be restarted.\n"
     "\n"
     "hanging finds transactions that are open in a partition although no coordinator knows them, and aborts\n"
     "them with --execute.  Run it as a user who may describe every transactional id.\n";
@@ -78,18 +78,6 @@ static const struct pst_transaction_info *fetch_transaction(const struct cli *cl
     return info;
 }
 
-static struct buf *begin_transaction_json(const char *id, const char *state, int64_t producer_id,
-                                          int32_t coordinator)
-{
-    struct buf *json = json_line_begin();
-
-    json_put_text(json, "transactional_id", str_of(id));
-    json_put_text(json, "state", str_of(state));
-    json_put_number(json, "producer_id", producer_id);
-    json_put_number(json, "coordinator", coordinator);
-    return json;
-}
-
 static int transactions_list(void *arg)
 {
     struct transactions *command = arg;
@@ -99,25 +87,19 @@ static int transactions_list(void *arg)
 
     if (list == NULL)
         return CLI_FAILED;
-    table_begin(cli, "TRANSACTIONAL-ID,STATE,>PRODUCER,>COORDINATOR");
+    table_begin(
+        cli, "*TRANSACTIONAL-ID:transactional_id,STATE:state,>PRODUCER:producer_id,>COORDINATOR:coordinator");
     for (size_t i = 0; i < list->count; i++) {
         const struct pst_transaction_listing *item = &list->transactions[i];
 
         if (!command->all && !is_open_state(item->state))
             continue;
         shown++;
-        if (cli->json) {
-            begin_transaction_json(item->transactional_id, item->state, item->producer_id, item->coordinator);
-            json_line_end(stdout);
-        } else if (table_is_open()) {
-            table_text(item->transactional_id);
-            table_text(item->state);
-            table_number(item->producer_id);
-            table_number(item->coordinator);
-        } else {
-            cli_printf(stdout, "%-32s %-15s producer %" PRId64 "  coordinator %d\n", item->transactional_id,
-                       item->state, item->producer_id, item->coordinator);
-        }
+        table_text(item->transactional_id);
+        table_text(item->state);
+        table_number(item->producer_id);
+        table_number(item->coordinator);
+        table_end_row();
     }
     table_end();
     if (shown == 0)
@@ -127,50 +109,33 @@ static int transactions_list(void *arg)
     return CLI_OK;
 }
 
-static void print_transaction_table(const char *id, const struct pst_transaction_info *info)
+static void print_transaction(const struct cli *cli, const char *id, const struct pst_transaction_info *info)
 {
+    int64_t started_ms = is_open_state(info->state) ? info->started_ms : -1;
+    struct buf *json;
+
+    table_begin(cli, "TRANSACTIONAL-ID:transactional_id,STATE:state,>OPEN FOR:open_ms,>TIMEOUT:timeout_ms,"
+                     ">PRODUCER:producer_id,>EPOCH:producer_epoch,>COORDINATOR:coordinator");
     table_text(id);
     table_text(info->state);
-    table_age(is_open_state(info->state) && info->started_ms >= 0
-                  ? clock_wall_ms(&real_clock) - info->started_ms
-                  : -1);
+    table_age(started_ms < 0 ? -1 : max_i64(clock_wall_ms(&real_clock) - started_ms, 0));
     table_age(info->timeout_ms);
     table_number(info->producer_id);
     table_number(info->producer_epoch);
     table_number(info->coordinator);
-    table_end();
-}
-
-static void print_transaction(const struct cli *cli, const char *id, const struct pst_transaction_info *info)
-{
-    char age[UNITS_TEXT_BYTES], timeout[UNITS_TEXT_BYTES];
-    bool is_open = is_open_state(info->state);
-
-    if (cli->json) {
-        struct buf *json = begin_transaction_json(id, info->state, info->producer_id, info->coordinator);
-
-        json_put_number(json, "producer_epoch", info->producer_epoch);
-        json_put_number(json, "timeout_ms", info->timeout_ms);
-        json_put_known(json, "started_ms", is_open ? info->started_ms : -1);
-        json_open(json, "partitions", '[');
-        for (size_t i = 0; i < info->partition_count; i++) {
-            json_open(json, NULL, '{');
-            json_put_text(json, "topic", str_of(info->partitions[i].topic));
-            json_put_number(json, "partition", info->partitions[i].partition);
-            json_close(json, '}');
-        }
-        json_close(json, ']');
-        json_line_end(stdout);
-        return;
+    json = table_json();
+    json_put_known(json, "started_ms", started_ms);
+    json_open(json, "partitions", '[');
+    for (size_t i = 0; i < info->partition_count; i++) {
+        json_open(json, NULL, '{');
+        json_put_text(json, "topic", str_of(info->partitions[i].topic));
+        json_put_number(json, "partition", info->partitions[i].partition);
+        json_close(json, '}');
     }
-    if (table_begin(cli, "TRANSACTIONAL-ID,STATE,>OPEN FOR,>TIMEOUT,>PRODUCER,>EPOCH,>COORDINATOR"))
-        print_transaction_table(id, info);
-    else
-        cli_printf(stdout, "%s  %s%s%s  timeout %s  producer %" PRId64 "  epoch %d  coordinator %d\n", id,
-                   info->state, is_open ? " for " : "", is_open ? format_age(info->started_ms, age) : "",
-                   units_format_duration(info->timeout_ms, timeout), info->producer_id, info->producer_epoch,
-                   info->coordinator);
-    for (size_t i = 0; i < info->partition_count; i++)
+    json_close(json, ']');
+    table_end_row();
+    table_end();
+    for (size_t i = 0; i < info->partition_count && !cli->json; i++)
         cli_printf(stdout, "  %s %d\n", info->partitions[i].topic, info->partitions[i].partition);
 }
 

@@ -17,7 +17,7 @@ _penstock_names()
     [[ $line =~ \ (-F\ *|--(command-)?config[=\ ]\ *)([^\ =]+)(\ |$) ]] && at+=(-F "${BASH_REMATCH[3]}")
     [[ $line =~ \ --profile[=\ ]\ *([^\ ]+)\  ]] && at+=(--profile "${BASH_REMATCH[1]}")
     [[ $1 == schemas && $line =~ \ (-r\ *|--registry[=\ ]\ *)([^\ ]+) ]] && at+=(-r "${BASH_REMATCH[2]}")
-    timeout 2 "$program" "$1" list -q "${at[@]}" 2>/dev/null | sed -E 's/ +[A-Za-z]*$//' # drop a group's state
+    timeout 2 "$program" "$1" list -q "${at[@]}" 2>/dev/null
 }
 
 # Prints the words of the line that begins with $1 in the help of "acls".

@@ -23,11 +23,10 @@ static const char usage[] =
     "Works on a bucket without a broker.  URL is the brokers' penstock.tier.url: s3://BUCKET/PREFIX or\n"
     "file:///PATH.\n"
     "\n"
-    "describe prints each broker's last round, which is called its head, and each partition's offsets, "
-    "size,\n"
-    "and up to when it is complete.  It notices missing objects.  verify also downloads all records, and\n"
-    "compares their checksums.  Both only read.  They exit with 1 if anything is missing or damaged, and\n"
-    "with -q they print only that.\n"
+    "describe prints each broker's last round, which is called its head, and each partition's offsets,\n"
+    "size, and up to when it is complete.  It notices missing objects.  verify also downloads all records,\n"
+    "and compares their checksums.  Both only read.  They exit with 1 if anything is missing or damaged,\n"
+    "and with -q they print only that.\n"
     "\n"
     "forget gives up the head of a discarded clone or disk, whose objects then expire.  Separate several\n"
     "heads with commas.\n"
@@ -88,7 +87,7 @@ static void print_bucket_summary(const struct bucket_command *command, enum hist
         json_line_end(stdout);
     } else if (!command->cli.quiet) {
         printf("%s %zu partition%s with %s", depth == HISTORY_ALL ? "verified" : "listed", histories->count,
-               cli_plural(stdout, histories->count),
+               cli_plural(histories->count),
                units_format_size(histories->object_bytes + histories->copy_bytes, size));
         if (problem_count > 0 || !(command->lacks_first_backup || command->has_backup_ended))
             printf("; %zu have problems", problem_count);

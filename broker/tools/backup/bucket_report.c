@@ -22,14 +22,6 @@ struct buf *bucket_report_line(const char *type)
     return json;
 }
 
-static void put_bucket_time(struct buf *json, const char *name, int64_t time_ms)
-{
-    if (time_ms < 0)
-        json_put_text(json, name, str_null());
-    else
-        json_put_number(json, name, time_ms);
-}
-
 struct buf *bucket_report_position(struct str group, struct str topic, int32_t partition, int64_t offset)
 {
     struct buf *json = bucket_report_line("position");
@@ -53,36 +45,25 @@ struct reported_head {
     int64_t last_ms;
 };
 
-static void print_reported_head(const struct cli *cli, const struct reported_head *head)
+static void add_round_time(const char *field, int64_t time_ms)
 {
-    char first[ROUND_TIME_BYTES], last[ROUND_TIME_BYTES];
-    struct buf *json;
+    char text[ROUND_TIME_BYTES];
 
-    if (table_is_open()) {
-        table_text(head->id.text);
-        table_text(head->state);
-        table_number(head->node_id);
-        table_number((int64_t)head->round_count);
-        table_text(bucket_round_time(head->first_ms, first));
-        table_text(bucket_round_time(head->last_ms, last));
-        table_text(head->host);
-        return;
-    }
-    if (!cli->json) {
-        cli_printf(stdout, "%-23s  %-8s  %6" PRId64 "  %6zu  %-24s  %-24s  %s\n", head->id.text, head->state,
-                   head->node_id, head->round_count, bucket_round_time(head->first_ms, first),
-                   bucket_round_time(head->last_ms, last), head->host != NULL ? head->host : "unknown");
-        return;
-    }
-    json = bucket_report_line("head");
-    json_put_text(json, "id", str_of(head->id.text));
-    json_put_text(json, "state", str_of(head->state));
-    json_put_number(json, "broker", head->node_id);
-    json_put_text(json, "host", str_of(head->host));
-    json_put_number(json, "rounds", (int64_t)head->round_count);
-    put_bucket_time(json, "firstTime", head->first_ms);
-    put_bucket_time(json, "lastTime", head->last_ms);
-    json_line_end(stdout);
+    table_text(bucket_round_time(time_ms, text));
+    json_put_known(table_json(), field, time_ms);
+}
+
+static void add_head_row(const struct reported_head *head)
+{
+    json_put_text(table_json(), "type", str_of("head"));
+    table_text(head->id.text);
+    table_text(head->state);
+    table_number(head->node_id);
+    table_number((int64_t)head->round_count);
+    add_round_time("firstTime", head->first_ms);
+    add_round_time("lastTime", head->last_ms);
+    table_text(head->host);
+    table_end_row();
 }
 
 static const char *state_of_series(const struct manifest_index *index, const struct manifest_series *series)
@@ -112,27 +93,25 @@ static bool print_series_head(const struct bucket_contents *bucket, const struct
     if (rounds == NULL)
         return bucket_lacks_memory(bucket);
     head.first_ms = head.round_count > 0 ? rounds[head.round_count - 1].time_ms : -1;
-    print_reported_head(bucket->cli, &head);
+    add_head_row(&head);
     free(rounds);
     return true;
 }
 
 bool bucket_report_heads(const struct bucket_contents *bucket)
 {
-    if (!bucket->cli->json && !table_begin(bucket->cli, "HEAD,STATE,>BROKER,>ROUNDS,FIRST,LAST,HOST"))
-        printf("%-23s  %-8s  %6s  %6s  %-24s  %-24s  %s\n", "HEAD", "STATE", "BROKER", "ROUNDS", "FIRST",
-               "LAST", "HOST");
+    table_begin(bucket->cli, "HEAD:id,STATE:state,>BROKER:broker,>ROUNDS:rounds,FIRST,LAST,HOST:host");
     for (size_t i = 0; i < bucket->legacy.count; i++) {
         const struct backup_version *version = &bucket->legacy.objects[i].object.version;
 
         if (legacy_is_head(&bucket->legacy, &bucket->legacy.objects[i]))
-            print_reported_head(bucket->cli, &(struct reported_head){.id = legacy_head_id(version),
-                                                                     .state = "legacy",
-                                                                     .host = NULL,
-                                                                     .node_id = version->node_id,
-                                                                     .round_count = 1,
-                                                                     .first_ms = version->time_ms,
-                                                                     .last_ms = version->time_ms});
+            add_head_row(&(struct reported_head){.id = legacy_head_id(version),
+                                                 .state = "legacy",
+                                                 .host = NULL,
+                                                 .node_id = version->node_id,
+                                                 .round_count = 1,
+                                                 .first_ms = version->time_ms,
+                                                 .last_ms = version->time_ms});
     }
     for (size_t i = 0; i < bucket->index.series_count; i++) {
         const struct manifest_series *series = &bucket->index.series[i];
@@ -153,30 +132,16 @@ static const struct manifest_header *header_of_name(const struct bucket_contents
     return &manifest_index_series_of(&bucket->index, name->id)->header;
 }
 
-static void print_reported_round(const struct bucket_contents *bucket, const struct manifest_name *name)
+static void add_round_row(const struct bucket_contents *bucket, const struct manifest_name *name)
 {
     const struct manifest_header *header = header_of_name(bucket, name);
-    char when[ROUND_TIME_BYTES];
-    struct buf *json;
 
-    if (table_is_open()) {
-        table_text(run_id_text(name->id).text);
-        table_number(header->node_id);
-        table_text(bucket_round_time(name->time_ms, when));
-        table_text(header->host);
-        return;
-    }
-    if (!bucket->cli->json) {
-        cli_printf(stdout, "%-23s  %6d  %-24s  %s\n", run_id_text(name->id).text, header->node_id,
-                   bucket_round_time(name->time_ms, when), header->host);
-        return;
-    }
-    json = bucket_report_line("round");
-    json_put_text(json, "id", str_of(run_id_text(name->id).text));
-    json_put_number(json, "broker", header->node_id);
-    json_put_text(json, "host", str_of(header->host));
-    put_bucket_time(json, "time", name->time_ms);
-    json_line_end(stdout);
+    json_put_text(table_json(), "type", str_of("round"));
+    table_text(run_id_text(name->id).text);
+    table_number(header->node_id);
+    add_round_time("time", name->time_ms);
+    table_text(header->host);
+    table_end_row();
 }
 
 /* Each broker's rounds expire on their own. Returns whether some peer of this round has only later ones.
@@ -214,10 +179,9 @@ bool bucket_report_rounds(const struct bucket_contents *bucket)
             "the list leaves out %zu of the oldest rounds, from %s on, because another broker has no round "
             "of their time; restoring one may need --accept-loss",
             count - listed_count, bucket_round_time(rounds[count - 1].time_ms, when));
-    if (!bucket->cli->json && !table_begin(bucket->cli, "ROUND,>BROKER,TIME,HOST"))
-        printf("%-23s  %6s  %-24s  %s\n", "ROUND", "BROKER", "TIME", "HOST");
+    table_begin(bucket->cli, "ROUND:id,>BROKER:broker,TIME,HOST:host");
     while (listed_count > 0)
-        print_reported_round(bucket, &rounds[--listed_count]);
+        add_round_row(bucket, &rounds[--listed_count]);
     table_end();
     if (!bucket->cli->json)
         putchar('\n');
@@ -278,7 +242,7 @@ static void print_history_json(const struct partition_history *history)
     json_put_number(json, "startOffset", history->start);
     json_put_number(json, "endOffset", history->end);
     json_put_number(json, "bytes", history->object_bytes + history->copy_bytes);
-    put_bucket_time(json, "completeUpTo", history->complete_ms);
+    json_put_known(json, "completeUpTo", history->complete_ms);
     json_put_bool(json, "isFinal", history->is_final);
     json_put_bool(json, "isUnfinished", history->is_unfinished);
     json_put_number(json, "divergedObjects", (int64_t)history->diverged_count);
@@ -290,42 +254,29 @@ static void print_history_json(const struct partition_history *history)
     json_line_end(stdout);
 }
 
-static void print_history_row(const struct partition_history *history, int name_width)
+static void add_history_row(const struct partition_history *history)
 {
-    char size[UNITS_TEXT_BYTES], when[WHEN_TEXT_BYTES];
-
-    if (table_is_open()) {
-        table_text(history->topic->name);
-        table_number(history->index);
-        table_number(history->start);
-        table_number(history->end);
-        table_size(history->object_bytes + history->copy_bytes);
-        table_time(history->complete_ms);
-        table_append("%s", history->is_final ? " (clean stop)" : "");
-        return;
-    }
-    cli_printf(stdout, "%-*s  %9d  %12" PRId64 "  %12" PRId64 "  %9s  %s%s\n", name_width,
-               history->topic->name, history->index, history->start, history->end,
-               units_format_size(history->object_bytes + history->copy_bytes, size),
-               when_format(history->complete_ms, "unknown", when), history->is_final ? " (clean stop)" : "");
+    table_text(history->topic->name);
+    table_number(history->index);
+    table_number(history->start);
+    table_number(history->end);
+    table_size(history->object_bytes + history->copy_bytes);
+    table_time(history->complete_ms);
+    table_append("%s%s", history->complete_ms < 0 ? "unknown" : "", history->is_final ? " (clean stop)" : "");
+    table_end_row();
 }
 
 static void print_history_table(const struct bucket_contents *bucket,
                                 const struct bucket_histories *histories)
 {
     char when[WHEN_TEXT_BYTES];
-    int width = sizeof "TOPIC" - 1;
 
-    for (size_t i = 0; i < histories->count; i++)
-        width = (int)max_i64(width, (int64_t)strlen(histories->at[i].topic->name));
     cli_printf(stdout, "cluster %s, generation %" PRId64 ", metadata backed up: %s\n", bucket->cluster_id,
                bucket->generation, when_format(backed_up_metadata_ms(bucket), "never", when));
-    if (!table_begin(bucket->cli, "TOPIC,>PARTITION,>START,>END,>SIZE,COMPLETE UP TO"))
-        printf("%-*s  %9s  %12s  %12s  %9s  %s\n", width, "TOPIC", "PARTITION", "START", "END", "SIZE",
-               "COMPLETE UP TO");
+    table_begin(bucket->cli, "TOPIC,>PARTITION,>START,>END,>SIZE,COMPLETE UP TO");
     for (size_t i = 0; i < histories->count; i++)
         if (histories->at[i].end > 0 || !metadata_name_is_internal(str_of(histories->at[i].topic->name)))
-            print_history_row(&histories->at[i], width);
+            add_history_row(&histories->at[i]);
     table_end();
 }
 
@@ -380,7 +331,7 @@ struct buf *bucket_report_summary(const struct bucket_contents *bucket,
 
     json_put_text(json, "cluster", str_of(bucket->cluster_id));
     json_put_number(json, "generation", bucket->generation);
-    put_bucket_time(json, "metadataTime", backed_up_metadata_ms(bucket));
+    json_put_known(json, "metadataTime", backed_up_metadata_ms(bucket));
     json_put_bool(json, "isOneMoment", bucket_is_one_moment(bucket) && histories->damaged_count == 0);
     json_put_number(json, "partitions", (int64_t)histories->count);
     json_put_number(json, "damagedPartitions", (int64_t)histories->damaged_count);

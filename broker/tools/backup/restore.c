@@ -321,7 +321,7 @@ static void print_restore_result(const struct restore *restore)
         return;
     cli_printf(stdout, "%s %zu partition%s: %s on the disk, %s only in the bucket\n",
                restore->cli.dry_run ? "would restore" : "restored", restore->histories.count,
-               cli_plural(stdout, restore->histories.count),
+               cli_plural(restore->histories.count),
                units_format_size(restore->histories.copy_bytes + downloaded_bytes, local),
                units_format_size(restore->histories.object_bytes - downloaded_bytes, remote));
     if (restore->histories.object_bytes > downloaded_bytes)

@@ -230,9 +230,8 @@ static void print_promotion_steps(const struct promotion *promotion, bool dry_ru
 {
     cli_printf(stdout, "%s %s: %zu topic%s with %zu partition%s, users, ACLs, quotas and settings\n",
                dry_run ? "would write" : "wrote", promotion->file, metadata_topic_count(promotion->image),
-               cli_plural(stdout, metadata_topic_count(promotion->image)),
-               metadata_partition_total(promotion->image),
-               cli_plural(stdout, metadata_partition_total(promotion->image)));
+               cli_plural(metadata_topic_count(promotion->image)), metadata_partition_total(promotion->image),
+               cli_plural(metadata_partition_total(promotion->image)));
     cli_printf(stdout, "%s %s to %s\n", dry_run ? "would move" : "moved", promotion->log, promotion->kept);
     if (promotion->request->nodes == NULL && promotion->request->controllers == NULL)
         puts("In these steps, host1 to host3 stand for your machines; --nodes names them.");

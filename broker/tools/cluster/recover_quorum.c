@@ -264,12 +264,12 @@ static void print_recovery_steps(const struct quorum_recovery *recovery, bool dr
 {
     const struct metadata_source *newest = &recovery->newest;
 
-    cli_printf(
-        stdout,
-        "%s %s/" NEW_QUORUM_DIR ": %zu topic%s with %zu partition%s, users, ACLs, quotas and settings\n",
-        dry_run ? "would write" : "wrote", recovery->controller, metadata_topic_count(newest->image),
-        cli_plural(stdout, metadata_topic_count(newest->image)), metadata_partition_total(newest->image),
-        cli_plural(stdout, metadata_partition_total(newest->image)));
+    cli_printf(stdout,
+               "%s %s/" NEW_QUORUM_DIR
+               ": %zu topic%s with %zu partition%s, users, ACLs, quotas and settings\n",
+               dry_run ? "would write" : "wrote", recovery->controller, metadata_topic_count(newest->image),
+               cli_plural(metadata_topic_count(newest->image)), metadata_partition_total(newest->image),
+               cli_plural(metadata_partition_total(newest->image)));
     if (!dry_run)
         puts("Run this command on each other node that still has data, and then start all nodes.\n"
              "The node with the newest metadata founds the quorum.  To undo this before then, delete that "

@@ -186,7 +186,7 @@ int recover_predict_start(struct recover *recover)
     cli_progress_end(&recover->progress);
     if (forecast.partitions > 0 && !recover->cli.json && !recover->cli.quiet)
         printf("%u partition%s: %u unchanged, %u to repair, %u to refuse; %lld bytes to truncate\n",
-               forecast.partitions, cli_plural(stdout, forecast.partitions),
+               forecast.partitions, cli_plural(forecast.partitions),
                forecast.partitions - forecast.changed - forecast.refused, forecast.changed, forecast.refused,
                (long long)forecast.truncated_bytes);
     if (forecast.has_damage || forecast.refused > 0)

@@ -22,8 +22,8 @@ static const char usage[] =
     "           queue stands for the topics and the group of a queue\n"
     "NAME       '*' is every name\n"
     "\n"
-    "A deny overrides every allow.  With -q or in a pipe, list prints ACLs in the form that allow and deny\n"
-    "accept.  check shows which ACL decides, and exits with 1 if access is denied.\n";
+    "A deny overrides every allow.  With -q, list prints ACLs in the form that allow and deny accept.\n"
+    "check shows which ACL decides, and exits with 1 if access is denied.\n";
 
 static const char examples[] =
     "  penstock acls allow alice read topic orders -G billing\n"
@@ -60,8 +60,9 @@ static void print_acl_outcome(const struct acls *acls, const char *outcome, cons
         if (outcome != NULL)
             json_put_text(json, "outcome", str_of(outcome));
         json_line_end(stdout);
-    } else if (table_is_open()) {
+    } else if (outcome == NULL && !acls->cli.quiet) {
         acl_add_cells(acl);
+        table_end_row();
     } else {
         if (outcome != NULL)
             printf("%s: ", outcome);

@@ -105,6 +105,7 @@ static void print_entity(const struct pst_quota_entity *entity)
             between = ", ";
         }
     }
+    putchar('\n');
 }
 
 static void print_quotas_json(const struct pst_quota_entry *entry)
@@ -129,16 +130,8 @@ static void add_quota_rows(const struct pst_quota_entry *entry)
         table_text(entry->quotas[i].key);
         table_text(NULL);
         table_append("%.15g", entry->quotas[i].value);
+        table_end_row();
     }
-}
-
-static void print_quotas(const struct pst_quota_entry *entry)
-{
-    print_entity(&entry->entity);
-    putchar(' ');
-    for (size_t i = 0; i < entry->quota_count; i++)
-        cli_printf(stdout, " %s=%.15g", entry->quotas[i].key, entry->quotas[i].value);
-    putchar('\n');
 }
 
 /* ---- arguments ---- */
@@ -272,7 +265,6 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     } else if (code == CLI_OK && !quotas->cli.quiet) {
         printf("%s ", outcome);
         print_entity(&quotas->entity);
-        putchar('\n');
     }
     pst_result_free(own);
     free(changes);
@@ -313,10 +305,12 @@ static int list_quotas(void *arg)
         return CLI_FAILED;
     }
     table_begin(&quotas->cli, "USER,CLIENT,IP,QUOTA,>VALUE");
-    for (size_t i = 0; i < found->count; i++)
-        (quotas->cli.json  ? print_quotas_json
-         : table_is_open() ? add_quota_rows
-                           : print_quotas)(&found->entries[i]);
+    for (size_t i = 0; i < found->count; i++) {
+        if (cli_lists_names(&quotas->cli))
+            print_entity(&found->entries[i].entity);
+        else
+            (quotas->cli.json ? print_quotas_json : add_quota_rows)(&found->entries[i]);
+    }
     table_end();
     if (found->count == 0)
         cli_hint(&quotas->cli, "no quotas found");

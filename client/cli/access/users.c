@@ -21,15 +21,11 @@ static const char usage[] =
     "       penstock users list [USER]...\n"
     "       penstock users delete USER...\n"
     "\n"
-    "Users authenticate with SCRAM, so the password is never sent or stored.  create prompts for the "
-    "password "
-    "at\n"
-    "a terminal.  Scripts pass it on standard input, in PENSTOCK_PASSWORD or in a file.\n"
-    "With -q, list prints only the names.\n"
+    "Users authenticate with SCRAM, so the password is never sent or stored.  At a terminal, create prompts\n"
+    "for the password.  Scripts pass it on standard input, in PENSTOCK_PASSWORD or in a file.\n"
     "\n"
-    "delete removes only the password.  The user's ACLs stay, so the filtered topics, delay topics and "
-    "dead\n"
-    "letters that the user has set up go on.  To stop them, also run: penstock acls delete USER\n";
+    "delete removes only the password.  The user's ACLs stay, so the filtered topics, delay topics and\n"
+    "dead letters that the user has set up go on.  To stop them, also run: penstock acls delete USER\n";
 
 static const char examples[] = "  echo 'correct horse' | penstock users create alice\n"
                                "  penstock users list\n"
@@ -357,41 +353,24 @@ static int delete_users(void *arg)
     return code;
 }
 
-static void print_user_json(const struct pst_user *user)
+static void add_user_row(const struct pst_user *user)
 {
-    struct buf *json = json_line_begin();
+    struct buf *json = table_json();
 
-    json_put_text(json, "user", str_of(user->name));
+    table_text(user->name);
+    table_text(NULL);
     json_open(json, "mechanisms", '[');
     for (size_t i = 0; i < user->credential_count; i++) {
+        const char *mechanism = pst_scram_name(user->credentials[i].mechanism);
+
+        table_append("%s%s (%d)", i > 0 ? ", " : "", mechanism, user->credentials[i].iterations);
         json_open(json, NULL, '{');
-        json_put_text(json, "mechanism", str_of(pst_scram_name(user->credentials[i].mechanism)));
+        json_put_text(json, "mechanism", str_of(mechanism));
         json_put_number(json, "iterations", user->credentials[i].iterations);
         json_close(json, '}');
     }
     json_close(json, ']');
-    json_line_end(stdout);
-}
-
-static void print_user(const struct users *users, const struct pst_user *user)
-{
-    if (users->cli.json) {
-        print_user_json(user);
-        return;
-    }
-    if (table_is_open()) {
-        table_text(user->name);
-        table_text(NULL);
-        for (size_t i = 0; i < user->credential_count; i++)
-            table_append("%s%s (%d)", i > 0 ? ", " : "", pst_scram_name(user->credentials[i].mechanism),
-                         user->credentials[i].iterations);
-        return;
-    }
-    cli_printf(stdout, "%s", user->name);
-    for (size_t i = 0; i < user->credential_count && !users->cli.quiet; i++)
-        printf("%s%s (%d)", i > 0 ? ", " : "  ", pst_scram_name(user->credentials[i].mechanism),
-               user->credentials[i].iterations);
-    putchar('\n');
+    table_end_row();
 }
 
 static int list_users(void *arg)
@@ -409,10 +388,10 @@ static int list_users(void *arg)
         cli_report_error(&users->cli, "list", &error);
         return CLI_FAILED;
     }
-    table_begin(&users->cli, "USER,MECHANISMS (ITERATIONS)");
+    table_begin(&users->cli, "*USER:user,MECHANISMS (ITERATIONS)");
     for (size_t i = 0; i < found->count; i++) {
         if (found->users[i].code == 0) {
-            print_user(users, &found->users[i]);
+            add_user_row(&found->users[i]);
             continue;
         }
         if (found->users[i].code == KAFKA_RESOURCE_NOT_FOUND)

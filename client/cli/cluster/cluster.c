@@ -39,14 +39,11 @@ static const char usage[] =
     "quorum shows the controllers that vote, and the nodes that only follow their log.\n"
     "\n"
     "The following commands only show their plan unless --execute is given.\n"
-    "add-voter and remove-voter change the quorum.  drain moves all replicas off brokers, as penstock "
-    "partitions\n"
-    "does.  remove takes a drained and stopped node out of the cluster and the quorum.  defaults shows or "
-    "sets\n"
-    "settings for all brokers, which override their files; KEY= removes one.  upgrade raises "
-    "metadata.version\n"
-    "and the other features to the highest levels that all nodes support, after which older releases cannot "
-    "join.\n"
+    "add-voter and remove-voter change the quorum.  drain moves all replicas off brokers, as penstock\n"
+    "partitions does.  remove takes a drained and stopped node out of the cluster and the quorum.\n"
+    "defaults shows or sets settings for all brokers, which override their files; KEY= removes one.\n"
+    "upgrade raises metadata.version and the other features to the highest levels that all nodes support,\n"
+    "after which older releases cannot join.\n"
     "\n"
     "A drained broker gets no new partitions until drain --undo, until a plan such as a rebalance fills it\n"
     "again, or until a Penstock broker starts with its id.\n"
@@ -54,19 +51,17 @@ static const char usage[] =
     "promote -c grows the single node that runs with FILE into a cluster, with all its topics, users and\n"
     "settings.  It writes a JOIN_FILE for each other machine, where join installs it; - is standard input.\n"
     "Once they have joined, promote restarts this node and gives every partition three replicas.  After an\n"
-    "interruption, run it again.  Without -c, it only prepares a stopped node's data, and prints the next "
-    "steps.\n"
+    "interruption, run it again.  Without -c, it only prepares a stopped node's data, and prints the\n"
+    "next steps.\n"
     "\n"
     "replace runs on a remaining node.  It writes a JOIN_FILE with this node's settings and a certificate\n"
     "for the machine that takes the place of node ID, and puts the new address into FILE.  PORT is the new\n"
     "machine's port for clients, and not its controller's.  The two ports are as far apart as on this node.\n"
     "\n"
-    "recover-quorum rebuilds the quorum after most controllers have lost their logs, or after all nodes "
-    "were\n"
-    "restored from backups.  Stop all nodes, run it on each that still has data, and start them all.  Give "
-    "it\n"
-    "the node's log.dirs and metadata.log.dir.  The newest metadata is used, and the old logs are kept.\n"
-    "Retention and compaction then stay paused until you run the command that it prints.\n"
+    "recover-quorum rebuilds the quorum after most controllers have lost their logs, or after all nodes\n"
+    "were restored from backups.  Stop all nodes, run it on each that still has data, and start them all.\n"
+    "Give it the node's log.dirs and metadata.log.dir.  The newest metadata is used, and the old logs are\n"
+    "kept.  Retention and compaction then stay paused until you run the command that it prints.\n"
     "\n"
     "node-label runs in a pod, and copies a label of a Kubernetes node into FILE.  The Helm chart sets\n"
     "broker.rack to the node's zone in this way.\n";
@@ -120,27 +115,13 @@ static int api_versions(void *arg)
         cli_report_error(cli, "api-versions", &error);
         return CLI_FAILED;
     }
-    table_begin(cli, ">KEY,NAME,>MIN,>MAX");
-    for (size_t i = 0; i < versions->count; i++) {
-        const struct pst_api_range *api = &versions->apis[i];
-        const char *name = api->name != NULL ? api->name : "?";
-
-        if (cli->json) {
-            struct buf *json = json_line_begin();
-
-            json_put_number(json, "key", api->key);
-            json_put_text(json, "name", str_of(name));
-            json_put_number(json, "min", api->version_min);
-            json_put_number(json, "max", api->version_max);
-            json_line_end(stdout);
-        } else if (table_is_open()) {
-            table_number(api->key);
-            table_text(name);
-            table_number(api->version_min);
-            table_number(api->version_max);
-        } else {
-            cli_printf(stdout, "%3d  %-32s %d-%d\n", api->key, name, api->version_min, api->version_max);
-        }
+    table_begin(cli, ">KEY:key,*NAME:name,>MIN:min,>MAX:max");
+    for (const struct pst_api_range *api = versions->apis; api < versions->apis + versions->count; api++) {
+        table_number(api->key);
+        table_text(api->name != NULL ? api->name : "?");
+        table_number(api->version_min);
+        table_number(api->version_max);
+        table_end_row();
     }
     table_end();
     pst_result_free(versions);
@@ -159,29 +140,18 @@ static int cluster_describe(void *arg)
         cli_report_error(cli, "describe", &error);
         return CLI_FAILED;
     }
-    if (!cli->json)
+    if (!cli->json && !cli->quiet)
         cli_printf(stdout, "cluster %s  controller %d\n",
                    cluster->cluster_id != NULL ? cluster->cluster_id : "-", cluster->controller);
-    table_begin(cli, ">BROKER,HOST,>PORT,RACK");
+    table_begin(cli, "*>BROKER:broker,HOST:host,>PORT:port,RACK:rack");
     for (size_t i = 0; i < cluster->broker_count; i++) {
-        const struct pst_broker_info *broker = &cluster->brokers[i];
-
-        if (cli->json) {
-            struct buf *json = json_line_begin();
-
-            json_put_number(json, "broker", broker->id);
-            json_put_text(json, "host", str_of(broker->host));
-            json_put_number(json, "port", broker->port);
-            json_put_text(json, "cluster_id", str_of(cluster->cluster_id));
-            json_line_end(stdout);
-        } else if (table_is_open()) {
-            table_number(broker->id);
-            table_text(broker->host);
-            table_number(broker->port);
-            table_text(broker->rack);
-        } else {
-            cli_printf(stdout, "broker %d  %s:%d\n", broker->id, broker->host, broker->port);
-        }
+        table_number(cluster->brokers[i].id);
+        table_text(cluster->brokers[i].host);
+        table_number(cluster->brokers[i].port);
+        table_text(cluster->brokers[i].rack);
+        json_put_text(table_json(), "cluster_id", str_of(cluster->cluster_id));
+        json_put_known(table_json(), "controller", cluster->controller);
+        table_end_row();
     }
     table_end();
     pst_result_free(cluster);

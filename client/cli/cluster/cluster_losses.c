@@ -3,7 +3,6 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
-#include "client/cli/core/when.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/ops/losses.h"
 #include "protocol/txn_marker.h"
@@ -49,30 +48,18 @@ static void ask_for_losses(struct losses_command *command, int32_t broker)
                                                           : kafka_error_text(error));
 }
 
-static void print_loss_line(const struct reported_loss *loss)
+static void add_loss_row(const struct reported_loss *loss, const char *digest)
 {
-    const struct describe_log_dirs_response_loss *facts = loss->facts;
-    char when[WHEN_TEXT_BYTES];
-
-    if (table_is_open()) {
-        table_str(facts->partition);
-        table_number(facts->first_offset);
-        table_number(facts->end_offset - 1);
-        table_number(loss->broker);
-        table_time(facts->time_ms);
-        table_str(facts->reason);
-        return;
-    }
-    if (facts->partition.length > 0)
-        cli_printf(stdout, "  %.*s", STR_FORMAT(facts->partition));
-    if (facts->first_offset >= 0 && facts->end_offset > 0)
-        printf("  offsets %" PRId64 " to %" PRId64, facts->first_offset, facts->end_offset - 1);
-    else if (facts->first_offset >= 0)
-        printf("  offsets from %" PRId64 " on", facts->first_offset);
-    else if (facts->end_offset > 0)
-        printf("  offsets below %" PRId64, facts->end_offset);
-    cli_printf(stdout, "  on broker %" PRId32 "  found %s  %.*s\n", loss->broker,
-               when_format(facts->time_ms, "-", when), STR_FORMAT(facts->reason));
+    json_put_text(table_json(), "problem", str_of(health_check_name(CHECK_RECORDS_LOST)));
+    reported_loss_put_json(table_json(), loss);
+    json_put_text(table_json(), "digest", str_of(digest));
+    table_str(loss->facts->partition);
+    table_number(loss->facts->first_offset);
+    table_number(loss->facts->end_offset - 1);
+    table_number(loss->broker);
+    table_time(loss->facts->time_ms);
+    table_str(loss->facts->reason);
+    table_end_row();
 }
 
 static bool may_have_left_gap(const struct cluster_losses *losses)
@@ -92,21 +79,14 @@ static void print_loss_list(const struct losses_command *command)
     if (losses->count == 0)
         return;
     cluster_losses_digest(losses, digest);
-    for (size_t i = 0; command->cli->json && i < losses->count; i++) {
-        struct buf *json = json_line_begin();
-
-        json_put_text(json, "problem", str_of(health_check_name(CHECK_RECORDS_LOST)));
-        reported_loss_put_json(json, &losses->at[i]);
-        json_put_text(json, "digest", str_of(digest));
-        json_line_end(stdout);
-    }
-    if (command->cli->json)
-        return;
-    puts("lost records:");
+    if (!command->cli->json)
+        puts("lost records:");
     table_begin(command->cli, "PARTITION,>FIRST,>LAST,>BROKER,FOUND,REASON");
     for (size_t i = 0; i < losses->count; i++)
-        print_loss_line(&losses->at[i]);
+        add_loss_row(&losses->at[i], digest);
     table_end();
+    if (command->cli->json)
+        return;
     if (may_have_left_gap(losses))
         puts("  After a crash, later offsets may be lost too. New records follow after a gap.\n"
              "  " GAP_MARKER_CLIENTS_TEXT ".");

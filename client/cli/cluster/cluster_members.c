@@ -77,12 +77,10 @@ const char *format_directory_id(const struct pst_quorum_identity *identity, char
 
 /* ---- showing the quorum ---- */
 
-static void print_quorum_node(const struct cli *cli, const struct pst_quorum *quorum, const char *role,
-                              const struct pst_quorum_node *node, const struct pst_quorum_identity *identity)
+static void add_quorum_row(const struct pst_quorum *quorum, const char *role,
+                           const struct pst_quorum_node *node, const struct pst_quorum_identity *identity)
 {
-    char directory_text[UUID_TEXT_LENGTH + 1], address[320] = "-", lag_text[24] = "-",
-                                               silence[UNITS_TEXT_BYTES] = "never";
-    const char *directory = format_directory_id(identity, directory_text);
+    char directory_text[UUID_TEXT_LENGTH + 1], address[320];
     int64_t lag = node->end_offset < 0                        ? -1
                   : node->end_offset < quorum->high_watermark ? quorum->high_watermark - node->end_offset
                                                               : 0;
@@ -91,33 +89,14 @@ static void print_quorum_node(const struct cli *cli, const struct pst_quorum *qu
     if (identity->host != NULL)
         snprintf(address, sizeof address, strchr(identity->host, ':') != NULL ? "[%s]:%d" : "%s:%d",
                  identity->host, identity->port);
-    if (cli->json) {
-        struct buf *json = json_line_begin();
-
-        json_put_number(json, "node", node->id);
-        json_put_text(json, "role", str_of(role));
-        json_put_text(json, "directory_id", str_of(directory));
-        json_put_text(json, "address", str_of(identity->host == NULL ? NULL : address));
-        json_put_known(json, "lag", lag);
-        json_put_known(json, "last_fetch_ms_ago", silence_ms);
-        json_line_end(stdout);
-        return;
-    }
-    if (table_is_open()) {
-        table_number(node->id);
-        table_text(role);
-        table_text(directory);
-        table_number(lag);
-        table_age(silence_ms);
-        table_text(address);
-        return;
-    }
-    if (lag >= 0)
-        snprintf(lag_text, sizeof lag_text, "%" PRId64, lag);
-    if (silence_ms >= 0)
-        units_format_duration(silence_ms < 1000 ? silence_ms : silence_ms / 1000 * 1000, silence);
-    cli_printf(stdout, "%-6d %-9s %-22s %8s %11s  %s\n", node->id, role, directory != NULL ? directory : "-",
-               lag_text, silence, address);
+    table_number(node->id);
+    table_text(role);
+    table_text(format_directory_id(identity, directory_text));
+    table_number(lag);
+    table_age(silence_ms);
+    table_append("%s", silence_ms < 0 ? "never" : "");
+    table_text(identity->host == NULL ? NULL : address);
+    table_end_row();
 }
 
 int cluster_show_quorum(struct cli *cli)
@@ -126,14 +105,13 @@ int cluster_show_quorum(struct cli *cli)
 
     if (quorum == NULL)
         return CLI_FAILED;
-    if (!cli->json && !table_begin(cli, ">NODE,ROLE,DIRECTORY-ID,>LAG,>LAST-FETCH,ADDRESS"))
-        printf("%-6s %-9s %-22s %8s %11s  %s\n", "NODE", "ROLE", "DIRECTORY-ID", "LAG", "LAST-FETCH",
-               "ADDRESS");
+    table_begin(cli, "*>NODE:node,ROLE:role,DIRECTORY-ID:directory_id,>LAG:lag,"
+                     ">LAST-FETCH:last_fetch_ms_ago,ADDRESS:address");
     for (size_t i = 0; i < quorum->voter_count; i++)
-        print_quorum_node(cli, quorum, quorum->voters[i].id == quorum->leader ? "leader" : "voter",
-                          &quorum->voters[i], &quorum->voter_identities[i]);
+        add_quorum_row(quorum, quorum->voters[i].id == quorum->leader ? "leader" : "voter",
+                       &quorum->voters[i], &quorum->voter_identities[i]);
     for (size_t i = 0; i < quorum->observer_count; i++)
-        print_quorum_node(cli, quorum, "observer", &quorum->observers[i], &quorum->observer_identities[i]);
+        add_quorum_row(quorum, "observer", &quorum->observers[i], &quorum->observer_identities[i]);
     pst_result_free(quorum);
     table_end();
     return CLI_OK;

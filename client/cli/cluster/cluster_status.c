@@ -383,19 +383,19 @@ static void print_broker_text(const struct broker_summary *line)
 
     if (line->info == NULL) {
         printf("broker %" PRId32 "  MISSING  has %" PRIu64 " replica%s", line->id, replicas,
-               cli_plural(stdout, replicas));
+               cli_plural(replicas));
         if (line->internal_replicas > 0)
             printf(", and %" PRIu64 " internal one%s", line->internal_replicas,
-                   cli_plural(stdout, line->internal_replicas));
+                   cli_plural(line->internal_replicas));
     } else {
         cli_printf(stdout,
                    "broker %" PRId32 "  %s:%" PRId32 "%s%s  leads %" PRIu64 " of its %" PRIu64 " replica%s",
                    line->id, line->info->host, line->info->port, line->info->rack != NULL ? "  rack " : "",
                    line->info->rack != NULL ? line->info->rack : "",
-                   line->leader_count - line->internal_leader_count, replicas, cli_plural(stdout, replicas));
+                   line->leader_count - line->internal_leader_count, replicas, cli_plural(replicas));
         if (line->internal_replicas > 0)
             printf(", and %" PRIu64 " of %" PRIu64 " internal one%s", line->internal_leader_count,
-                   line->internal_replicas, cli_plural(stdout, line->internal_replicas));
+                   line->internal_replicas, cli_plural(line->internal_replicas));
     }
     putchar('\n');
 }
@@ -602,8 +602,8 @@ static void print_topic_counts(const struct pst_topics *topics, const char *verd
         count += !topics->topics[i].internal;
         partitions += topics->topics[i].internal ? 0 : topics->topics[i].partition_count;
     }
-    printf("%s: %zu topic%s, %zu partition%s\n", verdict, count, cli_plural(stdout, count), partitions,
-           cli_plural(stdout, partitions));
+    printf("%s: %zu topic%s, %zu partition%s\n", verdict, count, cli_plural(count), partitions,
+           cli_plural(partitions));
 }
 
 static void print_health_verdict(const struct cluster_state *status)

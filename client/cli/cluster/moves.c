@@ -544,35 +544,22 @@ int moves_run(const struct move_request *request, const struct move_goal *named)
     return end_move_command(&layout, is_done);
 }
 
-static void print_moving_row(const struct cli *cli, const struct layout_row *row)
+static void print_moving_rows(const struct layout *layout, bool only_selected)
 {
-    char size[UNITS_TEXT_BYTES];
-    int64_t left = row_bytes_left(row);
-
-    if (cli->json) {
-        struct buf *json = json_line_begin();
-
-        json_put_text(json, "topic", str_of(row->topic));
-        json_put_number(json, "partition", row->info->partition);
-        broker_ids_put(json, "replicas", layout_replicas(row));
-        broker_ids_put(json, "adding", row->adding);
-        json_put_known(json, "bytes_left", left);
-        json_line_end(stdout);
-        return;
-    }
-    if (table_is_open()) {
+    table_begin(layout->cli, "TOPIC:topic,>PARTITION:partition,REPLICAS,ADDING,>LEFT TO COPY:bytes_left");
+    for (const struct layout_row *row = layout->rows; row < layout->rows + layout->row_count; row++) {
+        if (!row->is_moving || (only_selected && !row->is_selected))
+            continue;
         table_text(row->topic);
         table_number(row->info->partition);
         broker_ids_add_cell(layout_replicas(row));
+        broker_ids_put(table_json(), "replicas", layout_replicas(row));
         broker_ids_add_cell(row->adding);
-        table_size(left);
-        return;
+        broker_ids_put(table_json(), "adding", row->adding);
+        table_size(row_bytes_left(row));
+        table_end_row();
     }
-    cli_printf(stdout, "%s %d  replicas ", row->topic, row->info->partition);
-    broker_ids_print(layout_replicas(row));
-    printf("  adding ");
-    broker_ids_print(row->adding);
-    printf("  left to copy: %s\n", left < 0 ? "unknown" : units_format_size(left, size));
+    table_end();
 }
 
 int moves_status(struct cli *cli)
@@ -583,11 +570,7 @@ int moves_status(struct cli *cli)
     if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES) ||
         !moves_throttle_count_topics(&layout, &throttled))
         return end_move_command(&layout, false);
-    table_begin(cli, "TOPIC,>PARTITION,REPLICAS,ADDING,>LEFT TO COPY");
-    for (size_t i = 0; i < layout.row_count; i++)
-        if (layout.rows[i].is_moving)
-            print_moving_row(cli, &layout.rows[i]);
-    table_end();
+    print_moving_rows(&layout, false);
     print_move_progress(&layout, false);
     if (cli->json) {
         json_put_number(json_line_begin(), "throttled_topics", (int64_t)throttled);
@@ -630,11 +613,9 @@ int moves_cancel(const struct move_request *request)
     if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES) ||
         !layout_select(&layout, request->words, request->word_count))
         return end_move_command(&layout, false);
-    for (size_t i = 0; i < layout.row_count; i++) {
+    for (size_t i = 0; i < layout.row_count; i++)
         layout.rows[i].is_selected &= layout.rows[i].is_moving;
-        if (layout.rows[i].is_selected)
-            print_moving_row(cli, &layout.rows[i]);
-    }
+    print_moving_rows(&layout, true);
     return end_move_command(&layout, !cli_executes(cli, request->execute) ||
                                          cancel_selected_moves(&layout, THROTTLE_LEFT));
 }

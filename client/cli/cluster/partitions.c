@@ -14,15 +14,14 @@ static const char usage[] =
     "\n"
     "TOPIC:0,1 selects some partitions of a topic.  Without --execute, the commands only show their plan.\n"
     "\n"
-    "rebalance spreads each partition over the racks, and evens out the brokers' replicas and leaders with "
-    "few\n"
-    "copies.  replicate changes the replication factor.  elect makes the first replica the leader.  For a\n"
-    "partition without a leader, it shows each replica's log and what an election with --unclean would "
-    "lose.\n"
+    "rebalance spreads each partition over the racks, and evens out the brokers' replicas and leaders with\n"
+    "few copies.  replicate changes the replication factor.  elect makes the first replica the leader.\n"
+    "For a partition without a leader, it shows each replica's log and what an election with --unclean\n"
+    "would lose.\n"
     "\n"
-    "A command waits for its moves and then removes its throttle.  Ctrl-C cancels the unfinished moves.  If "
-    "the\n"
-    "command is killed, they continue: status shows them, and wait or cancel ends them and the throttle.\n";
+    "A command waits for its moves and then removes its throttle.  Ctrl-C cancels the unfinished moves.\n"
+    "If the command is killed, they continue: status shows them, and wait or cancel ends them and the\n"
+    "throttle.\n";
 
 static const char examples[] =
     "  penstock partitions rebalance\n"

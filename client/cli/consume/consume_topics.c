@@ -123,7 +123,7 @@ static bool check_chosen_topic(const struct consume *consume, const char *name,
     for (size_t i = 0; i < consume->range_count; i++) {
         if (consume->ranges[i].last >= (int64_t)topic->partition_count) {
             cli_error(&consume->cli, "%s has %zu partition%s, numbered from 0", name, topic->partition_count,
-                      cli_plural(stderr, topic->partition_count));
+                      cli_plural(topic->partition_count));
             return false;
         }
     }

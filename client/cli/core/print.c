@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <termios.h>
-#include <unistd.h>
 
 /* Checks the first character of `text`, which must not be empty. */
 static bool starts_printable(struct str text, size_t *ret_bytes)
@@ -80,21 +78,9 @@ int cli_terminal_width(FILE *out)
     return ioctl(fileno(out), TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
 }
 
-/* An interactive shell gives each command a process group of its own.  In a container the parent is 0, and
- * Docker and kubectl give the terminal a size only if their own output is a terminal. */
-static bool is_terminal_made_for_command(FILE *out)
+const char *cli_plural(uint64_t count)
 {
-    return tcgetsid(fileno(out)) == getpgrp() && getppid() != 0;
-}
-
-int cli_screen_width(FILE *out)
-{
-    return is_terminal_made_for_command(out) ? 0 : cli_terminal_width(out);
-}
-
-const char *cli_plural(FILE *out, uint64_t count)
-{
-    return count == 1 && cli_screen_width(out) > 0 ? "" : "s";
+    return count == 1 ? "" : "s";
 }
 
 void cli_print_shell_word(const char *word, FILE *out)

@@ -27,11 +27,7 @@ const char *cli_shell_word(const char *word, const char *placeholder, char room[
 /* Returns the columns of the terminal that shows `out`, or 0 for a pipe or a file.  A terminal that was made
  * for a script, as by ssh -tt in a cron job, has no size, and gives 0 too. */
 int cli_terminal_width(FILE *out);
-/* The same, but also 0 if the terminal was made to run one command line, as by ssh -t HOST COMMAND or expect,
- * because a script may read it. */
-int cli_screen_width(FILE *out);
-/* Returns the ending of a noun after this number.  Scripts look for texts such as "1 partitions", so only a
- * screen gets the singular. */
-const char *cli_plural(FILE *out, uint64_t count);
+/* Returns the ending of a noun after this number. */
+const char *cli_plural(uint64_t count);
 
 #endif

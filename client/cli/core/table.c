@@ -2,6 +2,7 @@
 
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "common/bug.h"
 #include "common/minmax.h"
 
 #include <inttypes.h>
@@ -9,24 +10,29 @@
 #include <stdlib.h>
 #include <wchar.h>
 
-#define COLUMNS_MAX  10
-#define COLUMN_GAP   2
-#define NARROWED_MIN 8
-#define WRAPPED_MIN  12
-#define OMISSION     ".."
+#define COLUMNS_MAX    10
+#define COLUMN_GAP     2
+#define NARROWED_MIN   8
+#define WRAPPED_MIN    12
+#define PADDED_MAX     256 /* one huge cell must not widen every row */
+#define HELD_BYTES_MAX (1 << 20)
+#define OMISSION       ".."
 
 struct table_column {
-    struct str heading;
-    bool is_right, may_cut;
-    int width;
+    struct str heading, field;
+    bool is_name, is_right, may_cut, may_break;
+    int full_width, width; /* before and after narrowing */
 };
 
 static struct open_table {
-    FILE *stream; /* writes `cells`; NULL if no table is open */
-    char *cells;  /* row by row, each after a NUL */
-    size_t bytes, cell_count;
+    const struct cli *cli; /* NULL if no table is open */
+    FILE *stream;          /* writes `cells` */
+    char *cells;           /* of the rows that are not printed yet, each after a NUL */
+    size_t bytes, row_count;
     struct table_column columns[COLUMNS_MAX];
-    int column_count;
+    int column_count, next_column;
+    struct buf *json; /* NULL until the row has a field */
+    bool lists_names, has_printed_headings;
 } the_table;
 
 static void require_table_memory(bool has_memory)
@@ -37,37 +43,59 @@ static void require_table_memory(bool has_memory)
     exit(CLI_FAILED);
 }
 
-bool table_begin(const struct cli *cli, const char *headings)
+void table_begin(const struct cli *cli, const char *columns)
 {
-    struct str rest = str_of(headings), name;
+    struct str rest = str_of(columns), item;
 
-    if (cli->json || cli->quiet || cli_screen_width(stdout) == 0)
-        return false;
+    the_table.cli = cli;
     the_table.stream = open_memstream(&the_table.cells, &the_table.bytes);
     require_table_memory(the_table.stream != NULL);
-    while (the_table.column_count < COLUMNS_MAX && str_next_item(&rest, &name)) {
-        bool is_right = name.at[0] == '>', may_cut = name.at[0] == '~';
+    while (the_table.column_count < COLUMNS_MAX && str_next_item(&rest, &item)) {
+        size_t marks = strspn(item.at, "*>~+"), end = strcspn(item.at, ":,");
 
-        if (is_right || may_cut)
-            name = str_of_bytes(name.at + 1, name.length - 1);
-        the_table.columns[the_table.column_count++] =
-            (struct table_column){name, is_right, may_cut, (int)name.length};
+        the_table.columns[the_table.column_count++] = (struct table_column){
+            .heading = str_of_bytes(item.at + marks, end - marks),
+            .field = end < item.length ? str_of_bytes(item.at + end + 1, item.length - end - 1) : str_null(),
+            .is_name = memchr(item.at, '*', marks) != NULL,
+            .is_right = memchr(item.at, '>', marks) != NULL,
+            .may_cut = memchr(item.at, '~', marks) != NULL,
+            .may_break = memchr(item.at, '+', marks) != NULL || item.at == columns,
+            .full_width = (int)(end - marks)};
     }
-    return true;
-}
-
-bool table_is_open(void)
-{
-    return the_table.stream != NULL;
+    the_table.lists_names = cli->quiet && strchr(columns, '*') != NULL;
 }
 
 /* ---- cells ---- */
 
+struct buf *table_json(void)
+{
+    if (the_table.json == NULL)
+        the_table.json = json_line_begin();
+    return the_table.json;
+}
+
+/* Returns whether the cell has a field, whose value the caller must write next. */
+static bool add_table_cell(struct str text)
+{
+    struct str field = the_table.columns[the_table.next_column++].field;
+
+    fputc('\0', the_table.stream);
+    cli_print_escaped(the_table.stream, text, "");
+    if (!str_is_null(field))
+        json_put_name(table_json(), field);
+    return !str_is_null(field);
+}
+
+static void add_figure_cell(int64_t figure, const char *text)
+{
+    if (add_table_cell(str_of(figure < 0 ? NULL : text)))
+        json_put_known(table_json(), NULL, max_i64(figure, -1));
+}
+
 void table_str(struct str text)
 {
-    fputc('\0', the_table.stream);
-    the_table.cell_count++;
-    cli_print_escaped(the_table.stream, text, "");
+    if (add_table_cell(text))
+        json_put_text(table_json(), NULL, text);
 }
 
 void table_text(const char *text)
@@ -91,30 +119,43 @@ FILE *table_last_cell(void)
 
 void table_number(int64_t number)
 {
-    table_text(NULL);
-    if (number >= 0)
-        table_append("%" PRId64, number);
+    char text[24];
+
+    snprintf(text, sizeof text, "%" PRId64, number);
+    add_figure_cell(number, text);
 }
 
 void table_size(int64_t bytes)
 {
     char text[UNITS_TEXT_BYTES];
 
-    table_text(bytes < 0 ? NULL : units_format_size(bytes, text));
+    add_figure_cell(bytes, units_format_size(max_i64(bytes, 0), text));
 }
 
 void table_age(int64_t ms)
 {
     char text[UNITS_TEXT_BYTES];
 
-    table_text(ms < 0 ? NULL : units_format_duration(ms < 1000 ? ms : ms - ms % 1000, text));
+    add_figure_cell(ms, units_format_duration(ms < 1000 ? max_i64(ms, 0) : ms - ms % 1000, text));
 }
 
 void table_time(int64_t unix_ms)
 {
     char text[WHEN_TEXT_BYTES];
 
-    table_text(when_format(unix_ms, "", text));
+    add_figure_cell(unix_ms, when_format(unix_ms, "", text));
+}
+
+void table_end_row(void)
+{
+    BUG_ON(the_table.next_column != the_table.column_count);
+    if (the_table.cli->json)
+        json_line_end(stdout);
+    the_table.json = NULL;
+    the_table.next_column = 0;
+    the_table.row_count++;
+    if (ftell(the_table.stream) > HELD_BYTES_MAX)
+        table_flush();
 }
 
 /* Returns the cell after the NUL at *cursor, and moves on to the next NUL. */
@@ -123,7 +164,7 @@ static const char *next_table_cell(const char **cursor)
     const char *cell = *cursor + 1;
 
     *cursor = cell + strlen(cell);
-    return cell[0] != '\0' ? cell : "-";
+    return cell[0] != '\0' || the_table.lists_names ? cell : "-";
 }
 
 /* ---- widths ---- */
@@ -156,7 +197,7 @@ static struct table_column *find_column_to_narrow(void)
         struct table_column *column = &the_table.columns[i];
         bool is_last = i == the_table.column_count - 1;
 
-        if (column->is_right || !(i == 0 || is_last || column->may_cut) ||
+        if (column->is_right || !(column->may_break || is_last || column->may_cut) ||
             column->width <= max_i64((int64_t)column->heading.length,
                                      is_last && !column->may_cut ? WRAPPED_MIN : NARROWED_MIN))
             continue;
@@ -167,17 +208,23 @@ static struct table_column *find_column_to_narrow(void)
     return best;
 }
 
-/* Returns false if the columns do not fit beside each other. */
-static bool fit_table_columns(void)
+static void measure_table_columns(void)
 {
     const char *cursor = the_table.cells;
-    int excess = -COLUMN_GAP - cli_screen_width(stdout);
 
-    for (size_t i = 0; i < the_table.cell_count; i++) {
+    for (size_t i = 0; i < the_table.row_count * (size_t)the_table.column_count; i++) {
         struct table_column *column = &the_table.columns[i % (size_t)the_table.column_count];
+        int width = display_width(next_table_cell(&cursor));
 
-        column->width = (int)max_i64(column->width, display_width(next_table_cell(&cursor)));
+        column->width = column->full_width = (int)max_i64(column->full_width, min_i64(width, PADDED_MAX));
     }
+}
+
+/* Returns false if the columns cannot fit beside each other. */
+static bool fit_table_columns(int room)
+{
+    int excess = -COLUMN_GAP - room;
+
     for (int i = 0; i < the_table.column_count; i++)
         excess += the_table.columns[i].width + COLUMN_GAP;
     for (struct table_column *column; excess > 0 && (column = find_column_to_narrow()) != NULL; excess--)
@@ -209,7 +256,7 @@ static void print_wrapped_cell(const char *text, int indent, int room)
     }
 }
 
-static void print_table_cell(const struct table_column *column, const char *text, int indent, bool is_last)
+static void print_fitted_cell(const struct table_column *column, const char *text, int indent, bool is_last)
 {
     int padding = column->width - display_width(text);
 
@@ -218,79 +265,90 @@ static void print_table_cell(const struct table_column *column, const char *text
         for (padding -= (int)strlen(OMISSION); padding < 0;)
             padding += pass_character(&text);
     }
-    if (column->is_right)
-        printf("%*s%s", padding, "", text);
-    else if (is_last)
+    if (is_last)
         print_wrapped_cell(text, indent, column->width);
     else if (padding < 0)
-        printf("%s\n%*s", text, column->width, "");
+        printf("%s\n%*s", text, indent + column->width, "");
     else
         printf("%s%*s", text, padding, "");
 }
 
-static void print_table_headings(void)
+static void print_table_headings(bool is_fitted)
 {
-    bool is_bold = str_of(getenv("NO_COLOR")).length == 0 && !str_equal_text(str_of(getenv("TERM")), "dumb");
+    bool is_bold = cli_terminal_width(stdout) > 0 && str_of(getenv("NO_COLOR")).length == 0 &&
+                   !str_equal_text(str_of(getenv("TERM")), "dumb");
 
     fputs(is_bold ? "\033[1m" : "", stdout);
     for (int i = 0; i < the_table.column_count; i++) {
         const struct table_column *column = &the_table.columns[i];
-        int left_aligned = i == the_table.column_count - 1 ? 0 : -column->width;
+        int width = is_fitted ? column->width : column->full_width;
+        int left_aligned = i == the_table.column_count - 1 ? 0 : -width;
 
-        printf("%*s%*.*s", i > 0 ? COLUMN_GAP : 0, "", column->is_right ? column->width : left_aligned,
+        printf("%*s%*.*s", i > 0 ? COLUMN_GAP : 0, "", column->is_right ? width : left_aligned,
                STR_FORMAT(column->heading));
     }
     puts(is_bold ? "\033[0m" : "");
+    the_table.has_printed_headings = true;
 }
 
-static void print_table_row(const char **cursor)
+static void print_table_row(const char **cursor, bool is_fitted)
 {
-    int indent = 0;
+    for (int i = 0, indent = 0; i < the_table.column_count; i++) {
+        const struct table_column *column = &the_table.columns[i];
+        const char *text = next_table_cell(cursor);
+        int padding = (int)max_i64(column->full_width - display_width(text), 0);
+        bool is_last = i == the_table.column_count - 1;
 
-    for (int i = 0; i < the_table.column_count; i++) {
+        if (the_table.lists_names) {
+            fputs(column->is_name ? text : "", stdout);
+            continue;
+        }
         printf("%*s", i > 0 ? COLUMN_GAP : 0, "");
-        print_table_cell(&the_table.columns[i], next_table_cell(cursor), indent,
-                         i == the_table.column_count - 1);
-        indent += the_table.columns[i].width + COLUMN_GAP;
+        if (column->is_right)
+            printf("%*s%s", padding, "", text);
+        else if (is_fitted)
+            print_fitted_cell(column, text, indent, is_last);
+        else
+            printf("%s%*s", text, is_last ? 0 : padding, "");
+        indent += column->width + COLUMN_GAP;
     }
     putchar('\n');
 }
 
-static void print_table_block(const char **cursor)
-{
-    int width = 0;
-
-    if (*cursor != the_table.cells)
-        putchar('\n');
-    for (int i = 0; i < the_table.column_count; i++)
-        width = (int)max_i64(width, (int64_t)the_table.columns[i].heading.length + COLUMN_GAP);
-    for (int i = 0; i < the_table.column_count; i++)
-        printf("%-*.*s%s\n", width, STR_FORMAT(the_table.columns[i].heading), next_table_cell(cursor));
-}
-
-static void print_whole_table(void)
+static void print_table_rows(void)
 {
     /* The program keeps the C locale, in which wcwidth knows only ASCII. */
     locale_t unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0), before = uselocale(unicode);
     const char *cursor = the_table.cells;
-    bool fits = fit_table_columns();
+    bool is_fitted;
 
-    if (fits)
-        print_table_headings();
-    for (size_t row = 0; row < the_table.cell_count / (size_t)the_table.column_count; row++)
-        (fits ? print_table_row : print_table_block)(&cursor);
+    measure_table_columns();
+    is_fitted = fit_table_columns(cli_terminal_width(stdout)); /* nothing fits a pipe's width of 0 */
+    if (!the_table.lists_names && !the_table.has_printed_headings)
+        print_table_headings(is_fitted);
+    for (size_t row = 0; row < the_table.row_count; row++)
+        print_table_row(&cursor, is_fitted);
     uselocale(before);
     if (unicode != (locale_t)0)
         freelocale(unicode);
 }
 
+void table_flush(void)
+{
+    fputc('\0', the_table.stream); /* rows that are printed may lie behind the last cell */
+    require_table_memory(fflush(the_table.stream) == 0 && !ferror(the_table.stream));
+    if (the_table.row_count > 0 && !the_table.cli->json)
+        print_table_rows();
+    the_table.row_count = 0;
+    rewind(the_table.stream);
+}
+
 void table_end(void)
 {
-    if (!table_is_open())
+    if (the_table.cli == NULL)
         return;
-    require_table_memory(!ferror(the_table.stream) && fclose(the_table.stream) == 0);
-    if (the_table.cell_count > 0)
-        print_whole_table();
+    table_flush();
+    fclose(the_table.stream);
     free(the_table.cells);
     the_table = (struct open_table){0};
 }

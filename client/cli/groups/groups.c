@@ -1,7 +1,6 @@
 /* penstock groups: list, describe, members, reset-offsets, delete-offsets, delete. */
 #include "client/cli/groups/groups.h"
 #include "client/admin/admin_offsets.h"
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/queue_warnings.h"
 #include "client/cli/core/table.h"
@@ -18,7 +17,7 @@
 #include <time.h>
 
 static const char usage[] =
-    "usage: penstock groups list                     (at a terminal: state, members and lag)\n"
+    "usage: penstock groups list                     (state, members and lag)\n"
     "       penstock groups describe [GROUP]...      (committed offsets, lag, assignments and dead letters)\n"
     "       penstock groups members [GROUP]...\n"
     "       penstock groups reset-offsets GROUP (-t TOPIC[:0,1,..])... WHERE [--execute]\n"
@@ -261,69 +260,33 @@ bool group_rows_measure(struct group_rows *rows, const struct groups *groups)
 
 /* ---- describe ---- */
 
-void groups_print_number(int64_t number)
-{
-    if (number >= 0)
-        printf(" %12" PRId64, number);
-    else
-        printf(" %12s", "-");
-}
-
-static void print_group_row(const struct group_row *row)
-{
-    const struct pst_group_member *member = row->member;
-
-    cli_printf(stdout, "%-32s %9d", row->topic, row->partition);
-    groups_print_number(row->offsets.committed);
-    groups_print_number(row->offsets.end);
-    groups_print_number(consumer_lag(row->offsets));
-    if (member != NULL)
-        cli_printf(stdout, "  %s  %s  %s\n", member->member_id, member->host, member->client_id);
-    else
-        puts("  -");
-}
-
-static void add_group_row_cells(const struct group_row *row)
-{
-    table_text(row->topic);
-    table_number(row->partition);
-    table_number(row->offsets.committed);
-    table_number(row->offsets.end);
-    table_number(consumer_lag(row->offsets));
-    table_text(row->member == NULL ? NULL : row->member->member_id);
-    table_text(row->member == NULL ? NULL : row->member->host);
-    table_text(row->member == NULL ? NULL : row->member->client_id);
-}
-
 static bool is_total_lag_exact(const struct lag_total *total)
 {
     return total->records >= 0 && total->unknown == 0 && total->uncommitted == 0;
 }
 
-static void print_group_row_json(const struct groups *groups, const struct pst_group_info *group,
-                                 const struct group_row *row, const struct lag_total *total)
+static void add_group_row(const struct groups *groups, const struct pst_group_info *group,
+                          struct group_rows *rows, const struct group_row *row, const struct lag_total *total)
 {
-    struct buf *json = json_line_begin();
+    struct buf *json = table_json();
 
     json_put_text(json, "group", str_of(group->group_id));
     json_put_text(json, "state", str_of(group->state));
-    json_put_text(json, "topic", str_of(row->topic));
-    json_put_number(json, "partition", row->partition);
-    json_put_known(json, "committed", row->offsets.committed);
-    json_put_known(json, "end", row->offsets.end);
-    json_put_known(json, "lag", consumer_lag(row->offsets));
+    table_text(row->topic);
+    table_number(row->partition);
+    table_number(row->offsets.committed);
+    table_number(row->offsets.end);
+    table_number(consumer_lag(row->offsets));
     json_put_number(json, "missed", consumer_missed(row->offsets));
-    json_put_text(json, "member", str_of(row->member == NULL ? NULL : row->member->member_id));
-    if (row->member != NULL) {
-        json_put_text(json, "client", str_of(row->member->client_id));
-        json_put_text(json, "host", str_of(row->member->host));
-    }
-    if (groups->tasks != NULL)
-        json_put_text(json, "task", str_of(row->task));
+    table_text(row->member == NULL ? NULL : row->member->member_id);
+    table_text(row->member == NULL ? NULL : row->member->host);
+    table_text(row->member == NULL ? NULL : row->member->client_id);
+    if (groups->tasks != NULL && groups->cli.json)
+        row_tasks_put(groups->tasks, rows, row, json);
     json_put_known(json, "total_lag", total->records);
     json_put_bool(json, "total_lag_exact", is_total_lag_exact(total));
     waiting_topics_put(groups, row->topic, json);
-    json_line_end(stdout);
+    table_end_row();
 }
 
 static void print_total_lag(struct lag_total total)
@@ -349,8 +312,7 @@ void group_rows_print_missed(const struct group_rows *rows, const struct pst_gro
     if (missed == 0)
         return;
     printf("missed: up to %" PRId64 " records were deleted before the group read them\n", missed);
-    /* Share groups and redrives continue by themselves, and a reset would make them repeat finished records.
-     */
+    /* Share groups and redrives continue by themselves, and a reset would repeat their finished records. */
     if (strcmp(info->type, "share") == 0 || text_starts_with(group, REDRIVE_GROUP_PREFIX))
         return;
     /* A client chooses the group's name, so a name that a shell would interpret stays out of the command. */
@@ -399,22 +361,14 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
                    group->assignor[0] != '\0' ? group->assignor
                    : groups->tasks != NULL    ? "streams group"
                                               : "-",
-                   group->member_count, group->member_count == 1 ? "" : "s", group->coordinator);
+                   group->member_count, cli_plural(group->member_count), group->coordinator);
         if (groups->tasks != NULL)
             group_tasks_print(&groups->cli, groups->tasks, group, &rows);
-        if (rows.count > 0 &&
-            !table_begin(&groups->cli, "TOPIC,>PART,>COMMITTED,>LOG-END,>LAG,~MEMBER,~HOST,~CLIENT"))
-            printf("%-32s %9s %12s %12s %12s  %s\n", "TOPIC", "PARTITION", "COMMITTED", "LOG-END", "LAG",
-                   "MEMBER  HOST  CLIENT");
     }
-    for (size_t i = 0; known && i < rows.count; i++) {
-        if (groups->cli.json)
-            print_group_row_json(groups, group, &rows.rows[i], &total);
-        else if (table_is_open())
-            add_group_row_cells(&rows.rows[i]);
-        else
-            print_group_row(&rows.rows[i]);
-    }
+    table_begin(&groups->cli, "TOPIC:topic,>PART:partition,>COMMITTED:committed,>LOG-END:end,>LAG:lag,"
+                              "~MEMBER:member,~HOST:host,~CLIENT:client");
+    for (size_t i = 0; known && i < rows.count; i++)
+        add_group_row(groups, group, &rows, &rows.rows[i], &total);
     table_end();
     if (known && !groups->cli.json && rows.count > 0) {
         waiting_topics_print(groups, &rows);
@@ -426,37 +380,18 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
     return known;
 }
 
-static void print_member_json(const struct groups *groups, const struct pst_group_info *group,
-                              const struct pst_group_member *member)
+static void add_member_row(const struct groups *groups, const struct pst_group_member *member)
 {
-    struct buf *json = json_line_begin();
+    struct buf *json = table_json();
 
-    json_put_text(json, "group", str_of(group->group_id));
-    json_put_text(json, "member", str_of(member->member_id));
-    json_put_text(json, "instance", str_of(member->instance_id));
-    json_put_text(json, "client", str_of(member->client_id));
-    json_put_text(json, "host", str_of(member->host));
-    json_open(json, "partitions", '[');
-    for (size_t i = 0; i < member->partition_count; i++) {
-        json_open(json, NULL, '{');
-        json_put_text(json, "topic", str_of(member->partitions[i].topic));
-        json_put_number(json, "partition", member->partitions[i].partition);
-        json_close(json, '}');
-    }
-    json_close(json, ']');
-    if (groups->tasks != NULL)
-        member_tasks_put(groups->tasks, member->member_id, json);
-    json_line_end(stdout);
-}
-
-static void add_member_cells(const struct groups *groups, const struct pst_group_member *member)
-{
     table_text(member->member_id);
-    if (member->instance_id != NULL)
+    if (member->instance_id != NULL && !groups->cli.quiet)
         table_append(" (instance %s)", member->instance_id);
+    json_put_text(json, "instance", str_of(member->instance_id));
     table_text(member->client_id);
     table_text(member->host);
     table_text(NULL);
+    json_open(json, "partitions", '[');
     for (size_t i = 0; i < member->partition_count; i++) {
         const struct pst_partition_name *name = &member->partitions[i];
 
@@ -464,38 +399,28 @@ static void add_member_cells(const struct groups *groups, const struct pst_group
             table_append(",%d", name->partition);
         else
             table_append("%s%s:%d", i > 0 ? " " : "", name->topic, name->partition);
+        json_open(json, NULL, '{');
+        json_put_text(json, "topic", str_of(name->topic));
+        json_put_number(json, "partition", name->partition);
+        json_close(json, '}');
     }
+    json_close(json, ']');
     if (groups->tasks != NULL)
-        member_tasks_print(groups->tasks, member->member_id, table_last_cell());
+        member_tasks_add(groups->tasks, member->member_id);
+    table_end_row();
 }
 
 static bool print_members(struct groups *groups, const struct pst_group_info *group)
 {
-    if (table_begin(&groups->cli, "MEMBER,CLIENT,HOST,ASSIGNMENT")) {
+    if (!groups->cli.json && !groups->cli.quiet)
         cli_printf(stdout, "%s  %zu member%s\n", group->group_id, group->member_count,
-                   cli_plural(stdout, group->member_count));
-        for (size_t m = 0; m < group->member_count; m++)
-            add_member_cells(groups, &group->members[m]);
-        table_end();
-        return true;
-    }
+                   cli_plural(group->member_count));
+    table_begin(&groups->cli, "*MEMBER:member,CLIENT:client,HOST:host,ASSIGNMENT");
     for (size_t m = 0; m < group->member_count; m++) {
-        const struct pst_group_member *member = &group->members[m];
-
-        if (groups->cli.json) {
-            print_member_json(groups, group, member);
-            continue;
-        }
-        cli_printf(stdout, "%s  %s  %s%s%s ", member->member_id, member->client_id, member->host,
-                   member->instance_id == NULL ? "" : "  instance ",
-                   member->instance_id == NULL ? "" : member->instance_id);
-        for (size_t i = 0; i < member->partition_count; i++)
-            cli_printf(stdout, "%s%s:%d", i == 0 ? " " : ",", member->partitions[i].topic,
-                       member->partitions[i].partition);
-        if (groups->tasks != NULL)
-            member_tasks_print(groups->tasks, member->member_id, stdout);
-        printf("\n");
+        json_put_text(table_json(), "group", str_of(group->group_id));
+        add_member_row(groups, &group->members[m]);
     }
+    table_end();
     return true;
 }
 

@@ -86,9 +86,6 @@ void group_rows_print_missed(const struct group_rows *rows, const struct pst_gro
 bool group_rows_describe(struct group_rows *rows, const struct groups *groups,
                          const struct pst_group_info *group, const struct pst_group_offsets **ret);
 
-/* Prints a column of `describe`, with a dash for a negative number. */
-void groups_print_number(int64_t number);
-
 /* Like group_rows_add_committed, for the start offsets of a share group. */
 bool group_rows_add_share(struct group_rows *rows, const struct groups *groups, const char *group,
                           const struct pst_share_offsets **ret);
@@ -103,8 +100,11 @@ bool group_tasks_read(struct groups *groups, const struct pst_group_info *group)
 bool group_rows_add_tasks(struct group_rows *rows, const struct pst_streams_tasks *tasks);
 void group_tasks_print(const struct cli *cli, const struct pst_streams_tasks *tasks,
                        const struct pst_group_info *group, struct group_rows *rows);
-void member_tasks_print(const struct pst_streams_tasks *tasks, const char *member_id, FILE *out);
-void member_tasks_put(const struct pst_streams_tasks *tasks, const char *member_id, struct buf *json);
+/* Writes the fields of the tasks that read the row's partition. */
+void row_tasks_put(const struct pst_streams_tasks *tasks, struct group_rows *rows,
+                   const struct group_row *row, struct buf *json);
+/* Adds the member's tasks to the open table's last cell, and to the row's fields. */
+void member_tasks_add(const struct pst_streams_tasks *tasks, const char *member_id);
 
 /* The dead letter topic of a share group. */
 struct group_letters {

@@ -1,6 +1,5 @@
-/* penstock groups list: the names and states for a script, and a table with figures for a terminal. */
+/* penstock groups list: the groups with their states, members and lag. */
 #include "client/cli/cluster/partition_figures.h"
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
 #include "client/cli/groups/groups.h"
@@ -140,17 +139,20 @@ static bool add_listed_group(const struct group_survey *survey, const struct pst
 {
     struct lag_total lag = group->committed != NULL ? sum_listed_lag(survey, group)
                                                     : sum_listed_share_lag(survey, group->shared);
+    bool is_exact = lag.records >= 0 && lag.unknown == 0 && lag.uncommitted == 0;
 
     table_text(listing->group_id);
     table_text(listing->type);
     table_text(listing->state);
+    json_put_text(table_json(), "protocol", str_of(listing->protocol_type));
     if (group->described != NULL)
         table_number((int64_t)group->described->groups->member_count);
     else
         table_number(is_listed_as_empty(listing) ? 0 : -1);
     table_number(lag.records);
-    if (lag.records >= 0 && (lag.unknown > 0 || lag.uncommitted > 0))
-        table_append("+");
+    table_append("%s", lag.records >= 0 && !is_exact ? "+" : "");
+    json_put_bool(table_json(), "lag_exact", is_exact);
+    table_end_row();
     return group->shared == NULL && (group->committed == NULL || lag.unknown > 0);
 }
 
@@ -167,6 +169,7 @@ static void print_groups_table(struct cli *cli, const struct pst_group_list *fou
     listed = layout_array(&survey.layout, found->count, sizeof *listed);
     fetch_listed_groups(cli, found, listed);
     survey.figures = topics == NULL ? NULL : partition_figures_fetch(&survey.layout, false);
+    table_begin(cli, "GROUP:group,TYPE:type,STATE:state,>MEMBERS:members,>LAG:lag");
     for (size_t i = 0; i < found->count; i++) {
         lacks_figure |= add_listed_group(&survey, &found->groups[i], &listed[i]);
         pst_result_free(listed[i].described);
@@ -177,28 +180,6 @@ static void print_groups_table(struct cli *cli, const struct pst_group_list *fou
     if (lacks_figure)
         cli_hint(cli, FIGURES_HINT);
     layout_free(&survey.layout);
-}
-
-static void print_group_names(const struct cli *cli, const struct pst_group_list *found)
-{
-    for (size_t i = 0; i < found->count; i++) {
-        const struct pst_group_listing *group = &found->groups[i];
-
-        if (cli->json) {
-            struct buf *json = json_line_begin();
-
-            json_put_text(json, "group", str_of(group->group_id));
-            json_put_text(json, "state", str_of(group->state));
-            json_put_text(json, "type", str_of(group->type));
-            json_put_text(json, "protocol", str_of(group->protocol_type));
-            json_line_end(stdout);
-        } else {
-            cli_printf(stdout, "%-32s %s%s\n", group->group_id, group->state,
-                       strcmp(group->type, "share") == 0     ? "  share group"
-                       : strcmp(group->type, "streams") == 0 ? "  streams group"
-                                                             : "");
-        }
-    }
 }
 
 int groups_list(void *arg)
@@ -215,10 +196,11 @@ int groups_list(void *arg)
     }
     if (found->count == 0)
         cli_hint(cli, "there are no groups");
-    else if (table_begin(cli, "GROUP,TYPE,STATE,>MEMBERS,>LAG"))
-        print_groups_table(cli, found);
+    else if (cli_lists_names(cli))
+        for (size_t i = 0; i < found->count; i++)
+            cli_printf(stdout, "%s\n", found->groups[i].group_id);
     else
-        print_group_names(cli, found);
+        print_groups_table(cli, found);
     pst_result_free(found);
     return CLI_OK;
 }

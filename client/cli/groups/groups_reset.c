@@ -255,24 +255,19 @@ static struct buf *begin_row_json(const char *group, const struct group_row *row
 
 static void print_plan(const struct plan_of_rows *plan, const struct groups *groups, const char *group)
 {
-    if (!groups->cli.json && !groups->export_csv &&
-        !table_begin(&groups->cli, "TOPIC,>PARTITION,>NEW-OFFSET"))
-        printf("%-32s %9s %12s\n", "TOPIC", "PARTITION", "NEW-OFFSET");
+    table_begin(&groups->cli, "TOPIC:topic,>PARTITION:partition,>NEW-OFFSET:offset");
     for (size_t i = 0; i < plan->rows.count; i++) {
         const struct group_row *row = &plan->rows.rows[i];
 
         if (groups->export_csv) {
             cli_printf(stdout, "%s,%d,%" PRId64 "\n", row->topic, row->partition, row->target);
-        } else if (groups->cli.json) {
-            json_put_number(begin_row_json(group, row), "offset", row->target);
-            json_line_end(stdout);
-        } else if (table_is_open()) {
-            table_text(row->topic);
-            table_number(row->partition);
-            table_number(row->target);
-        } else {
-            cli_printf(stdout, "%-32s %9d %12" PRId64 "\n", row->topic, row->partition, row->target);
+            continue;
         }
+        json_put_text(table_json(), "group", str_of(group));
+        table_text(row->topic);
+        table_number(row->partition);
+        table_number(row->target);
+        table_end_row();
     }
     table_end();
 }
@@ -327,7 +322,7 @@ static bool inspect_group(struct groups *groups, const char *group, bool must_be
         cli_error(&groups->cli, "%s is a share group: change it with penstock groups", group);
     else if (must_be_idle && info->member_count > 0)
         cli_error(&groups->cli, "%s has %zu member%s (%s): stop them first", group, info->member_count,
-                  cli_plural(stderr, info->member_count), info->state);
+                  cli_plural(info->member_count), info->state);
     else
         usable = true;
     groups->is_share |= is_share;
@@ -419,8 +414,7 @@ int groups_delete_offsets(void *arg)
         json_line_end(stdout);
     }
     if (done && !groups->cli.json && !groups->cli.quiet)
-        printf("deleted the offsets of %zu partition%s\n", plan.rows.count,
-               cli_plural(stdout, plan.rows.count));
+        printf("deleted the offsets of %zu partition%s\n", plan.rows.count, cli_plural(plan.rows.count));
     if (done && groups->on_done != NULL)
         groups->on_done(group, &plan.rows);
     free(removals);

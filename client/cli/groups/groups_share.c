@@ -1,5 +1,4 @@
 /* The parts of `penstock groups` that differ for share groups. */
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/queue_warnings.h"
 #include "client/cli/core/table.h"
@@ -82,48 +81,29 @@ static void sum_share_lag(const struct pst_share_offsets *found, struct group_ro
     }
 }
 
-static void print_share_row(const struct groups *groups, const struct pst_group_info *group,
-                            const struct pst_share_offset *offset, struct consumer_offsets range,
-                            const struct share_totals *totals)
+static void add_share_row(const struct groups *groups, const struct pst_group_info *group,
+                          const struct pst_share_offset *offset, struct consumer_offsets range,
+                          const struct share_totals *totals)
 {
-    int64_t lag = consumer_share_lag(range, offset->lag);
-    struct buf *json;
+    struct buf *json = table_json();
 
-    if (table_is_open()) {
-        table_text(offset->topic);
-        table_number(offset->partition);
-        table_number(offset->start_offset);
-        table_number(range.end);
-        table_number(lag);
-        table_number(count_sharing_members(group, offset));
-        return;
-    }
-    if (!groups->cli.json) {
-        cli_printf(stdout, "%-32s %9d", offset->topic, offset->partition);
-        groups_print_number(offset->start_offset);
-        groups_print_number(range.end);
-        groups_print_number(lag);
-        printf(" %8" PRId64 "\n", count_sharing_members(group, offset));
-        return;
-    }
-    json = json_line_begin();
     json_put_text(json, "group", str_of(group->group_id));
     json_put_text(json, "type", str_of(group->type));
     json_put_text(json, "state", str_of(group->state));
-    json_put_text(json, "topic", str_of(offset->topic));
-    json_put_number(json, "partition", offset->partition);
-    json_put_known(json, "start", offset->start_offset);
-    json_put_known(json, "end", range.end);
-    json_put_known(json, "lag", lag);
+    table_text(offset->topic);
+    table_number(offset->partition);
+    table_number(offset->start_offset);
+    table_number(range.end);
+    table_number(consumer_share_lag(range, offset->lag));
     json_put_number(json, "missed", consumer_missed(range));
-    json_put_number(json, "members", count_sharing_members(group, offset));
+    table_number(count_sharing_members(group, offset));
     json_put_known(json, "total_lag", totals->lag);
     json_put_bool(json, "total_lag_exact", totals->is_exact);
     json_put_text(json, "dead_letter_topic",
                   totals->letters.topic[0] == '\0' ? str_null() : str_of(totals->letters.topic));
     json_put_known(json, "dead_letters", totals->letters.count);
     waiting_topics_put(groups, offset->topic, json);
-    json_line_end(stdout);
+    table_end_row();
 }
 
 bool groups_print_share(const struct groups *groups, const struct pst_group_info *group)
@@ -138,19 +118,13 @@ bool groups_print_share(const struct groups *groups, const struct pst_group_info
         sum_share_lag(found, &rows, &totals);
         group_letters_read(groups, group->group_id, &totals.letters);
     }
-    if (known && !groups->cli.json) {
+    if (known && !groups->cli.json)
         cli_printf(stdout, "%s  %s  share group  %zu member%s  coordinator %d\n", group->group_id,
-                   group->state, group->member_count, group->member_count == 1 ? "" : "s",
-                   group->coordinator);
-        if (found->count > 0 && !table_begin(&groups->cli, "TOPIC,>PARTITION,>START,>LOG-END,>LAG,>MEMBERS"))
-            printf("%-32s %9s %12s %12s %12s %8s\n", "TOPIC", "PARTITION", "START", "LOG-END", "LAG",
-                   "MEMBERS");
-    }
-    for (size_t i = 0; known && i < found->count; i++) {
-        const struct pst_share_offset *offset = &found->offsets[i];
-
-        print_share_row(groups, group, offset, range_of_share(&rows, offset), &totals);
-    }
+                   group->state, group->member_count, cli_plural(group->member_count), group->coordinator);
+    table_begin(&groups->cli,
+                "TOPIC:topic,>PARTITION:partition,>START:start,>LOG-END:end,>LAG:lag,>MEMBERS:members");
+    for (size_t i = 0; known && i < found->count; i++)
+        add_share_row(groups, group, &found->offsets[i], range_of_share(&rows, &found->offsets[i]), &totals);
     table_end();
     if (known && !groups->cli.json) {
         waiting_topics_print(groups, &rows);

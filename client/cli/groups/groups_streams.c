@@ -1,6 +1,4 @@
 /* penstock groups describe and members: the tasks of a streams group. */
-#include "client/cli/core/json_line.h"
-#include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
 #include "client/cli/groups/groups.h"
 
@@ -30,13 +28,14 @@ bool group_rows_add_tasks(struct group_rows *rows, const struct pst_streams_task
     for (size_t i = 0; tasks != NULL && i < tasks->count; i++) {
         const struct pst_streams_task *task = &tasks->tasks[i];
 
-        for (size_t k = 0; k < task->partition_count && is_active_task(task); k++) {
+        for (size_t k = 0; k < task->partition_count; k++) {
             struct group_row *row =
                 group_rows_get(rows, task->partitions[k].topic, task->partitions[k].partition);
 
             if (row == NULL)
                 return false;
-            row->task = task->id;
+            if (is_active_task(task))
+                row->task = task->id;
         }
     }
     return true;
@@ -64,49 +63,59 @@ void group_tasks_print(const struct cli *cli, const struct pst_streams_tasks *ta
     if (strcmp(group->state, "NotReady") == 0)
         puts("The group cannot work: topics are missing or have the wrong number of partitions.  The "
              "application's log names them.");
-    if (tasks->count > 0 && !table_begin(cli, "TASK,ROLE,>LAG,~MEMBER,PROCESS"))
-        printf("%-10s %-8s %12s  %s\n", "TASK", "ROLE", "LAG", "MEMBER  PROCESS");
+    table_begin(cli, "TASK,ROLE,>LAG,~MEMBER,PROCESS");
     for (const struct pst_streams_task *task = tasks->tasks; task < tasks->tasks + tasks->count; task++) {
-        if (table_is_open()) {
-            table_text(task->id);
-            table_text(task->role);
-            table_number(sum_task_lag(task, rows));
-            table_text(task->member_id);
-            table_text(task->process_id);
-            continue;
-        }
-        cli_printf(stdout, "%-10s %-8s", task->id, task->role);
-        groups_print_number(sum_task_lag(task, rows));
-        cli_printf(stdout, "  %s  %s\n", task->member_id, task->process_id);
+        table_text(task->id);
+        table_text(task->role);
+        table_number(sum_task_lag(task, rows));
+        table_text(task->member_id);
+        table_text(task->process_id);
+        table_end_row();
     }
     table_end();
 }
 
-void member_tasks_print(const struct pst_streams_tasks *tasks, const char *member_id, FILE *out)
+static void open_task_json(const struct pst_streams_task *task, struct buf *json)
+{
+    json_open(json, NULL, '{');
+    json_put_text(json, "task", str_of(task->id));
+    json_put_text(json, "role", str_of(task->role));
+    json_put_text(json, "process", str_of(task->process_id));
+}
+
+void row_tasks_put(const struct pst_streams_tasks *tasks, struct group_rows *rows,
+                   const struct group_row *row, struct buf *json)
+{
+    json_put_text(json, "task", str_of(row->task));
+    json_open(json, "tasks", '[');
+    for (const struct pst_streams_task *task = tasks->tasks; task < tasks->tasks + tasks->count; task++) {
+        for (size_t i = 0; i < task->partition_count; i++) {
+            if (task->partitions[i].partition != row->partition ||
+                strcmp(task->partitions[i].topic, row->topic) != 0)
+                continue;
+            open_task_json(task, json);
+            json_put_text(json, "member", str_of(task->member_id));
+            json_put_known(json, "lag", sum_task_lag(task, rows));
+            json_close(json, '}');
+        }
+    }
+    json_close(json, ']');
+}
+
+void member_tasks_add(const struct pst_streams_tasks *tasks, const char *member_id)
 {
     const char *separator = "  tasks ";
 
+    json_open(table_json(), "tasks", '[');
     for (const struct pst_streams_task *task = tasks->tasks; task < tasks->tasks + tasks->count; task++) {
         if (strcmp(task->member_id, member_id) != 0)
             continue;
-        cli_printf(out, "%s%s", separator, task->id);
+        table_append("%s%s", separator, task->id);
         if (!is_active_task(task))
-            cli_printf(out, "(%s)", task->role);
+            table_append("(%s)", task->role);
         separator = ",";
+        open_task_json(task, table_json());
+        json_close(table_json(), '}');
     }
-}
-
-void member_tasks_put(const struct pst_streams_tasks *tasks, const char *member_id, struct buf *json)
-{
-    json_open(json, "tasks", '[');
-    for (const struct pst_streams_task *task = tasks->tasks; task < tasks->tasks + tasks->count; task++) {
-        if (strcmp(task->member_id, member_id) != 0)
-            continue;
-        json_open(json, NULL, '{');
-        json_put_text(json, "task", str_of(task->id));
-        json_put_text(json, "role", str_of(task->role));
-        json_put_text(json, "process", str_of(task->process_id));
-        json_close(json, '}');
-    }
-    json_close(json, ']');
+    json_close(table_json(), ']');
 }

@@ -40,8 +40,7 @@ static const struct cli_flag flags[] = {
      "how long the source must get no record before its producers count as stopped (default 5s)"},
     {0, "force", NULL, CLI_SWITCH(struct mirror_command, force), "promote,attach",
      "promote: do not wait for the source; records that are not copied yet are lost, and open transactions "
-     "are "
-     "aborted; attach: also take a topic if neither side was a copy of the other"},
+     "are aborted; attach: also take a topic if neither side was a copy of the other"},
     {0, "allow-no-groups", NULL, CLI_SWITCH(struct mirror_command, allows_no_groups), "promote",
      "go on if the source shows no groups, although the mirror's user may only lack the permission"},
     {0, "timeout", "DURATION", CLI_DURATION(struct mirror_command, timeout_ms, 0, INT32_MAX), "promote",

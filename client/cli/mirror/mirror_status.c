@@ -227,26 +227,18 @@ static void print_status_json(const struct mirror_status *status)
     }
 }
 
-static void print_copy_row(const struct copy_status *copy, int topic_width)
+static void add_copy_row(const struct copy_status *copy)
 {
-    const char *none = copy->state == COPY_PROMOTED || copy->state == COPY_PROMOTING ? "-" : "unknown";
-    const char *state = copy->state == COPY_CAUGHT_UP ? "caught up" : copy_state_name(copy->state);
-    char records[24], seconds[32];
+    const char *none = copy->state == COPY_PROMOTED || copy->state == COPY_PROMOTING ? "" : "unknown";
 
-    if (table_is_open()) {
-        table_str(copy->topic);
-        table_number(copy->partition_count);
-        table_number(copy->lag_records);
-        table_age(copy->lag_ms);
-        table_text(state);
-        return;
-    }
-    snprintf(records, sizeof records, "%" PRId64, copy->lag_records);
-    snprintf(seconds, sizeof seconds, "%" PRId64 ".%d", copy->lag_ms / 1000,
-             (int)(copy->lag_ms % 1000 / 100));
-    cli_printf(stdout, "%-*.*s  %10" PRId32 "  %11s  %11s  %s\n", topic_width, STR_FORMAT(copy->topic),
-               copy->partition_count, copy->lag_records < 0 ? none : records,
-               copy->lag_ms < 0 ? none : seconds, state);
+    table_str(copy->topic);
+    table_number(copy->partition_count);
+    table_number(copy->lag_records);
+    table_append("%s", copy->lag_records < 0 ? none : "");
+    table_age(copy->lag_ms);
+    table_append("%s", copy->lag_ms < 0 ? none : "");
+    table_text(copy->state == COPY_CAUGHT_UP ? "caught up" : copy_state_name(copy->state));
+    table_end_row();
 }
 
 static void print_copy_notes(const struct copy_status *copy)
@@ -280,16 +272,9 @@ static void print_copy_notes(const struct copy_status *copy)
 
 static void print_copy_table(const struct cli *cli, const struct mirror_status *status)
 {
-    int width = (int)strlen("TOPIC");
-
-    for (size_t i = 0; i < status->copy_count; i++) {
-        if (status->copies[i].topic.length > (size_t)width)
-            width = (int)status->copies[i].topic.length;
-    }
-    if (!table_begin(cli, "TOPIC,>PARTITIONS,>LAG RECORDS,>LAG TIME,STATE"))
-        printf("%-*s  PARTITIONS  LAG RECORDS  LAG SECONDS  STATE\n", width, "TOPIC");
+    table_begin(cli, "TOPIC,>PARTITIONS,>LAG RECORDS,>LAG TIME,STATE");
     for (size_t i = 0; i < status->copy_count; i++)
-        print_copy_row(&status->copies[i], width);
+        add_copy_row(&status->copies[i]);
     table_end();
     for (size_t i = 0; i < status->copy_count; i++)
         print_copy_notes(&status->copies[i]);

@@ -344,48 +344,28 @@ static int queues_purge(void *arg)
 
 /* ---- showing ---- */
 
-static void print_status_heading(const struct cli *cli)
-{
-    if (!table_begin(cli, "QUEUE,>READY,>RUNNING,>DELAYED,>DEAD,OLDEST"))
-        printf("%-24s %9s %9s %9s %9s  %s\n", "QUEUE", "READY", "RUNNING", "DELAYED", "DEAD", "OLDEST");
-}
+#define STATUS_COLUMNS   "QUEUE:name,>READY,>RUNNING,>DELAYED,>DEAD,OLDEST"
+#define RULE_LABEL_WIDTH 19
 
-static void print_status_row(struct str name, const struct queue_status *status)
+/* `found` may be NULL. */
+static void add_queue_row(struct str name, const struct queue_description *found,
+                          const struct queue_status *status)
 {
     const int64_t counts[] = {status->ready, status->running, status->delayed, status->dead};
     int64_t age_ms = status->oldest_age_ms;
-    char text[UNITS_TEXT_BYTES];
+    struct buf *json = table_json();
 
-    if (table_is_open()) {
-        table_str(name);
-        for (size_t i = 0; i < ARRAY_LENGTH(counts); i++)
-            table_number(counts[i]);
-        table_age(age_ms > 0 ? age_ms : -1);
-        if (status->is_paused)
-            table_append("%s(paused)", age_ms > 0 ? " " : "");
-        return;
-    }
-    cli_printf(stdout, "%-24.*s", STR_FORMAT(name));
+    table_str(name);
     for (size_t i = 0; i < ARRAY_LENGTH(counts); i++) {
-        if (counts[i] == QUEUE_UNKNOWN)
-            printf(" %9s", "?");
-        else
-            printf(" %9" PRId64, counts[i]);
+        table_number(counts[i]);
+        table_append("%s", counts[i] == QUEUE_UNKNOWN ? "?" : "");
     }
-    if (age_ms > 0)
-        printf("  %s", units_format_duration(age_ms < 1000 ? age_ms : age_ms - age_ms % 1000, text));
-    else
-        fputs(age_ms == QUEUE_UNKNOWN ? "  ?" : "  -", stdout);
-    puts(status->is_paused ? "  (paused)" : "");
-}
-
-/* `found` may be NULL. */
-static void print_queue_json(struct str name, const struct queue_description *found,
-                             const struct queue_status *status)
-{
-    struct buf *json = json_line_begin();
-
-    json_put_text(json, "name", name);
+    table_age(age_ms > 0 ? age_ms : -1);
+    table_append("%s%s",
+                 age_ms > 0                ? ""
+                 : age_ms == QUEUE_UNKNOWN ? "?"
+                                           : "-",
+                 status->is_paused ? " (paused)" : "");
     if (found != NULL) {
         json_put_bool(json, "complete", found->is_complete);
         json_put_bool(json, "blocked", found->is_blocked);
@@ -395,13 +375,7 @@ static void print_queue_json(struct str name, const struct queue_description *fo
     }
     json_put_bool(json, "paused", found != NULL ? found->is_paused : status->is_paused);
     queue_status_put(status, json);
-    json_line_end(stdout);
-}
-
-/* A pipe keeps the width that scripts know, although the longest label exceeds it. */
-static int rule_label_width(void)
-{
-    return cli_screen_width(stdout) > 0 ? 19 : 15;
+    table_end_row();
 }
 
 static void print_queue_rule(const struct queue_rules *rules, enum queue_rule rule)
@@ -411,7 +385,7 @@ static void print_queue_rule(const struct queue_rules *rules, enum queue_rule ru
     char text[UNITS_TEXT_BYTES];
     int64_t ms;
 
-    printf("%-*s ", rule_label_width(), rule_labels[rule]);
+    printf("%-*s ", RULE_LABEL_WIDTH, rule_labels[rule]);
     if (rule == QUEUE_FINISHED_RETENTION_MS && str_is_null(list))
         fputs(unlimited, stdout);
     while (str_next_item(&list, &item)) {
@@ -436,18 +410,16 @@ static int queues_describe(void *arg)
         return report_queue_failure(command);
     command->sender.timeout_ms = CLI_CONNECT_MS;
     queue_status_read(&command->sender.base, &name, 1, &status);
-    if (command->cli.json) {
-        print_queue_json(name, &found, &status);
-    } else {
-        print_status_heading(&command->cli);
-        print_status_row(name, &status);
-        table_end();
+    table_begin(&command->cli, STATUS_COLUMNS);
+    add_queue_row(name, &found, &status);
+    table_end();
+    if (!command->cli.json) {
         putchar('\n');
         for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++)
             print_queue_rule(&found.rules, rule);
         if (!str_is_null(found.filter))
             cli_printf(stdout, "%-*s %.*s  (all other jobs are dropped without a dead letter)\n",
-                       rule_label_width(), "filter", STR_FORMAT(found.filter));
+                       RULE_LABEL_WIDTH, "filter", STR_FORMAT(found.filter));
     }
     if (!found.is_complete)
         return report_incomplete_queue(&command->cli);
@@ -469,6 +441,11 @@ static int queues_list(void *arg)
         cli_hint(&command->cli, "there are no queues; penstock queues create makes one");
         return CLI_OK;
     }
+    if (cli_lists_names(&command->cli)) {
+        for (size_t i = 0; i < count; i++)
+            cli_printf(stdout, "%.*s\n", STR_FORMAT(names[i]));
+        return CLI_OK;
+    }
     statuses = arena_array(command->client.arena, count, sizeof *statuses);
     if (statuses == NULL) {
         cli_error(&command->cli, "out of memory");
@@ -476,14 +453,9 @@ static int queues_list(void *arg)
     }
     command->sender.timeout_ms = CLI_CONNECT_MS;
     queue_status_read(&command->sender.base, names, count, statuses);
-    if (!command->cli.json)
-        print_status_heading(&command->cli);
-    for (size_t i = 0; i < count; i++) {
-        if (command->cli.json)
-            print_queue_json(names[i], NULL, &statuses[i]);
-        else
-            print_status_row(names[i], &statuses[i]);
-    }
+    table_begin(&command->cli, STATUS_COLUMNS);
+    for (size_t i = 0; i < count; i++)
+        add_queue_row(names[i], NULL, &statuses[i]);
     table_end();
     return CLI_OK;
 }

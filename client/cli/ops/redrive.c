@@ -5,7 +5,6 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
-#include "client/cli/core/when.h"
 #include "client/cli/ops/cli_sender.h"
 #include "client/cli/ops/queues.h"
 #include "client/core/client.h"
@@ -84,33 +83,23 @@ static void print_failure_reason(const struct dead_letter *letter, FILE *out)
     cli_print_escaped(out, letter->reason, "");
 }
 
-static void print_dead_job(const struct cli *cli, const struct redrive_item *item)
+static void add_dead_job_row(const struct cli *cli, const struct redrive_item *item)
 {
     struct str body =
         item->record == NULL ? STR_LITERAL("(the job is no longer stored)") : item->record->value;
-    char time[WHEN_TEXT_BYTES], position[LETTER_POSITION_BYTES];
+    bool is_cut = body.length > SHOWN_BODY_BYTES && cli_terminal_width(stdout) > 0;
+    char position[LETTER_POSITION_BYTES];
 
-    if (cli->json) {
-        dead_job_put(item, SIZE_MAX, json_line_begin());
-        json_line_end(stdout);
-        return;
-    }
-    if (table_is_open()) {
-        table_str(letter_position_format(item, position));
-        table_time(item->time_ms);
-        table_number(item->origin.delivery_count);
-        table_str(str_of_bytes(body.at, min_size(body.length, SHOWN_BODY_BYTES)));
-        table_append("%s", body.length > SHOWN_BODY_BYTES ? "..." : "");
-        table_text(NULL);
-        print_failure_reason(&item->origin, table_last_cell());
-        return;
-    }
-    printf("%s  attempt %d  ", when_format(item->time_ms, "-", time),
-           (int)max_i64(item->origin.delivery_count, 0));
-    print_failure_reason(&item->origin, stdout);
-    printf("  position %s\n  ", letter_position_format(item, position).at);
-    cli_print_escaped(stdout, str_of_bytes(body.at, min_size(body.length, SHOWN_BODY_BYTES)), "");
-    puts(body.length > SHOWN_BODY_BYTES ? "..." : "");
+    if (cli->json)
+        dead_job_put(item, SIZE_MAX, table_json());
+    table_str(letter_position_format(item, position));
+    table_time(item->time_ms);
+    table_number(item->origin.delivery_count);
+    table_str(is_cut ? str_of_bytes(body.at, SHOWN_BODY_BYTES) : body);
+    table_append("%s", is_cut ? "..." : "");
+    table_text(NULL);
+    print_failure_reason(&item->origin, table_last_cell());
+    table_end_row();
 }
 
 static bool print_redrive_item(void *arg, const struct redrive_item *item)
@@ -119,7 +108,7 @@ static bool print_redrive_item(void *arg, const struct redrive_item *item)
 
     if (command->lists_jobs) {
         if (item->state != REDRIVE_DUPLICATE)
-            print_dead_job(&command->cli, item);
+            add_dead_job_row(&command->cli, item);
         return true;
     }
     if (command->cli.json) {
@@ -223,7 +212,7 @@ static int run_connected_redrive(struct redrive_command *command)
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
     if (command->lists_jobs)
-        table_begin(cli, "POSITION,TIME,>ATTEMPT,JOB,FAILURE");
+        table_begin(cli, "*POSITION,TIME,>ATTEMPT,+JOB,FAILURE");
     is_done = redrive_run(&host, options, &result);
     table_end();
     if (!is_done) {

@@ -1,6 +1,5 @@
 /* penstock scheduled: lists, finds, cancels and reschedules the records of a delay topic. */
 #include "client/cli/core/cli.h"
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
 #include "client/cli/core/when.h"
@@ -25,6 +24,8 @@ struct scheduled_command {
     int64_t count;
     int64_t delay_ms; /* -1: not given */
     const char *deliver_at;
+    bool lists_names; /* list -q */
+    bool is_silent;   /* a changed record is not shown */
 
     struct scheduled_walk walk;
     int64_t waiting_count; /* the records that a dry run has found */
@@ -166,59 +167,26 @@ static enum kafka_error send_scheduled_change(struct scheduled_walk *walk, struc
 
 /* ---- printing ---- */
 
-static void print_scheduled_json(const struct scheduled_walk *walk, const scheduled_record *record)
-{
-    struct buf *json = json_line_begin();
-
-    json_put_number(json, "partition", walk->partition);
-    json_put_number(json, "offset", record->offset);
-    json_put_number(json, "stored_offset", record->stored_offset);
-    json_put_lossless(json, "id", record->id);
-    json_put_lossless(json, "key", record->key);
-    json_put_text(json, "state", str_of(scheduled_state_name(record->state)));
-    json_put_known(json, "due_ms", record->due_ms);
-    json_put_known(json, "delivered_ms", record->delivered_ms);
-    json_line_end(stdout);
-}
-
-static void print_scheduled_row(const struct scheduled_walk *walk, const scheduled_record *record)
-{
-    int64_t time_ms = record->due_ms >= 0 ? record->due_ms : record->delivered_ms;
-    struct str id = str_is_null(record->id) ? STR_LITERAL("-") : record->id;
-    char text[WHEN_TEXT_BYTES];
-    const char *when = when_format(time_ms, "-", text);
-
-    if (table_is_open()) {
-        table_number(walk->partition);
-        table_number(record->offset);
-        table_text(scheduled_state_name(record->state));
-        table_time(time_ms);
-        table_str(id);
-        table_str(record->key);
-        return;
-    }
-    if (walk->count == 0)
-        printf("%9s  %10s  %-10s  %-20s  %-20s  %s\n", "PARTITION", "OFFSET", "STATE", "TIME", "ID", "KEY");
-    printf("%9d  %10lld  %-10s  %-20s  ", (int)walk->partition, (long long)record->offset,
-           scheduled_state_name(record->state), when);
-    cli_print_escaped(stdout, id, "");
-    printf("%*s  ", id.length < 20 ? 20 - (int)id.length : 0, "");
-    cli_print_escaped(stdout, str_is_null(record->key) ? STR_LITERAL("-") : record->key, "");
-    putchar('\n');
-}
-
 static void print_scheduled_record(struct scheduled_walk *walk, const scheduled_record *record)
 {
     const struct scheduled_command *command = CONTAINER_OF(walk, struct scheduled_command, walk);
 
-    if (command->cli.quiet && command->producer != NULL)
+    if (command->is_silent)
         return;
-    if (!table_is_open())
-        table_begin(&command->cli, ">PARTITION,>OFFSET,STATE,TIME,ID,KEY");
-    if (command->cli.json)
-        print_scheduled_json(walk, record);
-    else
-        print_scheduled_row(walk, record);
+    table_number(walk->partition);
+    table_number(record->offset);
+    json_put_number(table_json(), "stored_offset", record->stored_offset);
+    json_put_lossless(table_json(), "id", record->id);
+    json_put_lossless(table_json(), "key", record->key);
+    table_text(scheduled_state_name(record->state));
+    table_time(record->due_ms >= 0 ? record->due_ms : record->delivered_ms);
+    json_put_known(table_json(), "due_ms", record->due_ms);
+    json_put_known(table_json(), "delivered_ms", record->delivered_ms);
+    table_str(record->id);
+    if (command->lists_names && str_is_null(record->id))
+        table_append("-p %d -o %lld", (int)walk->partition, (long long)record->offset);
+    table_str(record->key);
+    table_end_row();
 }
 
 static int report_scheduled_failure(struct scheduled_command *command, enum kafka_error error)
@@ -276,6 +244,8 @@ static bool begin_scheduled_walk(struct scheduled_command *command)
         walk->first_partition = (int32_t)command->partition;
         walk->end_partition = walk->first_partition + 1;
     }
+    table_begin(cli, command->lists_names ? "PARTITION,OFFSET,STATE,TIME,*ID,KEY"
+                                          : ">PARTITION:partition,>OFFSET:offset,STATE:state,TIME,+ID,KEY");
     return equip_scheduled_walk(command, cli->argv[1]);
 }
 
@@ -288,7 +258,7 @@ static int print_scheduled_records(struct scheduled_command *command)
     do {
         enum kafka_error error = scheduled_walk_read(walk, command->count, FLUSH_US);
 
-        table_end();
+        table_flush();
         if (error != KAFKA_NONE)
             return report_scheduled_failure(command, error);
     } while (output_flush() && walk->partition < walk->end_partition && walk->count < command->count);
@@ -301,8 +271,10 @@ static int print_scheduled_records(struct scheduled_command *command)
 static int scheduled_list(void *arg)
 {
     struct scheduled_command *command = arg;
-    int code = print_scheduled_records(command);
+    int code;
 
+    command->lists_names = cli_lists_names(&command->cli);
+    code = print_scheduled_records(command);
     if (code == CLI_OK && command->walk.count == 0)
         cli_hint(&command->cli, "no record waits");
     return code;
@@ -363,7 +335,9 @@ static int change_named_record(struct scheduled_command *command, int64_t due_ms
         return CLI_FAILED;
     if (command->cli.dry_run)
         return preview_scheduled_change(command, due_ms == SCHEDULED_CANCEL ? "cancel" : "reschedule");
+    command->is_silent = command->cli.quiet;
     error = scheduled_walk_change(&command->walk, due_ms);
+    table_end();
     if (error != KAFKA_NONE)
         return report_scheduled_failure(command, error);
     if (walk->is_too_late)
@@ -389,7 +363,7 @@ int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id
     enum kafka_error error;
     const char *outcome;
 
-    command.cli.quiet = true;
+    command.is_silent = true;
     if (!equip_scheduled_walk(&command, topic))
         return CLI_FAILED;
     if (cli->dry_run) {

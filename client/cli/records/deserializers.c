@@ -250,7 +250,7 @@ void deserializers_suggest(struct deserializers *it, const struct cli *cli, cons
         !record_schema_id(&record, RECORD_VALUE, &id))
         return;
     it->has_suggested = true;
-    if (cli_screen_width(stdout) == 0) /* a script's terminal mixes the hint with the records */
+    if (cli_terminal_width(stdout) == 0) /* a script's terminal mixes the hint with the records */
         return;
     cli_error(
         cli,

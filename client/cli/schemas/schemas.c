@@ -136,38 +136,18 @@ static const struct json_node *get_subject_version(const struct registry_client 
     return registry_do(registry, "GET", path, NULL);
 }
 
-static bool print_listed_version(const struct registry_client *registry, struct str subject, int64_t number)
+static bool add_version_row(const struct registry_client *registry, struct str subject, int64_t number)
 {
     const struct json_node *version = get_subject_version(registry, subject, number);
 
     if (version == NULL)
         return false;
-    if (registry->cli->json) {
-        begin_version_line(version);
-        json_line_end(stdout);
-    } else if (table_is_open()) {
-        table_str(subject);
-        table_number(number);
-        table_number(registry_number(json_tree_get(version, "id")));
-        table_str(registry_text(version, "schemaType", "AVRO"));
-    } else {
-        cli_printf(stdout, "%.*s@%-4" PRId64 " id %-7" PRId64 " %.*s\n", STR_FORMAT(subject), number,
-                   registry_number(json_tree_get(version, "id")),
-                   STR_FORMAT(registry_text(version, "schemaType", "AVRO")));
-    }
+    table_str(registry_text(version, "subject", ""));
+    table_number(number);
+    table_number(registry_number(json_tree_get(version, "id")));
+    table_str(registry_text(version, "schemaType", "AVRO"));
+    table_end_row();
     return true;
-}
-
-static void print_listed_subject(const struct cli *cli, struct str subject)
-{
-    if (cli->json) {
-        json_put_text(json_line_begin(), "subject", subject);
-        json_line_end(stdout);
-    } else if (table_is_open()) {
-        table_str(subject);
-    } else {
-        cli_printf(stdout, "%.*s\n", STR_FORMAT(subject));
-    }
 }
 
 static int run_schemas_list(void *arg)
@@ -183,12 +163,17 @@ static int run_schemas_list(void *arg)
     list = registry_get_list(registry, registry_path(registry, "/subjects", subject, rest));
     if (list == NULL)
         return CLI_FAILED;
-    table_begin(&command->cli, str_is_null(subject) ? "SUBJECT" : "SUBJECT,>VERSION,>ID,TYPE");
+    table_begin(&command->cli, str_is_null(subject) ? "*SUBJECT:subject"
+                                                    : "SUBJECT:subject,>VERSION:version,>ID:id,TYPE:type");
     for (const struct json_node *item = list->first; item != NULL; item = item->next) {
-        if (str_is_null(subject))
-            print_listed_subject(&command->cli, item->text);
-        else if (!print_listed_version(registry, subject, registry_number(item)))
+        if (str_is_null(subject)) {
+            table_str(item->text);
+            table_end_row();
+        } else if (cli_lists_names(&command->cli)) {
+            cli_printf(stdout, "%.*s@%" PRId64 "\n", STR_FORMAT(subject), registry_number(item));
+        } else if (!add_version_row(registry, subject, registry_number(item))) {
             return CLI_FAILED;
+        }
     }
     table_end();
     if (list->count == 0)

@@ -17,7 +17,7 @@
 #define SETTINGS_MAX 64
 
 static const char usage[] =
-    "usage: penstock topics list [-J]                (at a terminal: records, size and retention)\n"
+    "usage: penstock topics list [-J]                (records, size and retention)\n"
     "       penstock topics describe [TOPIC]...      (settings, replicas, offsets and sizes)\n"
     "       penstock topics create TOPIC... [-p PARTITIONS] [-r REPLICAS] [-c KEY=VALUE]...\n"
     "       penstock topics delete TOPIC...\n"

@@ -7,8 +7,6 @@
 #include "client/cli/core/topic_settings.h"
 #include "client/cli/topics/topics_links.h"
 
-#include <inttypes.h>
-
 #define OFFSETS_MS          5000 /* a broker that hangs costs only the offsets */
 #define PARTITIONS_PER_CALL 1000u
 
@@ -127,9 +125,10 @@ static void print_described_setting(const struct pst_config_value *value)
                text[0] != '\0' ? "  " : "", text, value->source == PST_SOURCE_TOPIC ? "" : "  (default)");
 }
 
-static void print_partitions_table(const struct layout_row *rows, const struct offset_range *ranges,
-                                   size_t count)
+static void print_partitions_table(const struct cli *cli, const struct layout_row *rows,
+                                   const struct offset_range *ranges, size_t count)
 {
+    table_begin(cli, ">PARTITION,>LEADER,>EPOCH,REPLICAS,ISR,>START,>END,>SIZE");
     for (size_t i = 0; i < count; i++) {
         table_number(rows[i].info->partition);
         table_number(rows[i].info->leader);
@@ -139,6 +138,7 @@ static void print_partitions_table(const struct layout_row *rows, const struct o
         table_number(ranges[i].start);
         table_number(ranges[i].end);
         table_size(rows[i].bytes);
+        table_end_row();
     }
     table_end();
     for (size_t i = 0; i < count; i++)
@@ -156,7 +156,7 @@ static void print_topic(struct description *description, size_t topic_index,
     char size[UNITS_TEXT_BYTES];
 
     cli_printf(stdout, "%s  %zu partition%s%s  size %s\n", topic->name, topic->partition_count,
-               topic->partition_count == 1 ? "" : "s", topic->internal ? ", internal" : "",
+               cli_plural(topic->partition_count), topic->internal ? ", internal" : "",
                bytes < 0 ? "unknown" : units_format_size(bytes, size));
     if (settings->code != 0)
         printf("  settings unknown (%s)\n", pst_err_name(settings->code));
@@ -164,26 +164,9 @@ static void print_topic(struct description *description, size_t topic_index,
         if (is_described_setting(&settings->values[i]))
             print_described_setting(&settings->values[i]);
     topics_links_print(&description->links, &description->layout, topic_index);
-    if (table_begin(description->layout.cli, ">PARTITION,>LEADER,>EPOCH,REPLICAS,ISR,>START,>END,>SIZE")) {
-        print_partitions_table(rows, ranges, topic->partition_count);
-        if (topic_index + 1 < description->layout.topics->count)
-            putchar('\n');
-        return;
-    }
-    for (size_t i = 0; i < topic->partition_count; i++) {
-        const struct pst_partition_info *p = rows[i].info;
-
-        printf("  %-5d leader %d  epoch %d  replicas ", p->partition, p->leader, p->leader_epoch);
-        broker_ids_print(layout_replicas(&rows[i]));
-        printf("  isr ");
-        broker_ids_print(layout_in_sync(&rows[i]));
-        if (ranges[i].end < 0)
-            printf("  start -  end -");
-        else
-            printf("  start %" PRId64 "  end %" PRId64, ranges[i].start, ranges[i].end);
-        printf("  size %s%s%s\n", rows[i].bytes < 0 ? "-" : units_format_size(rows[i].bytes, size),
-               p->code != 0 ? "  " : "", p->code != 0 ? pst_err_name(p->code) : "");
-    }
+    print_partitions_table(description->layout.cli, rows, ranges, topic->partition_count);
+    if (topic_index + 1 < description->layout.topics->count)
+        putchar('\n');
 }
 
 static void print_described_topic(void *arg, size_t topic_index, const struct pst_resource_configs *settings)

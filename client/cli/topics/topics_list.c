@@ -1,9 +1,8 @@
-/* penstock topics list: the names for a script, and a table with figures for a terminal. */
+/* penstock topics list: the topics with their records, sizes and retention. */
 #include "client/cli/topics/topics_list.h"
 
 #include "client/admin/admin_configs.h"
 #include "client/cli/cluster/partition_figures.h"
-#include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/record_counts.h"
 #include "client/cli/core/table.h"
@@ -82,11 +81,19 @@ static void add_retention_cell(const struct listed_topic *topic)
 {
     bool has_age = topic->retention_ms >= 0 && topic->retention_ms < INT64_MAX;
     bool has_size = topic->retention_bytes >= 0 && topic->retention_bytes < INT64_MAX;
+    struct buf *json = table_json();
     char text[UNITS_TEXT_BYTES];
 
     table_text(NULL);
-    if (!topic->has_settings)
+    if (!topic->has_settings) {
+        json_put_null(json, "retention");
         return;
+    }
+    json_open(json, "retention", '{');
+    json_put_number(json, "ms", topic->retention_ms);
+    json_put_number(json, "bytes", topic->retention_bytes);
+    json_put_bool(json, "compact", topic->is_compacted);
+    json_close(json, '}');
     if (has_age)
         table_append("%s", units_format_duration(topic->retention_ms, text));
     if (has_size)
@@ -103,6 +110,18 @@ static bool is_listed_last(const struct pst_topic_info *topic)
     return topic->internal || topic->name[0] == '_';
 }
 
+static void add_topic_row(const struct pst_topic_info *topic, const struct listed_topic *listed)
+{
+    table_text(topic->name);
+    table_number((int64_t)topic->partition_count);
+    json_put_bool(table_json(), "internal", topic->internal);
+    table_number(listed->replicas);
+    table_number(listed->records);
+    table_size(listed->bytes);
+    add_retention_cell(listed);
+    table_end_row();
+}
+
 static void print_topics_table(struct layout *layout)
 {
     struct listed_topic *listed = layout_array(layout, layout->topics->count, sizeof *listed);
@@ -110,42 +129,19 @@ static void print_topics_table(struct layout *layout)
 
     fetch_listed_retentions(layout, listed);
     sum_listed_partitions(layout, listed);
+    table_begin(
+        layout->cli,
+        "TOPIC:topic,>PARTITIONS:partitions,>REPLICAS:replicas,>RECORDS:records,>SIZE:bytes,RETENTION");
     for (int pass = 0; pass < 2; pass++) {
         for (size_t i = 0; i < layout->topics->count; i++) {
-            const struct pst_topic_info *topic = &layout->topics->topics[i];
-
-            if (is_listed_last(topic) != (pass == 1))
-                continue;
-            table_text(topic->name);
-            table_number((int64_t)topic->partition_count);
-            table_number(listed[i].replicas);
-            table_number(listed[i].records);
-            table_size(listed[i].bytes);
-            add_retention_cell(&listed[i]);
+            if ((is_listed_last(&layout->topics->topics[i]) && !layout->cli->json) == (pass == 1))
+                add_topic_row(&layout->topics->topics[i], &listed[i]);
             lacks_figure |= listed[i].records < 0 || listed[i].bytes < 0 || !listed[i].has_settings;
         }
     }
     table_end();
     if (lacks_figure)
         cli_hint(layout->cli, FIGURES_HINT);
-}
-
-static void print_listed_names(const struct cli *cli, const struct pst_topics *topics)
-{
-    for (size_t i = 0; i < topics->count; i++) {
-        const struct pst_topic_info *topic = &topics->topics[i];
-
-        if (cli->json) {
-            struct buf *json = json_line_begin();
-
-            json_put_text(json, "topic", str_of(topic->name));
-            json_put_number(json, "partitions", (int64_t)topic->partition_count);
-            json_put_bool(json, "internal", topic->internal);
-            json_line_end(stdout);
-        } else {
-            cli_printf(stdout, "%s\n", topic->name);
-        }
-    }
 }
 
 int topics_list(void *arg)
@@ -164,10 +160,11 @@ int topics_list(void *arg)
     if (found->count == 0)
         cli_hint(cli, "there are no topics; create one with penstock topics create NAME");
     layout_of_topics(&layout, cli, found);
-    if (table_begin(cli, "TOPIC,>PARTITIONS,>REPLICAS,>RECORDS,>SIZE,RETENTION"))
-        print_topics_table(&layout);
+    if (cli_lists_names(cli))
+        for (size_t i = 0; i < found->count; i++)
+            cli_printf(stdout, "%s\n", found->topics[i].name);
     else
-        print_listed_names(cli, found);
+        print_topics_table(&layout);
     layout_free(&layout);
     return CLI_OK;
 }
