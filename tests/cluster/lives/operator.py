@@ -245,7 +245,7 @@ class LifeOperator(Operator):
     def clean_up_groups(self) -> None:
         """The operator has looked at a topic with a group, and later deletes all groups without members. A refusal is fine."""
         self.must("penstock consume -G trial orders -o beginning -c 1")
-        for group in re.findall(r"^(\S+) +Empty\b", self.must("penstock groups list"), re.M):
+        for group in [row["group"] for row in self.objects("penstock groups list") if row["state"] == "Empty"]:
             self.type("penstock groups delete " + group)
             for one in self.history.values():
                 if one.group == group and group not in QUEUES:

@@ -13,10 +13,10 @@ from tests.harness.transactions import fetch
 MARKER = "a transaction marker"
 # These patterns follow the name of a partition in a line that reports a loss.
 LOSS_LINES = [
-    r"  offsets (?P<first>\d+) to (?P<last>\d+)", r"  offsets from (?P<first>\d+) on", r"  offsets below (?P<end>\d+)", r"  on broker",  # the status
+    r" +(?P<first>\d+) +(?P<last>\d+) +\d+  \d{4}-", r" +(?P<first>\d+) +- +\d+  ", r" +- +(?P<last>\d+) +\d+  ", r" +- +- +\d+  ",  # the status
     r": (gave up |the newest records, )?offsets (?P<first>\d+) to (?P<last>\d+)(?![\d ]+can be restored)", r": gave up all records",  # recover
     r": (any records from|has a gap from|restored the partition .* ends before) offset (?P<first>\d+)",
-    r" +\d+ +(?P<first>\d+) ",  # the table of a restore
+    r" +\d+ +(?P<first>\d+) +[\d.]+ \w?B\b",  # the table of a restore
 ]
 
 
@@ -57,4 +57,4 @@ def read_partition(routes: Routes, topic: str, index: int) -> Log:
 def reported_losses(lines: Iterable[str], partition: Partition) -> list[range]:
     matches = (re.match(r" *%s[- ]+%d" % partition + pattern, line) for line in lines for pattern in LOSS_LINES)
     bounds = [{name: int(number) for name, number in found.groupdict().items()} for found in matches if found]
-    return [range(one.get("first", 0), one["last"] + 1 if "last" in one else one.get("end", sys.maxsize)) for one in bounds]
+    return [range(one.get("first", 0), one["last"] + 1 if "last" in one else sys.maxsize) for one in bounds]

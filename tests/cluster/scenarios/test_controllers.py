@@ -61,12 +61,17 @@ def the_default_replication_factor_of_the_broker_applies() -> None:
     eventually(lambda: 'penstock_health_problems{check="single_replica"} 0' in get(cluster.brokers[1], "/metrics")[1])
 
 
+def minimum_of(*resource: str) -> str | None:
+    found = re.search(r'"value":"(\d+)"', cli("configs", "describe", "-J", *resource, "min.insync.replicas")[1])
+    return found and found[1]
+
+
 def an_overridden_minimum_is_reported_with_a_command_that_works() -> None:
-    assert "min.insync.replicas=1 " in cli("configs", "describe", "-t", "plain", "min.insync.replicas")[1]
+    assert minimum_of("-t", "plain") == "1"
     command = re.search(r'Change that with: penstock ([^"]*)"', cluster.brokers[1].text()).group(1)
     assert cli(*command.split())[0] == 0
-    eventually(lambda: "min.insync.replicas=2 " in cli("configs", "describe", "-t", "plain", "min.insync.replicas")[1])
-    eventually(lambda: "min.insync.replicas=2 " in cli("configs", "describe", "-n", "default")[1])
+    eventually(lambda: minimum_of("-t", "plain") == "2")
+    eventually(lambda: minimum_of("-n", "default") == "2")
 
 
 def get(broker: Broker, path: str) -> tuple[int, str]:

@@ -40,12 +40,12 @@ def restart_second(*settings: str) -> None:
         second.stop()
     second.settings = [*base_settings, *settings]
     second.start()
-    eventually(lambda: "broker 2" in penstock("cluster", "describe"), SECONDS)
+    eventually(lambda: "2" in penstock("cluster", "describe", "-q").split(), SECONDS)
 
 
 def cordon_settings() -> list[str]:
     lines = penstock("configs", "describe", "-n", "2").splitlines()
-    return [line.split("=")[0] for line in lines if line.startswith(("cordoned.log.dirs", "penstock.drained")) and "dynamic" in line]
+    return [line.split()[0] for line in lines if line.startswith(("cordoned.log.dirs", "penstock.drained")) and "dynamic" in line]
 
 
 def can_place_two_replicas() -> bool:
@@ -126,7 +126,7 @@ def a_cancelled_drain_leaves_no_cordon() -> None:
     eventually(lambda: penstock("partitions", "move", "big", "--replicas", "2", "--execute"), SECONDS)
     penstock("produce", "-t", "big", text=("x" * 1000 + "\n") * 6000)
     drain = start("cluster", "drain", "2", "--throttle", "1kB", "--execute")
-    eventually(lambda: "big 0" in penstock("partitions", "status"), SECONDS)
+    eventually(lambda: '"topic":"big","partition":0' in penstock("partitions", "status", "-J"), SECONDS)
     drain.send_signal(signal.SIGINT)
     out, _ = drain.communicate(timeout=SECONDS)
     assert "gets new partitions again" in out and not cordon_settings(), out
@@ -152,7 +152,7 @@ def the_operators_cordon_survives_a_drain_and_a_restart() -> None:
 
 def kafkas_brokers_are_compared_and_cordoned_too() -> None:
     cluster.add_apache(3, ["log.retention.hours=2161"])
-    eventually(lambda: "broker 3" in penstock("cluster", "describe"), SECONDS)
+    eventually(lambda: "3" in penstock("cluster", "describe", "-q").split(), SECONDS)
     refusal = penstock("partitions", "move", "old", "--to", "3", status=1)
     assert "broker 3 would open old to every client" in refusal and "would delete" not in refusal, refusal
     penstock("configs", "set", "-n", "3", "log.retention.ms=1d")

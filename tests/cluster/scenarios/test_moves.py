@@ -3,11 +3,13 @@
 import collections
 import json
 import os
+import re
 import signal
 import subprocess
 
 from tests.cluster.nodes import Cluster, eventually
 from tests.harness.penstock import BUILD, run
+from tests.harness.tables import assert_json_has_table
 
 SECONDS = 300
 RACKS = {1: "a", 2: "b", 3: "a", 4: "b"}
@@ -45,8 +47,8 @@ def online() -> set[int]:
 
 
 def throttles() -> list[str]:
-    texts = [penstock("configs", "describe", "-t", "big"), *(penstock("configs", "describe", "-n", str(broker)) for broker in online())]
-    return [line for text in texts for line in text.splitlines() if ".throttled." in line]
+    resources = [("-t", "big"), *(("-n", str(broker)) for broker in online())]
+    return ["%(name)s=%(value)s  (%(source)s)" % row for resource in resources for row in objects("configs", "describe", *resource) if ".throttled." in row["name"]]
 
 
 def add_broker(node_id: int) -> None:
@@ -102,6 +104,10 @@ def a_later_run_removes_the_throttle_of_a_killed_one() -> None:
         process.kill()
         process.communicate()
         assert "Nothing was changed" in penstock("partitions", "cancel")
+        moving = objects("partitions", "status")[:1]
+        assert_json_has_table(re.sub(r"[\d.]+ \w?B\n", "size\n", penstock("partitions", "status")), [moving[0] | {"left": "size"}], "TOPIC",
+                              "topic partition replicas adding left")
+        assert moving[0]["bytes_left"] > 0, "it shrinks meanwhile"
         assert objects("partitions", "status")[-1] == {"throttled_topics": 1}
         penstock("partitions", *words)
         eventually(lambda result=result: replicas("big") == [[result]] and not throttles(), SECONDS)
@@ -172,7 +178,7 @@ def features_are_raised_and_defaults_are_set() -> None:
     assert "-> 2592000000" in penstock("cluster", "defaults", "log.retention.ms=30d")
     assert "log.retention.ms" not in penstock("cluster", "defaults")
     penstock("cluster", "defaults", "log.retention.ms=30d", "--execute")
-    eventually(lambda: "retention.ms=2592000000" in penstock("configs", "describe", "-t", "big"), SECONDS)
+    eventually(lambda: objects("configs", "describe", "-t", "big", "retention.ms")[0]["value"] == "2592000000", SECONDS)
 
 
 with Cluster(features=["metadata.version=27"]) as cluster:

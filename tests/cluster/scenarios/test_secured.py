@@ -3,6 +3,7 @@
 
 All nodes have the same settings, as in broker/docs/reference/controller.md."""
 import functools
+import json
 import os
 import socket
 import ssl
@@ -68,16 +69,20 @@ def admin(*command: str) -> str:
     return done.stdout
 
 
+def partitions() -> list[dict]:
+    return json.loads(admin("topics", "describe", "shared", "-J"))["partitions"]
+
+
 def in_sync() -> int:
     """Returns how many partitions have both replicas in sync."""
-    return sum(len(line.split("isr ")[1].split(",")) == 2 for line in admin("topics", "describe", "shared").splitlines() if "isr " in line)
+    return sum(len(partition["isr"]) == 2 for partition in partitions())
 
 
 def nodes_replicate_to_each_other() -> None:
     eventually(lambda: len(ask(ours.client(), "DescribeCluster", 0, {})["brokers"]) == 2, 60)
     admin("topics", "create", "shared", "-p", "2", "-r", "2")
-    leaders = {line.split("leader ")[1].split()[0] for line in admin("topics", "describe", "shared").splitlines() if "leader " in line}
-    assert leaders == {"1", "2"}, leaders
+    leaders = {partition["leader"] for partition in partitions()}
+    assert leaders == {1, 2}, leaders
     for partition in ("0", "1"):
         admin("produce", "-t", "shared", "-p", partition, "-X", "acks=all")
         assert admin("consume", "shared", "-p", partition, "-o", "beginning", "-e", "-q") == "one\ntwo\n"

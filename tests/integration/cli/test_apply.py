@@ -81,7 +81,7 @@ def a_file_is_planned_applied_and_exported():
     assert broker.cli("export") == "topics: []\nacls: []\nquotas: []\n"
     assert apply(broker, FILE, "--execute").splitlines() == plan.replace("create ", "created ").splitlines()[:-1]
     assert apply(broker, FILE, "--check", "--delete", "topics,settings,acls,quotas") == MATCHES
-    assert "--host 0:0:0:0:0:0:0:1" in broker.cli("acls", "list")
+    assert "--host 0:0:0:0:0:0:0:1" in broker.cli("acls", "list", "-q")
     grown = FILE.replace("partitions: 2", "partitions: 3").replace("7d", "1s").replace("1MB", "5")
     assert "changed topic orders: partitions 2 -> 3\nchanged setting retention.ms of orders: 604800000 -> 1000\n" in apply(broker, grown, "--execute")
     assert "conflict topic orders: partitions 3 -> 2" in apply(broker, FILE, "--execute", status=1, error="nothing was changed")
@@ -101,7 +101,7 @@ def only_the_named_kinds_are_deleted():
     assert apply(broker, "topics: [{name: 'a b'}]", "--execute", "--delete", "topics", status=1, error="INVALID_TOPIC") == ""
     assert apply(broker, small, "--execute", "--delete", "settings") == "deleted setting retention.ms of orders: 604800000\n"
     assert apply(broker, small, "--execute", "--delete", "topics,acls,quotas").splitlines()[-1].startswith("deleted ACL deny")
-    assert broker.cli("topics", "list").split() == ["_state", "orders"] and broker.cli("export", "acls", "quotas") == "acls: []\nquotas: []\n"
+    assert broker.cli("topics", "list", "-q").split() == ["_state", "orders"] and broker.cli("export", "acls", "quotas") == "acls: []\nquotas: []\n"
     broker.stop()
 
 
@@ -250,7 +250,7 @@ def a_reviewer_sees_a_plan_without_the_right_to_execute_it() -> None:
 
 def a_typo_in_a_topic_shows_in_health_until_it_is_corrected() -> None:
     broker = Broker("typos", [file_option("topics: [%s, {name: good}]" % ", ".join(TYPOS)), "penstock.create.topics=a,listed"]).start()
-    assert broker.cli("topics", "list").split() == ["good", "listed"] and "not applied all" in status_of(broker)
+    assert broker.cli("topics", "list", "-q").split() == ["good", "listed"] and "not applied all" in status_of(broker)
     assert all(error in broker.text() for error in TYPOS.values()) and not broker.has_logged("apply.done"), broker.text()
     file_option("topics: [{name: a")
     assert "invalid YAML" in status_of(broker.restart())
@@ -295,7 +295,7 @@ acls: [{deny: [alice, "CN=b,O=c"], operations: read, topic: [a, shop/], prefix: 
     entry = "- name: %s\n  partitions: %d\n  config:\n    retention.bytes: 10737418240\n"
     assert broker.cli("export", "topics") == "topics:\n" + entry % ("a", 2) + entry % ("b", 3)
     broker.cli("acls", "deny", "eve", "read", "topic", "a", "--prefix", "--host", "10.0.0.0/8")
-    assert broker.cli("acls", "list").count("--prefix --host 10.0.0.0/8") == 5
+    assert broker.cli("acls", "list", "-q").count("--prefix --host 10.0.0.0/8") == 5
     broker.stop()
 
 
@@ -306,7 +306,7 @@ def kafka_create_topics_creates_missing_topics():
     broker.environment["KAFKA_CREATE_TOPICS"] = "a:3:1:compact"
     assert apply(broker.restart(), expected, "--delete", "settings") == MATCHES
     broker.environment["KAFKA_CREATE_TOPICS"] = "d:1:1,d:2:1,e:0:0,:1:1,f:1:1:delete --config retention.ms=1"
-    assert broker.restart().cli("topics", "list").split() == ["a", "b", "c", "d", "f"] and broker.text().count("ignoring e:0:0") == 1
+    assert broker.restart().cli("topics", "list", "-q").split() == ["a", "b", "c", "d", "f"] and broker.text().count("ignoring e:0:0") == 1
     broker.stop()
 
 

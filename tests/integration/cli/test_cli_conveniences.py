@@ -4,6 +4,7 @@ import json, os, stat, subprocess, time
 from tests.harness.batches import batch
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
+from tests.harness.tables import table_rows
 from tests.harness.transactions import TRANSACTIONAL, Producer, read_committed
 
 HOME = os.path.join(os.path.abspath(TMP), "home")
@@ -43,9 +44,9 @@ def settings_take_units_and_describe_shows_them_with_offsets_and_sizes() -> None
                                  "retention.ms": "604800000", "segment.bytes": "67108864"}, topic
     assert [(part["start"], part["end"], part["bytes"]) for part in topic["partitions"]] == [(0, 0, 0), (1, 3, topic["bytes"])] and topic["bytes"] > 0
     text = penstock("topics", "describe", "orders")[0]
-    assert "retention.ms=604800000  7d\n" in text and "start 1  end 3" in text, text
+    assert "retention.ms=604800000  7d\n" in text and table_rows(text, "PARTITION")[1][5:7] == ["1", "3"], text
     penstock("quotas", "set", "-u", "ann", "producer_byte_rate=1MB")
-    assert "producer_byte_rate=1000000" in penstock("quotas", "list")[0]
+    assert objects("quotas", "list")[0]["quotas"] == {"producer_byte_rate": 1000000}
     for backoff in "1000,5000,30000", "1s,5000,0.5m":
         penstock("configs", "set", "-G", "workers", "penstock.share.retry.backoff.ms=" + backoff)
         assert [one["value"] for one in objects("configs", "describe", "-G", "workers")] == ["1000,5000,30000"]
@@ -117,8 +118,8 @@ def a_profile_is_private_and_applies_unless_another_cluster_is_named() -> None:
     assert ADDRESS in penstock("cluster", "ping", NOTHING="")[0]
     penstock("profiles", "use", "secret")  # it lacks a user name, so every use of it fails
     assert objects("profiles", "list") == [{"profile": "here", "current": False}, {"profile": "secret", "current": False}]  # PENSTOCK_BROKER wins
-    assert penstock("profiles", "list", PENSTOCK_PROFILE="") == ("here\nsecret  current\n", "")
-    assert penstock("profiles", "list", PENSTOCK_PROFILE="here")[0] == "here  current\nsecret\n"
+    assert penstock("profiles", "list", PENSTOCK_PROFILE="") == ("PROFILE  CURRENT\nhere     no\nsecret   yes\n", "")
+    assert penstock("profiles", "list", PENSTOCK_PROFILE="here")[0] == "PROFILE  CURRENT\nhere     yes\nsecret   no\n"
     assert "PENSTOCK_PROFILE is set to here" in penstock("profiles", "use", "secret", PENSTOCK_PROFILE="here")[1]
     assert "address from %s/here.properties" % PROFILES in penstock("doctor", PENSTOCK_PROFILE="here")[0]
     assert "sasl.username" in penstock("cluster", "ping", status=1, NOTHING="")[1]

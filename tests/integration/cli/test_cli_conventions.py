@@ -11,6 +11,7 @@ from pathlib import Path
 
 from tests import ROOT
 from tests.harness.penstock import BUILD, Broker, run, wait_for
+from tests.harness.tables import settings_in
 from tests.integration.cli.actions import ACTIONS, PLACE, penstock
 
 COMMANDS = sorted({action.command for action in ACTIONS})
@@ -44,10 +45,7 @@ def the_overview_groups_all_commands_on_one_screen() -> None:
     assert len(lines) < 24 and max(map(len, lines)) < 80
     groups = [re.split("  +", line)[1].split(", ") for line in text.split("\n\n")[1].splitlines()]
     assert sorted(name for group in groups for name in group) == COMMANDS and max(map(len, groups)) <= 7
-    for shown in text, help_of(""):
-        assert text.split("\n\n")[1] in shown and "/share/doc/penstock" in shown
-    piped = help_of("").partition("Commands:\n")[2].split("\n\n")[0]
-    assert sorted(line.split()[0] for line in piped.splitlines()) == COMMANDS, "a script gets one command on each line"
+    assert "/share/doc/penstock" in text and help_of("") == text, "a pipe gets the same help"
 
 
 def the_table_has_every_verb() -> None:
@@ -79,7 +77,7 @@ def connection_flags_may_come_first() -> None:
     for flags in "-b @", "-b@", "-qb @", "--bootstrap-server=@", "--set bootstrap.servers=@", "--config client.properties", "-J --profile first":
         penstock(flags.replace("@", address) + " cluster ping")
     penstock("--config client.properties topics create led --config segment.ms=1d")
-    assert "segment.ms=86400000" in online("configs describe -t led").stdout
+    assert settings_in(online("configs describe -t led -J").stdout)["segment.ms"] == "86400000"
     for line in "-b", "-b topics", "-q", "-", "--", "-p 3 topics create x":
         penstock(line, status=2)
 
@@ -117,8 +115,8 @@ def printed_positions_are_accepted() -> None:
     online("queues create mail")
     online("queues send mail a b c")
     online("queues receive mail -c 3 --ack reject")
-    wait_for(lambda: online("queues dead-letters mail").stdout.count("position") == 3, "the dead letters", 60)
-    assert "discarded 1" in online("queues discard mail " + re.search(r"position (\S+)", online("queues dead-letters mail").stdout)[1]).stdout
+    wait_for(lambda: len(online("queues dead-letters mail -q").stdout.split()) == 3, "the dead letters", 60)
+    assert "discarded 1" in online("queues discard mail " + online("queues dead-letters mail -q").stdout.split()[0]).stdout
     assert "discarded 1" in online("queues discard mail " + json.loads(online("queues dead-letters mail -J -c 1").stdout)["position"]).stdout
     assert "sent 1" in online("queues redrive mail 0/2").stdout, "as the console shows it"
 

@@ -100,7 +100,7 @@ def deleting_a_deny_or_oneself_needs_consent_at_a_terminal():
     status, shown = at_terminal("n", "acls", "delete", *acl)
     assert status == 1 and "[y/N]" in shown, shown
     penstock("acls", "delete", *acl, "--allow")
-    assert penstock("acls", "list", "bob")[0] == "deny bob read topic secret\n"
+    assert penstock("acls", "list", "bob", "-q")[0] == "deny bob read topic secret\n"
     assert at_terminal("y", "acls", "delete", *acl)[0] == 0 and penstock("acls", "list", "bob")[0] == ""
     penstock("users", "add", "boss", data="secret\n")
     assert at_terminal("", "users", "delete", "boss", user=["boss"])[0] == 1
@@ -109,10 +109,12 @@ def deleting_a_deny_or_oneself_needs_consent_at_a_terminal():
 
 def names_cannot_control_the_terminal():
     for words in (["acls", "allow", HOSTILE, "read", "group", HOSTILE], ["acls", "check", HOSTILE, "read", "group", HOSTILE],
-                  ["acls", "list", HOSTILE], ["quotas", "set", "-u", HOSTILE, "-c", HOSTILE, "producer_byte_rate=1"], ["quotas", "list"]):
+                  ["acls", "list", HOSTILE], ["quotas", "set", "-u", HOSTILE, "-c", HOSTILE, "producer_byte_rate=1"], ["quotas", "list"],
+                  ["acls", "list", HOSTILE, "-q"], ["quotas", "list", "-q"]):
         out = penstock(*words)[0]
-        assert out.count("\n") == 1 and out[:-1].isprintable() and r"x\x1b[2J\x0aforged" in out, out
-    listed = penstock("acls", "list", HOSTILE)[0].split(" ")[1]
+        has_headings = words[1] == "list" and "-q" not in words
+        assert out.count("\n") == 1 + has_headings and out.replace("\n", "").isprintable() and r"x\x1b[2J\x0aforged" in out, out
+    listed = penstock("acls", "list", HOSTILE, "-q")[0].split(" ")[1]
     assert subprocess.run(["bash", "-c", "printf %s " + listed], capture_output=True, check=True).stdout.decode() == HOSTILE
     assert penstock("users", "delete", HOSTILE, status=1)[1][:-1].isprintable()
     dump = subprocess.run([PROGRAM, "dump", "-r", os.path.join(broker.dir, "__cluster_metadata-0")], capture_output=True).stdout.decode()

@@ -3,6 +3,7 @@ import json, os, pty, select, shlex, signal, subprocess, termios
 
 from tests import ROOT
 from tests.harness.penstock import BUILD, TMP, Broker, run
+from tests.harness.tables import table_rows
 
 # a handshake's thread may still hold OpenSSL memory when the program exits
 os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"
@@ -58,7 +59,7 @@ def objects(*arguments, **options):
 
 def settings_come_from_a_file():
     penstock("topics", "create", "orders", "-F", ADMIN, "-q")
-    assert penstock("topics", "list", "-q", "--command-config=" + ADMIN) == penstock("du", "--config", ADMIN).split()[-1] + "\n" == "orders\n"
+    assert penstock("topics", "list", "-q", "--command-config=" + ADMIN) == penstock("du", "-q", "--config", ADMIN) == "orders\n"
     penstock("produce", "-t", "orders", "-F" + ADMIN, data="1\n")
     assert penstock("consume", "orders", "-o", "beginning", "-e", "-F", ADMIN) == "1\n"
 
@@ -226,7 +227,7 @@ def acls_allow_and_deny_access():
     assert penstock(*check) and objects(*check, "-H", "127.0.0.1", status=1)[0]["entry"] == {
         "principal": "User:*", "permission": "DENY", "operation": "READ", "resource": "TOPIC", "name": "ord", "pattern": "PREFIXED",
         "host": "127.0.0.1"}
-    assert penstock("acls", "list", "-t", "orders", "-F", ADMIN).splitlines() == [
+    assert penstock("acls", "list", "-q", "-t", "orders", "-F", ADMIN).splitlines() == [
         "deny '*' read topic ord --prefix --host 127.0.0.1", "allow alice read topic orders"]
     penstock("acls", "delete", "*", "-F", ADMIN)
     assert penstock(*read) == "1\n"
@@ -248,14 +249,14 @@ def what_list_prints_can_be_typed_again():
     penstock("acls", "allow", "User:CN=it's me,O=x", "write,describe-configs", "topic", "a", "b", "-H", "::1,10.0.0.1", "-F", ADMIN)
     penstock("acls", "allow", "Robot:7", "all", "cluster", "-F", ADMIN)
     penstock("acls", "deny", "urn:x", "all", "transactional-id", "*", "-F", ADMIN)
-    lines = penstock("acls", "list", "-F", ADMIN).splitlines()
+    lines = penstock("acls", "list", "-q", "-F", ADMIN).splitlines()
     assert len(lines) == 2 + 8 + 2 and "allow Robot:7 all cluster" in lines, lines
     for line in lines:
         penstock("acls", "delete", *shlex.split(line)[1:], "-F", ADMIN)
     assert penstock("acls", "list", "-F", ADMIN) == ""
     for line in lines:
         penstock("acls", *shlex.split(line), "-F", ADMIN)
-    assert penstock("acls", "list", "-F", ADMIN).splitlines() == lines
+    assert penstock("acls", "list", "-q", "-F", ADMIN).splitlines() == lines
 
 
 def meaningless_acls_are_rejected():
@@ -275,9 +276,10 @@ def quotas_are_set_listed_and_deleted():
     penstock("quotas", "set", "-u", "alice", "producer_byte_rate=1048576", "consumer_byte_rate=2097152", "-F", ADMIN)
     penstock("quotas", "set", "-u", "*", "-c", "app", "request_percentage=0.5", "-F", ADMIN)
     penstock("quotas", "set", "-i", "10.0.0.1", "connection_creation_rate=3", "-q", "-F", ADMIN)
-    assert penstock("quotas", "list", "-F", ADMIN).splitlines() == [
-        "ip 10.0.0.1  connection_creation_rate=3", "user *, client_id app  request_percentage=0.5",
-        "user alice  consumer_byte_rate=2097152 producer_byte_rate=1048576"]
+    assert penstock("quotas", "list", "-q", "-F", ADMIN).splitlines() == ["ip 10.0.0.1", "user *, client_id app", "user alice"]
+    assert table_rows(penstock("quotas", "list", "-F", ADMIN), "USER") == [
+        ["-", "-", "10.0.0.1", "connection_creation_rate", "3"], ["*", "app", "-", "request_percentage", "0.5"],
+        ["alice", "-", "-", "consumer_byte_rate", "2097152"], ["alice", "-", "-", "producer_byte_rate", "1048576"]]
     assert objects("quotas", "list", "-u", "*", "-F", ADMIN) == [
         {"user": "*", "client_id": "app", "ip": None, "quotas": {"request_percentage": 0.5}}]
     penstock("quotas", "delete", "-u", "alice", "producer_byte_rate", "-F", ADMIN)

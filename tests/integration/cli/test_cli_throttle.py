@@ -3,6 +3,7 @@ import os
 import subprocess
 
 from tests.harness.penstock import BUILD, Broker, run
+from tests.harness.tables import settings_in
 
 RATE = "leader.replication.throttled.rate"
 LISTS = ["leader.replication.throttled.replicas=*", "follower.replication.throttled.replicas=*"]
@@ -22,7 +23,7 @@ def wait_and_cancel_remove_the_rate_of_a_topic_that_lists_all_replicas() -> None
         assert RATE in penstock("configs", "describe", "-n", "1")
         penstock("partitions", *words)
         assert RATE not in penstock("configs", "describe", "-n", "1")
-        assert all(setting in penstock("configs", "describe", "-t", "wide") for setting in LISTS)
+        assert set(LISTS) <= set(map("=".join, settings_in(penstock("configs", "describe", "-t", "wide", "-J")).items()))
 
 
 broker = Broker("throttle", []).start()

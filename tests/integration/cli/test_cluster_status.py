@@ -14,14 +14,14 @@ def status(*arguments: str) -> tuple[int, str]:
 
 def all_is_well() -> None:
     code, text = status()
-    assert code == 0 and "all is well: 1 topics, 3 partitions" in text, text
+    assert code == 0 and "all is well: 1 topic, 3 partitions" in text, text
     assert "leads 3 of its 3 replicas\n" in text, text
 
 
 def internal_replicas_are_counted_separately() -> None:
     subprocess.run([os.path.join(BUILD, "penstock"), "groups", "describe", "any", "-b", "127.0.0.1:%d" % broker.port], timeout=60, capture_output=True)
     text = status()[1]
-    assert "leads 3 of its 3 replicas, and 50 of 50 internal ones" in text and "1 topics, 3 partitions" in text, text
+    assert "leads 3 of its 3 replicas, and 50 of 50 internal ones" in text and "1 topic, 3 partitions" in text, text
     assert json.loads(status("-J")[1].splitlines()[1])["replicas"] == 53
 
 

@@ -126,7 +126,7 @@ def du_counts_files_and_asks_brokers():
     parts = objects("du", "-p", "-d", data, "txn")
     assert sorted(row["partition"] for row in parts) == ["txn-0", "txn-1"]
     out, _ = penstock("du", "-d", data)
-    assert out.splitlines()[-1].endswith("total  (120 partitions)"), out
+    assert out.splitlines()[-1].split()[::3] == ["total", "120"], out
     assert "no such topic" in penstock("du", "-d", data, "nonsense", status=1)[1]
     broker = Broker("du")
     broker.dir = data

@@ -1,4 +1,5 @@
 """penstock records delete, for all partitions and by time."""
+import json
 import time
 
 from tests.harness.batches import batch
@@ -11,7 +12,7 @@ broker = Broker(settings=["transaction.state.log.num.partitions=1"]).start()
 
 
 def starts(topic: str) -> list[int]:
-    return [int(line.split()[3]) for line in broker.cli("offsets", topic).splitlines()]
+    return [json.loads(line)["start"] for line in broker.cli("offsets", topic, "-J").splitlines()]
 
 
 def fill(topic: str, *ages: list[int]) -> None:

@@ -7,6 +7,7 @@ from tests.harness import manual
 from tests.harness.penstock import BUILD, TMP, run
 from tests.harness.streams_example import SETTINGS, expected_tasks, fill_topics, start_members
 from tests.harness.streams_protocol import Member, settle, subtopology, topology
+from tests.harness.tables import assert_json_has_table
 from tests.harness.teams import TeamBroker, grant
 from tests.integration.groups.test_streams_topics import streams_client
 
@@ -26,12 +27,14 @@ def metrics():
 
 
 def the_command_line_shows_tasks_and_lag():
-    assert broker.cli("groups", "list").split() == ["count", "Stable", "streams", "group"]
+    assert broker.cli("groups", "list").splitlines()[1].split()[:3] == ["count", "streams", "Stable"]
     lines = broker.cli("groups", "describe", "count").splitlines()
     assert [line.split() for line in lines[2:8]] == [
         [one["task"], one["role"], "-" if one["lag"] is None else str(one["lag"]), one["member"], one["process"]] for one in tasks], lines
     assert lines[-1] == "total lag 12", lines
     rows = objects("groups", "describe", "count")
+    of_rows = {(task["task"], task["member"]): task for row in rows for task in row["tasks"]}
+    assert_json_has_table("\n".join(lines).partition("\nTOPIC")[0], list(of_rows.values()), "TASK", "task role lag member process")
     assert [(row["topic"], row["task"], row["lag"]) for row in rows] == [
         ("count-repartition", "10_0", 0), ("count-repartition", "10_1", 0), ("more", "2_0", 6), ("words", "2_0", 4), ("words", "2_1", 2)]
     assert {(row["task"], row["member"]) for row in rows} == {(one["task"], one["member"]) for one in tasks if one["role"] == "active"}

@@ -12,6 +12,7 @@ from tests.harness.mirroring import Target, await_copy, mirror_settings
 from tests.harness.openapi import Description
 from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.switching import groups_of, mirror_report
+from tests.harness.tables import assert_json_has_table
 from tests.harness.teams import SECURITY, TeamBroker, grant
 
 QUICK = ("metadata.max.age.ms=200", "reconnect.backoff.max.ms=100")
@@ -58,6 +59,7 @@ def each_state_reaches_the_operator():
     wait_for(lambda: status_lines(target, "--max-lag", "0s")[0] == 0, "a good status", 60)
     copy = await_state(target, "orders", "caught_up")
     assert [copy[key] for key in ("partitions", "lag_records", "lag_ms", "problem")] == [2, 0, 0, None]
+    assert_json_has_table(target.mirror("status", "orders", status=None).stdout, [copy], "TOPIC", "topic partitions lag_records lag_ms state")
     wait_for(lambda: samples(target).get('penstock_mirror_lag_records{topic="orders"}') == 0 and not failed_checks(target), "good metrics")
     assert samples(target)["penstock_mirror_source_up"] == 1
     assert {topic["name"]: topic["mirrored"] for topic in target.get("/topics")["topics"]} == {"gone": True, "orders": True, "own": False}

@@ -219,7 +219,7 @@ def what_was_not_compared_is_no_success():
     assert "own is not a copy" in target.mirror("verify", "own", "--source", SOURCE_FILE, status=1).stderr
     mark("own")
     assert "own was not compared: at the source" in target.mirror("verify", "own", "--source", SOURCE_FILE, status=1).stderr
-    assert "own" not in source.cli("topics", "list").split()
+    assert "own" not in source.cli("topics", "list", "-q").split()
     create(source.client(), "own", partitions=2)
     assert "2 partitions at the source, and 1 here" in target.mirror("verify", "own", "--source", SOURCE_FILE, status=1).stderr
     with open(target.dir + ".self.properties", "w") as file:

@@ -12,6 +12,7 @@ from tests import ROOT
 from tests.harness.mock_registry import framed
 from tests.harness.penstock import BUILD, TMP, Broker, run
 from tests.harness.schemas import Schemas, avro_record
+from tests.harness.tables import assert_json_has_table
 from tests.harness.teams import TeamBroker
 
 PENSTOCK = os.path.join(BUILD, "penstock")
@@ -63,7 +64,10 @@ def a_schema_is_checked_registered_shown_and_compared():
     assert json.loads(schemas(old, "register orders-value %s -J" % file)) == {"subject": "orders-value", "id": 2}
     for name in "2", "orders-value", "orders-value@2":
         assert json.loads(schemas(old, "show " + name)) == json.loads(file.read_text())
-    assert schemas(old, "list orders-value").split() == "orders-value@1 id 1 AVRO orders-value@2 id 2 AVRO".split()
+    assert schemas(old, "list orders-value").split() == "SUBJECT VERSION ID TYPE orders-value 1 1 AVRO orders-value 2 2 AVRO".split()
+    assert schemas(old, "list orders-value -q") == "orders-value@1\norders-value@2\n"
+    for line, fields in ("list", "subject"), ("list orders-value", "subject version id type"):
+        assert_json_has_table(schemas(old, line), schemas(old, line + " -J"), "SUBJECT", fields)
     assert [line for line in schemas(old, "compare orders-value").splitlines() if line[0] != " "] == ['+     {"name":"tax","type":"int","default":0}']
     assert "tax" in json.loads(schemas(old, "compare 2 1 -J"))["removed"]
     assert [schemas(old, "compatibility orders-value --set " + level) for level in ("none", "default", "FULL")] == ["NONE\n", "BACKWARD\n", "FULL\n"]
@@ -132,7 +136,7 @@ def a_secured_broker_needs_only_its_own_login():
     broker.restart()
     login = ["-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=admin", "-X", "sasl.password=secret"]
     Schemas(broker, "admin:secret").register("s", '"int"')
-    assert subprocess.check_output([PENSTOCK, "schemas", "list", "-b", "127.1:%d" % broker.port_of("USERS"), *login]) == b"s\n"
+    assert subprocess.check_output([PENSTOCK, "schemas", "list", "-q", "-b", "127.1:%d" % broker.port_of("USERS"), *login]) == b"s\n"
     other = Proxy(source, lambda *_: (0, []))
     for url, sent in (other.url + "/registry", "admin:secret"), (other.url, ""), (other.url.replace("127.0.0.1", "127.1") + "/registry", ""):
         other.logins.clear()

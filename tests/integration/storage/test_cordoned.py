@@ -85,7 +85,7 @@ def the_command_line_shows_them():
     assert all(entry["broker"] == 1 and entry["online"] and entry["usable_bytes"] > 0 for entry in found.values())
     assert sum(entry["partitions"] for entry in found.values()) == 7
     text = subprocess.run([penstock, "du", "-l", "-b", address], check=True, timeout=60, stdout=subprocess.PIPE, text=True).stdout
-    assert [line.endswith("cordoned") for line in text.splitlines() if DIRS[0] in line] == [True], text
+    assert [line.startswith(DIRS[0] + " (cordoned)") for line in text.splitlines() if DIRS[0] in line] == [True], text
 
 
 run(the_file_says_which, it_is_altered_while_the_broker_runs, with_all_of_them_there_are_no_new_partitions,

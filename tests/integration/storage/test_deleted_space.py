@@ -1,6 +1,7 @@
 """What a full disk answers to an idempotent producer, and what becomes of the space of deleted records. Needs root."""
 import json
 import os
+import re
 import shutil
 import sys
 
@@ -59,7 +60,7 @@ def the_commands_name_the_space_that_deleted_records_hold() -> None:
     assert "still hold 1.5 MB" in printed(broker, "records delete emptied -p all -o all")
     assert printed(broker, "records delete emptied -p all -o all -q") == ""
     assert printed(broker, "records delete kept -p 0 -o 0") == "kept 0 now starts at 0\n"
-    assert "already deleted:   1.5 MB\n" in printed(broker, "du emptied") and "deleted" not in printed(broker, "du kept")
+    assert re.search(r"DELETED\nemptied .* 1.5 MB\n", printed(broker, "du emptied")) and "DELETED" not in printed(broker, "du kept")
     assert client.produce("emptied", DATA)[0] == 0
     usage = json.loads(printed(broker.restart(), "du emptied -J"))
     assert (usage["bytes"], usage["deleted_bytes"]) == (4 * len(DATA), 3 * len(DATA)), usage

@@ -177,7 +177,7 @@ def windows_leave_the_room_to_the_records():
     wait_for(many_are_mapped, "appends through windows", 60)
     assert disk.used_bytes() - records_bytes < 8 << 20 and "log.dir.full" not in broker.text(), disk.used_bytes()
     du = subprocess.run([os.path.join(BUILD, "penstock"), "du", "-b", "127.0.0.1:%d" % broker.port], capture_output=True, text=True)
-    mapped = int(du.stdout.split()[-2]) if " mapped" in du.stdout else 0
+    mapped = int(du.stdout.split()[-1]) if "MAPPED" in du.stdout else 0
     assert ("count only records" in du.stderr) == (mapped >= 16), du
     broker.stop()
 

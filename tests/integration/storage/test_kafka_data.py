@@ -1,5 +1,5 @@
 """Apache Kafka's data directories open after a clean shutdown and after a kill, and then accept appends."""
-import os, subprocess, time
+import json, os, subprocess, time
 
 from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
@@ -22,9 +22,8 @@ CONFIGS = {
 
 def own_configs(topic):
     done = subprocess.run([os.path.join(BUILD, "penstock"), "configs", "describe", "-b", "127.0.0.1:%d" % broker.port,
-                           "-t", topic], capture_output=True, text=True, timeout=60, check=True)
-    lines = [line.split("  (") for line in done.stdout.splitlines()]
-    return dict(setting.split("=", 1) for setting, source in lines if source == "topic)")
+                           "-t", topic, "-J"], capture_output=True, text=True, timeout=60, check=True)
+    return {row["name"]: row["value"] for row in map(json.loads, done.stdout.splitlines()) if row["source"] == "topic"}
 
 
 def end_of(topic, partition):

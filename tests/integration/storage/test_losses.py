@@ -7,6 +7,7 @@ from pathlib import Path
 from tests.harness.batches import batch
 from tests.harness.metrics import scrape
 from tests.harness.penstock import BUILD, Broker, run
+from tests.harness.tables import assert_json_has_table, table_rows
 from tests.harness.teams import TeamBroker, grant
 from tests.harness.terminal import on_terminal
 
@@ -38,10 +39,12 @@ def a_loss_stays_until_the_operator_dismisses_it():
     assert command(broker, "cluster", "status").returncode == 0
     lose_oldest_segment(broker).kill()
     status = command(broker.start(), "cluster", "status")
-    assert status.returncode == 1 and "t-0  offsets 0 to 0  on broker 1" in status.stdout and "problem: 1 broker has lost" in status.stdout, status
+    assert status.returncode == 1 and "problem: 1 broker has lost" in status.stdout, status
+    assert table_rows(status.stdout, "PARTITION")[0][:4] == ["t-0", "0", "0", "1"]
     lines = [json.loads(line) for line in command(broker, "cluster", "status", "-J").stdout.splitlines()]
     loss, = (line for line in lines if line.get("problem") == "records_lost")
     assert [loss[name] for name in ("topic", "partition", "first_offset", "end_offset", "cause")] == ["t", 0, 0, 1, "start_missing"]
+    assert_json_has_table(broker.cli("cluster", "losses"), [loss | {"last": loss["end_offset"] - 1}], "PARTITION", "topic first_offset last node time_ms reason")
     assert re.search(r"PARTITION +FIRST +LAST +BROKER.*\nt-0 +0 +0 +1 ", on_terminal(broker.port, "cluster", "losses", columns=200))
     listed = broker.get("/losses")
     assert listed["complete"] and [one | {"problem": "records_lost", "digest": listed["digest"]} for one in listed["losses"]] == [loss]

@@ -7,6 +7,7 @@ from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_n
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.metrics import scrape
 from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
+from tests.harness.tables import table_rows
 from tests.harness.teams import grant
 
 
@@ -28,7 +29,7 @@ def lost_and_stray_folders_are_reported():
     stray, = Path(broker.dir).glob("*-stray")
     assert "such as t-0" in text and "`penstock recover --discard %s`" % stray in text, text
     assert fails(broker, "partition_lost") and fails(broker, "stray_folders")
-    assert " %d  (stray folders)" % len(batch([b"v"])) in broker.cli("du", "-B")
+    assert ["(stray folders)", str(len(batch([b"v"]))), "0"] in table_rows(broker.cli("du", "-B"), "TOPIC")
     shutil.rmtree(stray)
     wait_for(lambda: not fails(broker, "stray_folders"), "the next sweep", 60)
     assert fails(broker.restart(), "partition_lost"), "a loss stays until it is dismissed"

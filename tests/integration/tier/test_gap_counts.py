@@ -50,7 +50,7 @@ def a_groups_lag_leaves_them_out():
 
 
 def the_counts_of_a_topic_leave_them_out():
-    assert broker.cli("offsets", "orders").split()[-2:] == ["records", "8"]
+    assert broker.cli("offsets", "orders").split()[-1] == "8"
     assert broker.get("/topics/orders")["records_at_most"] == 8
 
 

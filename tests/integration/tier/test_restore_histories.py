@@ -9,6 +9,7 @@ from tests.harness.batches import raw_batches
 from tests.harness.copying import NEVER_CLEANED
 from tests.harness.penstock import run
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
+from tests.harness.tables import assert_json_has_table
 from tests.harness.teams import AUTHORIZER
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST, TIERED
 
@@ -118,6 +119,11 @@ def test_an_earlier_round_undoes_mistakes():
     assert broker.client().delete_records("orders", 4)[0] == broker.client().delete_topic("tiered") == 0
     broker.stop()
     assert int(before) in [line["time"] for line in broker.look("show", "--rounds").of("round")]
+    text, shown = broker.offline("bucket", "show", "--rounds", broker.url).stdout, broker.look("show", "--rounds")
+    assert_json_has_table(text, shown.of("head"), "HEAD", "id state broker rounds firstTime lastTime host")
+    assert_json_has_table(text, shown.of("round"), "ROUND", "id broker time host")
+    assert_json_has_table(text, [one for one in shown.of("partition") if one["endOffset"] or not one["topic"].startswith("__")], "TOPIC",
+                          "topic partition startOffset endOffset bytes completeUpTo")
 
     one = BackedUpBroker("one", [*broker.settings[-2:], "penstock.tier.url=", "penstock.tier.backup=false"], bucket=broker.bucket)
     assert "--at" in one.restore("--topic", "tiered", code=1).errors and "no round" in one.restore("--at", "2020-01-01", code=1).errors

@@ -72,7 +72,7 @@ def an_outage_shows_everywhere_and_leaves_the_node_ready():
     broker.fill("t", 4)
     assert broker.bucket in await_problem(broker, "store_failing")
     await_sizes(broker, 2, 1)
-    assert "in the bucket: 8.6 kB to upload: 4.3 kB" in " ".join(broker.cli("du", "t").split())
+    assert re.search(r"IN BUCKET +TO UPLOAD\nt .* 8.6 kB +4.3 kB\n", broker.cli("du", "t"))
     for words in (["cluster", "status"], ["doctor"]):
         code, text = command(broker, *words)
         assert code == 1 and broker.bucket in text, text

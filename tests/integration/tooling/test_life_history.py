@@ -19,6 +19,8 @@ KNOWN = known.load("lives")
 POWER_CUT = "power_cut node=1 (single node)"
 NO_TRACE = "power-cut-leaves-no-trace"
 
+FOUND = "  1  2026-01-01T00:00:00Z"  # in the table of losses, the broker and the time follow the first and the last offset
+
 
 class Story:
     """The records 1 to 5 have been acknowledged with these offsets. A value is the time at which it was sent."""
@@ -67,16 +69,16 @@ def wrong_records_are_findings():
 
 
 def only_a_report_of_its_offset_excuses_a_destroyed_record():
-    for report in "  offsets 3 to 3", "  offsets from 2 on", ": gave up offsets 3 to 3", "   0   3   989 B":
+    for report in "  3  3" + FOUND, "  2  -" + FOUND, ": gave up offsets 3 to 3", "   0   3   989 B":
         assert Story().leave("1245").findings("12.45", report=report) == []
-    for report in "", "  offsets 4 to 9", "  offsets below 3", ": restored offsets 3 to 3", ": offsets 3 to 33 can be restored":
+    for report in "", "  4  9" + FOUND, "  -  2" + FOUND, ": restored offsets 3 to 3", ": offsets 3 to 33 can be restored":
         assert Story().leave("1245").findings("12.45", report=report) == ["unreported"]
-    assert Story().leave("1245").findings("12..5", report="  offsets 3 to 4") == ["missing"]
-    assert Story().leave("1234").findings("1234", report="  offsets 5 to 5") == ["reused"]
+    assert Story().leave("1245").findings("12..5", report="  3  4" + FOUND) == ["missing"]
+    assert Story().leave("1234").findings("1234", report="  5  5" + FOUND) == ["reused"]
 
 
 def a_false_alarm_is_a_finding():
-    assert Story().findings(report="  offsets 3 to 3") == ["false alarm"]
+    assert Story().findings(report="  3  3" + FOUND) == ["false alarm"]
     for line, count in ("warning: 1 broker is down", 1), ("warning: 1 log directory has less than 10 % free space", 0):
         assert len(LifeOperator.check_calm(SimpleNamespace(findings=[line], site=SimpleNamespace(patience=0)))) == count
 
@@ -87,7 +89,7 @@ def a_power_cut_excuses_only_the_last_seconds():
     assert "unreported" in Story().cut_power(time=2 * UNTRACED_NS).findings("123", where=POWER_CUT)
     assert "skipped" in Story(delivered="13").cut_power().findings("123", where=POWER_CUT)
     assert "reused" in Story().cut_power().write(3, 7).findings("127", where=POWER_CUT)
-    assert "unreported" in Story().cut_power(on_record=5).findings("123", report="  offsets 5 to 5", where=POWER_CUT)
+    assert "unreported" in Story().cut_power(on_record=5).findings("123", report="  5  5" + FOUND, where=POWER_CUT)
 
 
 def a_damaged_marker_excuses_only_the_reported_records_after_it():
