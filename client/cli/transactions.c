@@ -114,7 +114,7 @@ static void print_transaction(const struct cli *cli, const char *id, const struc
     int64_t started_ms = is_open_state(info->state) ? info->started_ms : -1;
     struct buf *json;
 
-    table_begin(cli, "TRANSACTIONAL-ID:transactional_id,STATE:state,>OPEN FOR:open_ms,>TIMEOUT:timeout_ms,"
+    table_begin(cli, "ID:transactional_id,STATE:state,>OPEN FOR:open_ms,>TIMEOUT:timeout_ms,"
                      ">PRODUCER:producer_id,>EPOCH:producer_epoch,>COORDINATOR:coordinator");
     table_text(id);
     table_text(info->state);

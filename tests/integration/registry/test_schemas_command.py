@@ -82,7 +82,7 @@ def an_interrupted_import_is_completed_by_the_next():
     assert source.register("gone", '"int"') == 5
     for what in "user", "a/b.proto", "orders-value@1", "gone", "gone --permanent":
         schemas(old, "delete " + what)
-    assert schemas(old, "list") == "orders-value\n" and schemas(old, "list --deleted").count("\n") == 3
+    assert schemas(old, "list -q") == "orders-value\n" and schemas(old, "list -q --deleted").count("\n") == 3
     source.do("PUT", "/config", {"compatibility": "NONE", "normalize": True})
     source.do("PUT", "/mode/orders-value", {"mode": "READONLY"})
 
@@ -118,7 +118,7 @@ def long_lists_throttling_and_contexts_of_a_hosted_registry():
             return refusals.pop() if refusals else (0, names[offset:offset + 1000])
         return None
     assert schemas(new, "import --dry-run " + Proxy(source, page).url, status=1).count("does not support contexts") == 2000
-    assert schemas(new, "list -r " + Proxy(source, lambda *_: (0, names[:1000])).url).split() == names[:1000]
+    assert schemas(new, "list -q -r " + Proxy(source, lambda *_: (0, names[:1000])).url).split() == names[:1000]
 
 
 def the_ids_of_a_skipped_context_are_refused():

@@ -54,7 +54,7 @@ def a_loss_stays_until_the_operator_dismisses_it():
 
     seen = named_dismissal(broker)
     refused = command(lose_oldest_segment(broker), *seen)
-    assert refused.returncode == 1 and "nothing was dismissed" in refused.stderr and "offsets 1 to 1" in refused.stdout, refused
+    assert refused.returncode == 1 and "nothing was dismissed" in refused.stderr and table_rows(refused.stdout, "PARTITION")[1][1:3] == ["1", "1"], refused
     assert broker.ask("DELETE", "/losses/" + seen[-1])[0] == 409 and len(broker.get("/losses")["losses"]) == 2
     seen = named_dismissal(broker)
     assert broker.cli(*seen) == "dismissed 2 losses\n" and broker.has_logged("log.loss.dismissed")
