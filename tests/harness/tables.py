@@ -28,7 +28,8 @@ def shows(cell, value):
         return all(str(part) in cell if isinstance(part, (int, str)) else shows(cell, part)
                    for part in (value.values() if isinstance(value, dict) else value))
     if isinstance(value, str):
-        return re.sub("[ _-]", "", value.lower()) in re.sub("[ _-]", "", cell.lower())
+        escaped = re.sub("[\0-\37]", lambda control: "\\x%02x" % ord(control[0]), value)
+        return re.sub("[ _-]", "", escaped.lower()) in re.sub("[ _-]", "", cell.lower())
     if time := re.match(r"\d{4}-\S+(?=Z)", cell):
         return abs(datetime.datetime.fromisoformat(time[0] + "+00:00").timestamp() * 1000 - value) < 1000
     if size := re.fullmatch(r"([\d.]+) (\w?B)", cell):
