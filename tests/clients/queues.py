@@ -300,7 +300,7 @@ def apache_kafka(suite: Any) -> None:
 
     def kafka_continues() -> None:
         kafka.start()
-        wait_for(lambda: re.findall(r"^\w+", theirs.cli("groups list"), re.M) == ["first", "full", "held"], "the groups", SECONDS)
+        wait_for(lambda: theirs.cli("groups list -q").split() == ["first", "full", "held"], "the groups", SECONDS)
         assert "gone:0" in theirs.cli("groups members held")
         assert theirs.lag("first") == 7 and theirs.take("first", "first", "-c 3") == "345"
         theirs.cli("configs set -G second share.auto.offset.reset=earliest")

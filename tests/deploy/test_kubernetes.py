@@ -76,8 +76,8 @@ def the_pages_path_gives_a_secured_cluster():
 
 def outside_clients_get_node_ports_and_racks():
     outside = "-F billing.properties -b %s:31091" % NODE_ADDRESS
-    described = shell(client("cluster describe " + outside))
-    assert all("%s:3109%d" % (NODE_ADDRESS, node) in described for node in range(3)), described
+    described = shell(client("cluster describe -J " + outside))
+    assert all('"host":"%s","port":3109%d' % (NODE_ADDRESS, node) in described for node in range(3)), described
     assert shell("admin cluster status").count(ZONE) == 3
     assert shell(client("consume orders -o beginning -e " + outside)) == "hello\n"
 

@@ -175,7 +175,7 @@ def a_secured_node_becomes_a_cluster() -> None:
         steps = fill_and_promote(site, new.name, "--certs", site.folder)
         offline(*shlex.split(printed_lines(steps, 1)[0][0])[1:])
         site.start({node_id: shlex.split(line)[2] for node_id, line in enumerate(printed_lines(steps, 2)[0], 1)})
-        eventually(lambda: "=7776000000" in site.ask("configs", "describe", "-t", "orders", "--all", "retention.ms"), SECONDS, "the node's retention")
+        eventually(lambda: site.objects("configs", "describe", "-t", "orders", "retention.ms")[0]["value"] == "7776000000", SECONDS, "the node's retention")
         finish_and_lose_the_first_node(site, steps)
 
 
@@ -197,7 +197,7 @@ def prepare_machines(site: Site, *settings: str) -> list[Machine]:
 
 def assert_settings_survived(site: Site) -> None:
     for node_id in "123":
-        settings = site.ask("configs", "describe", "-n", node_id, "--all")
+        settings = ["%(name)s=%(value)s" % row for row in site.objects("configs", "describe", "-n", node_id, "--all")]
         assert all(line in settings for line in ("message.max.bytes=2000000", "penstock.tier.backup=true", NINETY_DAYS)), settings
 
 
@@ -278,7 +278,7 @@ def two_secured_nodes_are_replaced_in_turn() -> None:
             def has_caught_up() -> bool:
                 identity = re.search("directory.id=(.*)", Path(new.dir, "controller/meta.properties").read_text())[1]
                 return bool(re.search("(voter|leader) +" + identity, site.ask("cluster", "quorum")) and
-                            address.split("@")[1] in site.ask("cluster", "describe") and site.ask("cluster", "status"))
+                            address.split("@")[1] in ["%(host)s:%(port)d" % row for row in site.objects("cluster", "describe")] and site.ask("cluster", "status"))
             eventually(has_caught_up, SECONDS)
             return new
         replace(2, second, replace(3, third, second))

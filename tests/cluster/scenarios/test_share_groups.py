@@ -67,12 +67,12 @@ def members_outlive_their_coordinator() -> None:
     with open(path, "ab") as out:
         members = [subprocess.Popen(command("consume --share workers jobs"), stdout=out) for _ in range(2)]
     try:
-        eventually(lambda: cli("groups describe workers").endswith("total lag 0\n") and len(cli("groups members workers").splitlines()) == 2, 120)
-        ids = [line.split()[0] for line in cli("groups members workers").splitlines()]
+        eventually(lambda: cli("groups describe workers").endswith("total lag 0\n") and len(cli("groups members workers -q").splitlines()) == 2, 120)
+        ids = cli("groups members workers -q").splitlines()
         coordinator().kill()
         produce(30)
         eventually(lambda: cli("groups describe workers").endswith("total lag 0\n"), 180)
-        assert [line.split()[0] for line in cli("groups members workers").splitlines()] == ids
+        assert cli("groups members workers -q").splitlines() == ids
     finally:
         for member in members:
             member.terminate()

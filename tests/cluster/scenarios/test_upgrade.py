@@ -81,7 +81,7 @@ def the_nodes_go_back_with_the_changes_of_the_new_controllers() -> None:
     penstock("configs", "set", "-t", "later", "retention.ms=123456789")
     replace_each_node(older)
     eventually(lambda: has_whole_quorum(routes, identities), START_SECONDS)
-    assert "retention.ms=123456789" in penstock("configs", "describe", "-t", "later")
+    assert '"value":"123456789"' in penstock("configs", "describe", "-t", "later", "retention.ms", "-J")
     wait_for_writes("after going back")
 
 

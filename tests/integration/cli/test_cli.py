@@ -282,7 +282,7 @@ def a_group_resumes_at_its_committed_offsets():
         members = wait_for(lambda: [m for m in objects("groups", "members", group) if len(m["partitions"]) == 2],
                            "the member", SECONDS)
         assert members[0]["partitions"][1] == {"topic": name, "partition": 1}, members
-        assert b"has 1 members" in penstock("groups", "reset-offsets", group, "--all-topics", "--to-earliest", status=1)
+        assert b"has 1 member (" in penstock("groups", "reset-offsets", group, "--all-topics", "--to-earliest", status=1)
         process.send_signal(signal.SIGTERM)
         assert process.wait(SECONDS) == 0
     finally:
@@ -383,8 +383,8 @@ def group_offsets_are_reset_only_with_execute():
 
 def topics_are_created_and_deleted():
     name = topic("life", 2, "-c", "retention.ms=3600000")
-    assert name.encode() in penstock("topics", "list").splitlines()
-    assert {"topic": name, "partitions": 2, "internal": False} in objects("topics", "list")
+    assert name.encode() in penstock("topics", "list", "-q").splitlines()
+    assert (name, 2, False) in [(row["topic"], row["partitions"], row["internal"]) for row in objects("topics", "list")]
     assert penstock("topics", "partitions", name, "4").strip() == b"changed " + name.encode()
     description = objects("topics", "describe", name)[0]
     assert [p["partition"] for p in description["partitions"]] == [0, 1, 2, 3], description
@@ -401,14 +401,14 @@ def topics_are_created_and_deleted():
 def settings_are_described_and_changed():
     name = topic("settings")
     penstock("configs", "set", "-t", name, "retention.ms=7200000", "max.message.bytes=2000000")
-    own = [line for line in penstock("configs", "describe", "-t", name).splitlines() if line.endswith(b"(topic)")]
-    assert own == [b"max.message.bytes=2000000  (topic)", b"retention.ms=7200000  (topic)"], own
+    own = [(row["name"], row["value"]) for row in objects("configs", "describe", "-t", name) if row["source"] == "topic"]
+    assert own == [("max.message.bytes", "2000000"), ("retention.ms", "7200000")], own
     penstock("configs", "delete", "-t", name, "max.message.bytes")
     penstock("configs", "append", "-t", name, "cleanup.policy=compact")
     values = {v["name"]: v for v in objects("configs", "describe", "-t", name, "--all")}
     assert values["cleanup.policy"]["value"] == "delete,compact" and values["max.message.bytes"]["source"] == "default"
     assert b"retention.ms" in penstock("configs", "set", "-t", name, "retention.ms=soon", status=1)
-    assert b"log.dirs=" in penstock("configs", "describe", "-n", "1", "log.dirs")
+    assert penstock("configs", "describe", "-n", "1", "log.dirs", "-q") == b"log.dirs\n"
 
 
 def offsets_are_listed_and_records_deleted():
@@ -421,7 +421,7 @@ def offsets_are_listed_and_records_deleted():
     assert objects("offsets", name, "-p", "0", "--time", "latest")[0]["offset"] == 3
     assert b"now starts at 2" in penstock("records", "delete", name, "-p", "0", "-o", "2")
     assert penstock("consume", "-t", name, "-p", "0", "-o", "beginning", "-e") == b"c\n"
-    assert b"start 2  end 3" in penstock("offsets", name, "-p0")
+    assert [(row["start"], row["end"]) for row in objects("offsets", name, "-p0")] == [(2, 3)]
     assert b"OFFSET_OUT_OF_RANGE" in penstock("records", "delete", name, "-p", "0", "-o", "4", status=1)
     penstock("records", "delete", name, "-p", "0", "-o", "all")
     assert penstock("consume", "-t", name, "-p", "0", "-o", "beginning", "-e") == b""

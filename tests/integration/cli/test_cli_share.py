@@ -5,6 +5,7 @@ import subprocess
 from typing import Any
 
 from tests.harness.penstock import BUILD, Broker, run, wait_for
+from tests.harness.tables import settings_in
 
 broker = Broker("cli-share", ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
                               "group.share.assignment.interval.ms=0", "share.coordinator.write.timeout.ms=60000"]).start()
@@ -59,7 +60,7 @@ def records_that_were_not_written_come_again() -> None:
 
 def groups_are_reset_and_deleted() -> None:
     queue("moved", 10)
-    assert "moved Empty share group" in " ".join(penstock("groups list").split())
+    assert "moved share Empty" in " ".join(penstock("groups list").split())
     penstock("groups reset-offsets moved --all-topics --shift-by 7 --execute")
     assert described("moved") == {"group": "moved", "type": "share", "state": "Empty", "topic": "moved", "partition": 0,
                                   "start": 7, "end": 10, "lag": 3, "missed": 0, "members": 0, "total_lag": 3, "total_lag_exact": True,
@@ -70,7 +71,7 @@ def groups_are_reset_and_deleted() -> None:
     penstock("groups delete moved")
     penstock("groups describe moved", status=1)
     penstock("configs set -G moved share.auto.offset.reset=earliest")
-    assert "share.auto.offset.reset=earliest" in penstock("configs describe -G moved")
+    assert settings_in(penstock("configs describe -G moved -J"))["share.auto.offset.reset"] == "earliest"
     assert penstock("consume --share moved moved -c 1") == "0\n"
 
 

@@ -166,7 +166,7 @@ def a_user_connects_with_only_the_copied_directory():
         assert shell(script) == "for Java\n"
     if not run_python("kafka", python, HOME + "/alice"):
         shell("cd alice; echo from kafka-python | penstock produce -t payouts -F alice.properties")
-    assert shell("cd alice; penstock topics list -F alice.kcat") == "payouts\n"
+    assert shell("cd alice; penstock topics list -q -F alice.kcat") == "payouts\n"
     os.rename(ETC + "/elsewhere", ETC + "/tls")
     assert payouts() == ["from penstock", "for Java", "from kafka-python"]
 
@@ -174,7 +174,7 @@ def a_user_connects_with_only_the_copied_directory():
 def an_old_librdkafka_connects_with_a_certificate():
     shell(block("--client bob"))
     assert ROOT not in read(HOME + "/bob/bob.kcat")
-    assert shell("cd bob; penstock topics list -F bob.properties") == "payouts\n"
+    assert shell("cd bob; penstock topics list -q -F bob.properties") == "payouts\n"
     kcat = block("kcat -F bob.kcat")
     python = re.search(r"(?s)from confluent_kafka.*(?=END)", production_block("import Producer"))[0].replace("shop", "bob").replace("sales", "payouts")
     if has_program("kcat"):
@@ -211,7 +211,7 @@ def a_new_admin_password_reaches_the_files_and_the_profile():
     shutil.copy(ADMIN, HOME + "/leaked.properties")
     shell(block("--replace --user admin"))
     for login in "", "--profile production", "-F " + ADMIN, "-F %s/tls/admin.kcat" % ETC, "-F alice/alice.properties", "-F bob/bob.properties":
-        assert "payouts\n" in shell("penstock topics list " + login), login
+        assert "payouts\n" in shell("penstock topics list -q " + login), login
     assert "password" in shell("penstock topics list -F leaked.properties", status=1)
 
 

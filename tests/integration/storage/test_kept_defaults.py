@@ -13,6 +13,7 @@ from tests.harness.metrics import scrape
 from tests.harness.old_situations import left_by
 from tests.harness.penstock import TMP, Broker, run, wait_for
 from tests.harness.restoring import BackedUpBroker
+from tests.harness.tables import settings_in
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TieredBroker
 
 
@@ -35,7 +36,7 @@ def start_after_retention(broker):
 
 
 def in_effect(broker, key):
-    return broker.cli("configs", "describe", "-n", "1", "--all", key).split()[0].split("=")[1]
+    return settings_in(broker.cli("configs", "describe", "-n", "1", "-J", key))[key] or ""
 
 
 def a_missing_line_waits_for_the_confirmation():
