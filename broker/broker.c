@@ -362,7 +362,7 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
     broker->log_env =
         (struct log_env){.clock = &real_clock,
                          .files = &posix_files,
-                         .map_appends = map_always || (map_auto && options->log_map_landing_enable),
+                         .map_appends = map_always || map_auto,
                          .map_always = map_always,
                          .verifies_every_read = strcasecmp(options->log_verify_reads, "always") == 0,
                          .mapped_batch_max = MAPPED_BATCH_BYTES};
@@ -726,9 +726,4 @@ const char *broker_failure(const struct broker *broker)
     if (!log_manager_is_online(broker->api.logs))
         return "every log directory has failed; the next start checks them";
     return quorum_failure(broker->api.metadata);
-}
-
-uint16_t broker_port(const struct broker *broker)
-{
-    return listener_port(broker->network.listeners[0]);
 }

@@ -32,8 +32,5 @@ const char *broker_failure(const struct broker *broker);
 /* Applies the reloadable options of `fresh` asynchronously. The broker takes ownership of the contents of
  * `fresh`. */
 void broker_reload(struct broker *broker, struct broker_options *fresh);
-/* Returns the port of the first listener, which the kernel chose if the configured port is 0. Only tests
- * use it. */
-uint16_t broker_port(const struct broker *broker);
 
 #endif

@@ -116,11 +116,6 @@ const struct api *api_find(int16_t key)
     return key >= 0 && (size_t)key < sizeof by_key / sizeof by_key[0] ? by_key[key] : NULL;
 }
 
-const struct api *api_at(size_t index)
-{
-    return index < API_COUNT ? &apis[index] : NULL;
-}
-
 int16_t api_request_header_version(const struct api *api, int16_t version)
 {
     return message_is_flexible(api->request, version) ? 2 : 1;

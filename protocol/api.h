@@ -20,8 +20,6 @@ struct api {
 
 /* Returns NULL for an unknown key. */
 const struct api *api_find(int16_t key);
-/* Enumerates the APIs in key order; returns NULL after the last. Only tests call this. */
-const struct api *api_at(size_t index);
 
 /* Returns 2 (with tagged fields) for flexible versions, otherwise 1. */
 int16_t api_request_header_version(const struct api *api, int16_t version);

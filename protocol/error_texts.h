@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_PROTOCOL_ERROR_TEXTS_H
 #define PENSTOCK_PROTOCOL_ERROR_TEXTS_H
 
-/* ---- in responses; earlier releases send and expect these texts too, so they must not change ---- */
+/* ---- in responses; the previous release sends and expects these texts too, so they must not change ---- */
 
 /* With INVALID_CONFIG: a setting names a topic that the broker does not know. */
 #define MISSING_TOPIC_TEXT    "The topic does not exist"

@@ -32,7 +32,7 @@ struct replica_log {
 enum replica_state {
     REPLICA_ABSENT,    /* its broker is fenced, or cannot use the log */
     REPLICA_SILENT,    /* its broker is not fenced, but has not described the log in this leader epoch */
-    REPLICA_UNABLE,    /* its broker cannot describe logs: Apache Kafka, or an earlier release */
+    REPLICA_UNABLE,    /* its broker cannot describe logs: Apache Kafka */
     REPLICA_UNSETTLED, /* it has described its log, but may still be elected or follow a leader */
     REPLICA_WAITING,   /* it has described its log, which stays as it is until the next election */
 };

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Downloads the jars of Apache Kafka's controller and verifies their checksums: fetch.sh DIRECTORY [LIST]
 #
-# LIST defaults to jars.txt beside this script. Afterwards DIRECTORY holds exactly these jars and that of subnet_acls.py; a failure leaves it as it was.
+# LIST defaults to jars.txt beside this script. Afterwards DIRECTORY holds exactly these jars; a failure leaves it as it was.
 # Jars that DIRECTORY or Maven's local repository already holds are not downloaded again. The others come from:
 #   1. MAVEN_MIRROR, the URL of a Maven repository, if it is set;
 #   2. otherwise the repositories in Maven's settings, if Maven is installed;
@@ -91,7 +91,6 @@ while read -r sum _ _ _ name _; do
     matches "$work/libs/$name" "$sum" ||
         fail "$name does not have the checksum that $list pins, so no jar was installed; try again, or try another MAVEN_MIRROR"
 done <"$work/missing"
-python3 "$(dirname "$0")/subnet_acls.py" "$work/libs" || fail "subnet_acls.py has failed, so no jar was installed; it needs Python 3"
 chmod 644 "$work"/libs/*
 # A running controller may load further classes at any time, so a directory that is already right is left alone.
 if [ ! -d "$target" ] || ! diff -rq "$work/libs" "$target" >/dev/null; then

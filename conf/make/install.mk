@@ -74,7 +74,6 @@ install-files: install-library-files
 	    $(addprefix $(DATA)/man/,man1 man3 man8) $(DATA)/bash-completion/completions $(DATA)/zsh/site-functions \
 	    $(DATA)/doc/penstock $(addprefix $(DATA)/penstock/,prometheus grafana)
 	test -d $(DESTDIR)$(SYSCONFDIR)/penstock || install -d $(DESTDIR)$(SYSCONFDIR)/penstock
-	rm -f $(BIN)/penstockd # up to 0.7.0 it was a link
 	install -m 755 $(BUILD)/penstockd $(BUILD)/penstock $(BIN)/
 	test $(SBIN) -ef $(BIN) || ln -sf ../bin/penstockd $(SBIN)/penstockd # on Fedora and Arch, sbin is a link to bin
 	install -m 644 conf/protect-settings.sh $(DATA)/penstock/

@@ -75,8 +75,6 @@ def jar_component(line: str) -> dict[str, Any]:
     checksum, coordinates, licences = line.split()
     group, name, version = coordinates.split(":")
     described = component(name, version, "pkg:maven/%s/%s@%s" % (group, name, version), "the controller's jars")
-    if name == "kafka-metadata":
-        described["pedigree"] = {"notes": "0-subnet-acls-*.jar overrides the class AclControlManager with a changed copy."}
     return dict(described, group=group, hashes=[{"alg": "SHA-256", "content": checksum}],
                 licenses=[{"license": {"id": licence}} for licence in licences.split(",")])
 

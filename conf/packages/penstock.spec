@@ -58,9 +58,9 @@ find %{buildroot}/usr/share/man -type f -exec gzip -9n {} +
 # As usual on RPM systems, the service is not enabled automatically.
 %post
 systemd-sysusers penstock.conf
-# At each upgrade, rpm resets the folder, and the settings file unless the administrator has edited it. Up to 0.7.0, the packaged mode was 644.
+# At each upgrade, rpm resets the folder, and the settings file unless the administrator has edited it.
 access=$(stat -c %%a:%%u:%%g /etc/penstock/penstock.properties)
-if [ "$1" = 1 ] || [ "$access" = 640:0:0 ] || [ "$access" = 644:0:0 ]; then
+if [ "$1" = 1 ] || [ "$access" = 640:0:0 ]; then
     sh /usr/share/penstock/protect-settings.sh /etc/penstock /etc/penstock/penstock.properties
 else
     sh /usr/share/penstock/protect-settings.sh /etc/penstock

@@ -46,7 +46,7 @@ enum default_access {
     ACCESS_ALLOWED,
     ACCESS_DENIED,
     ACCESS_NOT_SET,    /* denied, by Kafka's default */
-    ACCESS_HIDDEN,     /* ALLOW_KEY is set, but Kafka and earlier releases do not show its value */
+    ACCESS_HIDDEN,     /* ALLOW_KEY is set, but Kafka does not show its value */
     ACCESS_UNREADABLE, /* the broker has refused the user, so it does have an authorizer */
 };
 
@@ -392,7 +392,7 @@ void compare_broker_access(struct broker_comparison *comparison, size_t topic, i
                         "whether brokers %" PRId32 " and %" PRId32 " agree on " ALLOW_KEY " (%s)", from, to,
                         source->access == ACCESS_UNREADABLE || target->access == ACCESS_UNREADABLE
                             ? "DESCRIBE_CONFIGS on the cluster"
-                            : "Apache Kafka and earlier releases hide its value");
+                            : "Apache Kafka hides its value");
     else if (source->authorizer != NULL && target->authorizer != NULL &&
              strcmp(source->authorizer, target->authorizer) != 0)
         note_difference(ret, DIFFERENCE_UNKNOWN, NULL,

@@ -104,7 +104,7 @@ class Searches:
 
 
 def produce_p99(options, conditions, broker):
-    out = penstock(options, conditions, broker, "perf", "produce", "-t", "steady", "-n", str(options.records), "-r", "1000", "-s", "1024",
+    out = penstock(options, conditions, broker, "perf", "produce", "-t", "steady", "-c", str(options.records), "-r", "1000", "-s", "1024",
                    "-a", "1", "-J", "-X", "linger.ms=0")
     return json.loads(out)["latency_ms"]["p99"]
 
@@ -116,7 +116,7 @@ def cached_mb(files):
 
 def beside_searches(options, conditions, broker):
     penstock(options, conditions, broker, "topics", "create", "large", "steady", "-p", "1", "-q")
-    penstock(options, conditions, broker, "perf", "produce", "-t", "large", "-n", str(int(options.gigabytes * 1e9 / RECORD_BYTES)),
+    penstock(options, conditions, broker, "perf", "produce", "-t", "large", "-c", str(int(options.gigabytes * 1e9 / RECORD_BYTES)),
              "-s", str(RECORD_BYTES), "-q")
     os.sync()
     segments = sorted(glob.glob(os.path.join(broker.folder, "large-0", "*.log")))

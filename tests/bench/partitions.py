@@ -72,7 +72,7 @@ class Pair:
         return [Clock(broker.process.pid) for broker in self.brokers]
 
     def produce(self, count: int) -> dict:
-        out = self.run("perf", "produce", "-J", "-q", "-t", "busy", "-n", str(count), "-s", "100", "-r", str(RATE), "-X", "linger.ms=0")
+        out = self.run("perf", "produce", "-J", "-q", "-t", "busy", "-c", str(count), "-s", "100", "-r", str(RATE), "-X", "linger.ms=0")
         return json.loads(out.strip().splitlines()[-1])["latency_ms"]
 
 

@@ -93,7 +93,7 @@ def produce(three: Three, rdkafka: str, topic: str, count: int, *settings: str) 
 
 
 def latency(three: Three, topic: str, count: int, bootstrap: str = "", rate: int = 500) -> dict:
-    out = three.run(three.tool, "perf", "produce", "-J", "-q", "-b", bootstrap or three.cluster.bootstrap(), "-t", topic, "-n", str(count),
+    out = three.run(three.tool, "perf", "produce", "-J", "-q", "-b", bootstrap or three.cluster.bootstrap(), "-t", topic, "-c", str(count),
                     "-s", "1024", "-r", str(rate), "-X", "linger.ms=0")
     return json.loads(out.strip().splitlines()[-1])["latency_ms"]
 

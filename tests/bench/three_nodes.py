@@ -294,7 +294,7 @@ def saturated_table(target: list[str], counts: Callable[[], dict[str, int]], ser
                     conditions: Conditions) -> str:
     """`target` has the producers' options for the servers and the topic. `counts` returns the figures that must not rise."""
     before, ending, began = counts(), threading.Event(), time.monotonic()
-    command = [os.path.join(options.build, "penstock"), "perf", "produce", "-J", "-q", *target, "-n", str(options.records), "-s", str(RECORD_BYTES),
+    command = [os.path.join(options.build, "penstock"), "perf", "produce", "-J", "-q", *target, "-c", str(options.records), "-s", str(RECORD_BYTES),
                "-a", "all"]
 
     def risen() -> dict[str, int]:

@@ -1,6 +1,5 @@
 """A test cluster of combined nodes: each is one penstockd with process.roles=broker,controller, which runs its own controller."""
 import fcntl
-import glob
 import os
 import re
 import signal
@@ -32,8 +31,7 @@ def controller_settings(program: str = "penstockd") -> list[str]:
     os.makedirs(home, exist_ok=True)
     with open(JARS) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # another test may be fetching them
-        wanted = ["kafka_2.13-%s.jar" % version, *["0-subnet-acls*.jar"] * (home == HOME)]
-        if not all(glob.glob(name, root_dir=os.path.join(home, "libs")) for name in wanted):
+        if not os.path.exists(os.path.join(home, "libs", "kafka_2.13-%s.jar" % version)):
             done = subprocess.run([os.path.join(os.path.dirname(JARS), "fetch.sh"), os.path.join(home, "libs"), jars],
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
             if done.returncode:

@@ -52,7 +52,10 @@ static void respond_api_versions(struct fake *fake, int16_t version)
     const struct api *api;
 
     message_init(&api_versions_response_schema, &response);
-    for (size_t i = 0; (api = api_at(i)) != NULL && i < 128; i++) {
+    for (int16_t number = 0; number < 128; number++) {
+        if ((api = api_find(number)) == NULL)
+            continue;
+
         struct api_versions_response_api_version *key = &keys[response.api_keys_count++];
         int16_t low = message_version_min(api->request);
         int16_t high = message_version_max(api->request);

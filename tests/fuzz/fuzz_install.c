@@ -2,8 +2,9 @@
  * and start again on that directory.
  *
  * Input: an int16 start offset, and parts, each with the batches of one request. */
-#include "broker/broker.h"
+#include "broker/broker_internal.h"
 #include "broker/core/log/files/partition_metadata.h"
+#include "broker/core/net/listener.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
@@ -86,7 +87,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .acks = -1, .timeout_ms = 60000, .install.start_offset = (int16_t)wire_read_u16(&reader)};
     char *root = fuzz_temp_dir(), folder[PATH_MAX];
     struct broker *broker = start_broker(root);
-    struct talk talk = talk_open(broker_port(broker));
+    struct talk talk = talk_open(listener_port(broker->network.listeners[0]));
     const char *reason;
     struct str part;
 

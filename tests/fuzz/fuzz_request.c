@@ -3,7 +3,8 @@
  *
  * Input: one byte. If bit 0 is set, the rest is sent unchanged. Otherwise the rest is parts, each a frame
  * without its length. The broker has the topic "topic" with two partitions. */
-#include "broker/broker.h"
+#include "broker/broker_internal.h"
+#include "broker/core/net/listener.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "tests/fuzz/fuzz.h"
@@ -50,7 +51,7 @@ static void start(void)
     buf_init(&messages, 4096);
     BUG_ON(broker_start(&options, &broker, &messages) != PST_OK);
     buf_free(&messages);
-    talk = talk_open(broker_port(broker));
+    talk = talk_open(listener_port(broker->network.listeners[0]));
     talk_create_topic(&talk);
     close(talk.fd);
     inputs = 0;
@@ -72,7 +73,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (broker == NULL)
         start();
-    talk = talk_open(broker_port(broker));
+    talk = talk_open(listener_port(broker->network.listeners[0]));
     if (raw)
         talk_send_bytes(&talk, reader.at, wire_left(&reader));
     while (!raw && fuzz_next_part(&reader, &frame) && talk_send_frame(&talk, frame))

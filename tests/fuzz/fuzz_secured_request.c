@@ -3,7 +3,8 @@
  * Input: one byte, then parts, each a frame without its length. The byte selects the user who
  * authenticates first: 0 none, 1 bob (no permissions), 2 alice (may read and write "topic" and use any
  * group or transactional id, within quotas), 3 a super user. */
-#include "broker/broker.h"
+#include "broker/broker_internal.h"
+#include "broker/core/net/listener.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "protocol/acl.h"
@@ -63,7 +64,7 @@ static struct talk connect_as(enum user user)
                                            [ADMIN] = STR_LITERAL("\0admin\0x")};
     struct sasl_handshake_request handshake = {.mechanism = STR_LITERAL("PLAIN")};
     struct sasl_authenticate_request login = {.auth_bytes = tokens[user]};
-    struct talk talk = talk_open(broker_port(broker));
+    struct talk talk = talk_open(listener_port(broker->network.listeners[0]));
 
     if (user != NOBODY) {
         talk_round_trip(&talk, API_SASL_HANDSHAKE, 1, &handshake);

@@ -8,6 +8,7 @@
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 
+#include <inttypes.h>
 static void expect_marker_name(struct tier_key key, struct str name)
 {
     BUG_ON(!str_equal(tier_key_last_part(str_of(key.text)), name));
@@ -38,7 +39,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (tier_parse_owner(name, &generation))
         expect_marker_name(tier_owner_key("c", generation), name);
     if (tier_parse_start(name, &marker))
-        expect_marker_name(tier_start_key("p/", &marker), name);
+        expect_marker_name(tier_key_of("p/start-%010" PRId64 "-%010" PRId64 "-%020" PRId64, marker.generation,
+                                       marker.leader_epoch, marker.offset),
+                           name);
     if (tier_parse_deleted(name, &generation, &id))
         BUG_ON(generation < 0);
     check_deletion_key(str_of_bytes(data, size));

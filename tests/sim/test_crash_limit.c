@@ -2,6 +2,7 @@
  * record may be missing, and each log may lose only a prefix. */
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/manager/limit_watch.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/quiet_manager.h"
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/crash_disk.h"

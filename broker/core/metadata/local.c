@@ -89,9 +89,9 @@ static void local_write_abandon(struct local_write *write)
     write->begun = false;
 }
 
-/* Apache Kafka and earlier releases would write to a copy. They refuse metadata with an unknown feature, so a
+/* Apache Kafka would write to a copy. It refuses metadata with an unknown feature, so a
  * node finalizes FEATURE_MIRRORING together with its first copy. */
-static bool is_closed_to_older(const struct metadata_image *image)
+static bool is_closed_to_kafka(const struct metadata_image *image)
 {
     return metadata_feature_level(image, STR_LITERAL(FEATURE_MIRRORING)) > 0;
 }
@@ -118,7 +118,7 @@ static enum pst_status local_write_commit(struct local_write *write)
 
     if (!write->begun)
         return write->status;
-    if (write->status == PST_OK && !is_closed_to_older(write->change.next) &&
+    if (write->status == PST_OK && !is_closed_to_kafka(write->change.next) &&
         image_has_mirror_copy(write->change.next))
         add_mirroring_level(write, 1);
     status = write->status;
@@ -493,14 +493,14 @@ static void local_allocate_producer_ids(struct metadata *md, int64_t *ret_first,
 
 /* ---- lifecycle ---- */
 
-/* An older broker ignores the reset record of a promotion. But a broker that stops has saved the producer
+/* Apache Kafka ignores the reset record of a promotion. But a broker that stops has saved the producer
  * state of each log, so that record is not read again. The snapshot hides the feature's earlier level. */
-static void reopen_to_older(struct metadata *md)
+static void reopen_to_kafka(struct metadata *md)
 {
     struct local_write write;
     enum pst_status status;
 
-    if (!is_closed_to_older(md->image) || image_has_mirror_copy(md->image))
+    if (!is_closed_to_kafka(md->image) || image_has_mirror_copy(md->image))
         return;
     md->subscription_count = 0; /* the subscribers have stopped */
     local_write_begin(md, &write);
@@ -517,7 +517,7 @@ static void local_close(struct metadata *md)
     struct local_metadata *local = local_metadata_of(md);
 
     if (local->is_open && metadata_broker_epoch(md) >= 0) /* an offline command opens no logs */
-        reopen_to_older(md);
+        reopen_to_kafka(md);
     if (local->is_open)
         local_check_files(local);
     local_log_close(local->log);

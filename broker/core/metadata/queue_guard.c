@@ -132,8 +132,7 @@ static bool is_check_of_deletion(const struct metadata_altered_resource *resourc
     return is_check && state != NULL && state->op == METADATA_CONFIG_DELETE;
 }
 
-/* The command of an earlier release knows only Kafka's limit, and would report a change that has no effect.
- */
+/* Kafka's tools know only Kafka's limit, and would report a change that has no effect. */
 static bool sets_replaced_attempts(const struct metadata_image *image,
                                    const struct metadata_altered_resource *group)
 {
@@ -155,9 +154,9 @@ const char *queue_guard_settings(const struct metadata_image *image,
     if (!queue_is_ready(image, queue) || is_check_of_deletion(resource, is_check))
         return NULL;
     if (is_group && sets_replaced_attempts(image, resource))
-        return word_queue_refusal(
-            arena, queue, "has a limit of attempts that replaces this setting. With a current release, run",
-            "set", " --max-attempts N");
+        return word_queue_refusal(arena, queue,
+                                  "has a limit of attempts that replaces this setting. To change it, run",
+                                  "set", " --max-attempts N");
     part = is_group ? OF_GROUP : (1u << find_guarded_part(image, resource->name)) & OF_TOPICS;
     for (size_t i = 0; i < sizeof queue_setting_guards / sizeof queue_setting_guards[0]; i++) {
         const struct queue_setting_guard *guard = &queue_setting_guards[i];

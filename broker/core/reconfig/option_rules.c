@@ -3,7 +3,6 @@
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/controller_options.h"
-#include "broker/core/options/kafka_keys.h"
 #include "broker/core/options/listener_rules.h"
 #include "broker/core/peers/peers.h"
 #include "broker/core/reconfig/initial_users.h"
@@ -329,13 +328,10 @@ enum pst_status options_check(const struct broker_options *options, struct buf *
     enum pst_status status = PST_OK;
 
     for (size_t i = 0; i < ORDER_COUNT; i++) {
-        bool is_error = !kafka_key_was_ignored(orders[i].lesser);
-
         if (holds(&orders[i], options))
             continue;
-        if (is_error)
-            status = PST_INVALID;
-        buf_append_text(messages, is_error ? SEVERITY_ERROR : SEVERITY_WARNING);
+        status = PST_INVALID;
+        buf_append_text(messages, SEVERITY_ERROR);
         option_order_explain(&orders[i], options, messages);
         buf_put_u8(messages, '\n');
     }

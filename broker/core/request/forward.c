@@ -3,7 +3,6 @@
 #include "broker/core/metadata/configs/drained_brokers.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/metadata/own_topics.h"
-#include "broker/core/options/cluster_options.h"
 #include "broker/core/options/options.h"
 #include "broker/core/request/refusals.h"
 #include "broker/core/security/audit.h"
@@ -90,22 +89,17 @@ static bool fill_envelope(struct forwarding *forwarding)
 
 /* ---- the controller's response ---- */
 
-/* An unchanged controller of Kafka 4.4 refuses a subnet as an ACL's host at an older metadata.version.
- * Raising the level ends the way back, so a node with its own controller should get the current jars instead.
- */
+/* A controller of Kafka 4.4 refuses a subnet as an ACL's host at an older metadata.version. */
 static void add_upgrade_advice(const struct call *call, struct create_acls_response *response)
 {
-    const char *advice = options_run_controller(call->env->options)
-                             ? "Upgrade penstock-controller, or run make controller, on every node."
-                             : "To raise metadata.version, run penstock cluster upgrade.";
-
     for (int32_t i = 0; i < response->results_count; i++) {
         struct create_acls_response_acl_creation_result *result = &response->results[i];
         const char *text;
 
         if (result->error_code != KAFKA_UNSUPPORTED_VERSION || result->error_message.length == 0)
             continue;
-        text = arena_printf(call->arena, "%.*s %s", STR_FORMAT(result->error_message), advice);
+        text = arena_printf(call->arena, "%.*s To raise metadata.version, run penstock cluster upgrade.",
+                            STR_FORMAT(result->error_message));
         if (text != NULL)
             result->error_message = str_of(text);
     }

@@ -65,7 +65,7 @@ static bool fill_marker_batch(struct peer_batch *batch, struct write_txn_markers
 
 /* ---- the response ---- */
 
-/* Apache Kafka and older releases ignore a request to sync. */
+/* Apache Kafka ignores a request to sync. */
 static enum kafka_error error_if_left_out(const struct remote_marker *remote)
 {
     return remote->marker.sync == MARKER_SYNC_ONLY ? KAFKA_UNSUPPORTED_VERSION : KAFKA_UNKNOWN_SERVER_ERROR;

@@ -72,20 +72,6 @@ static unsigned release_of_server_jar(const char *name)
     return *end == '.' ? (unsigned)KAFKA_RELEASE(major, strtoul(end + 1, NULL, 10)) : 0;
 }
 
-/* The jar with the changed class (conf/controller/README.md) fits only the release in its name. That of 0.7.0
- * has none, and was made from Kafka 4.4.0. */
-static bool is_patch_of_other_release(const char *home, const char *jar)
-{
-    char original[PATH_MAX + NAME_MAX + 32];
-    struct str ending = str_of(jar);
-
-    if (!str_take_prefix(&ending, "0-subnet-acls"))
-        return false;
-    snprintf(original, sizeof original, "%s/libs/kafka-metadata%s", home,
-             str_equal_text(ending, ".jar") ? "-4.4.0.jar" : ending.at);
-    return access(original, F_OK) != 0;
-}
-
 /* Returns whether HOME/libs has Kafka's server. */
 static bool read_class_path(struct java *java, const char *home)
 {
@@ -99,10 +85,8 @@ static bool read_class_path(struct java *java, const char *home)
     buf_reset(&java->class_path);
     for (int i = 0; i < count; i++) {
         snprintf(path, sizeof path, "%s/libs/%s", home, jars[i]->d_name);
-        if (!is_patch_of_other_release(home, jars[i]->d_name)) {
-            buf_printf(&java->class_path, "%s%s", java->class_path.length == 0 ? "" : ":", path);
-            note_build_file(java, path);
-        }
+        buf_printf(&java->class_path, "%s%s", java->class_path.length == 0 ? "" : ":", path);
+        note_build_file(java, path);
         if (fnmatch("kafka_*", jars[i]->d_name, 0) == 0) {
             found = true;
             java->release = release_of_server_jar(jars[i]->d_name);

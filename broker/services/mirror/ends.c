@@ -87,7 +87,7 @@ static void take_source_cuts(struct topic_ends *ends, const struct describe_log_
     }
 }
 
-/* A source lists no cuts if it runs 0.6.0, or if the mirror's user lacks DESCRIBE on the cluster. */
+/* A source lists no cuts if it is Apache Kafka, or if the mirror's user lacks DESCRIBE on the cluster. */
 static bool ask_source_cuts(struct topic_batch *batch, struct topic_ends *const *topics, unsigned count)
 {
     const struct describe_log_dirs_response *response = NULL;

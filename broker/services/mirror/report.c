@@ -121,7 +121,7 @@ static bool check_copy_replicas(void *arg, const struct metadata_topic *topic)
     return broker < 0;
 }
 
-/* Every broker checks all copies, because the older broker may be the leader. */
+/* Every broker checks all copies, because the broker without mirroring may be the leader. */
 static void report_replica_health(struct metadata *md, struct node_health *health)
 {
     struct replica_check check = {metadata_acquire(md), health};

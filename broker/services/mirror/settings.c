@@ -420,9 +420,8 @@ static const char *note_filter_starts(struct settings_update *update, struct str
     keep_setting_note(update, topic, STR_LITERAL(FILTER_START_TOPIC), '~', source);
     if (starts.length == 0) {
         note_unknown_filter_starts(update, topic, source);
-        return "the source does not tell where the filter was last changed, which needs Penstock 0.8.0; if "
-               "you "
-               "set the link, it goes on at the cut, and skips the earlier records that it lacks";
+        return "the source does not tell where the filter was last changed; if you set the link, it goes on "
+               "at the cut, and skips the earlier records that it lacks";
     }
     is_settled = !str_take_prefix(&starts, "?");
     for (int32_t i = 0; str_next_item(&starts, &start); i++)

@@ -40,7 +40,7 @@ const char *queue_error_text(enum kafka_error error)
     case KAFKA_UNSUPPORTED_VERSION:
         return "the cluster lacks the feature share.version=1; run penstock cluster upgrade";
     case KAFKA_SHARE_SESSION_NOT_FOUND:
-        return "a partition's leader is Apache Kafka or an older Penstock, which cannot serve HTTP workers; "
+        return "a partition's leader is Apache Kafka, which cannot serve HTTP workers; "
                "move the partition";
     case KAFKA_SHARE_SESSION_LIMIT_REACHED:
         return "a partition's leader has too many share sessions or too little memory; raise "

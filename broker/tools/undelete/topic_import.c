@@ -67,9 +67,8 @@ static void take_install_response(const void *message, int16_t version, struct l
 
     (void)version, (void)chosen, (void)count;
     if (response->responses_count != 1 || response->responses->partition_responses_count != 1) {
-        outcome_set(
-            items->outcome, KAFKA_UNSUPPORTED_VERSION,
-            STR_LITERAL("its leader runs an earlier release, which cannot put records at their old offsets"));
+        outcome_set(items->outcome, KAFKA_UNSUPPORTED_VERSION,
+                    STR_LITERAL("its leader is Apache Kafka, which cannot put records at their old offsets"));
         return;
     }
     part = response->responses->partition_responses;

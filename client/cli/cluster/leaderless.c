@@ -23,7 +23,7 @@ static const struct {
 } replica_states[] = {
     [REPLICA_ABSENT] = {"absent", "absent: the broker is down, or cannot use its disk"},
     [REPLICA_SILENT] = {"unknown", "unknown: the broker did not respond, or refused"},
-    [REPLICA_UNABLE] = {"unsupported", "unknown: the broker is Apache Kafka, or an earlier release"},
+    [REPLICA_UNABLE] = {"unsupported", "unknown: the broker is Apache Kafka"},
     [REPLICA_UNSETTLED] = {"present", NULL},
     [REPLICA_WAITING] = {"present", NULL},
 };

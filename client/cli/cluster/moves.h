@@ -17,7 +17,7 @@ struct move_request {
 
 /* Plans, moves, waits, elects the new preferred leaders and removes the throttle.  SIGINT and SIGTERM cancel
  * the moves that have not completed.  The brokers of goal->leaving are cordoned first, and stay so unless the
- * moves are cancelled.  A plan that uses a drained broker ends that drain, with a warning. */
+ * moves are cancelled. */
 int moves_run(const struct move_request *request, const struct move_goal *goal);
 int moves_status(struct cli *cli);
 /* Waits for the moves in progress, with a new throttle if one is given, and then removes the throttle. */

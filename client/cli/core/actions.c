@@ -16,8 +16,9 @@ const struct cli_alias cli_verb_aliases[] = {
 };
 
 const struct cli_alias cli_flag_aliases[] = {
-    {"replication-factor", "replicas"}, {"node-id", "node"}, {"data", "directory"},
-    {"source", "source-config"},        {NULL, NULL},
+    {"replication-factor", "replicas"},
+    {"node-id", "node"},
+    {NULL, NULL},
 };
 
 static bool is_named_action(const struct cli_action *action, const char *command, const char *verb)

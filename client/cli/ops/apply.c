@@ -178,9 +178,6 @@ static bool validate_plan(struct apply_command *command)
 {
     const struct cli *cli = &command->cli;
 
-    if (command->plan.skips_schemas)
-        cli_error(cli, "warning: ignoring _schemas with one replica, because the schema registry creates its "
-                       "own topic; remove it from the file");
     apply_target_validate(&command->target, &command->plan);
     if (command->unchecked_count > 0 && !command->cli.execute)
         cli_error(cli,

@@ -337,7 +337,7 @@ static bool write_context_id(const struct schema_import *import, struct str subj
     registry_copy_member(&json, version, "id");
     json_close(&json, '}');
     reply = registry_try(import->target, "PUT", "/context-ids", registry_keep_text(import->target, &json));
-    if (reply.status == 200 || reply.status == 404) /* an older broker lacks the path */
+    if (reply.status == 200)
         return true;
     registry_report(import->target, "/context-ids", &reply);
     return false;

@@ -73,8 +73,6 @@ static void plan_wanted_item(struct apply_plan *plan, const struct apply_item *i
 
     if ((found->kinds & APPLY_SETTING) == 0 && apply_items_find_topic(found, item->topic) != NULL)
         return;
-    if (plan->skips_schemas && str_equal_text(item->topic, SCHEMAS_TOPIC))
-        return;
     if (old == NULL) {
         plan->changes[plan->count++] = (struct apply_change){APPLY_CREATE, item};
         return;
@@ -159,25 +157,12 @@ static int compare_planned_changes(const void *left, const void *right)
     return apply_item_compare(a->item, b->item);
 }
 
-/* Earlier releases exported the built-in registry's topic.  That entry would put a cluster's schemas on one
- * disk. */
-static bool pins_schemas_to_one_replica(const struct apply_items *wanted, const struct apply_items *found)
-{
-    const struct str name = STR_LITERAL(SCHEMAS_TOPIC);
-    const struct apply_item *item = apply_items_find_topic(wanted, name),
-                            *old = apply_items_find_topic(found, name);
-
-    return item != NULL && item->replicas == 1 && (old == NULL || old->replicas > 1) &&
-           apply_items_find_setting(wanted, name, "flush.messages") != NULL;
-}
-
 bool apply_plan_make(const struct apply_items *wanted, const struct apply_items *found,
                      unsigned deleted_kinds, struct apply_plan *ret)
 {
     *ret = (struct apply_plan){.changes = calloc(wanted->count + found->count + 1, sizeof *ret->changes)};
     if (ret->changes == NULL)
         return false;
-    ret->skips_schemas = pins_schemas_to_one_replica(wanted, found);
     for (size_t i = 0; i < wanted->count; i++)
         if (!is_topic_of_wanted_queue(&wanted->at[i], wanted))
             plan_wanted_item(ret, &wanted->at[i], found);

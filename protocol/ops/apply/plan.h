@@ -24,7 +24,6 @@ struct apply_plan {
     struct apply_change *changes; /* malloc'ed; the caller frees it */
     size_t count;
     size_t conflict_count; /* the conflicts come first */
-    bool skips_schemas;    /* the file has the entry for _schemas that a single node once exported */
 };
 
 /* Compares two sorted lists, which the plan borrows.  It deletes only items of `deleted_kinds`.  If `found`

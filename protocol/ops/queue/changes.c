@@ -258,8 +258,7 @@ static bool pin_group_start(struct queue_attempt *attempt)
     for (int32_t i = 0; response.responses_count > 0 && i < response.responses->partitions_count; i++)
         if (!queue_succeeded(client, group, response.responses->partitions[i].error_code, str_null()))
             return false;
-    /* An earlier release refuses a group with members, which start a new partition at its first record
-     * themselves. */
+    /* A member may have started the partition meanwhile, at its first record. */
     return response.error_code == KAFKA_NON_EMPTY_GROUP ||
            queue_succeeded(client, group, response.error_code, response.error_message);
 }
@@ -429,7 +428,7 @@ static bool check_topics_are_free(struct queue_attempt *attempt)
     return true;
 }
 
-/* An earlier release that deletes a queue leaves the settings behind that it does not know. */
+/* A queue that a release of 0.x has deleted can have left its settings behind. */
 static bool has_settings_of_plain_group(const struct queue_part *group)
 {
     for (int32_t i = 0; i < group->settings->configs_count; i++) {

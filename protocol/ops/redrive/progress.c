@@ -11,7 +11,7 @@
  */
 #define PREFIX           "penstock-redrive"
 #define FORMAT           1
-#define FORMAT_WITH_RUNS 2 /* earlier releases refuse it, because they would send the runs back */
+#define FORMAT_WITH_RUNS 2
 
 _Static_assert(sizeof PREFIX + (11 + 2 * PROGRESS_AHEAD_MAX) * sizeof "9223372036854775807" <
                    PROGRESS_TEXT_BYTES,

@@ -342,7 +342,6 @@ static bool redrive_selection(struct redrive *run, int64_t end)
     if (status != PST_EOF)
         return false;
     progress_advance(&run->progress, run->group, end);
-    /* also if it is unchanged: an earlier release's commit would expire */
     return store_redrive_progress(run);
 }
 

@@ -75,7 +75,7 @@ class Clients:
 
     def perf(self, broker, test, topic, count, size, *options):
         """Returns the report of `penstock perf`."""
-        out = self.run([self.penstock, "perf", test, "-J", "-q", "-b", broker.address(), "-t", topic, "-n", str(count), "-s", str(size),
+        out = self.run([self.penstock, "perf", test, "-J", "-q", "-b", broker.address(), "-t", topic, "-c", str(count), "-s", str(size),
                         "-a", "1", "-p", "0", *options])
         return json.loads(out.strip().splitlines()[-1])
 

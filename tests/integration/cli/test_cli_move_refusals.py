@@ -253,7 +253,7 @@ def a_broker_that_would_expose_receives_nothing() -> None:
         assert_refused(differing(source, target), ALLOW)
     for source, target in ({}, AUTHORIZER), (AUTHORIZER, denied), (allowed, allowed), (allowed, hidden), (hidden, AUTHORIZER):
         assert_moved(differing(source, target))
-    assert_moved(differing(hidden, hidden), "hide its value")
+    assert_moved(differing(hidden, hidden), "hides its value")
     assert_moved(differing({"authorizer.class.name": "Other"}, AUTHORIZER), "different authorizers")
     protected = differing(AUTHORIZER, allowed)
     protected.acls = [{"resourceType": 2, "resourceName": "t", "patternType": 3,
@@ -329,30 +329,22 @@ def a_user_who_may_not_cordon_can_still_drain() -> None:
     assert result.returncode == 0 and "may still get new partitions" in result.stderr and cluster.holders == [2, 2], result
 
 
-def a_move_that_names_a_drained_broker_ends_the_drain() -> None:
+def a_move_to_a_drained_broker_needs_undo_first() -> None:
     for flag in "--to", "--replicas":
         cluster = EmptiedCluster("cordoned.log.dirs", "penstock.drained")
-        plan = penstock(cluster, "partitions", "move", "t", flag, "2")
-        assert plan.returncode == 0 and "cordoned.log.dirs of broker 2" in plan.stdout and cluster.dynamic, plan
         result = penstock(cluster, "partitions", "move", "t", flag, "2", "--execute")
-        assert result.returncode == 0 and cluster.replicas == [2] and not cluster.dynamic, result
-    cluster = EmptiedCluster("cordoned.log.dirs", "penstock.drained")
-    assert penstock(cluster, "partitions", "move", "t", "--to", "1,2", "--execute").returncode == 0 and cluster.dynamic  # needs no move
-    cluster = EmptiedCluster("cordoned.log.dirs")  # the operator's own
-    assert penstock(cluster, "partitions", "move", "t", "--to", "2", "--execute").returncode == 1 and cluster.dynamic
+        assert result.returncode == 1 and "drain 2 --undo" in result.stderr and len(cluster.dynamic) == 2, result
+        assert penstock(cluster, "cluster", "drain", "2", "--undo", "--execute").returncode == 0 and not cluster.dynamic
+        cluster.is_controller_behind = True
+        result = penstock(cluster, "partitions", "move", "t", flag, "2", "--execute")
+        assert result.returncode == 0 and cluster.replicas == [2], result
 
 
-def a_plan_that_needs_a_drained_broker_ends_the_drain() -> None:
+def no_plan_fills_a_drained_broker() -> None:
     for words in ("partitions", "rebalance"), ("partitions", "replicate", "t", "-r", "2"), ("cluster", "drain", "1"):
         cluster = RefilledCluster("cordoned.log.dirs", "penstock.drained")
-        plan = penstock(cluster, *words)
-        assert plan.returncode == 0 and "broker 2 is drained" in plan.stderr and cluster.dynamic, plan
         result = penstock(cluster, *words, "--execute")
-        assert result.returncode == 0 and "broker 2 is drained" in result.stderr and not cluster.dynamic, result
-        assert any(2 in replicas for replicas in cluster.placed), cluster.placed
-        cluster = RefilledCluster("cordoned.log.dirs")  # the operator's own
-        result = penstock(cluster, *words, "--execute")
-        assert "drain 2 --undo" in result.stderr and cluster.dynamic and cluster.placed == [[1], [1]], result
+        assert "drain 2 --undo" in result.stderr and len(cluster.dynamic) == 2 and cluster.placed == [[1], [1]], result
 
 
 def an_upgrade_names_only_a_node_that_is_older_than_the_active_controller() -> None:
@@ -369,5 +361,5 @@ run(a_broker_without_room_receives_nothing, a_throttle_that_cannot_list_the_repl
     a_difference_that_deletes_nothing_stops_no_move, a_broker_that_would_expose_receives_nothing, settings_that_cannot_be_read,
     every_command_that_moves_replicas_compares, the_status_names_the_broker_that_differs,
     the_status_warns_of_unequal_disk_limits, a_move_must_fit_under_the_disk_limit, a_drain_cordons_first_and_moves_what_came_meanwhile,
-    a_user_who_may_not_cordon_can_still_drain, a_move_that_names_a_drained_broker_ends_the_drain, a_plan_that_needs_a_drained_broker_ends_the_drain,
+    a_user_who_may_not_cordon_can_still_drain, a_move_to_a_drained_broker_needs_undo_first, no_plan_fills_a_drained_broker,
     an_upgrade_names_only_a_node_that_is_older_than_the_active_controller)

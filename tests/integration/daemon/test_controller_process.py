@@ -352,19 +352,6 @@ def a_cluster_begins_with_the_levels_that_its_controller_knows() -> None:
         node.kill()
 
 
-def the_changed_class_is_loaded_only_beside_its_release() -> None:
-    unnamed, named = "0-subnet-acls.jar", "0-subnet-acls-4.4.1.jar"
-    for release, wanted in ("4.3.1", []), ("4.4.0", [unnamed]), ("4.4.1", [named]):
-        home = install_fake_java(os.path.join(TMP, "patched-" + release), JAVA, release)
-        for name in unnamed, named, "kafka-metadata-%s.jar" % release:
-            open(os.path.join(home, "libs", name), "w").close()
-        node = Node(1, reserve_ports(1), "penstock.controller.dir=" + home).launch()
-        node.logs("an error")
-        (path,) = (one for one in read("/proc/%d/cmdline" % node.pid()).split("\0") if "/libs/" in one)
-        assert list(map(os.path.basename, path.split(":")))[:-2] == wanted
-        node.kill()
-
-
 def the_controller_gets_only_stores_that_it_can_read() -> None:
     ports, tls = reserve_ports(1), "listener.security.protocol.map=CONTROLLER:SSL"
 
@@ -482,7 +469,7 @@ try:
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
         a_start_waits_for_the_port_of_a_dying_controller, a_start_waits_for_the_lock_of_a_dying_controller,
         settings_reach_the_controller_in_a_private_file, the_controller_restarts_for_a_renewed_certificate_and_not_for_a_bad_one,
-        a_cluster_begins_with_the_levels_that_its_controller_knows, the_changed_class_is_loaded_only_beside_its_release,
+        a_cluster_begins_with_the_levels_that_its_controller_knows,
         the_controller_gets_only_stores_that_it_can_read, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
 finally:
     kill_all()

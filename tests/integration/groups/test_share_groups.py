@@ -184,7 +184,7 @@ def every_member_gets_all_partitions_of_a_higher_priority() -> None:
 
 
 def a_deletion_that_is_interrupted_at_any_step_can_be_repeated() -> None:
-    faulty = Broker("faulty", [*SETTINGS, "penstock.log.map.landing.enable=false"], faults=True).start()
+    faulty = Broker("faulty", [*SETTINGS, "penstock.log.append.mode=write"], faults=True).start()
     client = faulty.client(120)
     assert client.create_topic("t")[0] == 0
     for path, fault, after in (("__consumer_offsets", "ENOSPC", 0), ("__consumer_offsets", "EIO", 1), ("__consumer_offsets", "KILL", 1),

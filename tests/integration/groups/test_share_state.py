@@ -21,7 +21,7 @@ from tests.harness.share_client import (ACCEPT, ACKNOWLEDGED, ARCHIVING, AVAILAB
 
 STATE_TOPIC = "__share_group_state"
 INVALID_REQUEST, NOT_AVAILABLE, FENCED_LEADER, FENCED_STATE = 42, 15, 74, 124
-ONE_SHARD = [*SETTINGS, "share.coordinator.state.topic.num.partitions=1", "penstock.log.map.landing.enable=false"]
+ONE_SHARD = [*SETTINGS, "share.coordinator.state.topic.num.partitions=1", "penstock.log.append.mode=write"]
 DEAD_LETTERS = {"errors.deadletterqueue.topic.name": "dlq.all", "errors.deadletterqueue.copy.record.enable": "true"}
 
 

@@ -1,24 +1,21 @@
 """Streams groups with an earlier release's options, a full disk, a restore and expiring offsets."""
-from tests.harness.admin import BROKER, GROUP, alter, create
+from tests.harness.admin import BROKER, alter, create
 from tests.harness.messages import ask
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.restoring import BackedUpBroker
-from tests.harness.streams_example import SETTINGS, TOPOLOGY, fill_topics, start_members
-from tests.harness.streams_protocol import Member, StreamsClient, settle
+from tests.harness.streams_example import SETTINGS, fill_topics, start_members
+from tests.harness.streams_protocol import StreamsClient, settle
 
 
-def options_that_earlier_releases_ignored_do_not_prevent_a_start():
-    wrong = ["max.size=0", "num.standby.replicas=many", "session.timeout.ms=3000", "assignment.interval.ms=20000"]
-    old = Broker("old", ["offsets.topic.num.partitions=1", *("group.streams." + one for one in wrong)]).start()
-    assert "group.streams.max.size has no effect" in old.text() and "must not be above group.streams.session.timeout.ms" in old.text()
-    client = StreamsClient(old.port, 120)
-    client.find_coordinator("g")
-    assert Member(client, "g", "m", TOPOLOGY).beat()["heartbeatIntervalMs"] == 1000
-    assert alter(client, BROKER, "", {"log.retention.ms": 100000})[0] == 0
-    assert alter(client, GROUP, "queue", {"share.auto.offset.reset": "earliest"})[0] == 0
+def wrong_options_are_refused():
+    for wrong in "max.size=0", "num.standby.replicas=many", "session.timeout.ms=3000", "assignment.interval.ms=20000":
+        refused = Broker("refused", ["group.streams." + wrong])
+        assert refused.launch().process.wait(60) == 2 and "group.streams." + wrong.split("=")[0] in refused.text(refused.log_offset), wrong
+    broker = Broker("running").start()
+    client = broker.client()
     for value in "soon", -1, 30000:
         assert alter(client, BROKER, "", {"group.streams.assignment.interval.ms": value})[0] != 0, value
-    old.stop()
+    broker.stop()
 
 
 def a_join_on_a_full_disk_changes_nothing():
@@ -63,5 +60,5 @@ broker = BackedUpBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "o
 fill_topics(broker.cli)
 members = start_members(broker.port)
 run(a_join_on_a_full_disk_changes_nothing, a_restore_keeps_the_group_and_its_offsets, the_offsets_of_inputs_stay_while_the_group_has_members,
-    options_that_earlier_releases_ignored_do_not_prevent_a_start)
+    wrong_options_are_refused)
 broker.stop()

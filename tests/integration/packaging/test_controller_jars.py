@@ -1,5 +1,5 @@
 """conf/controller/fetch.sh installs exactly the pinned jars or none, and every jar has its licence."""
-import functools, hashlib, http.server, os, re, shutil, subprocess, threading, zipfile
+import functools, hashlib, http.server, os, re, shutil, subprocess, threading
 
 from tests import ROOT
 from tests.harness.penstock import TMP, run
@@ -82,22 +82,6 @@ def the_missing_tools_are_named() -> None:
     assert done.returncode == 1 and "needs curl or Maven" in done.stderr, done
 
 
-def the_check_of_subnets_is_replaced_by_the_first_jar() -> None:
-    """cluster/scenarios/test_subnet_acls.py runs the real class."""
-    path, name = LIBS + "/kafka-metadata-1.jar", "org/apache/kafka/controller/AclControlManager.class"
-    with zipfile.ZipFile(path, "w") as jar:
-        jar.writestr(name, b"<\x01\x00\x12isCidrAclSupported>")
-        jar.writestr("NOTICE", "")
-    with open(path, "rb") as f:
-        write(LIST, hashlib.sha256(f.read()).hexdigest() + " org.example:kafka-metadata:1 MIT\n")
-    assert fetch().returncode == 0
-    assert installed()[0] == "0-subnet-acls-1.jar"
-    with zipfile.ZipFile(os.path.join(LIBS, installed()[0])) as jar:
-        assert jar.read(name) == b"<\x01\x00\x0cisProduction>"
-    before = os.stat(LIBS).st_ino
-    assert fetch().returncode == 0 and os.stat(LIBS).st_ino == before
-
-
 def every_jar_has_its_licence() -> None:
     with open(FOLDER + "/jars.txt") as jars, open(FOLDER + "/LICENSES") as texts:
         rows = [line.split() for line in jars if not line.startswith("#")]
@@ -112,4 +96,4 @@ with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Mirror,
     threading.Thread(target=server.serve_forever, daemon=True).start()
     run(only_missing_and_damaged_jars_are_downloaded, a_failure_leaves_the_old_jars,
         a_new_release_replaces_the_old_and_may_come_from_mavens_repository, a_directory_with_other_files_is_not_replaced,
-        the_missing_tools_are_named, the_check_of_subnets_is_replaced_by_the_first_jar, every_jar_has_its_licence)
+        the_missing_tools_are_named, every_jar_has_its_licence)

@@ -167,11 +167,11 @@ def uninstalling_leaves_the_configuration_alone():
 
 
 def both_paths_of_the_daemon_work_in_each_layout():
-    """Each tree begins as 0.7.0 has left it, with a link in bin. On Fedora and Arch, sbin is a link to bin."""
-    for layout, command in ("separate", "mkdir sbin; touch sbin/penstockd"), ("merged", "ln -s bin sbin"):
+    """On Fedora and Arch, sbin is a link to bin."""
+    for layout, command in ("separate", "mkdir sbin"), ("merged", "ln -s bin sbin"):
         tree = os.path.join(TMP, layout)
         os.makedirs(tree + "/usr/bin")
-        output("sh", "-ec", command + "; ln -s ../sbin/penstockd bin", cwd=tree + "/usr")
+        output("sh", "-ec", command, cwd=tree + "/usr")
         make("install-files", tree)
         for folder in "bin", "sbin":
             assert output("%s/usr/%s/penstockd" % (tree, folder), "--version").startswith("penstockd "), (layout, folder)

@@ -135,8 +135,8 @@ partitions elect -J
 partitions status -J
 du orders -J  # vary=mapped
 doctor orders -J  # vary=text
-perf produce -t invoices -n 100 -s 10 -J  # vary=seconds,records_per_s,mb_per_s,client_cpu_s,latency_ms
-perf consume -t invoices -n 100 -J  # vary=seconds,records_per_s,mb_per_s,client_cpu_s
+perf produce -t invoices -c 100 -s 10 -J  # vary=seconds,records_per_s,mb_per_s,client_cpu_s,latency_ms
+perf consume -t invoices -c 100 -J  # vary=seconds,records_per_s,mb_per_s,client_cpu_s
 certs tls --host localhost -J  # vary=goodUntil
 queues create mail --max-attempts 3 --backoff 5s,1m -J
 queues set mail --max-attempts 4 -J

@@ -20,7 +20,7 @@ broker = Broker(settings=[
     "listener.name.login.sasl.enabled.mechanisms=PLAIN",
     "listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
     "user_alice=\"secret\";",
-    "connection.failed.authentication.delay.ms=200", "penstock.log.map.landing.enable=true"]).start()
+    "connection.failed.authentication.delay.ms=200"]).start()
 port = broker.port_of("SSL")
 
 

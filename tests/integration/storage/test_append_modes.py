@@ -57,8 +57,8 @@ def a_slow_partition_is_mapped_by_default_and_trimmed_when_it_goes_quiet():
     broker.stop()
 
 
-def mode_mmap_maps_large_batches_and_overrides_the_older_switch():
-    broker, client = start("mmap", "penstock.log.append.mode=mmap", "penstock.log.map.landing.enable=false")
+def mode_mmap_maps_large_batches():
+    broker, client = start("mmap", "penstock.log.append.mode=mmap")
     produced = produce_until_mapped(broker, client, LARGE)
     broker.stop()
     assert segment_bytes("mmap") == produced
@@ -66,7 +66,6 @@ def mode_mmap_maps_large_batches_and_overrides_the_older_switch():
 
 def these_are_written():
     for name, data, settings in (("write", SMALL, ["penstock.log.append.mode=write"]),
-                                 ("older", SMALL, ["penstock.log.map.landing.enable=false"]),
                                  ("synced", SMALL, ["log.flush.interval.messages=1"]),
                                  ("large", LARGE, [])):
         broker, client = start(name, *settings)
@@ -88,7 +87,7 @@ def the_sendfile_counter_counts_what_consumers_get():
     broker.stop()
 
 
-MAPPED_TESTS = (a_slow_partition_is_mapped_by_default_and_trimmed_when_it_goes_quiet, mode_mmap_maps_large_batches_and_overrides_the_older_switch)
+MAPPED_TESTS = (a_slow_partition_is_mapped_by_default_and_trimmed_when_it_goes_quiet, mode_mmap_maps_large_batches)
 if not MAPS:
     left_out("the broker maps nothing on the file system of " + TMP)
 run(these_are_written, the_sendfile_counter_counts_what_consumers_get, *(MAPPED_TESTS if MAPS else ()))

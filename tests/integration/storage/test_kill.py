@@ -100,8 +100,8 @@ def main():
     acknowledged = {topic: {} for topic in TOPICS}
     checked = {topic: 0 for topic in TOPICS}
     broker = Broker(settings=["log.retention.check.interval.ms=3600000", "log.flush.offset.checkpoint.interval.ms=100"])
-    mapped = "penstock.log.map.landing.enable="
-    broker.settings.append(mapped + "true")
+    mapped = "penstock.log.append.mode="
+    broker.settings.append(mapped + "auto")
     broker.start()
     client = broker.client()
     for topic in TOPICS:
@@ -109,7 +109,7 @@ def main():
     for i in range(KILLS):
         # the mapped window opens after a quarter of a second of load
         load_until_killed(broker, acknowledged, DICE.choice((0.02, 0.1, 0.3, 0.45)) + DICE.random() / 10)
-        broker.settings[-1] = mapped + DICE.choice(("true", "true", "false"))
+        broker.settings[-1] = mapped + DICE.choice(("auto", "auto", "write"))
         broker.start()
         client = broker.client(60)
         for topic in TOPICS:

@@ -6,7 +6,7 @@ from tests.harness.penstock import Broker, wait_for
 
 STOPS = 5
 SMALL = [("segment.bytes", "1048576"), ("flush.messages", "1")]
-broker = Broker(settings=["penstock.log.map.landing.enable=true", "log.retention.check.interval.ms=20"]).start()
+broker = Broker(settings=["log.retention.check.interval.ms=20"]).start()
 for topic in ("plain", "synced"):
     assert broker.client().create_topic(topic, configs=SMALL[:1 if topic == "plain" else 2])[0] == 0
 VALUE = os.urandom(20) * 1000

@@ -15,6 +15,7 @@
 #include "broker/core/log/verify.h"
 #include "broker/core/partition/dir_moves.h"
 #include "broker/tools/recover/salvage.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/records.h"

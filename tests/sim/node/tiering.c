@@ -1,4 +1,5 @@
 #include "tests/sim/node/tiering.h"
+#include "tests/harness/c/manager_close.h"
 
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/manager/log_manager.h"
@@ -520,7 +521,10 @@ void tiering_put_start(int64_t generation, int64_t leader_epoch, int64_t offset)
 {
     const struct start_marker marker = {generation, leader_epoch, offset};
 
-    tiering_put_key(tier_start_key(parts.prefix.text, &marker).text, 0);
+    tiering_put_key(tier_key_of("%sstart-%010" PRId64 "-%010" PRId64 "-%020" PRId64, parts.prefix.text,
+                                marker.generation, marker.leader_epoch, marker.offset)
+                        .text,
+                    0);
 }
 
 struct key_search {

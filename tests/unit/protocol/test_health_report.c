@@ -97,19 +97,18 @@ static void offline_partitions_say_what_they_wait_for(void **state)
     assert_non_null(strstr(text, "`penstock partitions elect` shows the replicas"));
 }
 
-static void earlier_commands_do_not_recognize_failing_requests(void **state)
+static void each_check_is_found_by_its_name(void **state)
 {
     (void)state;
-    assert_string_not_equal(health_check_wire_name(CHECK_REQUESTS_FAILING), "requests_failing");
     for (enum health_check check = 0; check < CHECK_COUNT; check++)
-        assert_int_equal(health_check_named(str_of(health_check_wire_name(check))), check);
+        assert_int_equal(health_check_named(str_of(health_check_name(check))), check);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_worst_finding_decides),
-        cmocka_unit_test(earlier_commands_do_not_recognize_failing_requests),
+        cmocka_unit_test(each_check_is_found_by_its_name),
         cmocka_unit_test(every_check_is_described_in_full),
         cmocka_unit_test(disks_and_partitions_are_classified),
         cmocka_unit_test(a_partition_counts_once_however_many_replicas_are_damaged),

@@ -108,15 +108,6 @@ static bool add_missing_topics(const struct checked_heartbeat *heartbeat,
     return true;
 }
 
-/* The broker starts even if its options give an interval that would end every session. */
-static int32_t streams_heartbeat_interval_ms(const struct shard *shard, const struct streams_group *streams)
-{
-    int32_t interval_ms = streams_setting(shard, streams, GROUP_STREAMS_HEARTBEAT_INTERVAL_MS);
-    int32_t session_ms = streams_setting(shard, streams, GROUP_STREAMS_SESSION_TIMEOUT_MS);
-
-    return interval_ms < session_ms ? interval_ms : session_ms / 3;
-}
-
 /* Every member is asked, because a new version of an application may have other processors in the same
  * subtopologies. */
 static bool wants_description(const struct checked_heartbeat *heartbeat)
@@ -137,7 +128,8 @@ static void respond_to_streams_member(const struct checked_heartbeat *heartbeat,
     message_init(&streams_group_heartbeat_response_schema, response);
     response->member_id = heartbeat->member->id;
     response->member_epoch = heartbeat->member->epoch;
-    response->heartbeat_interval_ms = streams_heartbeat_interval_ms(shard, heartbeat->streams);
+    response->heartbeat_interval_ms =
+        streams_setting(shard, heartbeat->streams, GROUP_STREAMS_HEARTBEAT_INTERVAL_MS);
     response->task_offset_interval_ms =
         streams_setting(shard, heartbeat->streams, GROUP_STREAMS_TASK_OFFSET_INTERVAL_MS);
     response->acceptable_recovery_lag =

@@ -10,7 +10,7 @@ struct api_env;
 
 /* Returns one verdict for each of request->open_txns, in the arena, or NULL if that is full. A verdict is
  * TXN_VERDICT_LATER while a coordinator that may have the producer is unavailable. It is TXN_VERDICT_NONE if
- * such a coordinator gives no verdicts, because it is Apache Kafka or an older release. */
+ * such a coordinator gives no verdicts, because it is Apache Kafka. */
 const struct list_transactions_response_verdict *
 txn_inquire(const struct api_env *api, const struct list_transactions_request *request, struct arena *arena);
 

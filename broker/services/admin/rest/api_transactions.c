@@ -288,7 +288,7 @@ void handle_delete_transaction(struct http_call *call)
         respond_abort_outcome(&job, &txn);
     else if (response.error_code == KAFKA_INVALID_TXN_STATE)
         http_problem(call, 409, NULL, NULL, "the transaction has ended in the meantime; nothing was aborted");
-    else if (response.error_code == KAFKA_NONE) /* Apache Kafka and earlier releases ignore the start time */
+    else if (response.error_code == KAFKA_NONE) /* Apache Kafka ignores the start time */
         http_problem(
             call, 409, NULL, NULL,
             "the producer has ended the transaction in the meantime; it is now fenced and must restart");

@@ -79,12 +79,6 @@ bool tier_parse_deleted(struct str name, int64_t *ret_generation, struct uuid *r
            uuid_parse(name, ret_topic_id);
 }
 
-struct tier_key tier_start_key(const char *partition_prefix, const struct start_marker *marker)
-{
-    return tier_key_of("%sstart-%0*" PRId64 "-%0*" PRId64 "-%0*" PRId64, partition_prefix, GENERATION_DIGITS,
-                       marker->generation, EPOCH_DIGITS, marker->leader_epoch, OFFSET_DIGITS, marker->offset);
-}
-
 bool tier_parse_start(struct str name, struct start_marker *ret)
 {
     if (!str_take_prefix(&name, "start-") || !take_padded_number(&name, GENERATION_DIGITS, &ret->generation))

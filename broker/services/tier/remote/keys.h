@@ -50,7 +50,6 @@ bool tier_parse_owner(struct str name, int64_t *ret_generation);
 bool tier_parse_deleted(struct str name, int64_t *ret_generation, struct uuid *ret_topic_id);
 
 /* The keys sort by generation, epoch and offset, so the last one of a listing is the greatest. */
-struct tier_key tier_start_key(const char *partition_prefix, const struct start_marker *marker);
 bool tier_parse_start(struct str name, struct start_marker *ret);
 
 #endif

@@ -2,6 +2,7 @@
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/quiet_manager.h"
 #include "tests/harness/c/temp_dir.h"
 

@@ -158,22 +158,6 @@ static void an_acl_that_needs_a_higher_level_gets_advice(void **state)
     assert_true(str_equal_text(response->results[1].error_message, "The host is wrong."));
 }
 
-static void a_node_with_old_jars_is_not_told_to_raise_the_level(void **state)
-{
-    const struct create_acls_response *response;
-    const struct broker_options before = stage.options;
-
-    (void)state;
-    stage.options.process_roles = (char[]){"broker,controller"};
-    stage.options.controller_quorum_voters = (char[]){"1@127.0.0.1:1,2@127.0.0.1:2"};
-    response = api_round_trip(&stage, API_CREATE_ACLS, 3, &(struct create_acls_request){0});
-    stage.options.process_roles = before.process_roles;
-    stage.options.controller_quorum_voters = before.controller_quorum_voters;
-    assert_true(str_equal_text(
-        response->results[0].error_message,
-        "The level is too low. Upgrade penstock-controller, or run make controller, on every node."));
-}
-
 static void envelope_errors_are_not_blamed_on_the_client(void **state)
 {
     const struct unregister_broker_response *response;
@@ -248,7 +232,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_client_gets_the_controllers_response),
         cmocka_unit_test(an_acl_that_needs_a_higher_level_gets_advice),
-        cmocka_unit_test(a_node_with_old_jars_is_not_told_to_raise_the_level),
         cmocka_unit_test(envelope_errors_are_not_blamed_on_the_client),
         cmocka_unit_test(a_version_the_controller_lacks_ends_the_connection),
         cmocka_unit_test(api_versions_lists_what_broker_and_controller_support),

@@ -1,5 +1,6 @@
 /* Which logs the cleaner compacts when, and how it handles a log whose compaction fails. */
 #include "broker/core/log/manager/cleaner.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/manual_clock.h"
 
 #include "broker/core/log/compaction/compaction.h"

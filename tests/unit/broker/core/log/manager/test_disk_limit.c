@@ -7,6 +7,7 @@
 #include "common/hashmap.h"
 #include "common/minmax.h"
 #include "protocol/txn_marker.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/quiet_manager.h"
 
 #include <fcntl.h>

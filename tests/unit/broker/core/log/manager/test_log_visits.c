@@ -6,6 +6,7 @@
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manager_close.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

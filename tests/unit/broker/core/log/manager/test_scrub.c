@@ -4,6 +4,7 @@
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "tests/harness/c/log_fixture.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/temp_dir.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 /* The folder of a log that could not be opened may hold the only copy of its records. */
 #include "broker/core/log/files/partition_metadata.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/quiet_manager.h"
 #include "tests/harness/c/temp_dir.h"
 

@@ -1,8 +1,6 @@
-/* Which cordons a broker removes at its start. */
+/* Which cordons the brokers remove by themselves. */
 #include "broker/core/server/cluster/drain_end.h"
 
-#include "broker/core/metadata/local.h"
-#include "msg/partition_change_record.h"
 #include "protocol/drain_settings.h"
 #include "tests/harness/c/metadata_operations.h"
 #include "tests/harness/c/temp_dir.h"
@@ -25,8 +23,6 @@ static int set_up(void **state)
     struct uuid directory = {.bytes = {1, 2, 3}};
     const struct metadata_registration registration = {
         .endpoints = &endpoint, .endpoint_count = 1, .directories = &directory, .directory_count = 1};
-    struct metadata_new_topic topic = {
-        .name = STR_LITERAL("t"), .partition_count = 2, .replication_factor = 1};
     struct metadata_settings settings = {.clock = &real_clock,
                                          .files = &posix_files,
                                          .cluster_id = "abcdefghijklmnopqrstuv",
@@ -38,8 +34,6 @@ static int set_up(void **state)
     arena = arena_new(1u << 20);
     assert_int_equal(metadata_open(&settings, &md, &text), PST_OK);
     metadata_register(md, &registration, metadata_op_new());
-    metadata_create_topics(md, &topic, 1, false, arena, metadata_op_new());
-    assert_int_equal(topic.error, KAFKA_NONE);
     return 0;
 }
 
@@ -76,77 +70,45 @@ static bool is_stored(const char *node, const char *key)
     return is_set;
 }
 
-static void count_call(void *arg)
+static void follow(void)
 {
-    ++*(int *)arg;
+    const struct metadata_image *image = metadata_acquire(md);
+    struct drain_end end = {.metadata = md};
+
+    assert_int_equal(workers_new("control", 1, &end.control), PST_OK);
+    drain_end_follow(&end, image, NULL);
+    metadata_release(image);
+    workers_drain(end.control);
+    workers_free(end.control);
 }
 
-static void start(void)
-{
-    struct drain_end end;
-    int calls = 0;
-
-    drain_end_start(&end, md, NODE_ID, count_call, &calls);
-    assert_int_equal(calls, 1);
-}
-
-static void set_leaving_replica(int32_t leaving)
-{
-    struct partition_change_record record;
-    struct local_write write;
-
-    local_write_begin(md, &write);
-    message_init(&partition_change_record_schema, &record);
-    record.topic_id = metadata_topic_find(local_write_image(&write), STR_LITERAL("t"))->id;
-    record.partition_id = 1;
-    record.removing_replicas = &leaving;
-    record.removing_replicas_count = 1;
-    local_write_add(&write, RECORD_PARTITION_CHANGE,
-                    partition_record_version(local_write_image(&write), false),
-                    &partition_change_record_schema, &record);
-    assert_int_equal(local_write_end(&write, false, &(struct metadata_op){0}), KAFKA_NONE);
-}
-
-static void a_start_ends_only_this_brokers_drain(void **state)
+static void only_the_drains_of_removed_brokers_end(void **state)
 {
     (void)state;
     drain("7");
     drain("8");
-    start();
-    assert_false(is_stored("7", CORDON_KEY) || is_stored("7", DRAINED_KEY));
-    assert_true(is_stored("8", CORDON_KEY) && is_stored("8", DRAINED_KEY));
+    drain("9");
+    follow();
+    assert_true(is_stored("7", CORDON_KEY) && is_stored("7", DRAINED_KEY));
+    assert_false(is_stored("8", CORDON_KEY) || is_stored("8", DRAINED_KEY));
+    assert_false(is_stored("9", CORDON_KEY) || is_stored("9", DRAINED_KEY));
 }
 
 static void the_operators_cordon_stays(void **state)
 {
     (void)state;
-    store("7", CORDON_KEY, CORDON_ALL);
-    start();
-    assert_true(is_stored("7", CORDON_KEY));
-    drain("7");
-    store("7", CORDON_KEY, "/disk1");
-    start();
-    assert_true(is_stored("7", CORDON_KEY) && !is_stored("7", DRAINED_KEY));
-}
-
-static void a_start_in_the_middle_of_a_drain_keeps_the_cordon(void **state)
-{
-    (void)state;
-    drain("7");
-    set_leaving_replica(NODE_ID);
-    start();
-    assert_true(is_stored("7", CORDON_KEY) && is_stored("7", DRAINED_KEY));
-    set_leaving_replica(NODE_ID + 1);
-    start();
-    assert_false(is_stored("7", CORDON_KEY));
+    store("8", CORDON_KEY, CORDON_ALL);
+    drain("9");
+    store("9", CORDON_KEY, "/disk1");
+    follow();
+    assert_true(is_stored("8", CORDON_KEY) && is_stored("9", CORDON_KEY));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_start_ends_only_this_brokers_drain, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_the_drains_of_removed_brokers_end, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_operators_cordon_stays, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_start_in_the_middle_of_a_drain_keeps_the_cordon, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,7 @@
 #include "broker/core/request/health.h"
 #include "broker/core/server/replicas/replica_dirs.h"
 #include "protocol/error_codes.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/metadata_operations.h"
 #include "tests/harness/c/quiet_manager.h"
 
