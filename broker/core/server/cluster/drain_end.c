@@ -54,3 +54,10 @@ void drain_end_follow(void *arg, const struct metadata_image *image, const struc
     end->job.run = remove_cordon;
     workers_submit_unless_queued(end->control, &end->job); /* a subscriber must not submit an operation */
 }
+
+void drain_end_start(struct drain_end *end, struct metadata *md, int32_t node_id, void (*done)(void *arg),
+                     void *arg)
+{
+    (void)end, (void)md, (void)node_id;
+    done(arg);
+}

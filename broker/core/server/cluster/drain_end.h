@@ -24,5 +24,8 @@ struct drain_end {
 
 /* A metadata subscriber; `arg` is the struct drain_end. */
 void drain_end_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
+/* Calls `done` at once. */
+void drain_end_start(struct drain_end *end, struct metadata *md, int32_t node_id, void (*done)(void *arg),
+                     void *arg);
 
 #endif
