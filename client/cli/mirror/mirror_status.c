@@ -227,7 +227,7 @@ static void print_status_json(const struct mirror_status *status)
     }
 }
 
-static void add_copy_row(const struct copy_status *copy)
+static void add_copy_cells(const struct copy_status *copy)
 {
     const char *none = copy->state == COPY_PROMOTED || copy->state == COPY_PROMOTING ? "" : "unknown";
 
@@ -274,7 +274,7 @@ static void print_copy_table(const struct cli *cli, const struct mirror_status *
 {
     table_begin(cli, "TOPIC,>PARTITIONS,>LAG RECORDS,>LAG TIME,STATE");
     for (size_t i = 0; i < status->copy_count; i++)
-        add_copy_row(&status->copies[i]);
+        add_copy_cells(&status->copies[i]);
     table_end();
     for (size_t i = 0; i < status->copy_count; i++)
         print_copy_notes(&status->copies[i]);

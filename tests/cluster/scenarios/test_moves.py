@@ -48,7 +48,8 @@ def online() -> set[int]:
 
 def throttles() -> list[str]:
     resources = [("-t", "big"), *(("-n", str(broker)) for broker in online())]
-    return ["%(name)s=%(value)s  (%(source)s)" % row for resource in resources for row in objects("configs", "describe", *resource) if ".throttled." in row["name"]]
+    return ["%(name)s=%(value)s  (%(source)s)" % row for resource in resources for row in objects("configs", "describe", *resource)
+            if ".throttled." in row["name"]]
 
 
 def add_broker(node_id: int) -> None:

@@ -44,7 +44,8 @@ def a_loss_stays_until_the_operator_dismisses_it():
     lines = [json.loads(line) for line in command(broker, "cluster", "status", "-J").stdout.splitlines()]
     loss, = (line for line in lines if line.get("problem") == "records_lost")
     assert [loss[name] for name in ("topic", "partition", "first_offset", "end_offset", "cause")] == ["t", 0, 0, 1, "start_missing"]
-    assert_json_has_table(broker.cli("cluster", "losses"), [loss | {"last": loss["end_offset"] - 1}], "PARTITION", "topic first_offset last node time_ms reason")
+    assert_json_has_table(broker.cli("cluster", "losses"), [loss | {"last": loss["end_offset"] - 1}], "PARTITION",
+                          "topic first_offset last node time_ms reason")
     assert re.search(r"PARTITION +FIRST +LAST +BROKER.*\nt-0 +0 +0 +1 ", on_terminal(broker.port, "cluster", "losses", columns=200))
     listed = broker.get("/losses")
     assert listed["complete"] and [one | {"problem": "records_lost", "digest": listed["digest"]} for one in listed["losses"]] == [loss]
