@@ -4,8 +4,8 @@
 
 #define CORDON_KEY  "cordoned.log.dirs"
 #define CORDON_ALL  "*"
-/* If this is set, a drain has set CORDON_KEY, and the brokers remove both once the node is unregistered.
- * Without it, the cordon is the operator's own, and stays. */
+/* If this is set, a drain has set CORDON_KEY, and the status warns of it.  Without it, the cordon is the
+ * operator's own. */
 #define DRAINED_KEY "penstock.drained"
 
 #endif

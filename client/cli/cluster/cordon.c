@@ -2,11 +2,17 @@
 
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/topic_settings.h"
+#include "client/cli/ops/cli_sender.h"
+#include "common/array_length.h"
+#include "protocol/api.h"
 #include "protocol/drain_settings.h"
+
+#include "msg/incremental_alter_configs.h"
 
 #include <unistd.h>
 
 #define CORDON_METADATA_VERSION 30 /* 4.3-IV0 */
+#define CORDON_ARENA_BYTES      (1u << 20)
 #define CORDON_POLL_US          50000
 #define CORDON_WAIT_US          10000000
 
@@ -226,4 +232,37 @@ bool uncordon_brokers(const struct layout *layout, struct broker_ids ids, bool e
     for (size_t i = 0; i < ids.count; i++)
         is_done &= uncordon_broker(layout, ids.at[i], execute);
     return is_done;
+}
+
+/* The library would send the request to that broker itself. */
+void uncordon_leaving_broker(const struct cli *cli, int32_t id)
+{
+    struct incremental_alter_configs_request_alterable_config changes[] = {
+        {STR_LITERAL(CORDON_KEY), PST_CONFIG_DELETE, str_null()},
+        {STR_LITERAL(DRAINED_KEY), PST_CONFIG_DELETE, str_null()}};
+    struct incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = PST_RESOURCE_BROKER, .configs = changes, .configs_count = ARRAY_LENGTH(changes)};
+    struct incremental_alter_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct incremental_alter_configs_response response;
+    const struct outgoing_request outgoing = {.broker = TO_ANY_BROKER,
+                                              .api_key = API_INCREMENTAL_ALTER_CONFIGS,
+                                              .version = 1,
+                                              .request = &request,
+                                              .response = &response,
+                                              .arena = arena_new(CORDON_ARENA_BYTES)};
+    struct cli_sender sender = cli_sender_of(cli, CLI_TIMEOUT_MS);
+    enum kafka_error error;
+    char name[16];
+
+    snprintf(name, sizeof name, "%d", id);
+    resource.resource_name = str_of(name);
+    error = outgoing.arena == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : sender.base.send(&sender.base, &outgoing);
+    if (error == KAFKA_NONE && response.responses_count == 1)
+        error = response.responses->error_code;
+    if (error != KAFKA_NONE && error != KAFKA_BROKER_ID_NOT_REGISTERED)
+        cli_error(cli,
+                  "warning: the id %d may still be cordoned (%s); if a new broker takes it, run penstock "
+                  "cluster drain %d --undo --execute",
+                  id, kafka_error_name(error), id);
+    arena_free(outgoing.arena);
 }

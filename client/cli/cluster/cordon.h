@@ -17,5 +17,8 @@ struct broker_ids cordon_brokers(const struct layout *layout, struct broker_ids 
 struct broker_ids find_drained_brokers(const struct layout *layout, struct broker_ids ids);
 /* Removes the brokers' dynamic cordons, or only prints that plan.  Returns false after printing an error. */
 bool uncordon_brokers(const struct layout *layout, struct broker_ids ids, bool execute);
+/* Ends the cordon of an offline broker, so that a later one with its id gets partitions.  Call it before the
+ * broker is unregistered, after which the controllers refuse that.  A failure causes only a warning. */
+void uncordon_leaving_broker(const struct cli *cli, int32_t id);
 
 #endif

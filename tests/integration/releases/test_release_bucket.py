@@ -102,7 +102,7 @@ def positions(release):
     yield "an offset that was deleted before its topic", {"former": site.committed("former")}
     yield "the leader epoch after an undelete", {"has risen": epoch() > old_epoch}
     yield "a second undelete", {"status": site.status("undelete", "orders"), "values": site.values("orders")}
-    yield "a queue", {"status": site.status("undelete", "mail"), "jobs": site.shell("penstock queues receive mail -e")["output"]}
+    yield "a queue", {"status": site.status("undelete", "mail"), "jobs": site.shell("penstock queues receive mail -e --ack accept")["output"]}
     site.commit("billing", "orders", 2)
     site.prepare("penstock topics delete orders")
     site.back_up()

@@ -43,8 +43,14 @@ DEPENDENCY = {
     "a dependency without the release's name": ("shop", "shop", "penstock.useReleaseName=false"),
     "a dependency with the release's name": ("shop", "shop", "fullnameOverride=shop-web,penstock.useReleaseName=true"),
 }
-RIGHT = {case: {"status": 0, "objects": {"StatefulSet shop": {}}}
-         for case in ("a dependency whose parent has fullnameOverride", "a dependency with its parent's name")}
+# The name of each dependency's StatefulSet, where 1.0.0 has also given the objects a second name.
+SECOND_NAMES = {"a dependency": "kafka", "a dependency of helm create's chart": "prod", "a dependency whose parent has fullnameOverride": "shop",
+                "a dependency with its parent's name": "shop"}
+RIGHT = {case: {"status": 0, "objects": {"Service %s-penstock" % name: "(missing)",
+                                         "StatefulSet " + name: {"metadata": {"annotations": {"penstock/second-name": "(missing)"}}}}}
+         for case, name in SECOND_NAMES.items()}
+RIGHT["an option with backslashes"] = {"objects": {"StatefulSet kafka": {"spec": {"template": {"spec": {"containers": {"penstock": {"env": {
+    "KAFKA_SSL_KEY_PASSWORD": {"value": r"a\\\\b"}}}}}}}}}}
 
 
 def chart_of(release):

@@ -41,10 +41,10 @@ topics partitions spare 1 -J
 topics partitions spare 4 --validate-only -J
 topics create checked --validate-only -J
 configs set -t spare segment.ms=86400000 --validate-only -J
---help | awk '/^$/ { on = 0 } on && $1 ~ /^([A-Z].*|produce|topics|certs)$/ { print $1 } /^Commands:/ { on = 1 }'
-topics list
+help all | awk '$1 ~ /^(produce|topics|certs)$/ && /^  [a-z]/ { print $1 }'
+topics list | wc -l
 topics list -J
-topics list -F kcat.conf
+topics list -q -F kcat.conf
 topics describe orders spare -J
 topics describe missing -J
 topics nonsense
@@ -69,7 +69,7 @@ groups members billing -J
 groups describe missing -J
 groups reset-offsets billing -t orders --to-earliest -J
 groups reset-offsets billing -t orders --shift-by -1 --execute -J
-consume -G billing orders -e
+consume -G billing orders -e --commit-unread
 groups delete-offsets billing -t orders -J
 groups delete billing -J
 groups delete billing
@@ -121,7 +121,7 @@ export acls quotas
 profiles save local -b $PENSTOCK_BROKER -X client.id=ann -J
 profiles list -J
 profiles show local -J
-offsets orders --profile local
+offsets orders --profile local -J
 profiles delete local -J
 cluster ping -J  # vary=round_trip_ms
 cluster describe -J
@@ -172,7 +172,10 @@ EXPORTED = b"""topics:
   config:
     retention.ms: 604800000
 """
-RIGHT = {"topics list -F kcat.conf": {"status": 0, "output": b"__transaction_state\nledger\norders\nspare\n"},
+RIGHT = {"topics list -q -F kcat.conf": {"status": 0, "output": b"__transaction_state\nledger\norders\nspare\n"},
+         "topics list | wc -l": {"output": b"5\n"},
+         "offsets orders": {"output": b"TOPIC   PARTITION  START  END  RECORDS\norders          0      0    5        5\n"},
+         "topics partitions spare 4 --validate-only -J": {"output": [{"outcome": "valid"}]},
          "export topics": {"output": EXPORTED}}
 
 

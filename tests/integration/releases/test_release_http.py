@@ -32,7 +32,8 @@ VARYING = {
     "/api/v1/series*": "series", "/api/v1/dirs": "*_bytes topics", "/api/v1/cluster": "address bytes",
     "/api/v1/connections": "connections total", "/api/v1/errors": "errors total totals", "*/settings": "text",
     "/api/v1/topics": "id bytes", "/api/v1/topics/t": "id", "/api/v1/groups*": "word trend digest", "/api/v1/queues": "status"}
-RIGHT = {"GET /api/v1/settings": {"body": {"settings": {"errors.deadletterqueue.topic.name.prefix": {"read_only": False, "dynamic": True}}}}}
+RIGHT = {"GET /api/v1/settings": {"body": {"settings": {"errors.deadletterqueue.topic.name.prefix": {"read_only": False, "dynamic": True},
+                                                        "penstock.log.map.landing.enable": "(missing)"}}}}
 
 
 def parse_body(text):

@@ -122,7 +122,7 @@ def filters(release):
                     penstock topics create chosen -c penstock.copy.of=orders -c penstock.copy.filter=tag:a
                     echo first | penstock produce -t orders -H tag=a
                     echo withheld | penstock produce -t orders -H tag=b
-                    penstock consume -G billing orders -o beginning -e""")
+                    penstock consume -G billing orders -o beginning -e > /dev/null""")
     copies_up_to(b"first")
     site.prepare("penstock configs set -t chosen 'penstock.copy.filter=tag:a|b'")
     site.stop()

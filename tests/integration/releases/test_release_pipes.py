@@ -1,7 +1,6 @@
-"""consume -G with slow, late and dead readers and with a second member, in the previous release and this build.
+"""consume -G --commit-unread with slow and late readers and with a second member, in the previous release and this build.
 
 A reader waits for an event, such as the exit of consume, so a case does not depend on the machine's speed. All cases run at once."""
-import contextlib
 import fcntl
 import os
 import socket
@@ -16,22 +15,21 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.penstock import wait_for
 from tests.harness.releases import needs_earlier_release
-from tests.integration.releases.comparison import THIS_BUILD, compare, in_parallel, observe
+from tests.integration.releases.comparison import compare, in_parallel, observe
 from tests.integration.releases.installation import PATIENCE, Installation
 
-CONSUME = "penstock consume -G $NAME $NAME -o beginning"
+CONSUME = "penstock consume -G $NAME $NAME -o beginning --commit-unread"
 SHORT_INTERVAL = " -X max.poll.interval.ms=20000"  # instead of five minutes
-PAUSE = 35  # seconds
 JOBS = [b"job-%03d" % number for number in range(200)]
 
 
 class Pipeline:
-    """consume | worker. The worker takes `first` lines. After resume(), it runs the command `then`."""
+    """consume | worker. The worker takes `first` lines, and the rest after resume()."""
 
-    def __init__(self, site, name, flags, first, then="cat"):
+    def __init__(self, site, name, flags, first):
         self.handled = Path(tempfile.mkdtemp(dir=site.home), "handled")
         gate, self.gate = os.pipe()
-        script = 'for _ in $(seq %d); do read -r line; echo "$line"; done; read -r _ <&%d; exec %s' % (first, gate, then)
+        script = 'for _ in $(seq %d); do read -r line; echo "$line"; done; read -r _ <&%d; exec cat' % (first, gate)
         with self.handled.open("wb") as out:
             self.worker = subprocess.Popen(["bash", "-c", script], stdin=subprocess.PIPE, stdout=out, pass_fds=[gate])
         os.close(gate)
@@ -83,11 +81,9 @@ def outcome(site, name, status, handled, jobs=JOBS):
 
 
 def after_a_pause(site, name, flags, first):
-    """The releases exit by themselves during the pause, while this build may wait for a living reader."""
     fill(site, name)
     pipeline = Pipeline(site, name, " -e" + flags, first).await_jobs(first)
-    with contextlib.suppress(subprocess.TimeoutExpired):
-        pipeline.consume.wait(PAUSE if site.release == THIS_BUILD else PATIENCE)
+    status_of(pipeline.consume)
     pipeline.resume()
     return outcome(site, name, pipeline.finish(), pipeline.lines())
 
@@ -98,16 +94,6 @@ def a_reader_that_starts_late(site, name):
 
 def a_reader_that_pauses(site, name):
     return after_a_pause(site, name, SHORT_INTERVAL, 1)
-
-
-def a_reader_that_dies(site, name):
-    fill(site, name)
-    pipeline = Pipeline(site, name, " -e", 1, "true").await_jobs(1)
-    pipeline.resume()
-    status = pipeline.finish()  # which depends on whether consume has ended before its reader
-    if site.release == THIS_BUILD:
-        wait_for(lambda: time.sleep(0.2) or sum(site.committed(name)) <= 1, "the group to be set back", PATIENCE)
-    return {"lost": outcome(site, name, status, pipeline.lines())["lost"]}
 
 
 def a_parent_that_reads_after_the_exit(site, name):
@@ -159,7 +145,7 @@ def two_members(site, name, flags):
     slow = Pipeline(site, name, flags, 1).await_jobs(1)
     second = Pipeline(site, name, flags, 0)
     client, ends = site.client(), []
-    for _ in range(PAUSE if site.release == THIS_BUILD else PATIENCE):  # a member may keep its partitions until its reader goes on
+    for _ in range(PATIENCE):
         for partition in range(2):
             ends.append(b"end-%d" % len(ends))
             assert client.produce(name, batch(ends[-1:]), partition)[0] == 0
@@ -190,7 +176,7 @@ ONCE = {"status": 0, "lost": 0, "repeated": 0}
 SHARED = {"lost": 0, "repeats or fails": False}
 CASES = {a_reader_that_starts_late: ONCE, a_reader_that_pauses: ONCE, a_parent_that_reads_after_the_exit: ONCE,
          a_parent_that_reads_one_line_and_waits: ONCE, a_socket: ONCE, a_socket_that_is_read_after_the_exit: ONCE,
-         a_reader_that_dies: {"lost": 0}, a_reader_that_is_gone: {"failed": True, "committed": 0},
+         a_reader_that_is_gone: {"failed": True, "committed": 0},
          a_second_member: SHARED, a_second_member_with_kip_848: SHARED}
 
 

@@ -22,51 +22,54 @@ def handled(output):
 
 # The name, the value of the topic's only record, the arguments of consume -G, and the right result.
 GROUPS = [
-    ("text", b"a", "--exec cat", handled(b"a")),
-    ("binary", BINARY, "--exec cat", handled(BINARY)),
-    ("binary beside a loop", BINARY, "--exec ./store", handled(BINARY)),
+    ("text", b"a", "-D '' --exec cat", handled(b"a")),
+    ("no form of the input", b"a", "--exec cat", {"status": 2, "output": b"", "committed": []}),
+    ("a loop and -f", b"a", "-f %s --exec ./lines", handled(b"")),
+    ("a loop and -f with a newline", b"a", r"-f '%s\n' --exec ./lines", handled(b"<a>")),
+    ("binary", BINARY, "-D '' --exec cat", handled(BINARY)),
+    ("binary beside a loop", BINARY, "-D '' --exec ./store", handled(BINARY)),
     ("binary as a line", BINARY, r"-D '\n' --exec ./store", handled(BINARY + b"\n")),
     ("exact text beside a loop", b"a", "-D '' --exec ./store", handled(b"a")),
-    ("a loop", b"a", "--exec ./lines", handled(b"<a>")),
-    ("a loop and Latin-1", b"caf\xe9", "--exec ./lines", handled(b"<caf\xe9>")),
-    ("a loop and control codes", FIELDS, "--exec ./lines", handled(b"<%s>" % FIELDS)),
-    ("a loop and a NUL byte", b"a\0", "--exec ./lines", handled(b"<a>")),
-    ("a loop, a NUL byte and -D", b"a\0", r"-D '\n' --exec ./lines", handled(b"<a>")),
+    ("a loop", b"a", r"-D '\n' --exec ./lines", handled(b"<a>")),
+    ("a loop and Latin-1", b"caf\xe9", r"-D '\n' --exec ./lines", handled(b"<caf\xe9>")),
+    ("a loop and control codes", FIELDS, r"-D '\n' --exec ./lines", handled(b"<%s>" % FIELDS)),
+    ("a loop and a NUL byte", b"a\0", r"-D '\n' --exec ./lines", handled(b"<a>")),
     ("a quiet worker with -D", b"a", "-q -D '' --exec cat 2>&1", handled(b"a")),
-    ("a loop and Avro", AVRO, "-s value=avro -r $REGISTRY --exec ./lines", handled(b'<{"id":7}>')),
-    ("a loop, -f and -D", b"a", r"-f %s -D '\n' --exec ./lines", handled(b"<a>")),
-    ("a text key beside Avro", AVRO, "-s avro -r $REGISTRY --exec cat", handled(b'{"id":7}')),
-    ("a decoded key", b"a", "-s key=int32 -K : --exec cat", None),
-    ("the variable of a decoded key", b"a", "-s key=int32 --exec 'echo $PENSTOCK_RECORD_KEY'", None),
+    ("a loop and Avro", AVRO, r"-s value=avro -r $REGISTRY -D '\n' --exec ./lines", handled(b'<{"id":7}>')),
+    ("a loop, -f and -D", b"a", r"-f %s -D '\n' --exec ./lines", {"status": 2, "output": b"", "committed": []}),
+    ("a text key beside Avro", AVRO, "-s avro -r $REGISTRY -D '' --exec cat", handled(b'{"id":7}')),
+    ("a decoded key", b"a", "-s key=int32 -K : -D '' --exec cat", None),
+    ("the variable of a decoded key", b"a", "-s key=int32 -D '' --exec 'echo $PENSTOCK_RECORD_KEY'", None),
     ("the sizes of decoded parts", AVRO, "-s key=int32 -s value=avro -r $REGISTRY -f '%K %S %R %s{hex}' --exec cat", None),
-    ("a wrong URL", AVRO, "-s value=avro -r ${REGISTRY%/*}", {"status": 1, "output": b"", "committed": [0]}),
-    ("a fallback", b"a", "--exec 'missing || cat'", handled(b"a")),
-    ("a builtin", b"a", "--exec 'cd / && cat'", handled(b"a")),
+    ("a wrong URL", AVRO, "-s value=avro -r ${REGISTRY%/*} --commit-unread", {"status": 1, "output": b"", "committed": [0]}),
+    ("a fallback", b"a", "-D '' --exec 'missing || cat'", handled(b"a")),
+    ("a builtin", b"a", "-D '' --exec 'cd / && cat'", handled(b"a")),
     ("an assignment", b"a", "-D '' --exec 'PATH=.:/usr/bin:/bin store'", handled(b"a")),
-    ("a missing program in a pipeline", b"a", "--exec 'missing | cat'", {"status": 1, "committed": []}),
-    ("records as scripts", b"echo ran", "--exec sh", handled(b"ran\n")),
-    ("a word after an interpreter", b"echo ran", "--exec sh worker", {"status": 2, "output": b"", "committed": []}),
+    ("a missing program in a pipeline", b"a", "-D '' --exec 'missing | cat'", {"status": 1, "committed": []}),
+    ("records as scripts", b"echo ran", "-D '' --exec sh", handled(b"ran\n")),
+    ("a word after an interpreter", b"echo ran", "-D '' --exec sh worker", {"status": 2, "output": b"", "committed": []}),
 ]
 # The name, shell lines for a queue with two attempts and the jobs a, b and c, and the right result.
 QUEUES = [
-    ("a tool is missing for one job", "penstock queues receive $NAME -c 3 --exec ./choose", {"status": 1, "output": b"ac"}),
-    ("a missing handler", "penstock queues receive $NAME -c 1 --exec ./missing; attempts 3", {"output": b"111"}),
+    ("a tool is missing for one job", "penstock queues receive $NAME -c 3 -D '' --exec ./choose", {"status": 1, "output": b"ac"}),
+    ("a missing handler", "penstock queues receive $NAME -c 1 -D '' --exec ./missing; attempts 3", {"output": b"111"}),
     ("a failed output", "penstock queues receive $NAME -c 3 > /dev/full; attempts 3", {"output": b"111"}),
     ("one job of three", "penstock queues receive $NAME -c 1; attempts 2", {"output": b"a\n11"}),
-    ("a job stops its worker", "penstock queues receive $NAME --exec 'kill $PPID; cat' | head -c 1", {"output": b"a"}),
-    ("a job stops its worker before the end", "penstock queues receive $NAME -c 4 --exec 'kill $PPID; cat' > /dev/null; echo $?", {"output": b"0\n"}),
-    ("a signal without an end", "penstock queues receive $NAME --exec 'kill $PPID; cat' > /dev/null; echo $?", {"output": b"0\n"}),
-    ("a job has a time limit", "penstock queues receive $NAME -c 3 --exec 'timeout 0.1 sleep 60; cat'", {"status": 0, "output": b"abc"}),
-    ("a quiet worker", "penstock queues receive $NAME -q -e --exec true 2>&1 | wc -l", {"output": b"1\n"}),
-    ("a new share group", "penstock consume --share $NAME-new $NAME -e", {"status": 0, "output": b""}),
+    ("a job stops its worker", "penstock queues receive $NAME -D '' --exec 'kill $PPID; cat' | head -c 1", {"output": b"a"}),
+    ("a job stops its worker before the end", "penstock queues receive $NAME -c 4 -D '' --exec 'kill $PPID; cat' > /dev/null; echo $?",
+     {"output": b"0\n"}),
+    ("a signal without an end", "penstock queues receive $NAME -D '' --exec 'kill $PPID; cat' > /dev/null; echo $?", {"output": b"0\n"}),
+    ("a job has a time limit", "penstock queues receive $NAME -c 3 -D '' --exec 'timeout 0.1 sleep 60; cat'", {"status": 0, "output": b"abc"}),
+    ("a quiet worker", "penstock queues receive $NAME -q -e -D '' --exec true 2>&1 | wc -l", {"output": b"0\n"}),
+    ("a new share group", "penstock consume --share $NAME-new $NAME -e --ack accept", {"status": 0, "output": b""}),
     ("a new share group from an hour ago", "penstock configs set -q -G $NAME-new share.auto.offset.reset=by_duration:PT1H; "
-     "penstock consume --share $NAME-new $NAME -e", {"status": 0, "output": b"a\nb\nc\n"}),
+     "penstock consume --share $NAME-new $NAME -e --ack accept", {"status": 0, "output": b"a\nb\nc\n"}),
     ("deleted jobs", "penstock records delete $NAME -p 0 -o 2 -q; penstock queues receive $NAME -c 1", {"status": 0}),
     ("a preview", "penstock queues send $NAME --dry-run -k k x y -J", None),
     ("a preview of a delayed job", "penstock queues send $NAME x --dry-run --id one --delay 1h -J", {"status": 0}),
     ("a preview of too large a job", "head -c 3000000 /dev/zero | penstock queues send $NAME --dry-run > /dev/null", {"status": 1}),
 ]
-ATTEMPTS = "attempts() { penstock queues receive $NAME -c $1 --timeout 1m --exec 'printf $PENSTOCK_RECORD_ATTEMPT'; }\n"
+ATTEMPTS = "attempts() { penstock queues receive $NAME -c $1 --timeout 1m -D '' --exec 'printf $PENSTOCK_RECORD_ATTEMPT'; }\n"
 # The right results of the cases that the functions below yield.
 RIGHT = {
     "a killed worker": {"ready": 0, "delayed": 1, "dead": 0},
@@ -107,7 +110,7 @@ def counts_at_rest(site, name, total):
 
 def busy_worker(site, name):
     """Returns a worker whose command has started."""
-    worker = site.spawn("penstock queues receive $NAME --timeout 2m --exec 'echo; exec sleep 600'", name)
+    worker = site.spawn("penstock queues receive $NAME --timeout 2m -D '' --exec 'echo; exec sleep 600'", name)
     assert worker.stdout.readline() == b"\n"
     return worker
 
@@ -160,14 +163,14 @@ def restarts(site):
         site.start()
         for name, which in zip(workers, ("the only", "a first"), strict=True):
             yield "a broker's %s in %s attempt" % (ending, which), site.shell(
-                "penstock queues receive $NAME -e --timeout 1m --exec 'printf $PENSTOCK_RECORD_ATTEMPT'", name)
+                "penstock queues receive $NAME -e --timeout 1m -D '' --exec 'printf $PENSTOCK_RECORD_ATTEMPT'", name)
         yield "a broker's %s beside an HTTP worker" % ending, {"accept": queue.send("accept", jobs)[0]}
 
 
 def missing_schemas(site):
     create_queue(site, "unknown", max_attempts=1)
     assert site.client().produce("unknown", batch([b"\0\0\0\1%c\x0e" % number for number in range(20)] + [AVRO]))[0] == 0
-    yield "many missing schemas", site.shell("penstock consume --share unknown unknown -e -s value=avro -r $REGISTRY --exec cat")
+    yield "many missing schemas", site.shell("penstock consume --share unknown unknown -e -s value=avro -r $REGISTRY -D '' --exec cat")
 
 
 def commands(site):

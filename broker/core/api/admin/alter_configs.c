@@ -12,6 +12,7 @@
 #include "broker/core/request/sliced.h"
 #include "common/repeated.h"
 #include "protocol/api.h"
+#include "protocol/drain_settings.h"
 #include "protocol/error_codes.h"
 
 #include "broker/core/peers/in_cluster.h"
@@ -21,6 +22,20 @@
 #include <stdlib.h>
 
 #define REASON_BYTES_MAX 4096
+
+/* Only a broker itself can check new values of its settings. But a drained node has stopped by the time that
+ * it is removed, so any broker of the cluster passes the end of its cordon on to the controllers. */
+static bool only_ends_cordon(const struct call *call, const struct metadata_altered_resource *resource)
+{
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        const struct metadata_config_change *change = &resource->changes[i];
+
+        if (change->op != METADATA_CONFIG_DELETE ||
+            !(str_equal_text(change->name, CORDON_KEY) || str_equal_text(change->name, DRAINED_KEY)))
+            return false;
+    }
+    return resource->change_count > 0 && in_cluster(call->env->peers);
+}
 
 /* Returns an error message, or NULL if the name is valid: this broker's id or, except for loggers, the
  * empty name that stands for all brokers. */
@@ -35,6 +50,8 @@ static const char *broker_name_fault(const struct call *call,
     if (!str_parse_i64(resource->name, &id))
         return arena_printf(call->arena, "Node id must be an integer, but it is: %.*s",
                             STR_FORMAT(resource->name));
+    if (!logger && only_ends_cordon(call, resource))
+        return NULL;
     return arena_printf(call->arena,
                         logger ? "Unexpected node id. Expected %d, but received %.*s"
                                : "Unexpected broker id, expected %d, but received %.*s",
