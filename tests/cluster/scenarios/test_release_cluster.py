@@ -23,7 +23,7 @@ RIGHT = {
     "a deletion of records": {"status": 0, "output": "3\n4\n5\n"},
     "a dead letter": {"status": 0, "output": "job\n"},
     "a node with a shorter retention": {"status": 0, "states": ["settings_differ"]},
-    "a change after the controllers' leader has died": {"status": 0, "output": "retention.ms=864000000\n"},
+    "a change after the controllers' leader has died": {"status": 0, "output": "864000000\n"},
     "a node is down": {"status": 1},
     "a majority is down": {"status": 1},
     "the majority is back": WELL,
@@ -81,7 +81,7 @@ def ordinary_work(site):
     yield "a deletion of records", site.script("penstock records delete orders -p 0 -o 2 >&2; penstock consume orders -o beginning -e")
     yield "a dead letter", site.script("""penstock queues create mail --max-attempts 1 >&2
                                           echo job | penstock queues send mail >&2
-                                          penstock queues receive mail -c 1 --exec false >&2 || true
+                                          penstock queues receive mail -c 1 -D '' --exec false >&2 || true
                                           penstock consume mail.dead -o beginning -c 1""")
     site.prepare("penstock topics delete alone")
 
@@ -101,7 +101,7 @@ def failures(site):
     other = site.nodes[leader.node_id % 3 + 1]
     leader.kill()
     eventually(lambda: site.script("penstock configs set -t orders retention.ms=864000000")["status"] == 0, START_SECONDS, "a change")
-    yield "a change after the controllers' leader has died", site.script("penstock configs describe -t orders | grep -o 'retention.ms=8[0-9]*'")
+    yield "a change after the controllers' leader has died", site.script("penstock configs describe -t orders -J | grep -o 864000000")
     site.routes.forget()
     wait_for_replicas(site.routes, "orders", 2)
     yield "a node is down", {"status": site.status()["status"]}
