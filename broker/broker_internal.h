@@ -11,7 +11,6 @@
 #include "broker/core/reconfig/user_files.h"
 #include "broker/core/request/health.h"
 #include "broker/core/server/cluster/cluster.h"
-#include "broker/core/server/cluster/drain_end.h"
 #include "broker/core/server/disks/disk_watch.h"
 #include "broker/core/server/disks/stalled_stop.h"
 #include "broker/core/server/network/socket_server.h"
@@ -42,7 +41,6 @@ struct broker {
     struct replica_manager replicas;
     struct extra_sweep extra_sweep;
     struct home_copier home_copier;
-    struct drain_end drain_end;
     struct defaults_recorder defaults_recorder;
     struct unused_settings unused_settings;
     struct user_files user_files;

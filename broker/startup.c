@@ -15,7 +15,6 @@
 #include "broker/core/reconfig/option_rules.h"
 #include "broker/core/reconfig/stored_settings.h"
 #include "broker/core/sasl/logins.h"
-#include "broker/core/server/cluster/drain_end.h"
 #include "broker/core/server/startup/leader_epochs.h"
 #include "broker/core/server/startup/log_ends.h"
 #include "broker/core/service/missing_services.h"
@@ -233,7 +232,6 @@ struct metadata_start {
     struct metadata_registration registration;
     struct metadata_endpoint endpoints[LISTENERS_MAX];
     struct uuid directories[LOG_DIRS_MAX];
-    struct drain_end drain_end;
     struct completion ended;
     enum pst_status status;
 };
@@ -253,7 +251,7 @@ static void broker_unfenced(struct metadata_op *op)
     end_metadata_start(start, op->error == KAFKA_NONE ? PST_OK : PST_CLOSED);
 }
 
-static void drain_ended(void *arg)
+static void epochs_settled(void *arg)
 {
     struct metadata_start *start = arg;
     struct broker *broker = start->broker;
@@ -325,14 +323,6 @@ static enum pst_status begin_replication(struct broker *broker)
     broker->replicas.partitions = &broker->cluster.partitions;
     broker->replicas.fetchers = broker->cluster.fetchers;
     return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
-}
-
-static void epochs_settled(void *arg)
-{
-    struct metadata_start *start = arg;
-    const struct api_env *api = &start->broker->api;
-
-    drain_end_start(&start->drain_end, api->metadata, api->node_id, drain_ended, start);
 }
 
 static void replicas_reported(void *arg, const char *error);

@@ -249,19 +249,11 @@ const char *health_check_name(enum health_check check)
     return checks[check].name;
 }
 
-/* The commands up to 0.7.0 would exit with 1 for requests_failing, which no broker of theirs sends. For an
- * unknown name they print the detail, and keep their exit status. */
-const char *health_check_wire_name(enum health_check check)
-{
-    return check == CHECK_REQUESTS_FAILING ? "request_errors" : checks[check].name;
-}
-
 enum health_check health_check_named(struct str name)
 {
     enum health_check check = 0;
 
-    while (check < CHECK_COUNT && !str_equal_text(name, checks[check].name) &&
-           !str_equal_text(name, health_check_wire_name(check)))
+    while (check < CHECK_COUNT && !str_equal_text(name, checks[check].name))
         check++;
     return check;
 }

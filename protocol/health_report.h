@@ -140,8 +140,6 @@ enum health_level health_report_level(const struct health_report *report);
 enum health_level health_check_level(enum health_check check);
 const char *health_check_name(enum health_check check); /* "disk_full", for programs */
 enum health_check health_check_named(struct str name);  /* CHECK_PASSED if the name is unknown */
-/* The name in a broker's response, which health_check_named accepts too. */
-const char *health_check_wire_name(enum health_check check);
 /* Writes a message such as "2 brokers are down", with advice if there is any. */
 void health_check_describe(enum health_check check, int64_t count, char to[HEALTH_TEXT_BYTES]);
 /* Like health_check_describe, and says what the partitions without a leader wait for. */

@@ -67,7 +67,6 @@ static void on_perf_interrupt(int signal_number)
 
 static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct perf, topic), NULL, "the topic"},
-    {'n', "count", "N", CLI_NUMBER(struct perf, count, 1, INT64_MAX), NULL, NULL},
     {'c', "count", "N", CLI_NUMBER(struct perf, count, 1, INT64_MAX), NULL,
      "number of records (default: 1000000; latency: 10000; consume: all); -n is the same"},
     {'s', "size", "BYTES", CLI_SIZE(struct perf, size_bytes, SIZE_MIN, SIZE_MAX_BYTES), "produce,latency",

@@ -117,8 +117,3 @@ void kafka_keys_withdraw_controller_notes(struct buf *messages)
         messages->length -= (size_t)(next - line);
     }
 }
-
-bool kafka_key_was_ignored(const char *key)
-{
-    return text_starts_with(key, "group.streams.");
-}

@@ -48,8 +48,4 @@ bool kafka_key_is_for_controllers(const struct kafka_key *row);
  */
 void kafka_keys_withdraw_controller_notes(struct buf *messages);
 
-/* Whether earlier releases ignored this option. Their configurations must still start, so a wrong value gets
- * only a warning. */
-bool kafka_key_was_ignored(const char *key);
-
 #endif

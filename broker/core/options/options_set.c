@@ -258,23 +258,6 @@ static enum pst_status set_row(struct broker_options *options, const struct opti
     return PST_OK;
 }
 
-/* Like set_row for an INT, but an invalid value leaves the option as it is. */
-static enum pst_status set_row_or_warn(struct broker_options *options, const struct option_row *row,
-                                       const struct option_source *source, struct buf *messages)
-{
-    size_t start = messages->length;
-    enum pst_status status = set_row(options, row, source, messages);
-
-    if (status != PST_INVALID)
-        return status;
-    messages->length = start;
-    buf_printf(messages, SEVERITY_WARNING "%s: %s has no effect: expected a whole number from ",
-               source->where, source->key);
-    option_put_range(row, row->unit, messages);
-    buf_put_u8(messages, '\n');
-    return PST_OK;
-}
-
 /* Returns the row of a per-listener key, or NULL. */
 static const struct option_row *row_of_listener_key(const char *listener, bool *ret_mechanism)
 {
@@ -368,8 +351,6 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
         if (strcmp(key, synonyms[i].key) == 0)
             return set_by_synonym(options, i, &source, messages);
     }
-    if (row != NULL && kafka_key_was_ignored(key) && !options->strict_providers) /* not from a client */
-        return set_row_or_warn(options, row, &source, messages);
     if (row != NULL)
         return listener != NULL ? set_of_listener(options, row, has_mechanism, &source, messages)
                                 : set_row(options, row, &source, messages);

@@ -370,6 +370,7 @@ static int remove_voter_and_broker(const struct cli *cli, const struct pst_quoru
         return CLI_OK;
     if (is_voter && remove_voter_at(cli, quorum, at) != CLI_OK)
         return CLI_FAILED;
+    uncordon_leaving_broker(cli, id);
     return unregister_node(cli, id, is_voter);
 }
 

@@ -628,7 +628,7 @@ static void print_health_verdict(const struct cluster_state *status)
         cli_printf(stdout, "not checked: %s\n", status->unchecked.text);
     if (!status->health.is_complete)
         puts("not checked: the disks or replicas of a broker that did not respond, refused (DESCRIBE on the "
-             "cluster), or is Apache Kafka or an earlier release");
+             "cluster), or is Apache Kafka");
     if (status->quorum == NULL && report->counts[CHECK_NO_CONTROLLER] == 0)
         puts("not checked: the controllers");
     print_topic_counts(status->topics, verdicts[level]);

@@ -130,8 +130,8 @@ static bool can_cluster_cordon(const struct cli *cli)
     return can;
 }
 
-/* If the operator has cordoned some directories, the cordon stays the operator's, so that no restart opens
- * those directories.  Returns whether the cordon is the drain's own. */
+/* If the operator has cordoned some directories, the cordon stays the operator's, so that a cancelled
+ * drain does not open those directories.  Returns whether the cordon is the drain's own. */
 static bool cordon_broker(const struct cli *cli, int32_t id)
 {
     static const struct pst_config_change changes[] = {{CORDON_KEY, PST_CONFIG_SET, CORDON_ALL},
@@ -173,19 +173,6 @@ struct broker_ids cordon_brokers(const struct layout *layout, struct broker_ids 
         else if (cordon_broker(layout->cli, ids.at[i]))
             cordoned[ret.count++] = ids.at[i];
     }
-    return ret;
-}
-
-struct broker_ids find_drained_brokers(const struct layout *layout, struct broker_ids ids)
-{
-    int32_t *drained = layout_array(layout, ids.count, sizeof *drained);
-    struct broker_ids ret = {drained, 0};
-    struct cordon_settings settings;
-
-    for (size_t i = 0; i < ids.count; i++)
-        if (is_cordoned_broker(layout->dirs, ids.at[i]) && read_cordon(layout->cli, ids.at[i], &settings) &&
-            settings.is_drained)
-            drained[ret.count++] = ids.at[i];
     return ret;
 }
 

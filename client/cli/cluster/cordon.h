@@ -12,9 +12,6 @@ bool is_cordoned_broker(const struct pst_log_dirs *dirs, int32_t id);
  * too, so a failure causes only a warning.  Returns the brokers that this call has cordoned, in the layout's
  * memory.  The layout needs LAYOUT_SIZES. */
 struct broker_ids cordon_brokers(const struct layout *layout, struct broker_ids ids);
-/* Returns those of the brokers that a drain has cordoned, in the layout's memory.  The layout needs
- * LAYOUT_SIZES. */
-struct broker_ids find_drained_brokers(const struct layout *layout, struct broker_ids ids);
 /* Removes the brokers' dynamic cordons, or only prints that plan.  Returns false after printing an error. */
 bool uncordon_brokers(const struct layout *layout, struct broker_ids ids, bool execute);
 /* Ends the cordon of an offline broker, so that a later one with its id gets partitions.  Call it before the

@@ -474,49 +474,8 @@ static bool drain_new_partitions(const struct layout *old, const struct move_req
     return is_done;
 }
 
-/* Ends the drain of each of these brokers that the plan uses, or only prints that step. */
-static bool undrain_move_targets(const struct layout *layout, struct broker_ids drained, bool execute)
+int moves_run(const struct move_request *request, const struct move_goal *goal)
 {
-    for (size_t i = 0; i < drained.count; i++) {
-        bool is_used = false;
-
-        for (size_t k = 0; k < layout->row_count; k++)
-            is_used |= broker_ids_has(layout->rows[k].wanted, drained.at[i]);
-        if (!is_used)
-            continue;
-        cli_error(
-            layout->cli,
-            "warning: broker %d is drained, and this plan fills it again; if it must stay empty, stop it "
-            "before you move partitions",
-            drained.at[i]);
-        if (!uncordon_brokers(layout, (struct broker_ids){&drained.at[i], 1}, execute))
-            return false;
-    }
-    return true;
-}
-
-/* A rebalance asks for all brokers, and a move for those that it names.  Any other goal can usually do
- * without the drained ones. */
-static void offer_drained_brokers(const struct layout *layout, struct move_goal *goal)
-{
-    struct broker_ids named = goal->exactly.count > 0 ? goal->exactly : goal->only;
-    int32_t *ids = layout_array(layout, layout->cluster->broker_count, sizeof *ids);
-    struct broker_ids staying = {ids, 0};
-
-    for (size_t i = 0; i < layout->cluster->broker_count; i++)
-        if (!broker_ids_has(goal->leaving, layout->cluster->brokers[i].id))
-            ids[staying.count++] = layout->cluster->brokers[i].id;
-    if (named.count > 0)
-        goal->undrained = find_drained_brokers(layout, named);
-    else if (goal->rebalances)
-        goal->undrained = find_drained_brokers(layout, staying);
-    else
-        goal->spare = find_drained_brokers(layout, staying);
-}
-
-int moves_run(const struct move_request *request, const struct move_goal *named)
-{
-    struct move_goal goal = *named;
     struct cli *cli = request->cli;
     struct layout layout = {0};
     struct broker_ids cordoned;
@@ -525,20 +484,17 @@ int moves_run(const struct move_request *request, const struct move_goal *named)
     if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES) ||
         !layout_select(&layout, request->words, request->word_count))
         return end_move_command(&layout, false);
-    offer_drained_brokers(&layout, &goal);
-    if (!show_plan(&layout, &goal, &has_work) ||
-        !undrain_move_targets(&layout, goal.spare.count > 0 ? goal.spare : goal.undrained, request->execute))
+    if (!show_plan(&layout, goal, &has_work))
         return end_move_command(&layout, false);
-    goal.spare.count = 0; /* those that the plan has not used stay cordoned */
     if (has_work ? !cli_executes(cli, request->execute) : !request->execute)
         return end_move_command(&layout, true);
-    cordoned = cordon_brokers(&layout, goal.leaving);
+    cordoned = cordon_brokers(&layout, goal->leaving);
     if (has_work)
         is_done = execute_plan(&layout, request->throttle_bytes);
     else /* an earlier run may have ended before it removed its throttle */
         is_done = moves_throttle_remove(&layout, THROTTLE_LISTED);
-    if (is_done && goal.leaving.count > 0)
-        is_done = drain_new_partitions(&layout, request, &goal);
+    if (is_done && goal->leaving.count > 0)
+        is_done = drain_new_partitions(&layout, request, goal);
     if (stop_signal != 0 && !is_done)
         (void)uncordon_brokers(&layout, cordoned, true);
     return end_move_command(&layout, is_done);

@@ -75,11 +75,6 @@ static bool is_leaving_broker(const struct move_goal *goal, int32_t id)
     return broker_ids_has(goal->leaving, id) || (goal->only.count > 0 && !broker_ids_has(goal->only, id));
 }
 
-static bool stays_cordoned(const struct layout *layout, const struct move_goal *goal, int32_t id)
-{
-    return is_cordoned_broker(layout->dirs, id) && !broker_ids_has(goal->undrained, id);
-}
-
 /* Brokers without a rack share one, as in Kafka. */
 static struct placement_broker *describe_plan_brokers(const struct layout *layout,
                                                       const struct broker_index *index,
@@ -94,9 +89,9 @@ static struct placement_broker *describe_plan_brokers(const struct layout *layou
         racks[i] = str_of(info == NULL ? NULL : info->rack);
         while (!str_equal(racks[brokers[i].rack], racks[i]))
             brokers[i].rack++;
-        brokers[i].role = is_leaving_broker(goal, index->ids[i])                   ? PLACEMENT_LEAVING
-                          : info == NULL || stays_cordoned(layout, goal, info->id) ? PLACEMENT_CORDONED
-                                                                                   : PLACEMENT_OPEN;
+        brokers[i].role = is_leaving_broker(goal, index->ids[i])                       ? PLACEMENT_LEAVING
+                          : info == NULL || is_cordoned_broker(layout->dirs, info->id) ? PLACEMENT_CORDONED
+                                                                                       : PLACEMENT_OPEN;
     }
     return brokers;
 }
@@ -170,13 +165,6 @@ static bool run_placement(struct layout *layout, const struct move_goal *goal)
             goal->rebalances && has_cordoned_replica(layout, &index, &plan, &plan.partitions[i]);
     }
     result = placement_plan(&plan, &failed);
-    if (result == PLACEMENT_TOO_FEW_BROKERS && goal->spare.count > 0) {
-        struct move_goal wider = *goal;
-
-        wider.undrained = goal->spare;
-        wider.spare.count = 0;
-        return run_placement(layout, &wider);
-    }
     if (result == PLACEMENT_NO_MEMORY)
         cli_error(layout->cli, "out of memory");
     if (result == PLACEMENT_TOO_FEW_BROKERS)
@@ -337,7 +325,7 @@ static void note_cordoned_brokers(const struct layout *layout, const struct move
         bool is_wanted =
             goal->exactly.count > 0 ? broker_ids_has(goal->exactly, id) : !is_leaving_broker(goal, id);
 
-        if (is_wanted && stays_cordoned(layout, goal, id) && !broker_ids_has(goal->spare, id))
+        if (is_wanted && is_cordoned_broker(layout->dirs, id))
             cli_error(
                 layout->cli,
                 "note: broker %d has no directory for new replicas; if you have drained or cordoned it, "

@@ -6,12 +6,10 @@
 
 /* What should hold for the selected partitions afterwards.  Every field may be zero. */
 struct move_goal {
-    struct broker_ids leaving;   /* these brokers have no replica */
-    struct broker_ids only;      /* no other broker has a replica */
-    struct broker_ids exactly;   /* the replicas, in this order; the planner is not used */
-    struct broker_ids undrained; /* cordoned now, but not when the moves begin */
-    struct broker_ids spare;     /* drained; used only if the other brokers are too few */
-    int64_t factor;              /* the replication factor */
+    struct broker_ids leaving; /* these brokers have no replica */
+    struct broker_ids only;    /* no other broker has a replica */
+    struct broker_ids exactly; /* the replicas, in this order; the planner is not used */
+    int64_t factor;            /* the replication factor */
     bool keeps_higher_factor;
     bool rebalances;
 };

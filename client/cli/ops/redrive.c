@@ -55,10 +55,8 @@ static const struct cli_flag redrive_flags[] = {
      "pass over dead letters whose original is no longer in TOPIC, instead of stopping there"},
     {0, "in-doubt", "ACTION", CLI_TEXT(struct redrive_command, doubt), NULL,
      "stop (default), send or skip, if TOPIC no longer shows whether an interrupted batch has arrived"},
-    {'g', "group", "GROUP", CLI_TEXT(struct redrive_command, progress_group), NULL, NULL},
     {'G', "group", "GROUP", CLI_TEXT(struct redrive_command, progress_group), NULL,
-     "the consumer group that keeps the progress (default: penstock-redrive:DEAD_LETTER_TOPIC:TOPIC); -g is "
-     "the same"},
+     "the consumer group that keeps the progress (default: penstock-redrive:DEAD_LETTER_TOPIC:TOPIC)"},
 };
 
 static atomic_bool is_redrive_interrupted;

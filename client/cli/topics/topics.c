@@ -220,14 +220,6 @@ static int partitions(void *arg)
     }
     if (more.outcome.code == 0)
         topics_links_warn_of_growth(&topics->cli, more.topic, (size_t)count, NULL);
-    if (more.outcome.code == 0 && topics->cli.validate_only) { /* scripts look for this word */
-        cli_print_done(&topics->cli, "changed", "topic", more.topic);
-        if (!topics->cli.quiet)
-            cli_error(
-                &topics->cli,
-                "warning: --validate-only has changed nothing; use --dry-run, which prints \"would change\"");
-        return CLI_OK;
-    }
     return report_topic_outcome(topics, "change", "changed", more.topic, &more.outcome, false);
 }
 

@@ -7,9 +7,11 @@ import signal
 import subprocess
 
 from tests.cluster.nodes import Cluster, eventually
+from tests.harness.admin import BROKER, alter
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, run
 
+INVALID_REQUEST = 42
 SECONDS = 300
 AUTHORIZER = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
 
@@ -87,7 +89,7 @@ def a_drained_broker_gets_no_new_partitions() -> None:
     penstock("topics", "create", "later", "-p", "6", "-r", "1")
     eventually(lambda: holders("later") == {1}, SECONDS)
     plan = penstock("partitions", "rebalance")
-    assert "broker 2 is drained" in plan and len(cordon_settings()) == 2, plan
+    assert remedy in plan and len(cordon_settings()) == 2, plan
 
 
 def the_drain_can_be_undone() -> None:
@@ -98,25 +100,12 @@ def the_drain_can_be_undone() -> None:
     assert "not online" in penstock("cluster", "drain", "9", "--undo", "--execute", status=1)
 
 
-def a_move_onto_the_drained_broker_ends_the_drain() -> None:
-    penstock("cluster", "drain", "2", "--execute")
-    eventually(lambda: not can_place_two_replicas(), SECONDS)
-    penstock("partitions", "move", "later:0", "--to", "2", "--execute")
-    assert not cordon_settings()
-
-
-def a_rebalance_fills_the_drained_broker_again() -> None:
-    penstock("cluster", "drain", "2", "--execute")
-    eventually(lambda: not can_place_two_replicas(), SECONDS)
-    assert "broker 2 is drained" in penstock("partitions", "rebalance", "--execute") and not cordon_settings()
-    eventually(lambda: holders("later") == {1, 2}, SECONDS)
-
-
-def drain_restart_and_rebalance_uses_the_broker_again() -> None:
+def the_cordon_outlasts_a_restart_and_a_rebalance() -> None:
     penstock("cluster", "drain", "2", "--execute")
     restart_second(*AUTHORIZER)
-    assert not cordon_settings()
-    eventually(can_place_two_replicas, SECONDS)
+    penstock("partitions", "rebalance", "--execute")
+    assert len(cordon_settings()) == 2 and holders("later") == {1}
+    penstock("cluster", "drain", "2", "--undo", "--execute")
     penstock("partitions", "rebalance", "--execute")
     eventually(lambda: holders("later") == {1, 2}, SECONDS)
 
@@ -136,7 +125,9 @@ def a_cancelled_drain_leaves_no_cordon() -> None:
 def a_later_broker_with_the_same_id_is_not_cordoned() -> None:
     penstock("cluster", "drain", "2", "--execute")
     cluster.brokers[2].stop()
-    eventually(lambda: penstock("cluster", "remove", "2", "--execute"), SECONDS)
+    for key, operation in ("cordoned.log.dirs", 0), ("log.retention.ms", 1):
+        assert alter(cluster.brokers[1].client(), BROKER, "2", {key: "*"}, operation=operation)[0] == INVALID_REQUEST
+    assert "warning" not in eventually(lambda: penstock("cluster", "remove", "2", "--execute"), SECONDS)
     shutil.rmtree(cluster.brokers[2].dir)
     cluster.brokers[2].start()
     eventually(can_place_two_replicas, SECONDS)
@@ -167,6 +158,6 @@ with Cluster() as cluster:
     cluster.add(1, ["log.retention.hours=2160", "replica.fetch.max.bytes=65536", "penstock.http.listener=127.0.0.1:0", *AUTHORIZER]).start()
     base_settings = list(cluster.add(2).settings)
     run(a_broker_with_other_settings_gets_nothing, a_default_that_the_broker_has_taken_over_counts, a_drained_broker_gets_no_new_partitions,
-        the_drain_can_be_undone, a_move_onto_the_drained_broker_ends_the_drain, a_rebalance_fills_the_drained_broker_again,
-        drain_restart_and_rebalance_uses_the_broker_again, a_cancelled_drain_leaves_no_cordon, a_later_broker_with_the_same_id_is_not_cordoned,
+        the_drain_can_be_undone,
+        the_cordon_outlasts_a_restart_and_a_rebalance, a_cancelled_drain_leaves_no_cordon, a_later_broker_with_the_same_id_is_not_cordoned,
         the_operators_cordon_survives_a_drain_and_a_restart, kafkas_brokers_are_compared_and_cordoned_too)

@@ -288,9 +288,9 @@ def lists_merges_and_usual_spellings_are_read() -> None:
     broker = Broker("spellings", SECURED).start()
     apply(broker, """
 x-usual: &usual {partitions: 2, config: {retention.bytes: 10Gi}}
-topics: [{<<: *usual, name: a}, {partitions: 3, <<: [*usual], name: b}, {name: _schemas, replicas: 1, config: {flush.messages: 1}}]
+topics: [{<<: *usual, name: a}, {partitions: 3, <<: [*usual], name: b}]
 acls: [{deny: [alice, "CN=b,O=c"], operations: read, topic: [a, shop/], prefix: True, host: 10.0.0.0/8}]
-""", "--execute", error="ignoring _schemas")
+""", "--execute")
     broker.cli("topics", "create", "_schemas")
     entry = "- name: %s\n  partitions: %d\n  config:\n    retention.bytes: 10737418240\n"
     assert broker.cli("export", "topics") == "topics:\n" + entry % ("a", 2) + entry % ("b", 3)

@@ -392,6 +392,7 @@ def topics_are_created_and_deleted():
     assert b"TOPIC_ALREADY_EXISTS" in penstock("topics", "create", name, status=1)
     assert penstock("topics", "create", name, "--if-not-exists").strip() == b"unchanged " + name.encode()
     assert penstock("topics", "create", name + "x", "--validate-only").strip() == b"valid " + name.encode() + b"x"
+    assert penstock("topics", "partitions", name, "99", "--validate-only").strip() == b"valid " + name.encode()
     assert penstock("topics", "delete", name).strip() == b"deleted " + name.encode()
     assert b"UNKNOWN_TOPIC" in penstock("topics", "delete", name, status=1)
     penstock("topics", "delete", name, "--if-exists")
@@ -437,11 +438,11 @@ def the_cluster_responds():
 
 def load_is_measured():
     name = topic("perf")
-    made = objects("perf", "produce", "-t", name, "-n", "20000", "-s", "200", "-z", "lz4")[0]
+    made = objects("perf", "produce", "-t", name, "-c", "20000", "-s", "200", "-z", "lz4")[0]
     assert made["records"] == 20000, made
     read = objects("perf", "consume", "-t", name)[0]
     assert read["records"] == 20000, read
-    latency = objects("perf", "latency", "-t", name, "-n", "50", "-r", "500", "-X", "linger.ms=0")[0]
+    latency = objects("perf", "latency", "-t", name, "-c", "50", "-r", "500", "-X", "linger.ms=0")[0]
     assert latency["records"] == 50 and latency["latency_ms"]["p50"] <= latency["latency_ms"]["p99"], latency
 
 

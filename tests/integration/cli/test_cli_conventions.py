@@ -88,7 +88,7 @@ def one_thing_has_one_spelling() -> None:
         for long, short in flags_of(command).items():
             assert not short or letters.setdefault(long, short) == short, (command, long)
     aliases = {"create": "add", "describe": "show", "delete": "remove"}
-    flags = {"--replication-factor": "--replicas", "--data": "--directory", "--node-id": "--node", "--source": "--source-config"}
+    flags = {"--replication-factor": "--replicas", "--node-id": "--node"}
     other_meanings = {"cluster remove", "partitions --replicas", "configs --node"}
     for action in ACTIONS:
         assert action.verb not in aliases.values() or action.name in other_meanings, action

@@ -100,9 +100,9 @@ def the_cluster_and_its_speed():
     check({"broker": "int", "host": "str", "port": "int"}, "cluster", "describe")
     check({"key": "int", "name": "str", "min": "int", "max": "int"}, "cluster", "api-versions")
     penstock("topics", "create", "speed")
-    check({**MEASURED, **LATENCY}, "perf", "produce", "-t", "speed", "-n", "50")
+    check({**MEASURED, **LATENCY}, "perf", "produce", "-t", "speed", "-c", "50")
     check(MEASURED, "perf", "consume", "-t", "speed")
-    check({**MEASURED, **LATENCY}, "perf", "latency", "-t", "speed", "-n", "50")
+    check({**MEASURED, **LATENCY}, "perf", "latency", "-t", "speed", "-c", "50")
 
 
 def files():

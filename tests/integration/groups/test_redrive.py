@@ -69,7 +69,7 @@ def a_group_in_use_cannot_store_the_progress() -> None:
     # Version 3 joins in one step. Between two, the frequent expiry could delete the group, which is still empty.
     assert ask(broker.client(), "JoinGroup", 3, join_request("readers", session=600000))["errorCode"] == 0
     for group in ("workers", "readers"):
-        assert "use --share" in redrive("taken", "-g", group, status=1)
+        assert "use --share" in redrive("taken", "-G", group, status=1)
     assert arrived("taken") == []
 
 
@@ -82,7 +82,7 @@ def a_reset_sends_again_and_too_many_groups_are_refused() -> None:
     redrive("reset")
     assert arrived("reset") == JOBS[:2] * 2
     assert GroupClient(broker.port).commit("beyond", {("dlq.reset", 0): 3}) == 0
-    assert "beyond the end" in redrive("reset", "-g", "beyond", status=1)
+    assert "beyond the end" in redrive("reset", "-G", "beyond", status=1)
 
 
 def an_original_that_is_newer_than_an_old_dead_letter_is_not_sent() -> None:
@@ -230,7 +230,7 @@ def a_year_later_nothing_is_sent_again() -> None:
         fill(topic)
     for group in ("penstock-redrive:dlq.old:old", "ordinary"):  # as an earlier release commits
         assert groups.commit(group, {("dlq.old", 0): 200}) == 0
-    redrive("own", "-g", "mine")
+    redrive("own", "-G", "mine")
     proxy.kill_at(OFFSET_COMMIT, 4, "arrived")
     proxy.kill_at(PRODUCE, 2, "unsent")
     broker.shift_clock(365 * 24 * HOUR)
@@ -239,7 +239,7 @@ def a_year_later_nothing_is_sent_again() -> None:
     client = broker.start(broker.port).client()  # a start drops the expired producer ids
     request = {"topics": [{"name": topic, "partitionIndexes": [0]} for topic in ("arrived", "unsent")]}
     assert not any(one["partitions"][0]["activeProducers"] for one in ask(client, "DescribeProducers", 0, request)["topics"])
-    for topic, flags, wanted in (("old", (), JOBS[200:]), ("own", ("-g", "mine"), JOBS), ("arrived", (), JOBS), ("unsent", (), JOBS)):
+    for topic, flags, wanted in (("old", (), JOBS[200:]), ("own", ("-G", "mine"), JOBS), ("arrived", (), JOBS), ("unsent", (), JOBS)):
         redrive(topic, *flags)
         assert arrived(topic) == wanted, topic
 

@@ -104,7 +104,7 @@ def each_login_goes_only_to_its_registry():
     for text, sent in ("", ""), ("basic.auth.user.info=key:1", "key:1"), ("basic.auth.user.info=key:1\nschema.registry.url=" + here.url, ""):
         file.write_text(text)
         there.logins.clear()
-        schemas(new, "import %s --source-config %s -r %s -X basic.auth.user.info=admin:2" % (there.url, file, here.url))
+        schemas(new, "import %s --source %s -r %s -X basic.auth.user.info=admin:2" % (there.url, file, here.url))
         assert (there.logins, here.logins) == ({sent}, {"admin:2"})
 
 

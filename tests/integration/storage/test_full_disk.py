@@ -58,7 +58,7 @@ def refused_without_room(broker):
 
 def producers_get_errors_and_consumers_are_served(mapped, name="tmpfs"):
     disk = Disk(name + "-" + mapped, 300 if name == "xfs" else 64, name)
-    broker = Broker("%s-%s/data" % (name, mapped), [HTTP, "penstock.log.map.landing.enable=" + mapped])
+    broker = Broker("%s-%s/data" % (name, mapped), [HTTP, "penstock.log.append.mode=" + ("auto" if mapped == "true" else "write")])
     broker.log = os.path.join(TMP, "%s-%s.log" % (name, mapped))
     broker.start()
     client, sent = broker.client(), []

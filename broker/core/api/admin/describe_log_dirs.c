@@ -301,8 +301,8 @@ static bool fill_node_health(const struct call *call, struct describe_log_dirs_r
     for (enum health_check check = 0; check < CHECK_COUNT && response->node_problems != NULL; check++) {
         if (node.details[check] != NULL)
             response->node_problems[response->node_problems_count++] =
-                (struct describe_log_dirs_response_node_problem){
-                    .check = str_of(health_check_wire_name(check)), .detail = str_of(node.details[check])};
+                (struct describe_log_dirs_response_node_problem){.check = str_of(health_check_name(check)),
+                                                                 .detail = str_of(node.details[check])};
     }
     return response->node_problems != NULL;
 }

@@ -562,11 +562,3 @@ enum pst_status log_manager_shut_down(struct log_manager *manager)
     }
     return status;
 }
-
-enum pst_status log_manager_close(struct log_manager *manager)
-{
-    enum pst_status status = log_manager_shut_down(manager);
-
-    log_manager_free(manager);
-    return status;
-}

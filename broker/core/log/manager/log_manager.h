@@ -68,8 +68,6 @@ void log_manager_begin_shutdown(struct log_manager *manager);
 MUST_CHECK enum pst_status log_manager_shut_down(struct log_manager *manager);
 /* Unlocks and frees the directories, which stay valid until then. Call it after log_manager_shut_down. */
 void log_manager_free(struct log_manager *manager);
-/* Calls both of them. */
-MUST_CHECK enum pst_status log_manager_close(struct log_manager *manager);
 
 const char *log_manager_cluster_id(const struct log_manager *manager);
 unsigned log_manager_dir_count(const struct log_manager *manager);
@@ -83,7 +81,7 @@ unsigned log_manager_closed_count(const struct log_manager *manager); /* of dire
 /* Returns the broker epoch of the last shutdown if that was clean and all directories agree, and -1
  * otherwise. */
 int64_t log_manager_last_broker_epoch(const struct log_manager *manager);
-/* Sets the epoch for the clean-shutdown file. Any thread, before log_manager_close. */
+/* Sets the epoch for the clean-shutdown file. Any thread, before log_manager_shut_down. */
 void log_manager_set_broker_epoch(struct log_manager *manager, int64_t broker_epoch);
 typedef void interrupted_move_fn(void *arg, struct str topic, int32_t partition, struct log_dir *dir);
 /* Calls fn once for each move (log_move.h) that the last shutdown interrupted; `dir` is its destination.
@@ -218,7 +216,7 @@ enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, in
 
 /* ---- lookup ---- */
 
-/* Returns NULL if the log is not open. The log is valid until log_manager_delete or log_manager_close. */
+/* Returns NULL if the log is not open. The log is valid until log_manager_delete or log_manager_shut_down. */
 struct log *log_manager_find(struct log_manager *manager, struct str topic, int32_t partition);
 unsigned log_manager_count(struct log_manager *manager);
 /* Calls fn for every open log under the manager's mutex, so fn must not block or call the manager. `topic`
@@ -241,12 +239,12 @@ void log_manager_take_growth(struct log_manager *manager,
  * Returns the milliseconds until the next call is due, at most 1000. Each kind of work runs only once at a
  * time. */
 int64_t log_manager_tick(struct log_manager *manager);
-/* Changes the cleaner's settings, if there is a cleaner. Any thread, before log_manager_close. */
+/* Changes the cleaner's settings, if there is a cleaner. Any thread, before log_manager_shut_down. */
 void log_manager_set_cleaner(struct log_manager *manager, const struct cleaner_settings *settings);
 /* Changes set_aside_retention_ms. Any thread. */
 void log_manager_keep_set_aside(struct log_manager *manager, int64_t retention_ms);
 /* Cordons the directories in `list` ("*" means all). They get new logs only if no other directory is
- * available. Any thread, before log_manager_close. */
+ * available. Any thread, before log_manager_shut_down. */
 void log_manager_cordon(struct log_manager *manager, struct str list);
 /* What the scrub has done in one directory since the broker started. */
 struct log_scrub_counts {

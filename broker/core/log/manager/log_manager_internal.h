@@ -256,7 +256,7 @@ struct log_manager {
 /* The part of log_manager_new that opens, locks and reads the directories. */
 MUST_CHECK enum pst_status log_manager_open_dirs(struct log_manager *manager, char **ret_text);
 /* Call this before the first log is opened. It removes the clean-shutdown files, which only
- * log_manager_close writes again. */
+ * log_manager_shut_down writes again. */
 void log_manager_begin(struct log_manager *manager);
 /* Writes the lists of losses whose files are missing or out of date, as after a write to a full disk. Blocks.
  */

@@ -17,31 +17,6 @@ bool broker_is_drained(const struct metadata_image *image, int32_t id)
            str_equal_text(metadata_config_get(own, STR_LITERAL(CORDON_KEY)), CORDON_ALL);
 }
 
-struct removed_search {
-    const struct metadata_image *image;
-    int32_t id;
-};
-
-static bool note_removed_broker(void *arg, const struct metadata_configs *configs)
-{
-    struct removed_search *search = arg;
-    int64_t id;
-
-    if (configs->type == METADATA_RESOURCE_BROKER && str_parse_i64(configs->name, &id) && id <= INT32_MAX &&
-        metadata_broker_find(search->image, (int32_t)id) == NULL &&
-        broker_is_drained(search->image, (int32_t)id))
-        search->id = (int32_t)id;
-    return search->id < 0;
-}
-
-int32_t find_removed_drained_broker(const struct metadata_image *image)
-{
-    struct removed_search search = {image, -1};
-
-    metadata_configs_each(image, note_removed_broker, &search);
-    return search.id;
-}
-
 struct str add_drain_advice(const struct metadata_image *image, struct str message, struct arena *arena)
 {
     if (message.length == 0 ||

@@ -6,8 +6,6 @@
 #include "common/arena.h"
 
 bool broker_is_drained(const struct metadata_image *image, int32_t id);
-/* Returns the id of a drained broker that is no longer registered, or -1. */
-int32_t find_removed_drained_broker(const struct metadata_image *image);
 /* A controller's refusal of a replica may blame a cordon, but names neither the broker nor the remedy.
  * Returns such a message with both added, in the arena. Returns any other message as it is. */
 struct str add_drain_advice(const struct metadata_image *image, struct str message, struct arena *arena);

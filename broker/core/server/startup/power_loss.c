@@ -136,7 +136,7 @@ enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *a
     if (status != PST_OK || (loss->is_same_boot && !lacks_ends))
         return status;
     buf_init(&text, LAST_BOOT_BYTES_MAX);
-    buf_printf(&text, "boot "); /* earlier releases write no id here, and take any other text for a reboot */
+    buf_printf(&text, "boot "); /* the id itself is in the other file */
     describe_mounts(api->logs, &text);
     buf_printf(&text, "loss %" PRId64 "\n", loss->loss_ms);
     if (!save_boot_file(files, dir, LAST_BOOT_FILE, &text)) /* the old boot id must go on showing the loss */

@@ -5,8 +5,8 @@
  * from a backup of a running broker. "boot-id" then also notes where the partitions of the transaction
  * coordinator ended, because the clocks of two boots cannot be compared.
  *
- * There are two files because earlier releases know only "last-boot", and compare all of it. After a run of
- * such a release, the mounts alone decide whether open transactions are aborted.
+ * Releases up to 0.5.0 wrote no "boot-id". In their directories, the mounts alone decide whether open
+ * transactions are aborted.
  *
  * Thread: control. The functions block. */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_STARTUP_POWER_LOSS_H
