@@ -4,6 +4,7 @@
 #include "common/array_length.h"
 #include "common/text/properties.h"
 #include "common/text/severity.h"
+#include "common/url.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -84,18 +85,11 @@ bool options_join_cluster(const struct broker_options *options)
 /* Parses HOST:PORT or [HOST]:PORT. */
 static bool read_controller(struct str text, struct controller_address *ret)
 {
-    const char *colon = memrchr(text.at, ':', text.length);
-    struct str host;
+    struct str host, digits;
     int64_t port;
 
-    if (colon == NULL)
-        return false;
-    host = str_of_bytes(text.at, (size_t)(colon - text.at));
-    if (host.length > 2 && host.at[0] == '[' && host.at[host.length - 1] == ']')
-        host = str_of_bytes(host.at + 1, host.length - 2);
-    if (host.length == 0 || host.length >= sizeof ret->host ||
-        !str_parse_i64(str_of_bytes(colon + 1, text.length - (size_t)(colon + 1 - text.at)), &port) ||
-        port < 1 || port > UINT16_MAX)
+    if (!url_split_address(text, &host, &digits) || host.length == 0 || host.length >= sizeof ret->host ||
+        !str_parse_i64(digits, &port) || port < 1 || port > UINT16_MAX)
         return false;
     memcpy(ret->host, host.at, host.length);
     ret->host[host.length] = '\0';
