@@ -10,6 +10,7 @@ const struct log_config offline_log_config = {
     .retention_bytes = -1,
     .flush_messages = INT64_MAX,
     .flush_ms = INT64_MAX,
+    .is_durable = true,
     .compression_codec = LOG_COMPRESSION_PRODUCER,
     .producer_id_expiration_ms = INT64_MAX / 2,
     .timestamp_before_max_ms = INT64_MAX,

@@ -4,7 +4,7 @@
 
 #include "broker/core/log/log.h"
 
-/* Kafka's defaults for the settings that affect recovery; the other limits are disabled. */
+/* The broker's defaults for the settings that affect recovery; the other limits are disabled. */
 extern const struct log_config offline_log_config;
 
 #endif

@@ -267,11 +267,11 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
     log_mark_busy(log);
 }
 
-/* Counts the batch's records. Returns true if flush.messages requires a flush. */
+/* Counts the batch's records. Returns true if the batch must wait for a flush. */
 static bool note_unflushed(struct log *log, const struct append_batch *batch)
 {
     log->unflushed_records += (int64_t)batch->info.last_offset_delta + 1;
-    if (log->unflushed_records >= log->config.flush_messages) {
+    if (log->unflushed_records >= log_flush_messages(&log->config)) {
         log->unflushed_records = 0;
         return true;
     }

@@ -388,7 +388,7 @@ enum pst_status log_flush(struct log *log)
 
 enum pst_status log_flush_recovered(struct log *log)
 {
-    if (log->config.flush_messages == INT64_MAX || log->recovery_point >= log->end_offset)
+    if (log_flush_messages(&log->config) == INT64_MAX || log->recovery_point >= log->end_offset)
         return PST_OK;
     return log_is_short(log) ? PST_OK : log_flush(log); /* log_settle_end syncs a short log */
 }

@@ -97,6 +97,7 @@ struct log_config {
     double min_cleanable_ratio; /* the share of dirty bytes at which a log is compacted */
     int compression_codec;      /* LOG_COMPRESSION_PRODUCER or enum compress_codec */
     int compression_level;
+    bool is_durable; /* every append waits for a flush, whatever flush_messages says */
     bool log_append_time;
     bool compact;              /* cleanup.policy has "compact": records need keys */
     bool delete_expired;       /* cleanup.policy has "delete" */
@@ -124,6 +125,12 @@ struct log_config {
     int64_t local_retention_ms;    /* -1: unlimited; Kafka's -2 is resolved */
     int64_t local_retention_bytes; /* likewise */
 };
+
+/* Returns the number of unsynced records at which an append waits for a flush. 1 means that all do. */
+static inline int64_t log_flush_messages(const struct log_config *config)
+{
+    return config->is_durable ? 1 : config->flush_messages;
+}
 
 /* ---- lifecycle ---- */
 

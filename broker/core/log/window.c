@@ -404,7 +404,7 @@ static struct window_plan plan_window(const struct log *log)
         .may_map = may_map_appends(log),
         .map_always = log->env.map_always,
         .mapped_batch_max = log->env.mapped_batch_max,
-        .flush_messages = log->config.flush_messages,
+        .flush_messages = log_flush_messages(&log->config),
         .flush_ms = log->config.flush_ms,
         .allowed_bytes = allowed_window_bytes(log),
         .current = window == NULL ? WINDOW_NONE : window->kind,

@@ -92,6 +92,7 @@ void topic_config_resolve(const struct metadata_configs *own, const struct broke
     ret->max_decompressed_bytes = config_number(TOPIC_MAX_DECOMPRESSED_MESSAGE_BYTES, own, options);
     ret->retention_ms = config_number(TOPIC_RETENTION_MS, own, options);
     ret->retention_bytes = config_number(TOPIC_RETENTION_BYTES, own, options);
+    ret->is_durable = options->log_durable;
     ret->flush_messages = config_number(TOPIC_FLUSH_MESSAGES, own, options);
     ret->flush_ms = config_number(TOPIC_FLUSH_MS, own, options);
     ret->file_delete_delay_ms = config_number(TOPIC_FILE_DELETE_DELAY_MS, own, options);

@@ -41,6 +41,8 @@ bool txn_topic_is_synced(const struct shard *shard, struct str topic)
 {
     int64_t messages;
 
+    if (shard->env->options->log_durable)
+        return true;
     if (shard->image == NULL)
         return false;
     if (!str_parse_i64(config_own_value(TOPIC_FLUSH_MESSAGES,

@@ -77,7 +77,8 @@ const char *txn_state_name(enum txn_state state);
 /* Returns true if Kafka has a state of this name. Some of them never occur here. */
 bool txn_state_exists(struct str name);
 
-/* Returns whether the topic has flush.messages=1. */
+/* Returns whether every append to the topic is synced: the broker is durable, or the topic has
+ * flush.messages=1. */
 bool txn_topic_is_synced(const struct shard *shard, struct str topic);
 /* Returns how many of the transaction's partitions belong to such topics. */
 uint32_t txn_synced_partitions(const struct shard *shard, const struct txn *txn);

@@ -418,10 +418,12 @@ static enum pst_status open_restored_log(struct restore_writer *writer,
                                   .log_start_checkpoint = -1,
                                   .cleaner_checkpoint = restored_cleaned_offset(history),
                                   .leader_epoch = writer->files->leader_epoch};
+    struct log_config config = offline_log_config;
     enum pst_status status, closed;
     struct log *log;
 
-    status = log_open(&writer->env, NULL, &opening, &offline_log_config, &log, ret_text);
+    config.is_durable = false; /* the restore reads what it appends, and syncs once at the end */
+    status = log_open(&writer->env, NULL, &opening, &config, &log, ret_text);
     if (status != PST_OK)
         return status;
     status = complete_restored_log(writer, history, log);

@@ -1,4 +1,4 @@
-"""With flush.messages=1, no batch is acknowledged whose sync fails. There is a case for each way to the log that produce.c lists."""
+"""No batch is acknowledged whose sync fails. There is a case for each way to the log that produce.c lists."""
 import contextlib
 from pathlib import Path
 
@@ -59,7 +59,7 @@ def marked(values, **more):
 def running(name, topic_settings=None):
     broker = SyncingBroker(name).start()
     try:
-        create(broker.client(), "t", {"flush.messages": "1", "retention.ms": "-1", **(topic_settings or {})})
+        create(broker.client(), "t", {"retention.ms": "-1", **(topic_settings or {})})
         assert broker.client().produce("t", batch([VALUE])) == (0, 0)
         yield broker
     finally:

@@ -6,12 +6,15 @@
 #include "protocol/mirror_setting.h"
 
 /* Sets `writer`, had_source and `refusal`, and turns off a copy's retention, because its start follows the
- * source's. The caller has set is_closed. */
+ * source's. No producer waits for a copy, and the mirror fetches again what a power loss takes, so it is not
+ * durable until its promotion. The caller has set is_closed and is_durable. */
 static inline void topic_writer_resolve(enum mirror_stage stage, struct log_config *config)
 {
     config->writer = stage == MIRROR_STAGE_COPYING     ? LOG_WRITER_SOURCE
                      : stage == MIRROR_STAGE_PROMOTING ? LOG_WRITER_HANDOVER
                                                        : LOG_WRITER_CLIENTS;
+    if (config->writer == LOG_WRITER_SOURCE)
+        config->is_durable = false;
     config->had_source = stage == MIRROR_STAGE_PROMOTED;
     if (mirror_stage_is_copy(stage))
         config->retention_ms = config->retention_bytes = -1;
