@@ -29,6 +29,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define SECTOR_BYTES 512
+
 /* The state of a scan through segments. */
 struct scan {
     struct log *log;
@@ -52,6 +54,18 @@ struct scan {
     size_t batch_capacity;
     bool old_magic;
 };
+
+/* A power cut can leave three signs of batches that were never synced: the batches after a torn page, the
+ * name of the last segment, and the start of the last leader epoch. A durable log has shown those batches to
+ * nobody, so it has lost nothing with them. The other offsets on record never pass a sync, and still count.
+ */
+static bool ignores_unsynced_signs(const struct scan *scan)
+{
+    const struct log_opening *opening = scan->opening;
+
+    return log_flush_messages(&scan->log->config) == 1 && !opening->clean && !opening->has_exact_end &&
+           !opening->has_all_writes;
+}
 
 static enum pst_status replay_producer(struct scan *scan, const struct record_batch_info *info)
 {
@@ -209,6 +223,20 @@ static bool may_have_missed_batches(const struct log *log, unsigned index)
     return false;
 }
 
+/* If a batch begins at the very end of a sector that was not written, it has only a few zeros. Returns
+ * whether zeros stand in place of the base offset of the batch at which the scan has stopped. */
+static bool lacks_base_offset(const struct scan *scan)
+{
+    static const be64_t zeros;
+    size_t length = min_size(sizeof zeros, (size_t)(SECTOR_BYTES - scan->position % SECTOR_BYTES));
+    be64_t expected, found;
+
+    store_be64(&expected, (uint64_t)scan->next_offset);
+    return memcmp(&expected, &zeros, length) != 0 &&
+           segment_read(scan->segment, &found, length, scan->position) == PST_OK &&
+           memcmp(&found, &zeros, length) == 0;
+}
+
 /* Sets aside the batches after the bad bytes at which the scan of segment `index` has stopped, and the later
  * segments, if there is no other copy. A failure is only logged. */
 static void save_tail(struct scan *scan, unsigned index)
@@ -226,7 +254,7 @@ static void save_tail(struct scan *scan, unsigned index)
     save.position = segment_find_later_batch(segment, position + 1, scan->next_offset, &first);
     if (save.position >= 0) {
         save.from_offset = first.base_offset;
-        if (!segment_may_be_unfinished(segment, position, save.position))
+        if (!segment_may_be_unfinished(segment, position, save.position) && !lacks_base_offset(scan))
             save.kind = SET_ASIDE_COMMITTED;
     } else if (index + 1 < log->segment_count) {
         save.position = segment->size_bytes;
@@ -237,7 +265,8 @@ static void save_tail(struct scan *scan, unsigned index)
     save.end_offset = end_of_saved_tail(&save);
     if (may_have_missed_batches(log, index)) /* the log fails to open, and keeps its tail */
         return;
-    scan->named_offset = max_i64(scan->named_offset, save.end_offset);
+    if (save.kind == SET_ASIDE_COMMITTED || !ignores_unsynced_signs(scan))
+        scan->named_offset = max_i64(scan->named_offset, save.end_offset);
     status = truncation_save_write(&save);
     if (status != PST_OK)
         LOG_WARN("log.recovery.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
@@ -717,6 +746,10 @@ static enum pst_status settle_epochs(struct scan *scan, int64_t start)
     scan->trusted &= !log->epochs_unsaved;
     scan->trusted &=
         !epoch_cache_truncate_from_start(log->epochs, log->remote.start >= 0 ? log->remote.start : start);
+    /* After a kill, the next start would take the dropped epoch for a sign of a loss. */
+    if (status == PST_OK && ignores_unsynced_signs(scan) &&
+        epoch_cache_latest(log->epochs) < scan->stored_epoch && log_save_epochs(log) == PST_IO)
+        status = PST_IO;
     return status;
 }
 
@@ -777,7 +810,9 @@ static int64_t highest_named_offset(const struct scan *scan)
     /* After a clean stop, the checkpoints say whether a lost segment or an epoch had any record. */
     if (!scan->opening->clean && named < INT64_MAX)
         named++;
-    if (log->segment_count > 0)
+    if (log->segment_count > 0 && ignores_unsynced_signs(scan))
+        epoch_start = 0;
+    else if (log->segment_count > 0)
         named = max_i64(named, log_active(log)->base_offset);
     else if (count > 0 && !scan->opening->clean && epoch_start < INT64_MAX)
         epoch_start++; /* a log that restarts clears its epochs before it removes its segments */

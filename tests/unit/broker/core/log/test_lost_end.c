@@ -5,9 +5,12 @@
 #include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
+#include <glob.h>
+#include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -278,6 +281,168 @@ static void records_do_not_stay_above_the_recovery_point_for_long(void **state)
     }
 }
 
+/* ---- what a power cut leaves of a durable log's unsynced batches ---- */
+
+static void leave_zeros_before_batches(void)
+{
+    size_t length;
+    char *bytes = file_get(segment_path(), &length);
+
+    memset(bytes + 2 * batch_bytes, 0, batch_bytes);
+    leave_segment(bytes, length);
+    free(bytes);
+}
+
+static void leave_name_of_next_segment(void)
+{
+    keep_batches(2);
+    file_put(path_in(fixture.path, "00000000000000000015.log"), "", 0);
+}
+
+static void leave_start_of_next_epoch(void)
+{
+    static const char epochs[] = "0\n2\n0 0\n1 15\n";
+
+    keep_batches(2);
+    file_put(path_in(fixture.path, "leader-epoch-checkpoint"), epochs, sizeof epochs - 1);
+}
+
+static bool has_set_aside(const char *kind)
+{
+    char pattern[300];
+    glob_t found = {0};
+    bool has_folder;
+
+    snprintf(pattern, sizeof pattern, "%s.aside-%s*", fixture.path, kind);
+    has_folder = glob(pattern, 0, NULL, &found) == 0;
+    globfree(&found);
+    return has_folder;
+}
+
+/* `leave` keeps two batches, and a sign that the log has reached END. */
+static void expect_sign_to_count_unless_durable(void (*leave)(void))
+{
+    static const struct {
+        struct log_opening opening;
+        bool is_durable;
+        int64_t reached_offset;
+    } cases[] = {{{0}, false, END},
+                 {{.has_all_writes = true}, true, END},
+                 {{.has_exact_end = true}, true, END},
+                 {{.high_watermark_checkpoint = 9}, true, 9},
+                 {{.recovery_point = 9}, true, 9},
+                 {{.recovery_point = 3, .high_watermark_checkpoint = 6}, true, 6}};
+    size_t length;
+    char *bytes = file_get(segment_path(), &length);
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        leave_segment(bytes, length);
+        leave();
+        fixture.config.is_durable = cases[i].is_durable;
+        open_with(cases[i].opening);
+        assert_int_equal(log_offsets(fixture.log).end, 6);
+        assert_int_equal(log_reached_offset(fixture.log), cases[i].reached_offset);
+        assert_int_equal(log_is_short(fixture.log), cases[i].reached_offset > 6);
+    }
+    free(bytes);
+}
+
+/* The next start knows that the machine has kept its power, and would believe any sign that is left. */
+static void expect_whole_log_after_kill(void)
+{
+    char copy[300];
+
+    snprintf(copy, sizeof copy, "%s/copy-0", fixture.root);
+    log_fixture_crash_copy(&fixture, copy);
+    log_fixture_close(&fixture);
+    temp_dir_remove(strdup(fixture.path));
+    assert_int_equal(rename(copy, fixture.path), 0);
+    open_with((struct log_opening){.has_all_writes = true});
+    assert_int_equal(log_fixture_append(&fixture, &plain), 6);
+}
+
+static void a_durable_log_ends_at_a_torn_page(void **state)
+{
+    (void)state;
+    expect_sign_to_count_unless_durable(leave_zeros_before_batches);
+    assert_true(has_set_aside("uncertain") && !has_set_aside("committed"));
+    expect_whole_log_after_kill();
+}
+
+static void a_durable_log_ends_before_the_name_of_an_unsynced_segment(void **state)
+{
+    (void)state;
+    expect_sign_to_count_unless_durable(leave_name_of_next_segment);
+    expect_whole_log_after_kill();
+}
+
+static void a_durable_log_ends_before_the_start_of_an_unsynced_epoch(void **state)
+{
+    (void)state;
+    expect_sign_to_count_unless_durable(leave_start_of_next_epoch);
+    expect_whole_log_after_kill();
+}
+
+static void a_durable_log_reports_bad_bytes_that_no_torn_page_explains(void **state)
+{
+    fixture.config.is_durable = true;
+    after_a_power_loss_the_batches_behind_a_bad_one_count_as_lost(state);
+    assert_true(has_set_aside("committed"));
+}
+
+static void a_durable_log_believes_a_snapshot(void **state)
+{
+    fixture.config.is_durable = true;
+    a_snapshot_does_so_too(state);
+}
+
+/* Returns three batches from `offset` on. The first ends `left` bytes before the end of a sector. */
+static char *make_batches_around_sector(int64_t offset, uint32_t left, size_t *ret_length)
+{
+    struct batch_spec spec = {.count = 1, .value_bytes = 300, .timestamp_ms = FIXTURE_NOW_MS};
+    char *bytes = malloc(4096);
+    uint32_t size_bytes;
+
+    free(batch_make(&spec, &size_bytes));
+    spec.value_bytes += 512 - left - size_bytes;
+    *ret_length = 0;
+    for (int i = 0; i < 3; i++) {
+        uint8_t *batch = batch_make(&spec, &size_bytes);
+
+        assert_int_equal(size_bytes, 512 - left);
+        record_batch_set_offsets(batch, offset + i, 0);
+        memcpy(bytes + *ret_length, batch, size_bytes);
+        *ret_length += size_bytes;
+        free(batch);
+    }
+    return bytes;
+}
+
+/* A base offset begins with zeros anyway, so they explain nothing if the batch is bad elsewhere. */
+static void a_torn_sector_may_hold_only_a_few_bytes_of_a_batch(void **state)
+{
+    const int64_t offset = 70000;
+    char name[32];
+
+    (void)state;
+    fixture.config.is_durable = true;
+    snprintf(name, sizeof name, "%020" PRId64 ".log", offset);
+    for (uint32_t left = 1; left <= 16; left++) {
+        size_t length;
+        char *bytes = make_batches_around_sector(offset, left, &length);
+        bool is_torn = left > 5;
+
+        memset(bytes + 512 - left, 0, left);
+        bytes[700] ^= !is_torn;
+        leave_segment(bytes, length);
+        assert_int_equal(rename(segment_path(), path_in(fixture.path, name)), 0);
+        open_with((struct log_opening){.log_start_checkpoint = offset});
+        assert_int_equal(log_offsets(fixture.log).end, offset + 1);
+        assert_int_equal(log_is_short(fixture.log), !is_torn);
+        free(bytes);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, write_batches, free_fixture)
 
 int main(void)
@@ -294,6 +459,12 @@ int main(void)
         TEST(a_batch_inside_an_unfinished_one_is_not_served),
         TEST(aborted_records_do_not_outlive_their_damaged_marker),
         TEST(records_do_not_stay_above_the_recovery_point_for_long),
+        TEST(a_durable_log_ends_at_a_torn_page),
+        TEST(a_durable_log_ends_before_the_name_of_an_unsynced_segment),
+        TEST(a_durable_log_ends_before_the_start_of_an_unsynced_epoch),
+        TEST(a_durable_log_reports_bad_bytes_that_no_torn_page_explains),
+        TEST(a_durable_log_believes_a_snapshot),
+        TEST(a_torn_sector_may_hold_only_a_few_bytes_of_a_batch),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
