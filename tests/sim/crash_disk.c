@@ -57,6 +57,9 @@ static struct {
     unsigned change_count;
 } disk;
 
+/* Every directory's name leads here. It is empty, and has no descriptor. */
+static struct inode folder = {.fd = -1};
+
 static void step(void)
 {
     if (disk.step != NULL)
@@ -108,20 +111,17 @@ static void set_name(struct name *names, unsigned *count, const char *path, stru
     names[(*count)++] = (struct name){copy_of(path), inode};
 }
 
-static void rename_directory(struct name *names, unsigned count, const struct change *change)
+/* Changes a path that lies below the renamed directory. */
+static void follow_rename(char **path, const struct change *rename)
 {
-    size_t length = strlen(change->path);
+    size_t length = strlen(rename->path);
+    char *old = *path;
 
-    for (unsigned i = 0; i < count; i++) {
-        char *path;
-
-        if (strncmp(names[i].path, change->path, length) != 0 || names[i].path[length] != '/')
-            continue;
-        if (asprintf(&path, "%s%s", change->to, names[i].path + length) < 0)
-            err(1, "asprintf");
-        free(names[i].path);
-        names[i].path = path;
-    }
+    if (old == NULL || strncmp(old, rename->path, length) != 0 || old[length] != '/')
+        return;
+    if (asprintf(path, "%s%s", rename->to, old + length) < 0)
+        err(1, "asprintf");
+    free(old);
 }
 
 static void apply(struct name *names, unsigned *count, const struct change *change)
@@ -134,10 +134,10 @@ static void apply(struct name *names, unsigned *count, const struct change *chan
         remove_name(names, count, change->path);
     } else {
         from = find_name(names, *count, change->path);
-        if (from == *count) {
-            rename_directory(names, *count, change);
+        for (unsigned i = 0; i < *count; i++)
+            follow_rename(&names[i].path, change);
+        if (from == *count)
             return;
-        }
         set_name(names, count, change->to, names[from].inode);
         remove_name(names, count, change->path);
     }
@@ -171,10 +171,35 @@ static void sync_names(const char *dir)
             continue;
         }
         apply(disk.names, &disk.name_count, change);
+        for (unsigned earlier = 0; earlier < left && change->to != NULL; earlier++) {
+            follow_rename(&disk.changes[earlier].path, change);
+            follow_rename(&disk.changes[earlier].to, change);
+        }
         free(change->path);
         free(change->to);
     }
     disk.change_count = left;
+}
+
+/* Makes the rename or removal durable that has given or freed a directory's name. */
+static void settle_name_of(const char *dir)
+{
+    for (const struct change *change = disk.changes; change < disk.changes + disk.change_count; change++) {
+        const char *slash = strrchr(dir, '/');
+        char parent[1024];
+
+        if (strcmp(change->path, dir) != 0 && (change->to == NULL || strcmp(change->to, dir) != 0))
+            continue;
+        snprintf(parent, sizeof parent, "%.*s", slash == NULL ? 0 : (int)(slash - dir), dir);
+        sync_names(parent);
+        return;
+    }
+}
+
+static void sync_folder(const char *dir)
+{
+    settle_name_of(dir);
+    sync_names(dir);
 }
 
 /* ---- files ---- */
@@ -282,7 +307,8 @@ static void read_synced(struct inode *inode, int fd, size_t size, size_t at)
 
 static void sync_file(struct inode *inode)
 {
-    read_synced(inode, inode->fd, size_of(inode->fd), 0);
+    if (inode != &folder)
+        read_synced(inode, inode->fd, size_of(inode->fd), 0);
 }
 
 static int sync_any(int fd)
@@ -305,7 +331,7 @@ static int sync_any(int fd)
     if (strcmp(path, disk.root) == 0)
         sync_names("");
     else if (inside(path) != NULL)
-        sync_names(inside(path));
+        sync_folder(inside(path));
     return 0;
 }
 
@@ -390,6 +416,28 @@ static int crash_unlink(const char *path)
     return result;
 }
 
+static int crash_mkdir(const char *path, mode_t mode)
+{
+    int result = mkdir(path, mode);
+
+    if (result == 0 && inside(path) != NULL) {
+        settle_name_of(inside(path));
+        set_name(disk.names, &disk.name_count, inside(path), &folder);
+    }
+    return result;
+}
+
+static int crash_rmdir(const char *path)
+{
+    int result = rmdir(path);
+
+    if (result == 0 && inside(path) != NULL) {
+        sync_folder(inside(path));
+        note_change(inside(path), NULL, NULL);
+    }
+    return result;
+}
+
 static int nothing_to_sync(int fd)
 {
     (void)fd;
@@ -430,8 +478,8 @@ const struct file_ops crash_files = {
     .rename = crash_rename,
     .link = crash_link,
     .unlink = crash_unlink,
-    .mkdir = mkdir,
-    .rmdir = rmdir,
+    .mkdir = crash_mkdir,
+    .rmdir = crash_rmdir,
     .map = plain_map,
     .unmap = munmap,
     .populate = plain_populate,
@@ -554,6 +602,16 @@ static void empty(const char *path)
         closedir(dir);
 }
 
+/* Creates the directories that lead to `path`, from byte `from` on. */
+static void make_parents(char *path, size_t from)
+{
+    for (char *slash = strchr(path + from, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        mkdir(path, 0755);
+        *slash = '/';
+    }
+}
+
 void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice)
 {
     crash_disk_watched_image(to, kind, dice, NULL);
@@ -575,18 +633,18 @@ void crash_disk_watched_image(const char *to, enum crash_kind kind, struct dice 
     for (unsigned i = 0; i < changes; i++)
         apply(names, &count, &disk.changes[i]);
     while (count > 0) {
+        const struct name *name = &names[--count];
         char path[1024];
-        char *slash;
 
-        snprintf(path, sizeof path, "%s/%s", to, names[count - 1].path);
-        slash = strrchr(path, '/');
-        *slash = '\0';
-        mkdir(path, 0755);
-        *slash = '/';
-        write_file(path, names[count - 1].inode, content, dice);
-        if (written != NULL)
-            written(names[count - 1].path, path, names[count - 1].inode->fd);
-        free(names[--count].path);
+        snprintf(path, sizeof path, "%s/%s", to, name->path);
+        make_parents(path, strlen(to) + 1);
+        if (name->inode == &folder)
+            mkdir(path, 0755);
+        else
+            write_file(path, name->inode, content, dice);
+        if (written != NULL && name->inode != &folder)
+            written(name->path, path, name->inode->fd);
+        free(name->path);
     }
 }
 
@@ -613,6 +671,8 @@ static void adopt(const char *path)
 
     if (dir == NULL)
         err(1, "%s", path);
+    if (inside(path) != NULL)
+        set_name(disk.names, &disk.name_count, inside(path), &folder);
     while ((entry = readdir(dir)) != NULL) {
         char inner[1024];
 

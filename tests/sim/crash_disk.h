@@ -6,8 +6,9 @@
  * - names: the changes in their order, up to some point
  * - contents: the synced bytes, the newest bytes, or for each 4 KB page either version or a torn mix
  * - lengths: old, new or in between
- * Stores into mappings count as writes. Directories are durable once created, but their renames are changes
- * of names like any other.
+ * Stores into mappings count as writes. Directories are durable once created, but their renames and removals
+ * are changes of names like any other. As on ext4 and XFS, such a change is durable before anything that
+ * depends on it.
  *
  * There is one disk and one thread. An internal failure ends the program. */
 #ifndef PENSTOCK_TESTS_SIM_CRASH_DISK_H

@@ -342,7 +342,7 @@ static void remove_saved(struct follower *run)
         assert_int_equal(crash_files.unlink(files.gl_pathv[i]), 0);
     for (size_t i = 0; i < folders.gl_pathc; i++) {
         assert_int_equal(file_sync_dir(&crash_files, folders.gl_pathv[i]), PST_OK);
-        assert_int_equal(rmdir(folders.gl_pathv[i]), 0);
+        assert_int_equal(crash_files.rmdir(folders.gl_pathv[i]), 0);
     }
     globfree(&files);
     globfree(&folders);

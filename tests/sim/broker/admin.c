@@ -5,9 +5,11 @@
 #include "common/text/disk_limit.h"
 #include "tests/sim/broker/disk.h"
 #include "tests/sim/broker/ledger.h"
+#include "tests/sim/broker/life.h"
 #include "tests/sim/broker/readers.h"
 #include "tests/sim/broker/scheduler.h"
 
+#include "msg/alter_replica_log_dirs.h"
 #include "msg/create_topics.h"
 #include "msg/delete_records.h"
 #include "msg/describe_configs.h"
@@ -220,6 +222,29 @@ bool change_disk_limit(struct client *client)
     for (client->topic = 0; client->topic < TOPICS; client->topic++)
         read_newest(client);
     return dice_hit(&client->dice, 2) || alter(client, RESOURCE_BROKER, "", SETTING_DISK_LIMIT, -1);
+}
+
+bool move_log(struct client *client)
+{
+    const char *const names[] = {topic_names[client->topic], topic_names[client->topic], "__consumer_offsets",
+                                 "__transaction_state"};
+    struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic = {
+        .name = str_of(PICK(&client->dice, names)), .partitions = &(int32_t){0}, .partitions_count = 1};
+    unsigned index = dice_roll(&client->dice, 2);
+    struct alter_replica_log_dirs_request_alter_replica_log_dir dir = {
+        .path = str_of(arena_printf(client->arena, "%s/%u", run->root, index)),
+        .topics = &topic,
+        .topics_count = 1};
+    struct alter_replica_log_dirs_request request = {.dirs = &dir, .dirs_count = 1};
+    struct alter_replica_log_dirs_response response;
+
+    if (run->dir_count == 1)
+        return false;
+    trace("move %s to directory %u", topic.name.at, index);
+    if (dice_hit(&client->dice, 4))
+        life_cut_power_before(1 + dice_roll(&client->dice, 150), &client->dice);
+    return ask(client, API_ALTER_REPLICA_LOG_DIRS, 2, &request, &response) &&
+           succeeded("AlterReplicaLogDirs", response.results->partitions->error_code);
 }
 
 bool delete_records(struct client *client)

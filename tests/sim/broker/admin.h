@@ -11,6 +11,8 @@ bool pause_or_resume_cleanup(struct client *client);
 /* Sets a disk limit below the size of the records, checks what it deletes, and may remove it again. */
 bool change_disk_limit(struct client *client);
 bool delete_records(struct client *client);
+/* Starts to move the topic, or a coordinator's, if the broker has two directories. */
+bool move_log(struct client *client);
 
 /* These three are for topics whose settings the model does not follow. A NULL key ends the list. */
 struct fixed_config {

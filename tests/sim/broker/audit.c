@@ -7,6 +7,7 @@
 #include "tests/sim/broker/queue_clients.h"
 #include "tests/sim/broker/readers.h"
 #include "tests/sim/broker/reminders.h"
+#include "tests/sim/broker/scratch.h"
 #include "tests/sim/broker/transactions.h"
 
 static void insist_on_each_topic(struct client *client, bool (*action)(struct client *client),
@@ -25,7 +26,7 @@ static bool are_topics_online(struct client *client)
             !fetch_batches(client, topic_names[topic], &(struct fetched){.bytes_max = 1}))
             return false;
     }
-    return true;
+    return read_scratch_topic(client);
 }
 
 void audit_after_start(void)
@@ -40,6 +41,7 @@ void audit_after_start(void)
     }
     insist(&client, losses_read, "list the losses");
     insist_on_each_topic(&client, read_after_start, "read");
+    insist(&client, read_scratch_topic, "read " SCRATCH_TOPIC);
     insist(&client, losses_dismiss, "dismiss the losses");
     arena_free(client.arena);
 }
@@ -56,6 +58,7 @@ void audit_at_end(void)
         insist(&client, transact_and_commit, "commit a transaction");
     drain_queue(&client);
     collect_reminders(&client);
+    insist(&client, read_scratch_topic, "read " SCRATCH_TOPIC);
     insist(&client, read_commits, "read the committed offsets");
     insist(&client, commit_offset, "commit an offset");
     insist_on_each_topic(&client, read_at_rest, "see the transactions and the retention end in");

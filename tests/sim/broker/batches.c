@@ -1,5 +1,6 @@
 #include "tests/sim/broker/batches.h"
 
+#include "broker/core/log/lost_end.h"
 #include "common/bug.h"
 #include "common/minmax.h"
 #include "protocol/ops/scheduled/headers.h"
@@ -219,6 +220,8 @@ bool fetch_batches(struct client *client, const char *name, struct fetched *fetc
         return move_to_start(client, name, fetched) && fetch_batches(client, name, fetched);
     if (!succeeded("Fetch", data->error_code))
         return false;
+    if (run->syncs_everything && data->high_watermark >= LOG_GAP_MIN_OFFSETS)
+        finding("gap", "%s is synced, but goes on at offset %" PRId64, name, data->high_watermark);
     fetched->start = data->log_start_offset;
     fetched->stable_end = data->last_stable_offset;
     fetched->end = data->high_watermark;

@@ -9,6 +9,7 @@
 #include "tests/sim/broker/jobs.h"
 #include "tests/sim/broker/machine.h"
 #include "tests/sim/broker/power_cut.h"
+#include "tests/sim/broker/producers.h"
 #include "tests/sim/broker/reminders.h"
 #include "tests/sim/broker/scheduler.h"
 #include "tests/sim/broker/server.h"
@@ -31,10 +32,11 @@ static struct {
 } * progress;
 LASTING(progress)
 
-static const char *root;
 static int synced_fd; /* tells the next life which bytes are not durable yet */
 static enum ending planned_crash;
 static unsigned operations_left, steps_left; /* until that crash; 0 if it does not depend on them */
+
+static bool are_crashes_held;
 
 static _Noreturn void end_life(enum ending ending)
 {
@@ -45,11 +47,12 @@ static _Noreturn void end_life(enum ending ending)
     run->events[events[ending]]++;
     run->chance = dice_of(progress->next_seed++);
     if (ending == ENDING_POWER_CUT) {
-        reminders_before_power_cut(root);
-        power_cut(root);
+        reminders_before_power_cut(run->root);
+        producers_before_power_cut();
+        power_cut(run->root);
     } else if (!run->is_complete) {
         crash_disk_save_synced(synced_fd);
-        stored_logs_read(root, false);
+        stored_logs_read(run->root, false);
     }
     ledger_end_life(ending);
     commits_end_life(ending);
@@ -66,7 +69,7 @@ static _Noreturn void end_life(enum ending ending)
 static void crash_if_due(void *arg)
 {
     (void)arg;
-    if (operations_left > 0 && --operations_left == 0)
+    if (!are_crashes_held && operations_left > 0 && --operations_left == 0)
         end_life(planned_crash);
 }
 
@@ -104,6 +107,11 @@ void life_cut_power_before(unsigned operation, struct dice *dice)
         end_life(ENDING_POWER_CUT);
 }
 
+void life_hold_crashes(bool are_held)
+{
+    are_crashes_held = are_held;
+}
+
 static void sometimes_plan_crash(struct dice *dice)
 {
     if (dice_hit(dice, 6))
@@ -126,10 +134,10 @@ static _Noreturn void live(const struct history *history)
     run->chance = dice_of(progress->next_seed++);
     scheduler_begin();
     machine_begin();
-    disk_begin(root, crash_if_due);
+    disk_begin(run->root, crash_if_due);
     crash_disk_load_synced(synced_fd);
     sometimes_plan_crash(&run->chance);
-    server_start(root);
+    server_start();
     operations_left = steps_left = 0;
     audit_after_start();
     while (progress->next_step < history->count)
@@ -163,18 +171,20 @@ bool history_run(const struct history *history, const struct run_options *option
 {
     run_reset();
     run->seed = history->seed;
-    run->syncs_everything = history->seed % 2 == 1;
+    run->is_durable = history->seed % 4 != 0;
+    run->syncs_everything = run->is_durable || history->seed % 32 == 28;
+    run->dir_count = history->seed % 4 == 3 ? 2 : 1;
     run->is_verbose = options->is_verbose;
     run->reports_known = options->reports_known;
     progress->next_seed = dice_of(history->seed).state;
     setting_requested(0, SETTING_PAUSED, false);
-    root = options->root;
+    run->root = options->root;
     run->unsynced_since_us = now_us();
     synced_fd = memfd_create("synced", 0);
-    BUG_ON(synced_fd < 0 || mkdir(root, 0755) != 0);
+    BUG_ON(synced_fd < 0 || mkdir(run->root, 0755) != 0);
     while (!run->is_complete && run->finding_kind[0] == '\0')
         run_life(history);
     close(synced_fd);
-    temp_dir_remove(strdup(root));
+    temp_dir_remove(strdup(run->root));
     return run->finding_kind[0] == '\0';
 }

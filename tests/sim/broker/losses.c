@@ -3,11 +3,18 @@
 #include "protocol/ops/losses.h"
 #include "tests/sim/broker/disk.h"
 #include "tests/sim/broker/power_cut.h"
+#include "tests/sim/broker/scratch.h"
 #include "tests/sim/broker/settings.h"
 
 #include <inttypes.h>
 
 static struct cluster_losses report;
+
+static bool is_partition_synced(struct str partition)
+{
+    return run->syncs_everything || str_starts_with(partition, topic_names[TOPIC_SYNCED]) ||
+           str_starts_with(partition, SCRATCH_TOPIC);
+}
 
 bool losses_read(struct client *client)
 {
@@ -18,6 +25,9 @@ bool losses_read(struct client *client)
         const struct describe_log_dirs_response_loss *loss = report.at[i].facts;
         bool is_of_share_state = str_starts_with(loss->cause, "share");
 
+        if (is_partition_synced(loss->partition))
+            finding("false loss", "the broker reports %.*s for %.*s, which is synced",
+                    STR_FORMAT(loss->cause), STR_FORMAT(loss->partition));
         if (is_of_share_state ? !power_cut_has_ever_hit(STR_LITERAL("__share_group_state-0"))
                               : !power_cut_has_hit(loss->partition))
             finding("false loss", "the broker reports %.*s for %.*s, which has lost nothing",

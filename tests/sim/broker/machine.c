@@ -76,6 +76,20 @@ FILE *__wrap_fopen(const char *path, const char *mode)
     return fmemopen(boot_id, strlen(boot_id), "r");
 }
 
+static void judge_event(const char *event)
+{
+    static const char *const alarms[] = {"log.end.missing", "log.set_aside.committed", "log.damaged"};
+
+    if (strcmp(event, "journal.damaged") == 0)
+        finding("false alarm", "the broker logs %s", event);
+    for (size_t i = 0; i < COUNT_OF(alarms) && run->syncs_everything; i++) {
+        if (strcmp(event, alarms[i]) == 0)
+            finding("false alarm", "the broker syncs everything, but logs %s", event);
+    }
+    run->events[EVENT_torn_pages] += run->is_durable && strcmp(event, "log.set_aside") == 0;
+    run->events[EVENT_logs_moved] += strcmp(event, "partition.moved") == 0;
+}
+
 /* Only the event's name enters the digest, because its text may have a path or a port. */
 PRINTF_LIKE(4, 5)
 void __wrap_logger_event(struct logger_site *site, enum logger_level level, const char *event,
@@ -86,13 +100,14 @@ void __wrap_logger_event(struct logger_site *site, enum logger_level level, cons
     (void)site;
     (void)level;
     run_digest(str_hash(str_of(event)));
-    if (!run->is_verbose)
-        return;
-    printf("%.6f     %s ", (double)run->clock.now_us / SECOND, event);
-    va_start(arguments, format);
-    vprintf(format, arguments);
-    va_end(arguments);
-    putchar('\n');
+    if (run->is_verbose) {
+        printf("%.6f     %s ", (double)run->clock.now_us / SECOND, event);
+        va_start(arguments, format);
+        vprintf(format, arguments);
+        va_end(arguments);
+        putchar('\n');
+    }
+    judge_event(event);
 }
 
 uint64_t __wrap_memory_size_bytes(void)

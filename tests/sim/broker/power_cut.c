@@ -9,7 +9,6 @@
 
 #include <fcntl.h>
 #include <ftw.h>
-#include <glob.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,18 +57,6 @@ static void note_hit_partitions(void)
     }
 }
 
-/* An image has only the folders that have files. */
-static void keep_empty_partitions(const char *root, const char *image)
-{
-    glob_t folders;
-
-    if (glob(path_in(root, "*-[0-9]"), 0, NULL, &folders) != 0)
-        return;
-    for (size_t i = 0; i < folders.gl_pathc; i++)
-        mkdir(path_in(image, folders.gl_pathv[i] + strlen(root) + 1), 0755);
-    globfree(&folders);
-}
-
 /* An image has holes in place of zeros, so the broker's reserves would hold no space. */
 static int fill_holes(const char *path, const struct stat *info, int type)
 {
@@ -100,7 +87,6 @@ void power_cut(const char *root)
 
     snprintf(image, sizeof image, "%s.image", root);
     crash_disk_watched_image(image, CRASH_POWER, &run->chance, stored_logs_note_image);
-    keep_empty_partitions(root, image);
     BUG_ON(ftw(image, fill_holes, 4) != 0);
     stored_logs_read(root, true);
     note_hit_partitions();

@@ -1,8 +1,16 @@
 #include "tests/sim/broker/producers.h"
 
+#include "common/bug.h"
 #include "tests/sim/broker/admin.h"
+#include "tests/sim/broker/life.h"
+#include "tests/sim/broker/scheduler.h"
 
 #include "msg/init_producer_id.h"
+
+#define BURST_CONNECTIONS 4
+#define BURST_BATCHES     2 /* on each connection */
+
+static unsigned large_batches_in_flight;
 
 static struct {
     struct idempotent_producer {
@@ -78,6 +86,54 @@ bool produce_in_txn(struct client *client, struct producer_session *session, str
 bool produce_plainly(struct client *client)
 {
     return create_topic(client) && produce_in_txn(client, NULL, NULL);
+}
+
+static void *send_large_batches(void *arg)
+{
+    struct client *client = arg;
+
+    scheduler_never_preempt(); /* like an actor */
+    for (unsigned i = 0; i < BURST_BATCHES; i++) {
+        struct sent_record *record;
+        struct outgoing_batch batch = {
+            .topic = topic_names[client->topic], .producer_id = -1, .epoch = -1, .sequence = -1, .count = 1};
+
+        scheduler_sleep(dice_roll(&client->dice, MS));
+        record = ledger_add_record(client->topic, NULL, &client->dice);
+        record->content.value_bytes = 2000 + (int)dice_roll(&client->dice, 6000);
+        batch.contents[0] = record->content;
+        large_batches_in_flight++;
+        send_batch(client, &batch);
+        large_batches_in_flight--;
+    }
+    return NULL;
+}
+
+bool produce_burst(struct client *client)
+{
+    struct client connections[BURST_CONNECTIONS];
+    pthread_t threads[BURST_CONNECTIONS];
+
+    if (!create_topic(client))
+        return false;
+    for (unsigned i = 0; i < BURST_CONNECTIONS; i++) {
+        client_init(&connections[i], i);
+        connections[i].dice = dice_of(client->dice.state + i);
+        connections[i].topic = client->topic;
+        BUG_ON(pthread_create(&threads[i], NULL, send_large_batches, &connections[i]) != 0);
+    }
+    if (dice_hit(&client->dice, 2))
+        life_cut_power_before(3 + dice_roll(&client->dice, 10), &client->dice);
+    for (unsigned i = 0; i < BURST_CONNECTIONS; i++) {
+        pthread_join(threads[i], NULL);
+        arena_free(connections[i].arena);
+    }
+    return true;
+}
+
+void producers_before_power_cut(void)
+{
+    run->events[EVENT_cuts_in_burst] += large_batches_in_flight > 1;
 }
 
 static bool send_last_batch(struct client *client, struct idempotent_producer *producer)

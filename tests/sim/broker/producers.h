@@ -19,6 +19,9 @@ struct producer_session {
 bool produce_plainly(struct client *client);
 /* First repeats its last batch if that has no response, and sometimes if it has one. */
 bool produce_idempotently(struct client *client);
+/* Sends large batches on several connections at once, and may cut the power while they are in flight. */
+bool produce_burst(struct client *client);
+void producers_before_power_cut(void);
 
 /* ---- for transactions.c ---- */
 

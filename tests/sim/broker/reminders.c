@@ -153,7 +153,7 @@ void reminders_before_power_cut(const char *root)
     int64_t first_base;
     glob_t segments;
 
-    if (glob(path_in(root, DELAY_TOPIC "-0/*.log"), 0, NULL, &segments) != 0)
+    if (glob(path_in(root, "*/" DELAY_TOPIC "-0/*.log"), 0, NULL, &segments) != 0)
         return;
     first_base = strtoll(strrchr(segments.gl_pathv[0], '/') + 1, NULL, 10);
     globfree(&segments);

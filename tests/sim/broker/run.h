@@ -34,6 +34,7 @@ enum ending { ENDING_STOP, ENDING_KILL, ENDING_POWER_CUT };
     X(lost_in_power_cut) \
     X(losses_reported) X(commits_read) X(jobs_accepted) X(jobs_delayed) X(jobs_retried) X(dead_letters) \
     X(jobs_taken) X(purges) X(reminders_moved) X(cuts_after_copy) X(cuts_after_move) \
+    X(cuts_in_burst) X(torn_pages) X(topics_deleted) X(truncations) X(logs_moved) \
     X(writes_without_space) X(stops) X(kills) X(power_cuts)
 /* clang-format on */
 #define EVENT_ID(name) EVENT_##name,
@@ -46,7 +47,10 @@ extern struct run {
     uint64_t seed;
     struct manual_clock clock;
     struct dice chance;    /* for threads and the disk; each step seeds it again, which helps shrinking */
-    bool syncs_everything; /* log.flush.interval.messages=1 */
+    bool is_durable;       /* penstock.log.durable */
+    bool syncs_everything; /* that, or log.flush.interval.messages=1 */
+    unsigned dir_count;    /* the log directories are ROOT/0 and so on */
+    const char *root;
     bool is_verbose;
     bool reports_known; /* a known finding ends the history like any other */
     bool is_complete;

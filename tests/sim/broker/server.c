@@ -1,11 +1,16 @@
 #include "tests/sim/broker/server.h"
 
 #include "broker/broker.h"
+#include "broker/broker_internal.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "common/bug.h"
 #include "common/minmax.h"
 #include "tests/sim/broker/admin.h"
 #include "tests/sim/broker/disk.h"
 #include "tests/sim/broker/scheduler.h"
+
+#include <limits.h>
+#include <stdio.h>
 
 static const char *const fixed_options[][2] = {
     {"node.id", "1"},
@@ -57,20 +62,32 @@ static void *tick_until_stop(void *arg)
     return arg;
 }
 
-void server_start(const char *root)
+void server_start(void)
 {
+    char dirs[2 * PATH_MAX];
+
     buf_init(&messages, 1 << 16);
     BUG_ON(options_init(&options) != PST_OK);
     for (size_t i = 0; i < COUNT_OF(fixed_options); i++)
         set_option(fixed_options[i][0], fixed_options[i][1]);
-    set_option("log.dirs", root);
-    set_option("log.flush.interval.messages", run->syncs_everything ? "1" : NULL);
+    if (run->dir_count == 1)
+        snprintf(dirs, sizeof dirs, "%s/0", run->root);
+    else
+        snprintf(dirs, sizeof dirs, "%s/0,%s/1", run->root, run->root);
+    set_option("log.dirs", dirs);
+    set_option("penstock.log.durable", run->is_durable ? NULL : "false");
+    set_option("log.flush.interval.messages", run->syncs_everything && !run->is_durable ? "1" : NULL);
     set_option("log.cleanup.policy", edit_default_policy(&run->chance));
     set_option("penstock.log.append.mode", dice_hit(&run->chance, 8) ? "mmap" : NULL);
     if (broker_start(&options, &broker, &messages) != PST_OK)
         finding("no start", "%.*s", STR_FORMAT(buf_view(&messages)));
     pthread_create(&ticker, NULL, tick_until_stop, NULL);
     clients_connect(broker);
+}
+
+bool server_truncate(const char *topic, int64_t offset)
+{
+    return log_truncate(log_manager_find(broker->api.logs, str_of(topic), 0), offset) == PST_OK;
 }
 
 void server_stop(void)

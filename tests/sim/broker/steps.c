@@ -10,6 +10,7 @@
 #include "tests/sim/broker/readers.h"
 #include "tests/sim/broker/reminders.h"
 #include "tests/sim/broker/scheduler.h"
+#include "tests/sim/broker/scratch.h"
 #include "tests/sim/broker/transactions.h"
 
 #include <err.h>
@@ -42,6 +43,7 @@ static bool make_room(struct client *client)
 static const struct step_kind kinds[] = {
     {"produce", produce_plainly, ACTOR_PRODUCER, 2, 20},
     {"produce idempotently", produce_idempotently, ACTOR_PRODUCER, 2, 20},
+    {"produce a burst", produce_burst, ACTOR_PRODUCER, 2, 2},
     {"transact", transact, ACTOR_APPLICATION, 2, 24},
     {"read the newest records", read_newest, ACTOR_READER, 2, 24},
     {"read older records", read_older, ACTOR_READER, 2, 14},
@@ -56,6 +58,8 @@ static const struct step_kind kinds[] = {
     {"pause or resume the cleanup", pause_or_resume_cleanup, ACTOR_OPERATOR, 1, 2},
     {"change the disk limit", change_disk_limit, ACTOR_MACHINE, 1, 2},
     {"delete records", delete_records, ACTOR_OPERATOR, 1, 3},
+    {"rewrite a topic", rewrite_scratch_topic, ACTOR_MACHINE, 1, 2},
+    {"move a log", move_log, ACTOR_OPERATOR, 1, 4},
     {"let time pass", pass_time, ACTOR_MACHINE, 1, 14},
     {"fill the disk", fill_disk, ACTOR_MACHINE, 1, 1},
     {"make room on the disk", make_room, ACTOR_MACHINE, 1, 8},

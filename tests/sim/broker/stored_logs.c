@@ -53,7 +53,7 @@ void stored_logs_note_image(const char *name, const char *image_path, int newest
     if (suffix == NULL || strcmp(suffix, ".log") != 0 || strstr(name, "-0/") == NULL)
         return;
     BUG_ON(segment_count++ == COUNT_OF(segments));
-    snprintf(segment->name, sizeof segment->name, "%s", name);
+    snprintf(segment->name, sizeof segment->name, "%s", strchr(name, '/') + 1);
     snprintf(newest_path, sizeof newest_path, "/proc/self/fd/%d", newest_fd);
     segment->newest = bytes_in_file(newest_path);
     segment->image = bytes_in_file(image_path);
@@ -136,10 +136,10 @@ void stored_logs_read(const char *root, bool is_cut)
     glob_t files;
 
     qsort(segments, segment_count, sizeof *segments, compare_segment_names);
-    if (glob(path_in(root, "*-0/*.log"), 0, NULL, &files) != 0)
+    if (glob(path_in(root, "*/*-0/*.log"), 0, NULL, &files) != 0)
         return;
     for (size_t i = 0; i < files.gl_pathc; i++) {
-        const char *name = files.gl_pathv[i] + strlen(root) + 1;
+        const char *name = strchr(files.gl_pathv[i] + strlen(root) + 1, '/') + 1;
         struct str partition = str_of_bytes(name, strcspn(name, "/"));
 
         if (log == NULL || !str_equal_text(partition, log->partition))

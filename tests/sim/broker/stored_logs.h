@@ -2,7 +2,8 @@
  *
  * This reads the simulated disk, and uses nothing of the broker's recovery. A cut takes the first batch of a
  * log that it does not leave intact, and all later ones, because recovery ends the log there
- * (broker/core/log/FILES.md). The results last until the life's process ends. */
+ * (broker/core/log/FILES.md). The journal may still have such batches, so nothing here may excuse the loss of
+ * a record that was synced. The results last until the life's process ends. */
 #ifndef PENSTOCK_TESTS_SIM_BROKER_STORED_LOGS_H
 #define PENSTOCK_TESTS_SIM_BROKER_STORED_LOGS_H
 
