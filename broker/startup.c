@@ -209,6 +209,7 @@ static enum pst_status start_coordinators(struct broker *broker)
                                                    .write_offsets_marker = offset_write_marker};
     broker->marker_router.power_loss_ends = broker->power_loss.txn_ends;
     broker->marker_router.power_loss_end_count = broker->power_loss.txn_end_count;
+    broker->marker_router.may_lack_synced = broker->power_loss.may_lack_synced;
     marker_router_init(&broker->marker_router);
     add_partitions.txns = broker->api.txns;
     broker->api.add_partitions_manager = add_partitions_new(&add_partitions);
@@ -412,7 +413,7 @@ static enum pst_status load_logs(struct broker *broker)
     if (status == PST_OK)
         status = log_ends_finish_start(broker->log_env.files, home);
     if (has_loss)
-        power_loss_assume(loss, broker->api.clock);
+        power_loss_note_short_log(loss, broker->api.clock);
     return status == PST_OK ? power_loss_save(loss, &broker->api, broker->log_env.files, home) : status;
 }
 

@@ -15,6 +15,7 @@ from tests.harness.waiting import wait_for
 BUILD = os.environ.get("PENSTOCK_BUILD", "build/release")
 TMP = os.environ.get("PENSTOCK_TMP") or tempfile.mkdtemp(prefix="penstock-")
 FREE_HTTP_PORT = "penstock.http.listener=http://127.0.0.1:0"
+NOT_DURABLE = "penstock.log.durable=false"  # for tests of what only such a broker does, such as losing records in a power cut
 DEFAULT_PORT = re.compile(r" (daemon\.ready|\w+\.listening) .*address=\S*:(8081|9092|9093|9644)\b")
 
 report_crashes()

@@ -376,6 +376,14 @@ static void *thread_main(void *arg)
         mailbox_wait(thread->box, due_ms <= now_ms ? 0 : (int)(due_ms - now_ms));
         mailbox_deliver(thread->box);
     }
+    for (uint32_t i = 0; coordinator->settings.kind->stopping != NULL && i < thread->slot_count; i++) {
+        struct slot *slot = thread->slots[i];
+
+        if (slot->shard != NULL) {
+            coordinator->settings.kind->stopping(slot->shard);
+            slot_flush(slot);
+        }
+    }
     THREAD_OWNS(NULL);
     return NULL;
 }

@@ -58,6 +58,8 @@ struct shard_kind {
                             struct buf *to);
     /* Called when all turns up to shard->committed_turn are committed and their responses are sent. */
     void (*committed)(struct shard *shard);
+    /* Called when the broker stops, for records that were put off. They are appended, but not awaited. */
+    void (*stopping)(struct shard *shard);
 };
 
 /* The services that a shard needs. It must outlive the shard. */

@@ -141,7 +141,7 @@ static bool may_be_incomplete(const struct shard *shard, const struct txn *txn)
 
     return !shard->has_followed && shard->partition < context->power_loss_end_count &&
            txn->replayed_offset < context->power_loss_ends[shard->partition] &&
-           txn_synced_partitions(shard, txn) < txn->partitions.count;
+           (context->may_lack_synced || txn_synced_partitions(shard, txn) < txn->partitions.count);
 }
 
 /* Does the part of the load that needs the topics' settings, before the first request. */
@@ -203,6 +203,15 @@ static void record_txn_deletion(struct shard *shard, struct str topic, const str
     }
 }
 
+/* Without its completion, the next start would write a transaction's markers again. */
+static void write_deferred_completions(struct shard *shard)
+{
+    void *value;
+
+    for (size_t cursor = 0; hashmap_next(txn_table(shard)->txns, &cursor, NULL, &value);)
+        txn_complete_deferred(shard, value);
+}
+
 const struct shard_kind txn_shard_kind = {
     .topic = TXN_TOPIC,
     .name = "txn",
@@ -213,4 +222,5 @@ const struct shard_kind txn_shard_kind = {
     .image_changed = resume_txns,
     .record_deletion = record_txn_deletion,
     .committed = txn_decisions_committed,
+    .stopping = write_deferred_completions,
 };

@@ -243,7 +243,8 @@ void marker_router_init(struct marker_router *router)
                                            .flush_markers = flush_markers,
                                            .arg = router,
                                            .power_loss_ends = router->power_loss_ends,
-                                           .power_loss_end_count = router->power_loss_end_count};
+                                           .power_loss_end_count = router->power_loss_end_count,
+                                           .may_lack_synced = router->may_lack_synced};
     marker_sender_init(&router->sender, router->peers);
     if (in_cluster(router->peers))
         producer_ids_prepare(router->producer_ids);

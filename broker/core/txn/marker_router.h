@@ -20,8 +20,9 @@ struct marker_router { /* all pointers are borrowed */
     struct partition_table *partition_table;
     struct peers *peers; /* NULL on a standalone broker */
     int32_t node_id;
-    const int64_t *power_loss_ends; /* this and the next: as in struct txn_context */
+    const int64_t *power_loss_ends; /* this and the next two: as in struct txn_context */
     int32_t power_loss_end_count;
+    bool may_lack_synced;
     struct producer_ids *producer_ids;
     const struct logged_producers *logged; /* may be NULL */
     struct coordinator *txns;

@@ -51,6 +51,7 @@ struct txn_context {
     /* For each partition, the end of this broker's log at its latest start after a power loss. */
     const int64_t *power_loss_ends;
     int32_t power_loss_end_count; /* 0: there was no such start */
+    bool may_lack_synced;         /* as in struct power_loss */
 };
 
 static inline const struct txn_context *txn_context(const struct shard *shard)

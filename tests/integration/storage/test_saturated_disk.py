@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.harness.batches import batch
 from tests.harness.mirroring import Target, await_copy
-from tests.harness.penstock import TMP, Broker, run, wait_for
+from tests.harness.penstock import NOT_DURABLE, TMP, Broker, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.saturation import FILL_COUNT, MEGABYTE, SMALL_BACKLOG, VALUE, fill, is_slowed, producer
 
@@ -49,7 +49,7 @@ def a_producer_without_acks_is_slowed_and_a_kill_loses_nothing():
 
 
 def waiting_seals_slow_down_producers():
-    broker = started("unsealed", SMALL_SEGMENTS)
+    broker = started("unsealed", SMALL_SEGMENTS, settings=[NOT_DURABLE])  # otherwise a producer waits for the sync itself
     broker.fail("fdatasync", "/bulk-0/", "HOLD")
     fill(broker, "bulk")
     check_slowed_until_the_disk_works(broker, producer(broker, "other"))

@@ -11,7 +11,7 @@ from tests.harness.client import Closed, produce_request
 from tests.harness.file_systems import Disk, Unavailable, command, enter_mount_namespace
 from tests.harness.mapping import produce_until_mapped
 from tests.harness.metrics import scrape
-from tests.harness.penstock import BUILD, TMP, Broker, left_out, run, wait_for
+from tests.harness.penstock import BUILD, NOT_DURABLE, TMP, Broker, left_out, run, wait_for
 from tests.harness.processes import thread_files
 
 STALL_MS = 1000
@@ -114,7 +114,7 @@ def calls_that_hang():
 
 
 def producers_go_on_while_only_syncs_hang():
-    broker = Node("device", os.path.join(TMP, "hanging")).start()
+    broker = Node("device", os.path.join(TMP, "hanging"), NOT_DURABLE).start()
     broker.create("cached", broker.slow_dir)
     broker.create("synced", broker.slow_dir, configs=[("flush.messages", "1")])
     broker.fail("fdatasync", broker.slow_dir, "HOLD")

@@ -5,14 +5,14 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.client import produce_request
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import NOT_DURABLE, Broker, run, wait_for
 from tests.harness.saturation import MEGABYTE, QUICK_CHECKPOINTS
 
 PARTITIONS = 6  # more than there are syncers, or threads for writeback
 
 
 def started(name, configs):
-    broker = Broker(name, QUICK_CHECKPOINTS, faults=True).start()
+    broker = Broker(name, [*QUICK_CHECKPOINTS, NOT_DURABLE], faults=True).start()
     create(broker.client(), "bulk", configs, PARTITIONS)
     create(broker.client(), "ledger", {"flush.ms": "1000"})
     return broker

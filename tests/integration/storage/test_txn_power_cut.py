@@ -1,4 +1,4 @@
-"""log.flush.interval.messages=1 keeps a transaction whole when the power fails in its middle. Needs root."""
+"""A durable broker keeps a transaction whole when the power fails in its middle. Needs root."""
 import contextlib
 import sys
 
@@ -6,7 +6,7 @@ from tests.harness.admin import create
 from tests.harness.client import Closed
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.groups import GroupClient
-from tests.harness.penstock import TMP, Broker, run
+from tests.harness.penstock import NOT_DURABLE, TMP, Broker, run
 from tests.harness.transactions import Producer, patient, read_committed
 
 
@@ -38,14 +38,16 @@ def commit_across_a_cut(name, epochs, begins_with_offsets, settings, topic_setti
 def a_synced_broker_commits_all_or_nothing():
     for epochs in False, True:
         for begins_with_offsets in False, True:
-            found = commit_across_a_cut("synced-%s-%s" % (epochs, begins_with_offsets), epochs, begins_with_offsets, ["log.flush.interval.messages=1"])
+            name = "%s-%s" % (epochs, begins_with_offsets)
+            assert commit_across_a_cut("durable-" + name, epochs, begins_with_offsets, []) == (True, [b"debit"], 1)
+            found = commit_across_a_cut("synced-" + name, epochs, begins_with_offsets, [NOT_DURABLE, "log.flush.interval.messages=1"])
             assert found in ((True, [b"debit"], 1), (False, [], 0))
 
 
 def a_commit_survives_the_loss_of_its_completion():
     """The broker dies in the coordinator's first sync after the decision. That sync may also begin the next transaction."""
     for epochs in False, True:
-        broker = Broker("completion-%s" % epochs, ["transaction.state.log.num.partitions=1", "log.flush.interval.messages=1"], faults=True)
+        broker = Broker("completion-%s" % epochs, ["transaction.state.log.num.partitions=1"], faults=True)
         broker.dir = "%s/completion-%s" % (disk.path, epochs)
         create(broker.start().client(), "ledger")
         producer = Producer(broker.client(), "app", epochs, 900000)
@@ -71,7 +73,7 @@ def a_commit_survives_the_loss_of_its_completion():
 
 def synced_topics_alone_can_commit_a_record_without_its_offsets():
     """This shows that the cut takes something. Another program's sync can save the offsets, so there are several attempts."""
-    assert any(commit_across_a_cut("topics-%d" % attempt, False, True, [], {"flush.messages": "1"}) == (True, [b"debit"], 0) for attempt in range(5))
+    assert any(commit_across_a_cut("topics-%d" % attempt, False, True, [NOT_DURABLE], {"flush.messages": "1"}) == (True, [b"debit"], 0) for attempt in range(5))
 
 
 try:

@@ -1,5 +1,6 @@
-"""Transactions on a single node whose logs have lost different tails. The tests cut the files, so they need no root."""
-import glob, itertools, os, select
+"""Transactions on a single node whose logs have lost different tails. The tests cut the files, so they need no root.
+A power loss takes tails only with penstock.log.durable=false."""
+import glob, itertools, os, select, shutil
 from pathlib import Path
 
 from tests.harness.admin import create
@@ -15,8 +16,9 @@ HISTORY = [(b"first", True), (b"aborted", False), (b"second", True), (b"open", N
 STATE_BATCHES, TOPIC_BATCHES = 11, 7  # that the history writes
 
 
-def start(name, *settings, shards=1, http=True):
-    return Broker(name, ["transaction.state.log.num.partitions=%d" % shards, "offsets.topic.num.partitions=1", "penstock.log.append.mode=write",
+def start(name, *settings, shards=1, http=True, durable=False):
+    return Broker(name, ["penstock.log.durable=%s" % str(durable).lower(),
+                         "transaction.state.log.num.partitions=%d" % shards, "offsets.topic.num.partitions=1", "penstock.log.append.mode=write",
                          "log.flush.offset.checkpoint.interval.ms=3600000", "replica.high.watermark.checkpoint.interval.ms=3600000", *settings],
                   http=http, faults=True).start()
 
@@ -142,6 +144,50 @@ def only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics():
             producer.client = client
             assert (end(producer) == 0) == survives, (loses_power, is_synced)
         assert settled(client, topic) == [b"debit"] * 2 * survives
+    broker.stop()
+
+
+def a_durable_broker_aborts_an_open_transaction_only_if_its_files_may_lack_records():
+    """The second start stands for a crash before the coordinator has written the abort."""
+    for event in "power", "copy", "short":
+        broker = start("durable-" + event, "replica.high.watermark.checkpoint.interval.ms=20", durable=True)
+        create(broker.client(), "debits")
+        create(broker.client(), "credits")
+        producer = Producer(broker.client(), "app", timeout_ms=900000)
+        send(producer, "debits", b"debit")
+        send(producer, "credits", b"credit")
+        checkpoint = Path(broker.dir, "replication-offset-checkpoint")
+        wait_for(lambda checkpoint=checkpoint: checkpoint.exists() and "credits 0 1" in checkpoint.read_text(), "the checkpoint")
+        broker.kill()
+        if event == "power":
+            reboot(broker)
+        elif event == "copy":
+            shutil.copytree(shutil.move(broker.dir, broker.dir + "-original"), broker.dir)
+        else:
+            keep_batches(broker, "credits-0", 0)
+        state = Path(broker.dir, STATE + "-0", "%020d.log" % 0)
+        before = state.read_bytes()
+        if event == "copy":
+            broker.start().wait_for_event("txn.interrupted").kill()
+            state.write_bytes(before)
+        producer.client = broker.start().client()
+        assert (end(producer) == 0) == (event == "power"), event
+        assert settled(producer.client, "debits") == [b"debit"] * (event == "power")
+        broker.stop()
+
+
+def a_clean_stop_right_after_a_commit_repeats_no_marker():
+    """A durable coordinator puts off the record that completes the transaction for a few milliseconds."""
+    broker = start("stop", durable=True)
+    create(broker.client(), "t")
+    for count in range(1, 6):
+        producer = Producer(broker.client(), "app")
+        send(producer, "t", b"debit")
+        assert end(producer) == 0
+        broker.stop()
+        producer.client = broker.start().client()
+        assert producer.begin_again() == 0  # waits for the markers
+        assert fetch(producer.client, "t", 0)["highWatermark"] == 2 * count
     broker.stop()
 
 
@@ -315,6 +361,7 @@ def only_a_broker_may_have_a_producer_fenced():
 
 run(no_pair_of_lost_tails_commits_an_unfinished_transaction, forgotten_offsets_are_not_committed_by_the_next_transaction,
     a_producer_cannot_commit_the_rest_of_a_forgotten_transaction, only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics,
+    a_durable_broker_aborts_an_open_transaction_only_if_its_files_may_lack_records, a_clean_stop_right_after_a_commit_repeats_no_marker,
     a_clock_that_is_behind_after_the_power_loss_changes_nothing, a_change_of_release_after_a_kill_is_no_power_loss,
     an_added_disk_is_no_power_loss, a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
     health_reports_a_transaction_that_the_broker_may_not_abort, a_new_epoch_does_not_continue_a_transaction_without_a_marker,

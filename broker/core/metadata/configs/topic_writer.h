@@ -13,8 +13,7 @@ static inline void topic_writer_resolve(enum mirror_stage stage, struct log_conf
     config->writer = stage == MIRROR_STAGE_COPYING     ? LOG_WRITER_SOURCE
                      : stage == MIRROR_STAGE_PROMOTING ? LOG_WRITER_HANDOVER
                                                        : LOG_WRITER_CLIENTS;
-    if (config->writer == LOG_WRITER_SOURCE)
-        config->is_durable = false;
+    config->is_durable &= !mirror_stage_is_copy(stage);
     config->had_source = stage == MIRROR_STAGE_PROMOTED;
     if (mirror_stage_is_copy(stage))
         config->retention_ms = config->retention_bytes = -1;

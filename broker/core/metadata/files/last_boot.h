@@ -28,6 +28,7 @@ struct last_boot {
     enum boot_match match; /* BOOT_SAME: the directories have all that the broker has written */
     unsigned dir_count;    /* the directories that "last-boot" names */
     unsigned other_count;  /* those that were not asked about */
+    bool is_copy;          /* one of those is gone or has another inode, and was not just mounted again */
     int64_t loss_ms;       /* the time that it notes for a power loss, or 0 */
 };
 

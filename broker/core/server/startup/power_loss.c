@@ -17,13 +17,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define LACKS_SYNCED_WORD "short"
+
 static void describe_mounts(struct log_manager *logs, struct buf *out)
 {
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++)
         last_boot_append_dir(out, log_dir_path(log_manager_dir(logs, i)));
 }
 
-/* Parses the line "TIME [END]..." of "boot-id". The ends count only if they belong to the loss that
+/* Parses the line "TIME [short] [END]..." of "boot-id". The ends count only if they belong to the loss that
  * "last-boot" names. */
 static enum pst_status parse_txn_ends(struct power_loss *loss, struct str line)
 {
@@ -33,6 +35,7 @@ static enum pst_status parse_txn_ends(struct power_loss *loss, struct str line)
 
     if (!str_next_part(&text, ' ', &word) || !str_parse_i64(word, &loss_ms) || loss_ms != loss->loss_ms)
         return PST_OK;
+    loss->may_lack_synced = str_take_prefix(&text, LACKS_SYNCED_WORD " ");
     while (text.length > 0 && str_next_part(&text, ' ', &word)) {
         if (!ARRAY_RESERVE(loss->txn_ends, capacity, (size_t)loss->txn_end_count + 1))
             return PST_NOMEM;
@@ -53,10 +56,16 @@ static void forget_old_loss(struct power_loss *loss, const struct api_env *api)
         loss->loss_ms = 0;
 }
 
-void power_loss_assume(struct power_loss *loss, const struct clock *clock)
+static void assume_power_loss(struct power_loss *loss, const struct clock *clock, bool may_lack_synced)
 {
     loss->loss_ms = max_i64(clock_wall_ms(clock), 1);
     loss->txn_end_count = 0;
+    loss->may_lack_synced |= may_lack_synced;
+}
+
+void power_loss_note_short_log(struct power_loss *loss, const struct clock *clock)
+{
+    assume_power_loss(loss, clock, true);
 }
 
 enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *api, const char *dir)
@@ -82,7 +91,7 @@ enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *a
             status = parse_txn_ends(loss, buf_view(&ends));
         forget_old_loss(loss, api);
         if (loss->may_have_lost_writes)
-            power_loss_assume(loss, api->clock);
+            assume_power_loss(loss, api->clock, last.is_copy);
     }
     buf_free(&ends);
     buf_free(&ours);
@@ -144,6 +153,8 @@ enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *a
     buf_init(&text, LAST_BOOT_BYTES_MAX);
     last_boot_append_boot(&text);
     buf_printf(&text, "%" PRId64, loss->loss_ms);
+    if (loss->may_lack_synced)
+        buf_printf(&text, " " LACKS_SYNCED_WORD);
     for (int32_t i = 0; i < loss->txn_end_count; i++)
         buf_printf(&text, " %" PRId64, loss->txn_ends[i]);
     buf_append_text(&text, "\n");

@@ -29,6 +29,8 @@ struct power_loss {
      * that followed a power loss. The count is 0 without such a start. */
     int64_t *txn_ends;
     int32_t txn_end_count;
+    /* At that start a log was short, or a directory was a copy, so even synced records may be missing. */
+    bool may_lack_synced;
     /* private */
     int64_t loss_ms; /* the wall-clock time of that start, or 0 */
 };
@@ -36,8 +38,8 @@ struct power_loss {
 /* Reads the files in `dir`. Call it before the logs are opened. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *api,
                                            const char *dir);
-/* Treats this start like one after a power loss, because a log has lost its end in some other way. */
-void power_loss_assume(struct power_loss *loss, const struct clock *clock);
+/* Treats this start like one after a power loss, and sets may_lack_synced, because a log has lost its end. */
+void power_loss_note_short_log(struct power_loss *loss, const struct clock *clock);
 /* Updates the files, and logs a failure to write them. Call it once the logs have their final ends. Fails
  * with PST_NOMEM. */
 MUST_CHECK enum pst_status power_loss_save(struct power_loss *loss, const struct api_env *api,
