@@ -642,8 +642,10 @@ static bool copy_node_health(struct arena *arena, struct pst_broker_health *to,
 {
     struct pst_store_problem *problems =
         arena_array(arena, (size_t)from->node_problems_count, sizeof *problems);
-    bool fits = problems != NULL;
+    bool fits;
 
+    to->hint = arena_str_dup(arena, from->hint.length > 0 ? from->hint : STR_LITERAL(""));
+    fits = problems != NULL && to->hint != NULL;
     to->node_problems = problems;
     to->node_problem_count = (size_t)from->node_problems_count;
     for (size_t i = 0; fits && i < to->node_problem_count; i++) {

@@ -80,6 +80,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
     }
     StrayBytes int64 2+ tag 1010 ignorable # of the records in folders whose partition the broker does not have
     BackupRoundMs int64 2+ tag 1011 ignorable # when the newest finished round was cut; 0: there was none since the start
+    Hint string 2+ tag 1012 ignorable # advice that is no problem; empty: none
 
     # For WantsMirror. An age counts from the moment at which the broker asked the source, and is -1 if it has no response.
     ReportsMirror bool 2+ tag 1020 ignorable # the broker has understood WantsMirror

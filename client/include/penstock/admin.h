@@ -446,6 +446,7 @@ struct pst_broker_health {
     /* The time of the newest backup, in milliseconds since 1970; 0 if none has finished since the broker's
      * start. */
     int64_t backup_time_ms;
+    const char *hint; /* advice for people that is no problem, such as for a slow disk; empty if none */
 };
 
 /* Asks one broker for the state of its log directories and replicas. Needs DESCRIBE on the cluster. */

@@ -13,6 +13,7 @@ from conf.man.log_events import logged_events
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.certificates import make_crl, make_dated
+from tests.harness.client import produce_request
 from tests.harness.metrics import scrape
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 from tests.harness.tiering import TieredBroker
@@ -207,7 +208,34 @@ def a_first_backup_of_several_rounds_counts_only_when_it_is_whole():
     broker.kill()
 
 
-run(a_certificate_warns_only_when_its_renewal_is_overdue, a_running_broker_notices_the_age_a_refusal_and_the_renewal,
+def sync_slowly(broker, times):
+    """Each record's sync takes at least 20 ms, unless it begins later than that."""
+    client = broker.client()
+    for _ in range(times):
+        broker.fail("fdatasync", broker.dir + "/", "HOLD")
+        client.send_request("Produce", 3, produce_request("orders", batch([b"one"])))
+        time.sleep(0.02)
+        broker.work()
+        assert client.read_produce(client.receive()[1])[0] == 0
+
+
+def a_slow_disk_gets_a_hint_and_no_warning():
+    broker = Broker("slow", http=True, faults=True).start()
+    create(broker.client(), "orders")
+    sync_slowly(broker, 3)
+    assert broker.get("/overview")["hint"] is None and "hint" not in await_warnings(broker)
+    hint = wait_for(lambda: sync_slowly(broker, 10) or broker.get("/overview")["hint"], "the hint", 60)
+    assert int(re.match(r"a sync in %s usually takes (\d+) ms" % re.escape(broker.dir), hint)[1]) >= 5
+    assert all(remedy in hint for remedy in ("larger batches", "faster disk", "penstock.log.durable=false"))
+    assert "hint for broker 1  %s\n" % hint in await_warnings(broker)
+    assert {"node": 1, "hint": hint} in json_lines(broker, "cluster", "status")
+    broker.settings += ["penstock.log.durable=false", "log.flush.interval.messages=1"]
+    sync_slowly(broker.restart(), 30)
+    assert broker.get("/overview")["hint"] is None
+    broker.stop()
+
+
+run(a_slow_disk_gets_a_hint_and_no_warning, a_certificate_warns_only_when_its_renewal_is_overdue, a_running_broker_notices_the_age_a_refusal_and_the_renewal,
     the_certificate_of_the_console_counts, a_certificate_that_no_service_renews_gets_two_days, a_stored_setting_that_is_not_in_force_warns,
     a_reload_that_is_not_in_force_warns, unreadable_token_keys_warn, open_files_near_their_limit_warn,
     a_first_backup_of_several_rounds_counts_only_when_it_is_whole,

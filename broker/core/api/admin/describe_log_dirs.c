@@ -294,7 +294,10 @@ static bool fill_store_health(const struct call *call, struct describe_log_dirs_
 static bool fill_node_health(const struct call *call, struct describe_log_dirs_response *response)
 {
     struct node_health node = {.arena = call->arena};
+    const char *hint = node_hint(call->env, call->arena);
 
+    if (hint != NULL)
+        response->hint = str_of(hint);
     node_health_read(call->env, &node);
     response->stray_bytes = node.stray_bytes;
     response->node_problems = arena_array(call->arena, CHECK_COUNT, sizeof *response->node_problems);

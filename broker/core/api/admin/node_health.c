@@ -20,6 +20,7 @@
 #include "broker/core/request/health.h"
 #include "broker/core/service/service.h"
 #include "broker/core/share/share_thread.h"
+#include "common/meter/histogram.h"
 #include "common/os/conditions.h"
 
 #include <inttypes.h>
@@ -31,6 +32,8 @@
 #define HOUR_MS               3600000
 #define COMPACTION_WAIT_HOURS 6
 #define INODES_LOW_PERCENT    10
+#define SLOW_SYNC_US          5000
+#define SLOW_SYNC_COUNT_MIN   20 /* the first syncs of new logs say little about the disk */
 
 void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
 {
@@ -328,4 +331,30 @@ void node_health_read(const struct api_env *api, struct node_health *health)
             "a copy of the metadata is missing: keep the broker running until it can write it again");
     if (api->authorizer != NULL && OPTION_NOW(api->options, acls_suspended))
         node_problem_add(health, CHECK_ACLS_SUSPENDED, "only super.users have access");
+}
+
+const char *node_hint(const struct api_env *api, struct arena *arena)
+{
+    const struct log_dir *slowest = NULL;
+    uint64_t median_us = SLOW_SYNC_US;
+    char text[NODE_DETAIL_BYTES];
+
+    for (unsigned i = 0; api->options->log_durable && i < log_manager_dir_count(api->logs); i++) {
+        struct log_dir *dir = log_manager_dir(api->logs, i);
+        struct histogram syncs;
+
+        log_dir_syncs(dir, &syncs);
+        if (syncs.count >= SLOW_SYNC_COUNT_MIN && histogram_percentile(&syncs, 50) > median_us) {
+            median_us = histogram_percentile(&syncs, 50);
+            slowest = dir;
+        }
+    }
+    if (slowest == NULL)
+        return NULL;
+    snprintf(text, sizeof text,
+             "a sync in %s usually takes %" PRIu64 " ms, and each acknowledgement waits for one. For more "
+             "throughput, send larger batches or use a faster disk. If a power failure may take the newest "
+             "records, set penstock.log.durable=false",
+             log_dir_path(slowest), (median_us + 500) / 1000);
+    return arena_str_dup(arena, str_of(text));
 }

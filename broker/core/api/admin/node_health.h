@@ -22,6 +22,10 @@ void node_health_read(const struct api_env *api, struct node_health *health);
 void node_problem_add(struct node_health *health, enum health_check check, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
+/* Returns advice that is no problem and changes no health check, in the arena: what a sync takes on a slow
+ * disk, and what helps. Returns NULL if there is none, or if out of memory. Never blocks. */
+const char *node_hint(const struct api_env *api, struct arena *arena);
+
 struct log_dir;
 
 struct loss;

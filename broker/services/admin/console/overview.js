@@ -84,6 +84,7 @@ export function Overview() {
           ({ level, text, link: to }) => html`<li><${Badge} kind=${level}>${WORDS[level] || level}<//> ${to ? html`<a href=${to}>${text}</a>` : text}</li>`,
         )}
         <${LoginNotice} now=${now} />
+        ${now.hint && html`<li><${Badge}>Hint<//> ${now.hint}</li>`}
       </ul>
       ${!seesCluster(now) && html`<p class="outcome dim">You see the topics and groups that you have permissions for. Health and traffic need DESCRIBE on the cluster.</p>`}
       ${now.first_steps?.length > 0 && now.can_create_topics !== false && html`<${FirstSteps} commands=${now.first_steps} />`}

@@ -1,5 +1,6 @@
 #include "broker/services/admin/rest/api_overview.h"
 
+#include "broker/core/api/admin/node_health.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/group_snapshot.h"
 #include "broker/core/metadata/configs/queue_configs.h"
@@ -208,6 +209,7 @@ static void put_cluster(struct http_call *call, const struct metadata_image *ima
     struct buf *to = &call->response_body;
 
     put_health(call);
+    json_put_text(to, "hint", str_of(node_hint(call->admin->api, call->arena)));
     api_put_listeners(call);
     put_addresses(to, metadata_broker_find(image, call->admin->api->node_id));
     put_last_backup(to, call->admin->api);
@@ -229,17 +231,10 @@ static void put_cluster(struct http_call *call, const struct metadata_image *ima
 
 static void put_no_cluster(struct buf *to)
 {
-    static const char *const hidden[] = {"connections",
-                                         "written_bytes_per_s",
-                                         "read_bytes_per_s",
-                                         "records_per_s",
-                                         "errors_per_s",
-                                         "broker_errors_per_s",
-                                         "disk",
-                                         "listeners",
-                                         "http_is_open",
-                                         "addresses",
-                                         "backup"};
+    static const char *const hidden[] = {
+        "hint",          "connections",  "written_bytes_per_s", "read_bytes_per_s",
+        "records_per_s", "errors_per_s", "broker_errors_per_s", "disk",
+        "listeners",     "http_is_open", "addresses",           "backup"};
 
     json_open(to, "health", '[');
     json_close(to, ']');
