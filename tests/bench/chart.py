@@ -67,7 +67,7 @@ def sizing():
     """Returns the sizing page with the current figures."""
     records, megabytes = (recorded_column("capacity", unit + " per CPU second") for unit in ("records", "MB"))
     lines = ["One fully loaded CPU [handles this many records of 1 KB in a second](../../../tests/bench/README.md#what-one-cpu-handles):", "",
-             "| Load | Default set-up | Production set-up |", "|---|---|---|"]
+             "| Load | Without TLS and syncs | Production set-up |", "|---|---|---|"]
     for action in "produce", "consume":
         for form, words in ("single", "one record in each request"), ("batched", "in batches of 16 KB"):
             titles = [f"{action}: {setup}, 1 KB, {form}" for setup in ("defaults", "production")]

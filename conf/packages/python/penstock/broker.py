@@ -15,6 +15,7 @@ DEFAULT_SETTINGS: dict[str, object] = {
     "transaction.state.log.num.partitions": 1,
     "share.coordinator.state.topic.num.partitions": 1,
     "penstock.log.dirs.reserve.bytes": 0,
+    "penstock.log.durable": False,
 }
 FIXED_SETTINGS = {"listeners", "log.dir", "log.dirs", "penstock.http.listener"}
 # The watchdog's input ends when Python dies. PR_SET_PDEATHSIG would already fire when the starting thread ends.
