@@ -530,6 +530,20 @@ static void print_backup_state(const struct cli *cli, int32_t node, const struct
         printf("last backup of broker %" PRId32 "  %s\n", node, when_format(time_ms, "-", when));
 }
 
+static void print_node_hint(const struct cli *cli, int32_t node, const char *hint)
+{
+    struct buf *json;
+
+    if (!cli->json) {
+        cli_printf(stdout, "hint for broker %" PRId32 "  %s\n", node, hint);
+        return;
+    }
+    json = json_line_begin();
+    json_put_number(json, "node", node);
+    json_put_text(json, "hint", str_of(hint));
+    json_line_end(stdout);
+}
+
 static void print_node_problems(const struct cluster_state *status)
 {
     for (size_t i = 0; i < status->health.count; i++) {
@@ -548,6 +562,8 @@ static void print_node_problems(const struct cluster_state *status)
             print_problem_detail(status->cli, answer->broker, "ATTENTION", &answer->health->node_problems[k]);
         if (answer->health != NULL && answer->health->has_backup)
             print_backup_state(status->cli, answer->broker, answer->health);
+        if (answer->health != NULL && answer->health->hint[0] != '\0')
+            print_node_hint(status->cli, answer->broker, answer->health->hint);
     }
 }
 

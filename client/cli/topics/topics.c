@@ -25,7 +25,7 @@ static const char usage[] =
 
 static const char examples[] =
     "  penstock topics create orders -p 3 -c retention.ms=7d -c retention.bytes=10GB\n"
-    "  penstock topics create ledger -c flush.messages=1     # acknowledged when on disk\n"
+    "  penstock topics create ledger -c retention.ms=-1      # keeps its records for ever\n"
     "  penstock topics describe orders\n"
     "  penstock topics partitions orders 6\n";
 
