@@ -295,11 +295,11 @@ static void log_memory_shortage(size_t wanted_bytes)
 /* The loggers whose level can be set: the first part of every event's name. test_dynamic_options.py checks
  * that none is missing. */
 static const char *const loggers[] = {
-    "acl",      "api",     "apply",      "backup",      "boot",    "cluster", "configs",     "conn",
-    "console",  "control", "controller", "coordinator", "daemon",  "group",   "http",        "jwks",
-    "listener", "log",     "login",      "metadata",    "mirror",  "network", "options",     "partition",
-    "peers",    "queue",   "quotas",     "registry",    "relay",   "replica", "replication", "tier",
-    "tls",      "topic",   "txn",        "users",       "workers",
+    "acl",       "api",      "apply",      "backup",      "boot",     "cluster", "configs", "conn",
+    "console",   "control",  "controller", "coordinator", "daemon",   "group",   "http",    "journal",
+    "jwks",      "listener", "log",        "login",       "metadata", "mirror",  "network", "options",
+    "partition", "peers",    "queue",      "quotas",      "registry", "relay",   "replica", "replication",
+    "tier",      "tls",      "topic",      "txn",         "users",    "workers",
 };
 
 int main(int argc, char **argv)

@@ -47,6 +47,18 @@ static inline void list_push_back(struct list *head, struct list *link)
     list_insert_after(head->previous, link);
 }
 
+/* Moves all elements of `from` to the end of `to`. */
+static inline void list_move_all(struct list *to, struct list *from)
+{
+    if (list_is_empty(from))
+        return;
+    from->next->previous = to->previous;
+    to->previous->next = from->next;
+    from->previous->next = to;
+    to->previous = from->previous;
+    list_init(from);
+}
+
 /* Leaves the link initialised, so removing twice is harmless. */
 static inline void list_remove(struct list *link)
 {

@@ -190,7 +190,7 @@ HISTORY_BUGS = {
     "a new segment's name is not synced": ("broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
     "a delayed record goes before its moved copy is synced": UNSYNCED_MOVE,
     "a sync reveals the batches that have arrived during it": (
-        "broker/core/log/flusher.c", "atomic_store(&log->hidden_from, log->next_hidden_from);", "atomic_store(&log->hidden_from, INT64_MAX);"),
+        "broker/core/log/flusher.c", "log->awaited_end > end ?", "log->awaited_end < 0 ?"),
 }
 SIMULATION_BUGS = {
     **{"histories: " + name: ("broker/test_histories", *change) for name, change in HISTORY_BUGS.items()},

@@ -251,7 +251,7 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
     note_end_at_cut(log);
     if (awaits_sync) {
         log->hidden_from = min_i64(log->hidden_from, log->end_offset);
-        log->next_hidden_from = min_i64(log->next_hidden_from, log->end_offset);
+        log->awaited_end = batch->info.last_offset + 1;
     }
     segment_note_append(segment, batch->info.last_offset, position, batch->info.size_bytes,
                         batch->info.max_timestamp_ms, log->config.index_interval_bytes);

@@ -1,9 +1,12 @@
-/* Group commit: a log runs one fdatasync at a time, which completes every waiter whose offset it covers.
- * The logs for which producers wait sync at the same time, so the kernel merges their journal commits and
- * disk flushes. Each log still has its own fdatasync, and learns of its own errors.
+/* Group commit: one flush of a log runs at a time, and completes every waiter whose offset it covers. That is
+ * a round of the directory's journal (journal.h) if the log has a ticket, and otherwise the log's own
+ * fdatasync. The logs that sync themselves do so at the same time, so the kernel merges their commits and
+ * disk flushes.
  *
  * While the acknowledgement of a batch waits for a sync, log_offsets hides that batch and all later ones. A
  * reader would otherwise pass offsets that a power loss can still give to other records. */
+#include "broker/core/log/flusher.h"
+
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
@@ -94,8 +97,24 @@ enum pst_status log_save_epochs(struct log *log)
     return status;
 }
 
+/* Everything below `end` is synced. The caller holds sync_lock. */
+static enum pst_status raise_recovery_point(struct log *log, int64_t end)
+{
+    enum pst_status status;
+
+    if (end <= log->recovery_point)
+        return PST_OK;
+    status = log_save_epochs(log);
+    if (status == PST_OK)
+        atomic_store(&log->recovery_point, end);
+    if (status != PST_IO)
+        return PST_OK; /* The epoch file could not be saved, so recovery begins further back. */
+    log_fail(log, "saving leader epochs", status);
+    return PST_OFFLINE;
+}
+
 /* The caller holds sync_lock. */
-static enum pst_status sync_locked(struct log *log, int64_t end)
+static enum pst_status sync_locked(struct log *log, int64_t end, bool has_new_file)
 {
     enum pst_status status;
     int64_t began_us;
@@ -104,7 +123,7 @@ static enum pst_status sync_locked(struct log *log, int64_t end)
     if (log_is_offline(log))
         return PST_OFFLINE;
     pthread_mutex_lock(&log->flush_lock);
-    sync_dir = log->dir_dirty;
+    sync_dir = log->dir_dirty || has_new_file;
     log->dir_dirty = false;
     pthread_mutex_unlock(&log->flush_lock);
     began_us = clock_monotonic_us(log->env.clock);
@@ -122,41 +141,96 @@ static enum pst_status sync_locked(struct log *log, int64_t end)
         log_fail(log, "fdatasync", status);
         return PST_OFFLINE;
     }
-    if (end <= log->recovery_point)
-        return PST_OK;
-    status = log_save_epochs(log);
-    if (status == PST_OK)
-        atomic_store(&log->recovery_point, end);
-    if (status != PST_IO)
-        return PST_OK; /* The epoch file could not be saved, so recovery begins further back. */
-    log_fail(log, "saving leader epochs", status);
-    return PST_OFFLINE;
+    return raise_recovery_point(log, end);
 }
 
-/* A waiter may arrive just after the sync that covers it, and then causes no other. */
-static enum pst_status sync_to_end(struct log *log, int64_t *ret_end)
+/* Shows readers what is durable below `end`. A round and the log's own sync can end in either order. Returns
+ * whether that is news. The caller holds state_lock. */
+static bool reveal_records(struct log *log, int64_t end)
+{
+    int64_t hidden_from = log->awaited_end > end ? max_i64(log->hidden_from, end) : INT64_MAX;
+
+    return atomic_exchange(&log->hidden_from, hidden_from) != hidden_from;
+}
+
+static void settle_revealed_txns(struct log *log)
+{
+    if (log->first_unstable < 0)
+        return;
+    pthread_mutex_lock(&log->append_lock);
+    log_settle_txns(log);
+    pthread_mutex_unlock(&log->append_lock);
+}
+
+/* A ticket ends with the first sync after its segment is closed. With `renews`, the active segment gets one,
+ * whose name shares the sync of the folder. A waiter may arrive just after the sync that covers it, and then
+ * causes no other. The caller holds sync_lock. */
+static enum pst_status sync_to_end_locked(struct log *log, bool renews, int64_t *ret_end)
 {
     enum pst_status status = PST_OK;
+    struct ticket_name next;
+    struct sync_point point;
+    int64_t base_offset;
     bool reveals;
 
-    pthread_mutex_lock(&log->sync_lock);
     pthread_mutex_lock(&log->state_lock);
-    *ret_end = log->end_offset;
-    log->next_hidden_from = INT64_MAX;
+    point = ticket_sync_point(log);
+    base_offset = log_active(log)->base_offset;
     atomic_store(&log->unflushed_since_ms, 0);
     pthread_mutex_unlock(&log->state_lock);
-    if (*ret_end > log->recovery_point || log_is_offline(log))
-        status = sync_locked(log, *ret_end);
+    *ret_end = point.end_offset;
+    renews = renews && ticket_create(log, base_offset, &next);
+    if (renews || point.end_offset > log->recovery_point || log_is_offline(log))
+        status = sync_locked(log, point.end_offset, renews);
+    if (status == PST_OK &&
+        (log->ticket.state == TICKET_REVOKED || log->ticket.name.base_offset != base_offset))
+        status = ticket_revoke(log);
+    if (renews && status == PST_OK)
+        ticket_adopt(log, &next, point.size_bytes);
+    else if (renews)
+        ticket_abandon(log, &next);
+    if (status != PST_OK)
+        return status;
     pthread_mutex_lock(&log->state_lock);
-    reveals = status == PST_OK && log->hidden_from != log->next_hidden_from;
-    if (reveals)
-        atomic_store(&log->hidden_from, log->next_hidden_from);
+    ticket_advance(log, &point);
+    reveals = reveal_records(log, point.end_offset);
     pthread_mutex_unlock(&log->state_lock);
-    if (reveals && log->first_unstable >= 0) {
-        pthread_mutex_lock(&log->append_lock);
-        log_settle_txns(log);
-        pthread_mutex_unlock(&log->append_lock);
-    }
+    if (reveals)
+        settle_revealed_txns(log);
+    return PST_OK;
+}
+
+static enum pst_status sync_to_end(struct log *log, bool renews, int64_t *ret_end)
+{
+    enum pst_status status;
+
+    pthread_mutex_lock(&log->sync_lock);
+    status = sync_to_end_locked(log, renews, ret_end);
+    pthread_mutex_unlock(&log->sync_lock);
+    return status;
+}
+
+enum pst_status log_flush_and_revoke(struct log *log)
+{
+    enum pst_status status;
+    int64_t end;
+
+    if (log->ticket.state == TICKET_NONE)
+        return PST_OK;
+    status = sync_to_end_locked(log, false, &end);
+    return status == PST_OK ? ticket_revoke(log) : status;
+}
+
+/* If the ticket has changed, the log has synced itself since, and a truncation may have followed. */
+enum pst_status flusher_note_synced(struct log *log, const struct sync_point *point)
+{
+    enum pst_status status = PST_OK;
+
+    pthread_mutex_lock(&log->sync_lock);
+    if (log_is_offline(log))
+        status = PST_OFFLINE;
+    else if (log->ticket.serial == point->serial)
+        status = raise_recovery_point(log, point->end_offset);
     pthread_mutex_unlock(&log->sync_lock);
     return status;
 }
@@ -168,21 +242,27 @@ void log_flush_sealed(struct log *log, int64_t end)
     pthread_mutex_lock(&log->sync_lock);
     if (end > log->recovery_point &&
         end <= log->end_offset) /* otherwise it is already flushed, or truncated */
-        (void)sync_locked(log, end);
+        (void)sync_locked(log, end, false);
     pthread_mutex_unlock(&log->sync_lock);
 }
 
-/* Removes the waiters that a sync up to synced_end has served, and those whose records were truncated. The
- * caller holds flush_lock. */
-static void take_waiters(struct log *log, int64_t synced_end, struct log_flush_waiter **served,
-                         struct log_flush_waiter **lost)
-{
-    struct log_offsets offsets = log_offsets(log);
+struct ended_waiters {
+    struct log_flush_waiter *served;
+    struct log_flush_waiter *lost; /* their records were truncated */
+};
 
+/* Removes the waiters that a sync up to synced_end has served, and those that no sync will. */
+static struct ended_waiters take_waiters(struct log *log, int64_t synced_end)
+{
+    struct ended_waiters ended = {NULL, NULL};
+    struct log_offsets offsets;
+
+    pthread_mutex_lock(&log->flush_lock);
+    offsets = log_offsets(log);
     for (struct log_flush_waiter **link = &log->flush_waiters, *waiter; (waiter = *link) != NULL;) {
         bool is_served = waiter->end_offset <= synced_end ||
                          (waiter->until_readable && waiter->end_offset <= offsets.readable_end);
-        struct log_flush_waiter **to = is_served ? served : lost;
+        struct log_flush_waiter **to = is_served ? &ended.served : &ended.lost;
 
         if (!is_served && waiter->end_offset <= offsets.end) {
             link = &waiter->next;
@@ -192,6 +272,8 @@ static void take_waiters(struct log *log, int64_t synced_end, struct log_flush_w
         waiter->next = *to;
         *to = waiter;
     }
+    pthread_mutex_unlock(&log->flush_lock);
+    return ended;
 }
 
 static void complete_waiters(struct log_flush_waiter *waiters, enum pst_status status)
@@ -212,33 +294,69 @@ static bool is_flush_awaited(const struct log *log)
     return first != NULL && (first != &log->tick_waiter || first->next != NULL);
 }
 
-/* Runs on a syncer. */
-static void flush_job(struct worker_job *job)
+/* No other thread touches the job while flush_busy is set. */
+void flusher_sync_alone(struct log *log)
 {
-    struct log *log = CONTAINER_OF(job, struct log, flush_job);
-    int64_t end = 0;
-    enum pst_status status = sync_to_end(log, &end);
-    struct log_flush_waiter *served = NULL, *lost = NULL;
-    struct mail_batch mail;
+    workers_submit(log->env.syncers, &log->flush_job);
+}
+
+static void start_flush(struct log *log)
+{
+    if (!journal_submit(log))
+        flusher_sync_alone(log);
+}
+
+/* Completes these waiters, and starts the next flush if others are left. */
+static void end_flush(struct log *log, struct ended_waiters ended, enum pst_status status)
+{
     bool again;
 
-    pthread_mutex_lock(&log->flush_lock);
-    take_waiters(log, status == PST_OK ? end : INT64_MAX, &served, &lost);
-    pthread_mutex_unlock(&log->flush_lock);
-    mail_batch_begin(&mail); /* an event loop wakes once for all its producers and consumers */
-    complete_waiters(served, status);
-    complete_waiters(lost, PST_OUT_OF_RANGE);
-    mail_batch_end(&mail);
+    complete_waiters(ended.served, status);
+    complete_waiters(ended.lost, PST_OUT_OF_RANGE);
     pthread_mutex_lock(&log->flush_lock);
     again = log->flush_waiters != NULL;
-    job->may_use_spare = is_flush_awaited(log);
+    log->flush_job.may_use_spare = is_flush_awaited(log);
     if (!again) {
         log->flush_busy = false;
         pthread_cond_broadcast(&log->flush_idle);
     }
     pthread_mutex_unlock(&log->flush_lock);
-    if (again) /* no other thread touches the job while flush_busy is set */
-        workers_submit(log->env.syncers, &log->flush_job);
+    if (again)
+        start_flush(log);
+}
+
+/* Runs on a syncer. */
+static void flush_job(struct worker_job *job)
+{
+    struct log *log = CONTAINER_OF(job, struct log, flush_job);
+    int64_t end = 0;
+    enum pst_status status = sync_to_end(log, true, &end);
+    struct mail_batch mail;
+
+    mail_batch_begin(&mail); /* an event loop wakes once for all its producers and consumers */
+    end_flush(log, take_waiters(log, status == PST_OK ? end : INT64_MAX), status);
+    mail_batch_end(&mail);
+}
+
+/* A truncation changes the ticket first, so under state_lock no waiter can stand for other records at these
+ * offsets. */
+void flusher_end_round(struct log *log, const struct sync_point *point)
+{
+    struct ended_waiters ended;
+    bool reveals;
+
+    pthread_mutex_lock(&log->state_lock);
+    if (log_is_offline(log) || !ticket_advance(log, point)) {
+        pthread_mutex_unlock(&log->state_lock);
+        flusher_sync_alone(log);
+        return;
+    }
+    reveals = reveal_records(log, point->end_offset);
+    ended = take_waiters(log, point->end_offset);
+    pthread_mutex_unlock(&log->state_lock);
+    if (reveals)
+        settle_revealed_txns(log);
+    end_flush(log, ended, PST_OK);
 }
 
 void log_flush_wait(struct log *log, struct log_flush_waiter *waiter)
@@ -256,7 +374,7 @@ void log_flush_wait(struct log *log, struct log_flush_waiter *waiter)
     log->flush_job = (struct worker_job){.run = flush_job,
                                          .held_while = log_dir_stalled_flag(log->dir),
                                          .may_use_spare = waiter != &log->tick_waiter};
-    workers_submit(log->env.syncers, &log->flush_job);
+    start_flush(log);
 }
 
 static void tick_flushed(struct log_flush_waiter *waiter, enum pst_status status)
@@ -269,7 +387,7 @@ static void tick_flushed(struct log_flush_waiter *waiter, enum pst_status status
     pthread_mutex_unlock(&log->flush_lock);
 }
 
-/* Starts a background flush unless one is queued. The caller may hold any lock but flush_lock. */
+/* Starts a background flush unless one is queued. The caller holds neither state_lock nor flush_lock. */
 static void log_flush_soon(struct log *log)
 {
     bool queued;
@@ -308,7 +426,8 @@ static void run_large_sync(struct worker_job *job)
     int64_t end;
 
     if (!log_is_in(sync->log, LOG_DELETED))
-        (void)sync_to_end(sync->log, &end); /* a failure takes the log offline, or the next tick repeats it */
+        (void)sync_to_end(sync->log, false,
+                          &end); /* a failure takes the log offline, or the next tick repeats it */
     end_large_sync(sync);
 }
 
@@ -381,9 +500,9 @@ enum pst_status log_flush(struct log *log)
 {
     int64_t end;
 
-    if (log->recovery_point >= log->end_offset && log->hidden_from == INT64_MAX)
+    if (log->recovery_point >= log->end_offset && log->hidden_from == INT64_MAX && !ticket_is_outdated(log))
         return log_is_offline(log) ? PST_OFFLINE : PST_OK;
-    return sync_to_end(log, &end);
+    return sync_to_end(log, false, &end);
 }
 
 enum pst_status log_flush_recovered(struct log *log)

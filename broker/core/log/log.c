@@ -8,6 +8,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/log/flusher.h"
 #include "broker/core/log/log_limit.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/sizing/window_budget.h"
@@ -152,6 +153,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     pthread_mutex_init(&log->sync_lock, NULL);
     monotonic_cond_init(&log->flush_idle);
     list_init(&log->seals);
+    journal_member_init(&log->journaled);
     index_owner_init(&log->indexes, &log->files_lock, &log->state_lock);
     atomic_init(&log->high_watermark, -1);
     atomic_init(&log->first_unstable, -1);
@@ -704,6 +706,30 @@ static void wait_for_jobs(struct log *log)
     pthread_mutex_unlock(&log->flush_lock);
 }
 
+/* Gives up the ticket of a log that takes no more appends, and waits for its jobs. A log leaves the
+ * checkpoints only after its flush, because the journal's files are then reused. */
+static enum pst_status leave_journal(struct log *log)
+{
+    enum pst_status status;
+
+    wait_for_jobs(log);
+    pthread_mutex_lock(&log->sync_lock);
+    status = log_flush_and_revoke(log);
+    pthread_mutex_unlock(&log->sync_lock);
+    if (status == PST_OK)
+        journal_forget(log);
+    wait_for_jobs(log);
+    return status;
+}
+
+/* For a log that is freed without a flush. */
+static void abandon_journal(struct log *log)
+{
+    wait_for_jobs(log);
+    journal_forget(log);
+    wait_for_jobs(log);
+}
+
 enum pst_status log_write_snapshot(struct log *log, int64_t offset)
 {
     enum pst_status status;
@@ -741,18 +767,18 @@ static enum pst_status settle_files(struct log *log)
 
 enum pst_status log_pause(struct log *log)
 {
-    enum pst_status status = PST_OK;
+    enum pst_status status;
     struct window *window;
 
     pthread_mutex_lock(&log->append_lock);
     log_enter(log, LOG_PAUSING);
     window = window_take(log);
     pthread_mutex_unlock(&log->append_lock);
-    wait_for_jobs(log);
+    status = leave_journal(log);
     window_close(window);
     log_refresh_manifest(log);
     /* sync_lock comes before files_lock, so settle_files must find nothing left to sync. */
-    if (!log_is_offline(log) && log->closed_end != log->end_offset)
+    if (status == PST_OK && !log_is_offline(log) && log->closed_end != log->end_offset)
         status = log_flush(log);
     /* Held until log_resume or log_retire, so that no segment is deleted or replaced. */
     pthread_mutex_lock(&log->files_lock);
@@ -785,15 +811,18 @@ void log_retire(struct log *log)
 
 enum pst_status log_close(struct log *log)
 {
-    enum pst_status status = PST_OK;
+    enum pst_status status = leave_journal(log);
 
-    wait_for_jobs(log);
+    if (status != PST_OK) { /* the next start needs the journal as it is */
+        journal_stop(log_dir_journal(log->dir));
+        abandon_journal(log);
+    }
     window_close(window_take(log));
     log_refresh_manifest(log);
     if (log_is_offline(log))
         status = PST_OFFLINE;
     /* An unchanged log writes nothing: thousands of idle logs may close at once. */
-    else if (log_may(log, LOG_SAVE) && log->closed_end != log->end_offset)
+    else if (status == PST_OK && log_may(log, LOG_SAVE) && log->closed_end != log->end_offset)
         status = settle_files(log);
     log_free(log);
     return status;
@@ -805,7 +834,7 @@ enum pst_status log_delete(struct log *log)
     enum pst_status status = to == NULL ? PST_NOMEM : PST_OK;
 
     log_enter(log, LOG_DELETED);
-    wait_for_jobs(log);
+    abandon_journal(log);
     if (status == PST_OK && set_aside_rename(log->env.files, log->path, to) != 0)
         status = pst_status_of_errno(errno);
     if (status == PST_OK && log->env.trash != NULL)

@@ -150,6 +150,7 @@ struct log_opening {
     bool is_being_restored;          /* the caller decides where the log ends, so it is never short */
     bool has_exact_end;              /* only an interrupted start has followed the clean stop */
     bool has_all_writes;             /* the process has ended, but the machine has kept its unsynced writes */
+    bool has_damaged_journal;        /* its replay may have left out acknowledged records */
     _Atomic int64_t *verified_bytes; /* recovery adds the bytes it has verified; may be NULL */
 };
 
@@ -356,14 +357,15 @@ struct log_flush_waiter {
     bool until_readable; /* in: it is enough that no batch below end_offset is hidden any more */
 };
 
-/* Group commit: calls done() once everything below end_offset is durable. One fdatasync serves all
- * waiters. The status is PST_OFFLINE after an I/O error, and PST_OUT_OF_RANGE if the records were
- * truncated. Any thread; never blocks. */
+/* Group commit: calls done() once everything below end_offset is durable, in the synced segment
+ * or in the directory's journal. One fdatasync serves all waiters. The status is PST_OFFLINE after an I/O
+ * error, and PST_OUT_OF_RANGE if the records were truncated. Any thread; never blocks. */
 void log_flush_wait(struct log *log, struct log_flush_waiter *waiter);
 /* Call this about once a second. Starts a flush if flush.ms would pass before the next call, and releases
  * the mapped window of a log that has gone quiet. Any thread; never blocks. */
 void log_tick(struct log *log);
-/* Blocks until everything published is synced. Runs on a worker or the control thread. */
+/* Blocks until everything published is synced in its segment, and no closed segment has a ticket (ticket.h).
+ * Runs on a worker or the control thread. */
 MUST_CHECK enum pst_status log_flush(struct log *log);
 
 /* ---- offsets ---- */

@@ -9,11 +9,13 @@
 #include "broker/core/log/files/epoch_cache.h"
 #include "broker/core/log/files/producer_state.h"
 #include "broker/core/log/files/segment.h"
+#include "broker/core/log/journal.h"
 #include "broker/core/log/log.h"
 #include "broker/core/log/log_state.h"
 #include "broker/core/log/producer_checkpoints.h"
 #include "broker/core/log/sizing/append_rate.h"
 #include "broker/core/log/sizing/zero_credit.h"
+#include "broker/core/log/ticket.h"
 #include "broker/core/log/window.h"
 #include "broker/core/log/writeback.h"
 #include "common/list.h"
@@ -143,7 +145,7 @@ struct log {
     _Atomic int64_t first_unstable; /* -1: none */
     _Atomic int64_t recovery_point; /* everything below is synced */
     _Atomic int64_t hidden_from;    /* the first batch that waits for a sync, or INT64_MAX; see flusher.c */
-    int64_t next_hidden_from;       /* the first such batch since the last sync began; state_lock */
+    int64_t awaited_end;            /* the end of the last such batch; state_lock */
     /* Base offset of the oldest segment that was rolled but is not sealed yet, or INT64_MAX. Recovery must
      * begin there, because that file may end in zeros. Written under state_lock. */
     _Atomic int64_t unsealed_from;
@@ -200,7 +202,9 @@ struct log {
     struct log_flush_waiter *flush_waiters;
     struct worker_job flush_job;
     struct log_flush_waiter tick_waiter;
-    bool flush_busy;
+    struct ticket ticket;
+    struct journal_member journaled;
+    bool flush_busy;   /* flush_lock; the journal or flush_job is serving the waiters */
     bool tick_waiting; /* flush_lock; tick_waiter is queued */
     bool dir_dirty;    /* flush_lock; the name of a new file is not durable yet */
     unsigned jobs;     /* flush_lock; unfinished jobs other than the flush */

@@ -5,6 +5,7 @@
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_manifest.h"
+#include "common/bug.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -114,8 +115,10 @@ static bool undo_swap(const struct log *log, struct segment *cleaned)
 static enum pst_status swap_files(struct log *log, struct segment *const *sources, unsigned count,
                                   struct segment *cleaned, struct swap_progress *progress)
 {
-    enum pst_status status = segment_rename(cleaned, SWAP_FILE_SUFFIX);
+    enum pst_status status;
 
+    BUG_ON(ticket_is_below(log, sources[count - 1]->base_offset + 1));
+    status = segment_rename(cleaned, SWAP_FILE_SUFFIX);
     if (status == PST_OK)
         status = file_sync_dir(log->env.files, log->path);
     if (status != PST_OK)

@@ -7,11 +7,13 @@
 
 #include "broker/core/log/busy_logs.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/flusher.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/log_limit.h"
 #include "broker/core/log/log_start.h"
 #include "broker/core/log/truncation_plan.h"
 #include "broker/core/log/truncation_save.h"
+#include "common/bug.h"
 #include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
@@ -87,6 +89,7 @@ static void settle_offsets(struct log *log, const struct truncation_plan *plan, 
         atomic_store(&log->remote.tiered_end, -1);
     if (restart || log->remote.deletable_end > end)
         atomic_store(&log->remote.deletable_end, -1);
+    log->awaited_end = min_i64(log->awaited_end, end);
     if (log->consumed > end)
         log->consumed = end;
     if (!restart)
@@ -371,6 +374,7 @@ static enum pst_status truncate_locked(struct log *log, const struct truncation_
     enum pst_status status;
 
     ASSERT(log_is_in(log, LOG_TRUNCATING) && log_may_finish(log, LOG_REWRITE));
+    BUG_ON(ticket_is_below(log, INT64_MAX));
     log_discard_leftovers(log);
     /* If the log began again below a leftover segment, recovery would take that for a part of it. */
     if (log->has_leftover_segments && restart && request->offset < log->start_offset)
@@ -430,9 +434,11 @@ static enum pst_status run_truncation(struct log *log, const struct truncation_r
     if (status == PST_OK) {
         pthread_mutex_lock(&log->seal_lock);
         pthread_mutex_lock(&log->sync_lock);
+        status = log_flush_and_revoke(log);
         pthread_mutex_lock(&log->files_lock);
-        status = request->mode == TRUNCATE_NOTHING ? save_locked(log, request)
-                                                   : truncate_locked(log, request, &lowered);
+        if (status == PST_OK)
+            status = request->mode == TRUNCATE_NOTHING ? save_locked(log, request)
+                                                       : truncate_locked(log, request, &lowered);
         pthread_mutex_unlock(&log->files_lock);
         pthread_mutex_unlock(&log->sync_lock);
         pthread_mutex_unlock(&log->seal_lock);

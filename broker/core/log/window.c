@@ -397,6 +397,14 @@ static bool may_map_appends(const struct log *log)
     return log->env.map_appends && (log->env.map_always || log->config.writer != LOG_WRITER_SOURCE);
 }
 
+/* A sync of the segment write-protects the window's pages. A round of the journal does not, nor does a sync
+ * in memory. */
+static int64_t records_between_syncs(const struct log *log)
+{
+    return ticket_spares_syncs(log) || log_dir_is_in_memory(log->dir) ? INT64_MAX
+                                                                      : log_flush_messages(&log->config);
+}
+
 static struct window_plan plan_window(const struct log *log)
 {
     const struct window *window = log->window;
@@ -404,7 +412,7 @@ static struct window_plan plan_window(const struct log *log)
         .may_map = may_map_appends(log),
         .map_always = log->env.map_always,
         .mapped_batch_max = log->env.mapped_batch_max,
-        .flush_messages = log_flush_messages(&log->config),
+        .flush_messages = records_between_syncs(log),
         .flush_ms = log->config.flush_ms,
         .allowed_bytes = allowed_window_bytes(log),
         .current = window == NULL ? WINDOW_NONE : window->kind,

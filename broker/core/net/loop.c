@@ -7,6 +7,7 @@
 #include "common/os/sharded.h"
 #include "common/os/thread.h"
 #include "common/os/time_slice.h"
+#include "common/os/turn.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -100,10 +101,12 @@ fail:
  * next turn does not block. */
 static void run_turn(struct loop *loop, bool *more)
 {
+    turn_begin();
     event_base_loop(loop->base, EVLOOP_ONCE | (*more ? EVLOOP_NONBLOCK : 0));
     if (loop->turn_end != NULL)
         loop->turn_end(loop->turn_end_arg);
     *more = loop_conns_turn_end(loop);
+    turn_finish();
 }
 
 static void *loop_main(void *arg)

@@ -35,6 +35,7 @@
 #define CONTROLLER_ROOM_BYTES (INT64_C(4) << 20)
 /* The checks are a second apart, so a deletion has this many seconds to reach its last partition. */
 #define RECLAIM_CHECKS        300
+#define TMPFS_TYPE            0x01021994
 
 struct log_dir {
     const struct file_ops *files;
@@ -43,6 +44,7 @@ struct log_dir {
     int lock_fd;
     bool has_meta;
     bool can_map;
+    bool is_in_memory;
     struct meta_properties meta;
     void (*failed)(struct log_dir *dir, const char *text, void *arg);
     void *failed_arg;
@@ -69,6 +71,7 @@ struct log_dir {
     struct workers *_Atomic writeback_pool; /* NULL until it is needed */
     struct set_aside_totals set_aside;
     struct loss_list *losses;
+    struct journal *journal;
     pthread_mutex_t syncs_lock;
     struct histogram syncs;     /* since log_dir_report_syncs; syncs_lock */
     struct histogram all_syncs; /* syncs_lock */
@@ -164,13 +167,14 @@ static void explain_lock(char **ret_text, const char *path, bool is_open, int er
 static void detect_file_system(struct log_dir *dir)
 {
     /* These overwrite an allocated block in place. A copy-on-write file system would allocate again. */
-    static const unsigned long mappable[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, 0x01021994 /* tmpfs */};
+    static const unsigned long mappable[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, TMPFS_TYPE};
     struct statfs info;
 
     if (statfs(dir->path, &info) != 0)
         return;
     for (size_t i = 0; i < ARRAY_LENGTH(mappable); i++)
         dir->can_map |= (unsigned long)info.f_type == mappable[i];
+    dir->is_in_memory = info.f_type == TMPFS_TYPE;
 }
 
 enum pst_status log_dir_open(const struct file_ops *files, const char *path, struct log_dir **ret,
@@ -357,6 +361,21 @@ bool log_dir_is_offline(const struct log_dir *dir)
 bool log_dir_can_map(const struct log_dir *dir)
 {
     return dir->can_map;
+}
+
+bool log_dir_is_in_memory(const struct log_dir *dir)
+{
+    return dir != NULL && dir->is_in_memory;
+}
+
+void log_dir_set_journal(struct log_dir *dir, struct journal *journal)
+{
+    dir->journal = journal;
+}
+
+struct journal *log_dir_journal(const struct log_dir *dir)
+{
+    return dir == NULL ? NULL : dir->journal;
 }
 
 enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_bytes, int64_t *ret_free_bytes)

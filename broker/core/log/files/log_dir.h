@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct journal;
 struct log_dir;
 struct set_aside_totals;
 struct workers;
@@ -61,6 +62,13 @@ const char *log_dir_reason(const struct log_dir *dir);
 /* Returns false on a copy-on-write or unknown file system, where a store to a populated page may still
  * fail. Appends there never use a mapping. Decided by log_dir_open. */
 bool log_dir_can_map(const struct log_dir *dir);
+bool log_dir_is_in_memory(
+    const struct log_dir *dir); /* on tmpfs, where a sync costs nothing; false for NULL */
+
+/* The directory's journal (../journal.h), which sets and clears itself while no log is open. It is NULL if
+ * the directory has none, or `dir` is NULL. */
+void log_dir_set_journal(struct log_dir *dir, struct journal *journal);
+struct journal *log_dir_journal(const struct log_dir *dir);
 
 /* The reserve has a margin of free space, and a part that files hold; ../LIMITS.md says which work may use
  * which. Returns the held part, or NULL if `dir` is NULL or offline. */

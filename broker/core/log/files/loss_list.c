@@ -40,7 +40,7 @@ static const char *const loss_cause_names[LOSS_CAUSE_COUNT] = {
     [LOSS_START_MISSING] = "start_missing", [LOSS_SHARE_STATE] = "share_state_missing",
     [LOSS_NOT_COPIED] = "not_copied",       [LOSS_OTHER] = "other",
     [LOSS_TRUNCATED] = "truncated",         [LOSS_UNLISTED] = "unlisted",
-    [LOSS_LIST_DAMAGED] = "list_damaged",
+    [LOSS_LIST_DAMAGED] = "list_damaged",   [LOSS_JOURNAL_DAMAGED] = "journal_damaged",
 };
 
 const char *loss_cause_name(enum loss_cause cause)

@@ -28,13 +28,14 @@
 #define LOSS_NAME_BYTES 264  /* "TOPIC-N" and its NUL */
 
 enum loss_cause {
-    LOSS_END_MISSING,    /* the log ended below an offset that it had reached */
-    LOSS_FOLDER_MISSING, /* no log directory had the partition's folder */
-    LOSS_START_MISSING,  /* another program removed the oldest segments */
-    LOSS_TRUNCATED,      /* a replica gave up committed records that its leader lacks */
-    LOSS_SHARE_STATE,    /* a share group's progress in the partition was missing; it has no offsets */
-    LOSS_NOT_COPIED,     /* a filtered partition lacks records of its source; it has no offsets */
-    LOSS_OTHER,          /* a cause that only a later release knows */
+    LOSS_END_MISSING,     /* the log ended below an offset that it had reached */
+    LOSS_FOLDER_MISSING,  /* no log directory had the partition's folder */
+    LOSS_START_MISSING,   /* another program removed the oldest segments */
+    LOSS_TRUNCATED,       /* a replica gave up committed records that its leader lacks */
+    LOSS_SHARE_STATE,     /* a share group's progress in the partition was missing; it has no offsets */
+    LOSS_NOT_COPIED,      /* a filtered partition lacks records of its source; it has no offsets */
+    LOSS_JOURNAL_DAMAGED, /* the replay after a crash lacked a round; it has no partition and no offsets */
+    LOSS_OTHER,           /* a cause that only a later release knows */
     /* The list adds the following by itself. They have no partition and no offsets. */
     LOSS_UNLISTED,     /* there were more losses than the list holds */
     LOSS_LIST_DAMAGED, /* the file was unreadable, so earlier losses are unknown */

@@ -11,6 +11,10 @@
 
 struct sync_batch;
 
+/* Up to this many logs of a directory are synced one by one, because a sync of the file system also waits
+ * for other programs' writes. */
+#define SINGLE_SYNCS_MAX 64u
+
 /* Syncs a whole file system. Returns 0, or -1 with errno; EOPNOTSUPP means that it cannot be trusted here. */
 typedef int sync_all_fn(int fd);
 /* Calls syncfs, but only on kernels and file systems where it reports write errors since `fd` was opened. */

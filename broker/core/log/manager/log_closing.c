@@ -7,10 +7,6 @@
 
 #include <stdlib.h>
 
-/* Up to this many logs of a directory are synced one by one, because a sync of the file system also waits
- * for other programs' writes. */
-#define SINGLE_SYNCS_MAX 64u
-
 struct close_job {
     struct worker_job job;
     struct manager_log *entry;

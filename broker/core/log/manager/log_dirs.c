@@ -1,7 +1,9 @@
 /* Opens the log manager's directories, and reads what the last shutdown left in them. */
+#include "broker/core/log/files/journal_replay.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/log/journal.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/manager/log_move.h"
 
@@ -114,6 +116,17 @@ static void resume_deletions(struct log_manager *manager, struct manager_dir *ho
         closedir(listing);
 }
 
+/* An earlier release leaves the journal's files, so a clean shutdown does not rule them out. */
+static enum pst_status prepare_journal(struct log_manager *manager, struct manager_dir *dir, char **ret_text)
+{
+    struct journal_findings found;
+    enum pst_status status = journal_replay(dir->dir, manager->settings.sync_all,
+                                            clock_wall_ms(manager->env.clock), &found, ret_text);
+
+    dir->has_damaged_journal = found.is_damaged;
+    return status == PST_OK ? journal_open(dir->dir, &manager->env, manager->settings.sync_all) : status;
+}
+
 static enum pst_status prepare_dir(struct log_manager *manager, struct manager_dir *dir, char **ret_text)
 {
     enum pst_status status =
@@ -129,6 +142,8 @@ static enum pst_status prepare_dir(struct log_manager *manager, struct manager_d
     if (status == PST_OK)
         status =
             load_dir_checkpoint(manager, dir->dir, CHECKPOINT_HIGH_WATERMARK_FILE, &dir->high_watermarks);
+    if (status == PST_OK)
+        status = prepare_journal(manager, dir, ret_text);
     if (status != PST_OK)
         return status;
     dir->clean = clean_shutdown_exists(log_dir_path(dir->dir));

@@ -2,6 +2,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/log/journal.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/cleaner.h"
@@ -274,8 +275,10 @@ static void run_periodic(struct worker_job *job)
     case PERIODIC_TICK:
         manager->tick_count++;
         add_removal_job(manager, NULL);
-        for (unsigned i = 0; i < manager->dir_count; i++)
+        for (unsigned i = 0; i < manager->dir_count; i++) {
             watch_backlog(manager, &manager->dirs[i]);
+            journal_tick(log_dir_journal(manager->dirs[i].dir));
+        }
         manager->has_full_dir = watch_free_space(manager);
         for_each_log(manager, work->kind);
         atomic_store(&manager->files.tolerated, 0); /* some files may be synced by now */

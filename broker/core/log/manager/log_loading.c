@@ -92,6 +92,7 @@ static struct log_opening describe_opening(struct load_job *job, char path[PATH_
                                 .folder = job->had_folder ? LOG_FOLDER_FOUND : job->if_missing,
                                 .is_only_replica = job->known.is_only_replica,
                                 .has_exact_end = job->manager->has_exact_ends,
+                                .has_damaged_journal = home->has_damaged_journal,
                                 .has_all_writes = job->manager->has_all_writes};
 }
 

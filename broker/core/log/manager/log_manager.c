@@ -3,6 +3,7 @@
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/log/journal.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/manager/log_visits.h"
@@ -57,6 +58,7 @@ void log_manager_free(struct log_manager *manager)
             offset_checkpoint_free(manager->dirs[i].written[kind].lines);
         hashmap_free(manager->dirs[i].deleted_topics);
         pthread_mutex_destroy(&manager->dirs[i].checkpoint_lock);
+        journal_close(manager->dirs[i].dir);
         log_dir_close(manager->dirs[i].dir);
     }
     trash_free(manager->env.trash);
@@ -540,8 +542,11 @@ enum pst_status log_manager_shut_down(struct log_manager *manager)
     manager->cleaner = NULL;
     log_manager_settle(manager);
     workers_drain(manager->env.workers); /* finish the logs' jobs */
-    for (unsigned i = 0; i < manager->dir_count; i++)
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        /* Logs that close in a batch leave the checkpoints before their records are synced. */
+        journal_stop(log_dir_journal(manager->dirs[i].dir));
         log_dir_drain_writeback(manager->dirs[i].dir);
+    }
     workers_drain(manager->env.syncers);
     if (!manager->has_begun)
         return leave_untouched(manager);
@@ -555,6 +560,7 @@ enum pst_status log_manager_shut_down(struct log_manager *manager)
         const struct manager_dir *dir = &manager->dirs[i];
 
         if (checkpointed == PST_OK && dir->closed && !log_dir_is_offline(dir->dir) &&
+            journal_remove(log_dir_journal(dir->dir)) == PST_OK &&
             (dir->has_failed_recovery || clean_shutdown_write(manager->env.files, log_dir_path(dir->dir),
                                                               manager->broker_epoch) == PST_OK))
             continue;

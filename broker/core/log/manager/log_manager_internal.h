@@ -111,6 +111,7 @@ struct limit_pass {
 struct manager_dir {
     struct log_dir *dir;
     bool clean;                        /* the last shutdown was clean */
+    bool has_damaged_journal;          /* as in struct log_opening */
     int64_t broker_epoch;              /* of the last shutdown if it was clean, or -1 */
     int64_t next_saturation_report_ms; /* used by the tick */
     bool has_removal_job;              /* one of its own; mutex */

@@ -9,6 +9,7 @@
 #include "broker/core/log/summary.h"
 #include "broker/core/log/txn_rebuild.h"
 #include "common/array.h"
+#include "common/bug.h"
 #include "common/minmax.h"
 #include "protocol/txn_marker.h"
 
@@ -661,6 +662,7 @@ static enum pst_status swap_repaired(struct log *log, struct log_repair *repair,
     enum pst_status status =
         repair->has_indexes && fills_gap_exactly(repair) ? PST_OK : remove_stale_indexes(repair);
 
+    BUG_ON(ticket_is_below(log, source->base_offset + 1));
     if (status == PST_OK)
         status = log_save_manifest_for(log, repaired, 1);
     if (status != PST_OK)

@@ -3,6 +3,7 @@
 #include "broker/core/api/admin/node_health.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/journal.h"
 #include "broker/core/log/manager/cleaner.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/log/sizing/window_budget.h"
@@ -160,6 +161,28 @@ static void write_scrub(struct log_manager *logs, struct buf *to)
     }
 }
 
+static void write_journals(struct log_manager *logs, struct buf *to)
+{
+    static const char *const metrics[JOURNAL_COUNTER_COUNT][2] = {
+        [JOURNAL_ROUNDS] = {"penstock_log_journal_rounds_total",
+                            "Writes of the directory's journal, each with one sync."},
+        [JOURNAL_WRITTEN_BYTES] = {"penstock_log_journal_written_bytes_total",
+                                   "Bytes of those writes, with their headers and padding."},
+        [JOURNAL_CHECKPOINTS] = {"penstock_log_journal_checkpoints_total",
+                                 "Times that the partitions were synced to free a file of the journal."},
+        [JOURNAL_REFUSALS] = {"penstock_log_journal_refusals_total",
+                              "Times that a partition synced itself because the journal had no room."},
+    };
+
+    for (enum journal_counter counter = 0; counter < JOURNAL_COUNTER_COUNT; counter++) {
+        metric_family(to, metrics[counter][0], "counter", metrics[counter][1]);
+        for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
+            begin_dir(to, metrics[counter][0], log_manager_dir(logs, i));
+            metric_value(to, (int64_t)journal_count(log_dir_journal(log_manager_dir(logs, i)), counter));
+        }
+    }
+}
+
 static void write_limit_gauge(struct log_manager *logs, struct buf *to, const char *name, const char *help,
                               int64_t (*value_of)(const struct log_dir_limit *limit))
 {
@@ -266,6 +289,7 @@ void metrics_write_dirs(struct log_manager *logs, struct buf *to)
     }
     write_disk_limit(logs, to);
     write_scrub(logs, to);
+    write_journals(logs, to);
     write_data_path(to);
     write_compaction(logs, to);
 }
