@@ -231,6 +231,9 @@ static const char *loss_cause_text(enum loss_cause cause)
                "offsets and the reason";
     case LOSS_TRUNCATED:
         return "the replica gave up committed records that its leader lacks";
+    case LOSS_JOURNAL_DAMAGED:
+        return "the journal was damaged, so any partition of the directory may lack records from just before "
+               "the crash";
     case LOSS_UNLISTED:
         return "there were more losses than the list holds; the broker has logged each as log.loss";
     case LOSS_LIST_DAMAGED:
