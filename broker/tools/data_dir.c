@@ -5,9 +5,11 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/tools/file_tree.h"
+#include "common/array.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -18,25 +20,68 @@ static const char *const data_checkpoint_files[DATA_CHECKPOINT_COUNT] = {
     [DATA_HIGH_WATERMARK] = CHECKPOINT_HIGH_WATERMARK_FILE,
 };
 
-static bool exclude_broker(const struct cli *cli, struct data_dir *dir, bool locks)
+static bool is_broker_running(const struct data_dir *dir)
+{
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    char path[PATH_MAX];
+    int fd = open(tree_path(dir->path, ".lock", path), O_RDONLY | O_CLOEXEC);
+    bool is_running = fd >= 0 && fcntl(fd, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
+
+    if (fd >= 0)
+        close(fd);
+    return is_running;
+}
+
+static bool report_running_broker(const struct cli *cli, const struct data_dir *dir)
+{
+    cli_error(cli, "%s: in use by a running broker; stop it first", dir->path);
+    return false;
+}
+
+static bool lock_data_dir(const struct cli *cli, struct data_dir *dir)
 {
     struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     char path[PATH_MAX];
 
-    dir->lock_fd =
-        open(tree_path(dir->path, ".lock", path), (locks ? O_RDWR | O_CREAT : O_RDONLY) | O_CLOEXEC, 0644);
-    if (dir->lock_fd < 0 && locks) {
+    dir->lock_fd = open(tree_path(dir->path, ".lock", path), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    if (dir->lock_fd < 0) {
         cli_error(cli, "%s: %s", path, strerror(errno));
         return false;
     }
-    if (locks ? fcntl(dir->lock_fd, F_OFD_SETLK, &whole) == 0
-              : dir->lock_fd < 0 || fcntl(dir->lock_fd, F_GETLK, &whole) != 0 || whole.l_type == F_UNLCK)
+    if (fcntl(dir->lock_fd, F_OFD_SETLK, &whole) == 0)
         return true;
-    if (locks && errno != EAGAIN && errno != EACCES)
-        cli_error(cli, "%s: locking failed: %s", path, strerror(errno));
-    else
-        cli_error(cli, "%s: in use by a running broker; stop it first", dir->path);
+    if (errno == EAGAIN || errno == EACCES)
+        return report_running_broker(cli, dir);
+    cli_error(cli, "%s: locking failed: %s", path, strerror(errno));
     return false;
+}
+
+static enum pst_status note_unreplayed(void *arg, const char *folder, int64_t base_offset)
+{
+    struct data_dir *dir = arg;
+    struct unreplayed_segment *added;
+
+    if (!ARRAY_RESERVE(dir->unreplayed, dir->unreplayed_capacity, dir->unreplayed_count + 1))
+        return PST_NOMEM;
+    added = &dir->unreplayed[dir->unreplayed_count++];
+    snprintf(added->folder, sizeof added->folder, "%s", folder);
+    added->base_offset = base_offset;
+    return PST_OK;
+}
+
+static bool read_journal(const struct cli *cli, struct data_dir *dir, bool replays)
+{
+    char *text;
+    enum pst_status status =
+        replays ? journal_replay_path(dir->path, clock_wall_ms(&real_clock), &dir->journal, &text)
+                : journal_compare(dir->path, note_unreplayed, dir, &dir->journal, &text);
+
+    if (status != PST_OK && text != NULL)
+        cli_error(cli, "%s", text);
+    else if (status != PST_OK)
+        cli_error(cli, "%s: cannot read the journal: %s", dir->path, pst_status_text(status));
+    free(text);
+    return status == PST_OK;
 }
 
 static void read_data_dir(struct data_dir *dir)
@@ -67,8 +112,13 @@ static int is_folder_entry(const struct dirent *entry)
 
 bool data_dir_open(const struct cli *cli, const char *path, enum data_access access, struct data_dir *ret)
 {
+    bool is_running;
+
     *ret = (struct data_dir){.path = realpath(path, NULL), .lock_fd = -1};
-    if (ret->path != NULL && access != DATA_READ_LIVE && !exclude_broker(cli, ret, access == DATA_WRITE))
+    is_running = ret->path != NULL && is_broker_running(ret);
+    if (is_running && access != DATA_READ_LIVE)
+        return report_running_broker(cli, ret);
+    if (ret->path != NULL && access == DATA_WRITE && !lock_data_dir(cli, ret))
         return false;
     if (ret->path == NULL ||
         (ret->entry_count = scandir(ret->path, &ret->entries, is_folder_entry, alphasort)) < 0) {
@@ -76,7 +126,8 @@ bool data_dir_open(const struct cli *cli, const char *path, enum data_access acc
         return false;
     }
     read_data_dir(ret);
-    return true;
+    /* The segments of a running broker lack nothing, and its journal keeps changing. */
+    return is_running || read_journal(cli, ret, access == DATA_WRITE);
 }
 
 void data_dir_close(struct data_dir *dir)
@@ -90,6 +141,7 @@ void data_dir_close(struct data_dir *dir)
     for (int i = 0; i < dir->entry_count; i++)
         free(dir->entries[i]);
     free(dir->entries);
+    free(dir->unreplayed);
     free(dir->path);
     dir->path = NULL;
 }
@@ -109,6 +161,14 @@ bool data_dir_has(const struct data_dir *dir, const char *name)
     return access(tree_path(dir->path, name, path), F_OK) == 0;
 }
 
+int64_t data_dir_unreplayed_offset(const struct data_dir *dir, const char *name)
+{
+    for (size_t i = 0; i < dir->unreplayed_count; i++)
+        if (strcmp(dir->unreplayed[i].folder, name) == 0)
+            return dir->unreplayed[i].base_offset;
+    return -1;
+}
+
 static int64_t checkpointed_offset(const struct data_dir *dir, enum data_checkpoint kind, const char *name)
 {
     struct str topic;
@@ -123,6 +183,7 @@ struct log_opening data_dir_opening(const struct data_dir *dir, const char *name
 {
     return (struct log_opening){.clean = dir->clean,
                                 .has_all_writes = dir->has_all_writes,
+                                .has_damaged_journal = dir->journal.is_damaged,
                                 .recovery_point = checkpointed_offset(dir, DATA_RECOVERY_POINT, name),
                                 .log_start_checkpoint = checkpointed_offset(dir, DATA_LOG_START, name),
                                 .cleaner_checkpoint = checkpointed_offset(dir, DATA_CLEANED, name),

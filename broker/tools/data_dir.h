@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_TOOLS_DATA_DIR_H
 
 #include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/files/journal_replay.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/log.h"
 #include "client/cli/core/cli.h"
@@ -19,6 +20,12 @@ enum data_checkpoint {
     DATA_CHECKPOINT_COUNT
 };
 
+/* A segment that lacks records which the journal has. */
+struct unreplayed_segment {
+    char folder[NAME_MAX + 1];
+    int64_t base_offset;
+};
+
 struct data_dir {
     char *path; /* absolute; NULL: the directory is not open */
     int lock_fd;
@@ -31,13 +38,16 @@ struct data_dir {
     const char *bad_checkpoint;                                   /* the name of a damaged one, or NULL */
     struct dirent **entries;                                      /* sorted by name */
     int entry_count;
-    unsigned partition_count; /* of folders, with that of the metadata */
+    unsigned partition_count;              /* of folders, with that of the metadata */
+    struct journal_findings journal;       /* with DATA_WRITE, it has been replayed */
+    struct unreplayed_segment *unreplayed; /* malloc'ed */
+    size_t unreplayed_count, unreplayed_capacity;
 };
 
 enum data_access {
     DATA_READ_LIVE, /* a broker may be running */
     DATA_READ,
-    DATA_WRITE, /* takes the broker's lock */
+    DATA_WRITE, /* takes the broker's lock, and replays the journal */
 };
 
 /* Returns false after printing an error. The caller closes *ret in either case. */
@@ -47,6 +57,10 @@ void data_dir_close(struct data_dir *dir);
 /* Whether `name` is that of a topic's partition, such as orders-0. */
 bool data_is_partition(const char *name);
 bool data_dir_has(const struct data_dir *dir, const char *name);
+/* Returns the base offset of that folder's segment for which records wait in the journal, or -1. Such a
+ * segment, and any later one, may look damaged until the replay. */
+int64_t data_dir_unreplayed_offset(const struct data_dir *dir, const char *name);
+#define DATA_UNREPLAYED_TEXT "its newest records are still in the journal"
 /* Returns what a start would know about that partition, without its path. */
 struct log_opening data_dir_opening(const struct data_dir *dir, const char *name);
 /* Durably changes the partition's entry in a checkpoint; -1 removes it. */

@@ -68,6 +68,8 @@ bool verify_text(struct dump *dump, FILE *file);
 
 /* If `path` is a partition's folder, reports the segments that a start would find missing, short or stale. */
 void verify_partition(struct dump *dump, const char *path);
+/* Returns data_dir_unreplayed_offset if `path` is a folder in a data directory, and -1 otherwise. */
+int64_t dump_unreplayed_offset(struct dump *dump, const char *path);
 
 /* Prints one record. Metadata, group and transaction records are decoded; the file's directory gives the
  * topic. */

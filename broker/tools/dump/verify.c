@@ -7,6 +7,7 @@
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/producer_state.h"
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/remote_checkpoint.h"
@@ -141,7 +142,25 @@ static bool open_verified_dir(struct dump *dump, const char *path, bool reloads)
     if (!reloads && dump->data_dir.path != NULL && strcmp(dump->data_dir.path, path) == 0)
         return true;
     data_dir_close(&dump->data_dir);
-    return data_dir_open(&dump->cli, path, DATA_READ_LIVE, &dump->data_dir);
+    if (!data_dir_open(&dump->cli, path, DATA_READ_LIVE, &dump->data_dir))
+        return false;
+    if (dump->verify && dump->data_dir.journal.is_damaged && !reloads) {
+        dump->path = dump->data_dir.path;
+        dump_problem(dump, 0, "the journal is damaged, so records from just before the crash may be lost");
+        dump->path = NULL;
+    }
+    return true;
+}
+
+int64_t dump_unreplayed_offset(struct dump *dump, const char *path)
+{
+    char real[PATH_MAX], parent[PATH_MAX];
+
+    if (realpath(path, real) == NULL ||
+        text_file_find(tree_parent(real, parent), META_PROPERTIES_FILE) != PST_OK ||
+        !open_verified_dir(dump, parent, false))
+        return -1;
+    return data_dir_unreplayed_offset(&dump->data_dir, tree_name(real));
 }
 
 void verify_partition(struct dump *dump, const char *path)

@@ -13,6 +13,7 @@
 static const char usage[] =
     "usage: penstock recover [--from BACKUP]... [--accept-loss] [OPTION]... DIRECTORY...\n"
     "       penstock recover --dry-run [OPTION]... DIRECTORY...\n"
+    "       penstock recover --replay DIRECTORY...\n"
     "       penstock recover --set-aside|--discard FOLDER...\n"
     "       penstock recover --adopt FOLDER... [DIRECTORY]...\n"
     "       penstock recover --move-metadata NEW-DIRECTORY DIRECTORY...\n"
@@ -26,6 +27,9 @@ static const char usage[] =
     "of this broker's last round, which pass through TMPDIR, but no metadata.\n" STORE_KEYS_HELP "\n"
     "A repair keeps each file that it replaces, as OFFSET.log.damaged or *-stray.  You can interrupt it and\n"
     "run it again.  Only --discard deletes anything.\n"
+    "\n"
+    "After a power cut, the newest records may be only in a directory's journal.  A start writes them into\n"
+    "their segments, and so do --replay and every repair.\n"
     "\n"
     "--dry-run alone reads only what a start reads, and shows what that would truncate, rebuild or refuse.\n"
     "With -q it shows only the partitions that would change.  It exits with 1 if records are missing,\n"
@@ -57,6 +61,8 @@ static const struct cli_flag recover_flags[] = {
      "give up the records and metadata that cannot be repaired"},
     {0, "new-metadata", NULL, CLI_SWITCH(struct recover, makes_metadata), NULL,
      "confirm that a single node has no metadata in any other directory"},
+    {0, "replay", NULL, CLI_SWITCH(struct recover, replays), NULL,
+     "only write the journal's records into their segments"},
     {0, "set-aside", NULL, CLI_SWITCH(struct recover, sets_aside), NULL,
      "rename a partition's folder, the folder controller or a file to *-stray"},
     {0, "adopt", NULL, CLI_SWITCH(struct recover, adopts), NULL,
@@ -160,6 +166,7 @@ static bool examine_or_repair(struct recover *recover)
     is_whole = recover->dirs.count > 0;
     if (is_whole && !(recover_check_dirs(recover) && recover_open_bucket(recover)))
         return false;
+    recover_report_journals(recover);
     if (is_whole && recover_metadata(recover))
         recover_partitions(recover);
     recover_close_dirs(&recover->dirs);
@@ -183,8 +190,24 @@ static bool adopt_folders(struct recover *recover)
            each_argument(recover, recover_adopt);
 }
 
+/* Opening the directories for a change has replayed them. */
+static bool replay_journals(struct recover *recover)
+{
+    if (!each_argument(recover, add_any_dir) || !recover_check_dirs(recover))
+        return false;
+    for (const struct data_dir *dir = recover->dirs.at; dir < recover->dirs.at + recover->dirs.count; dir++)
+        recover_report(recover, recover->execute ? RECOVER_REPAIRED : RECOVER_NOTE, dir->path, NULL,
+                       "%s %lld bytes from the journal into %u segment%s",
+                       recover->execute ? "wrote" : "would write", (long long)dir->journal.size_bytes,
+                       dir->journal.segment_count, dir->journal.segment_count == 1 ? "" : "s");
+    recover_report_journals(recover);
+    return true;
+}
+
 static bool run_recover_action(struct recover *recover)
 {
+    if (recover->replays)
+        return replay_journals(recover);
     if (recover->sets_aside)
         return each_argument(recover, recover_set_aside);
     if (recover->discards)
@@ -222,13 +245,13 @@ static bool act_as_broker_user(struct recover *recover)
 static int run_recover(struct recover *recover)
 {
     bool repairs = recover->backup_path_count > 0 || (recover->accepts_loss && !recover->adopts);
-    int action_count =
-        recover->sets_aside + recover->adopts + recover->discards + (recover->metadata_target != NULL);
+    int action_count = recover->replays + recover->sets_aside + recover->adopts + recover->discards +
+                       (recover->metadata_target != NULL);
 
     if (action_count + (repairs || recover->makes_metadata) > 1)
         return cli_usage(
             &recover->cli,
-            "--set-aside, --adopt, --discard and --move-metadata each need a command of their own");
+            "--replay, --set-aside, --adopt, --discard and --move-metadata each need a command of their own");
     if (recover->bucket_url != NULL && recover->backup_path_count > 1)
         return cli_usage(&recover->cli,
                          "a bucket must be the only --from; run the command once for each backup");

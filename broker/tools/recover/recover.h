@@ -32,6 +32,7 @@ struct recover {
     struct cli cli;
     bool accepts_loss;
     bool makes_metadata;
+    bool replays;
     bool sets_aside;
     bool adopts;
     bool discards;
@@ -77,6 +78,8 @@ bool recover_was_never_created(const struct recover *recover, const struct metad
 struct data_dir *recover_metadata_dir(const struct recover_dirs *dirs);
 /* Checks that all directories and backups belong to one broker. Returns false after printing an error. */
 bool recover_check_dirs(struct recover *recover);
+/* Reports the damaged journals of recover->dirs. */
+void recover_report_journals(struct recover *recover);
 /* Fills recover->metadata from `dir`. The caller sets the switches of `repair`. */
 MUST_CHECK enum pst_status recover_load_metadata(struct recover *recover, const struct data_dir *dir,
                                                  struct metadata_repair repair);

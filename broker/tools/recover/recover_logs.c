@@ -648,6 +648,14 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
                        "the metadata does not know this folder, so a start renames it to *-stray");
         return;
     }
+    if (data_dir_unreplayed_offset(dir, name) >= 0) {
+        recover_report(recover, RECOVER_NOTE, name, NULL,
+                       "not examined, because " DATA_UNREPLAYED_TEXT
+                       ". A start writes them back, and so does "
+                       "`penstock recover --replay %s`",
+                       dir->path);
+        return;
+    }
     if (check_topic_id(&check) && open_partition_backup(&check)) {
         bool may_restore = check.backup.log != NULL && !opens_as_replica(recover) &&
                            (!exists || log_offsets(check.backup.log).end > 0);

@@ -111,7 +111,10 @@ static bool check_backup_dir(const struct recover *recover, const struct data_di
             fault = "cannot be its own backup";
     if (fault != NULL)
         cli_error(&recover->cli, "%s %s", backup->path, fault);
-    return fault == NULL;
+    else if (backup->unreplayed_count > 0)
+        cli_error(&recover->cli, "%s: " DATA_UNREPLAYED_TEXT "; first run `penstock recover --replay %s`",
+                  backup->path, backup->path);
+    return fault == NULL && backup->unreplayed_count == 0;
 }
 
 bool recover_check_dirs(struct recover *recover)
@@ -145,6 +148,15 @@ bool recover_check_dirs(struct recover *recover)
         if (!check_backup_dir(recover, &recover->backups.at[i], own))
             return false;
     return recover_read_restores(recover);
+}
+
+void recover_report_journals(struct recover *recover)
+{
+    for (const struct data_dir *dir = recover->dirs.at; dir < recover->dirs.at + recover->dirs.count; dir++)
+        if (dir->journal.is_damaged)
+            recover_report(recover, RECOVER_NOTE, dir->path, NULL,
+                           "the journal is damaged, so any partition may lack records from just before the "
+                           "crash. The broker lists that as a loss");
 }
 
 /* ---- meta.properties ---- */

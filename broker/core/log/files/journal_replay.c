@@ -317,28 +317,44 @@ static enum pst_status write_replayed_segments(const struct found_journal *found
     return status;
 }
 
+/* What the replay changes. */
+struct replay_target {
+    const struct file_ops *files;
+    sync_all_fn *sync_all; /* may be NULL */
+    int dir_fd;
+    struct loss_list *losses;
+    int64_t now_ms;
+};
+
 /* If the sync of the whole file system fails, the error may be another file's. Each segment then finds out.
  */
-static enum pst_status restore_segments(const struct found_journal *found, struct log_dir *dir,
-                                        sync_all_fn *sync, struct journal_findings *findings)
+static enum pst_status restore_segments(const struct found_journal *found, const struct replay_target *target,
+                                        struct journal_findings *findings)
 {
-    if (sync != NULL && found->ticket_count > SINGLE_SYNCS_MAX) {
-        enum pst_status status = write_replayed_segments(found, log_dir_files(dir), false, findings);
+    if (target->sync_all != NULL && found->ticket_count > SINGLE_SYNCS_MAX) {
+        enum pst_status status = write_replayed_segments(found, target->files, false, findings);
 
-        if (status != PST_OK || sync(log_dir_descriptor(dir)) == 0)
+        if (status != PST_OK || target->sync_all(target->dir_fd) == 0)
             return status;
     }
-    return write_replayed_segments(found, log_dir_files(dir), true, findings);
+    return write_replayed_segments(found, target->files, true, findings);
 }
 
-static enum pst_status report_journal_damage(const struct found_journal *found, struct log_dir *dir,
-                                             int64_t now_ms)
+/* The journal is the only evidence, so it stays until the list of losses has the entry. */
+static enum pst_status report_journal_damage(const struct found_journal *found,
+                                             const struct replay_target *target)
 {
+    struct loss loss = {
+        .time_ms = target->now_ms, .cause = LOSS_JOURNAL_DAMAGED, .first_offset = -1, .end_offset = -1};
+    char path[PATH_BYTES];
+
     LOG_ERROR("journal.damaged",
               "dir=%s missing_rounds=%" PRIu64 " effect=\"records that were acknowledged shortly before the "
               "crash may be lost\" help=\"see the guide lost-records.md\"",
               found->dir_path, found->missing_rounds);
-    return log_dir_note_loss(dir, "", LOSS_JOURNAL_DAMAGED, -1, -1, now_ms) == PST_OFFLINE ? PST_IO : PST_OK;
+    loss_list_add(target->losses, &loss);
+    return explain_replay(found, path_join(path, found->dir_path, LOSS_LIST_FILE), "written",
+                          loss_list_save(target->losses));
 }
 
 static enum pst_status remove_found_journal(const struct found_journal *found, const struct file_ops *files)
@@ -354,22 +370,45 @@ static enum pst_status remove_found_journal(const struct found_journal *found, c
     return explain_replay(found, path, "removed", status);
 }
 
-enum pst_status journal_replay(struct log_dir *dir, sync_all_fn *sync, int64_t now_ms,
-                               struct journal_findings *ret, char **ret_text)
+static enum pst_status replay_into(const char *dir_path, const struct replay_target *target,
+                                   struct journal_findings *ret, char **ret_text)
 {
-    struct found_journal found = {.dir_path = log_dir_path(dir), .ret_text = ret_text};
+    struct found_journal found = {.dir_path = dir_path, .ret_text = ret_text};
     enum pst_status status = find_journal(&found, ret);
 
     if (status == PST_OK)
-        status = restore_segments(&found, dir, sync, ret);
+        status = restore_segments(&found, target, ret);
     if (status == PST_OK && ret->is_damaged)
-        status = report_journal_damage(&found, dir, now_ms);
+        status = report_journal_damage(&found, target);
     if (status == PST_OK && found.exists)
-        status = remove_found_journal(&found, log_dir_files(dir));
+        status = remove_found_journal(&found, target->files);
     if (status == PST_OK && ret->segment_count > 0)
         LOG_INFO("journal.replayed", "dir=%s segments=%u bytes=%" PRId64, found.dir_path, ret->segment_count,
                  ret->size_bytes);
     free_found_journal(&found);
+    return status;
+}
+
+enum pst_status journal_replay(struct log_dir *dir, sync_all_fn *sync, int64_t now_ms,
+                               struct journal_findings *ret, char **ret_text)
+{
+    const struct replay_target target = {log_dir_files(dir), sync, log_dir_descriptor(dir),
+                                         log_dir_losses(dir), now_ms};
+
+    return replay_into(log_dir_path(dir), &target, ret, ret_text);
+}
+
+enum pst_status journal_replay_path(const char *dir_path, int64_t now_ms, struct journal_findings *ret,
+                                    char **ret_text)
+{
+    const struct replay_target target = {
+        .files = &posix_files, .losses = loss_list_load(&posix_files, dir_path, now_ms), .now_ms = now_ms};
+    enum pst_status status = PST_NOMEM;
+
+    *ret_text = NULL;
+    if (target.losses != NULL)
+        status = replay_into(dir_path, &target, ret, ret_text);
+    loss_list_free(target.losses);
     return status;
 }
 
@@ -401,8 +440,8 @@ static bool segment_lacks_ranges(const struct replayed_segment *segment)
     return equal < segment->count;
 }
 
-enum pst_status journal_compare(const char *dir_path, void (*differs)(void *arg, const char *folder),
-                                void *arg, struct journal_findings *ret, char **ret_text)
+enum pst_status journal_compare(const char *dir_path, journal_difference_fn *differs, void *arg,
+                                struct journal_findings *ret, char **ret_text)
 {
     struct found_journal found = {.dir_path = dir_path, .ret_text = ret_text};
     enum pst_status status = find_journal(&found, ret);
@@ -410,7 +449,7 @@ enum pst_status journal_compare(const char *dir_path, void (*differs)(void *arg,
 
     for (size_t i = 0; i < found.ticket_count && status == PST_OK; i++)
         if (find_replayed_segment(&found, &found.tickets[i], &segment, ret) && segment_lacks_ranges(&segment))
-            differs(arg, found.tickets[i].folder);
+            status = differs(arg, found.tickets[i].folder, found.tickets[i].name.base_offset);
     free_found_journal(&found);
     return status;
 }

@@ -30,10 +30,14 @@ struct journal_findings {
 MUST_CHECK enum pst_status journal_replay(struct log_dir *dir, sync_all_fn *sync, int64_t now_ms,
                                           struct journal_findings *ret, char **ret_text);
 
-/* Changes nothing, and calls `differs` with the name of each folder whose segment the replay would change.
- * Fails like journal_replay. */
-MUST_CHECK enum pst_status journal_compare(const char *dir_path,
-                                           void (*differs)(void *arg, const char *folder), void *arg,
+/* The same for a tool that holds the directory's lock itself, and may have to repair its meta.properties. */
+MUST_CHECK enum pst_status journal_replay_path(const char *dir_path, int64_t now_ms,
+                                               struct journal_findings *ret, char **ret_text);
+
+/* Changes nothing, and calls `differs` for each segment that the replay would change, until it fails.
+ * `folder` is the name of the segment's folder. Fails like journal_replay. */
+typedef enum pst_status journal_difference_fn(void *arg, const char *folder, int64_t base_offset);
+MUST_CHECK enum pst_status journal_compare(const char *dir_path, journal_difference_fn *differs, void *arg,
                                            struct journal_findings *ret, char **ret_text);
 
 #endif
