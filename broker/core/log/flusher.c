@@ -369,8 +369,10 @@ void log_flush_wait(struct log *log, struct log_flush_waiter *waiter)
     start = !log->flush_busy;
     log->flush_busy = true;
     pthread_mutex_unlock(&log->flush_lock);
-    if (!start)
+    if (!start) {
+        journal_note_waiter(log);
         return;
+    }
     log->flush_job = (struct worker_job){.run = flush_job,
                                          .held_while = log_dir_stalled_flag(log->dir),
                                          .may_use_spare = waiter != &log->tick_waiter};

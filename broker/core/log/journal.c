@@ -7,6 +7,7 @@
 #include "common/bytes.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
 #include "common/os/turn.h"
 
 #include <stdio.h>
@@ -59,6 +60,7 @@ enum pst_status journal_open(struct log_dir *dir, const struct log_env *env, syn
     journal->writer.run = journal_run_writer;
     journal->checkpoint.run = journal_run_checkpoint;
     pthread_mutex_init(&journal->lock, NULL);
+    monotonic_cond_init(&journal->gathered);
     list_init(&journal->queue);
     for (unsigned i = 0; i < JOURNAL_FILE_COUNT; i++) {
         list_init(&journal->users[i]);
@@ -92,10 +94,11 @@ void journal_close(struct log_dir *dir)
 
     if (journal == NULL)
         return;
-    ASSERT(!journal->is_writing && journal->old_state != OLD_FILE_SYNCING);
+    ASSERT(journal->writer_state == WRITER_IDLE && journal->old_state != OLD_FILE_SYNCING);
     for (unsigned i = 0; i < JOURNAL_FILE_COUNT; i++)
         journal_file_close(&journal->files[i], dir);
     buf_free(&journal->round);
+    pthread_cond_destroy(&journal->gathered);
     pthread_mutex_destroy(&journal->lock);
     free(journal);
     log_dir_set_journal(dir, NULL);
@@ -128,16 +131,29 @@ bool journal_has_work(const struct journal *journal)
     return !list_is_empty(&journal->queue) || (journal->is_due && !journal->is_stopped);
 }
 
-void journal_wake(struct journal *journal)
+int64_t journal_wait_us(const struct journal *journal)
 {
-    bool starts;
+    return journal->has_own_batch ? 0 : round_pace_wait_us(&journal->pace, journal->client_batches);
+}
+
+/* Starts the writer if it has work, or ends its wait if it has enough. */
+static void wake_writer(void *arg)
+{
+    struct journal *journal = arg;
+    enum writer_state state;
+    bool wakes;
 
     pthread_mutex_lock(&journal->lock);
-    starts = !journal->is_writing && journal_has_work(journal);
-    journal->is_writing |= starts;
+    state = journal->writer_state;
+    wakes = state == WRITER_IDLE ? journal_has_work(journal)
+                                 : state == WRITER_GATHERING && journal_wait_us(journal) == 0;
+    if (wakes)
+        journal->writer_state = WRITER_BUSY;
     pthread_mutex_unlock(&journal->lock);
-    if (starts)
+    if (wakes && state == WRITER_IDLE)
         workers_submit(journal->env->syncers, &journal->writer);
+    else if (wakes)
+        pthread_cond_signal(&journal->gathered);
 }
 
 void journal_tick(struct journal *journal)
@@ -156,7 +172,7 @@ void journal_tick(struct journal *journal)
     pthread_mutex_unlock(&journal->lock);
     if (repeats_checkpoint)
         workers_submit(journal->env->syncers, &journal->checkpoint);
-    journal_wake(journal);
+    wake_writer(journal);
 }
 
 void journal_stop(struct journal *journal)
@@ -177,12 +193,23 @@ void journal_member_init(struct journal_member *member)
         list_init(&member->uses[i].link);
 }
 
-static void wake_after_turn(void *journal)
+void journal_note_batch(struct log *log, bool is_from_client)
 {
-    journal_wake(journal);
+    if (!journal_takes(log))
+        return;
+    if (is_from_client)
+        log_dir_journal(log->dir)->client_batches++;
+    else
+        log_dir_journal(log->dir)->has_own_batch = true;
 }
 
-/* The requests that an event loop reads in one turn share a round, so the writer starts after that turn. */
+/* The requests that an event loop reads in one turn share a round, so the writer wakes after that turn. */
+void journal_note_waiter(struct log *log)
+{
+    if (log->ticket.state == TICKET_VALID)
+        turn_defer(wake_writer, log_dir_journal(log->dir));
+}
+
 bool journal_submit(struct log *log)
 {
     struct journal *journal = log_dir_journal(log->dir);
@@ -196,7 +223,7 @@ bool journal_submit(struct log *log)
     pthread_mutex_lock(&journal->lock);
     list_push_back(&journal->queue, &log->journaled.link);
     pthread_mutex_unlock(&journal->lock);
-    turn_defer(wake_after_turn, journal);
+    turn_defer(wake_writer, journal);
     return true;
 }
 

@@ -68,6 +68,10 @@ void journal_member_init(struct journal_member *member);
 /* Queues the log for the next round, which ends with a call of flusher_end_round or flusher_sync_alone.
  * Returns false if the log has to sync itself. The caller has set flush_busy, and holds no lock. */
 bool journal_submit(struct log *log);
+/* These two tell a round that waits for more batches that they have come: the first for each published batch
+ * that needs a sync, under state_lock, and the second for a waiter of a log that is being flushed already. */
+void journal_note_batch(struct log *log, bool is_from_client);
+void journal_note_waiter(struct log *log);
 /* Takes the log off the checkpoints' lists, after it has been flushed or deleted. A checkpoint may still have
  * a job of the log (log_job_started). */
 void journal_forget(struct log *log);

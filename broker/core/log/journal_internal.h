@@ -6,6 +6,7 @@
 #define PENSTOCK_BROKER_CORE_LOG_JOURNAL_INTERNAL_H
 
 #include "broker/core/log/journal.h"
+#include "broker/core/log/sizing/round_pace.h"
 #include "common/buf.h"
 
 #include <pthread.h>
@@ -16,6 +17,12 @@ enum old_file_state {
     OLD_FILE_SYNCING,  /* the checkpoint's job is queued or running */
     OLD_FILE_UNSYNCED, /* only if that job has lacked memory or a descriptor; the next tick repeats it */
     OLD_FILE_SYNCED,   /* no round has yet recorded that it is no longer needed */
+};
+
+enum writer_state {
+    WRITER_IDLE,
+    WRITER_BUSY,      /* its job is queued or running */
+    WRITER_GATHERING, /* that job waits briefly for more batches */
 };
 
 struct journal {
@@ -29,9 +36,11 @@ struct journal {
     struct list users[JOURNAL_FILE_COUNT]; /* the logs that need each file */
     unsigned current;                      /* changed only by the writer */
     enum old_file_state old_state;
-    int64_t due_us;  /* monotonic; when the files are next switched or erased; 0: they hold no records */
-    bool is_due;     /* that time has passed, and the writer has yet to act */
-    bool is_writing; /* the writer's job is queued or running */
+    int64_t due_us; /* monotonic; when the files are next switched or erased; 0: they hold no records */
+    bool is_due;    /* that time has passed, and the writer has yet to act */
+    enum writer_state writer_state;
+    pthread_cond_t gathered; /* signalled when WRITER_GATHERING ends early */
+    struct round_pace pace;
     bool is_stopped;
 
     /* These belong to the writer, but the old file belongs to the checkpoint while it is syncing. */
@@ -48,6 +57,10 @@ struct journal {
     sync_all_fn *sync_all; /* NULL: there is none, or it has failed */
     enum checkpoint_step { CHECKPOINT_BEGIN, CHECKPOINT_FLUSH_LOGS, CHECKPOINT_NOTE_LOGS } step;
 
+    /* Since the last round began. No lock. */
+    _Atomic unsigned client_batches;
+    _Atomic bool has_own_batch; /* of a coordinator or a follower; their work would not grow with a wait */
+
     _Atomic uint64_t counts[JOURNAL_COUNTER_COUNT];
 };
 
@@ -55,8 +68,8 @@ struct journal {
 
 /* Whether the writer has something to do. The caller holds the lock. */
 bool journal_has_work(const struct journal *journal);
-/* Starts the writer's job if it has work and is not running. The caller does not hold the lock. */
-void journal_wake(struct journal *journal);
+/* Returns how long the next round may wait for more batches. The caller holds the lock. */
+int64_t journal_wait_us(const struct journal *journal);
 /* Whether a job may go on to its next step, or has to queue again so that the only syncer runs other jobs. */
 bool journal_may_keep_thread(const struct journal *journal);
 /* Takes the directory offline after an I/O error (invariant 6). The files stay for the next start. */

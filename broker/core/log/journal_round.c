@@ -12,6 +12,7 @@
 #include "broker/core/log/log_internal.h"
 #include "common/minmax.h"
 #include "common/os/mail_batch.h"
+#include "common/os/monotonic_cond.h"
 
 /* Writing more than this twice costs more than a sync of the log's own. A mapped log has the higher bound,
  * because its sync also writes the zeros of its window, and write-protects the pages. */
@@ -269,8 +270,10 @@ static void refuse_log(struct journal *journal, struct log *log)
     flusher_sync_alone(log);
 }
 
-static void run_round(struct journal *journal, struct list *logs, bool is_stopped)
+static void run_round(struct journal *journal, struct list *logs, bool is_stopped,
+                      struct round_outcome *outcome)
 {
+    int64_t began_us = journal_now_us(journal);
     struct mail_batch mail;
     bool is_durable;
 
@@ -282,6 +285,8 @@ static void run_round(struct journal *journal, struct list *logs, bool is_stoppe
         }
     }
     is_durable = write_round(journal, logs);
+    outcome->late = journal->client_batches; /* before any answer can cause more */
+    outcome->sync_us = journal_now_us(journal) - began_us;
     mail_batch_begin(&mail); /* an event loop wakes once for all its producers and consumers */
     LIST_FOR_EACH (link, logs) {
         struct log *log = log_of_member(link);
@@ -295,24 +300,43 @@ static void run_round(struct journal *journal, struct list *logs, bool is_stoppe
     mail_batch_end(&mail);
 }
 
-/* Returns false once there is nothing more to do, and the job has ended. */
-static bool run_writer_step(struct journal *journal)
+/* Waits as sizing/round_pace.h says. The caller holds the lock. */
+static void gather_batches(struct journal *journal)
 {
+    int64_t until_us = clock_monotonic_us(&real_clock) + journal_wait_us(journal);
+
+    journal->writer_state = WRITER_GATHERING;
+    while (journal->writer_state == WRITER_GATHERING && clock_monotonic_us(&real_clock) < until_us)
+        monotonic_cond_wait(&journal->gathered, &journal->lock, until_us);
+    journal->writer_state = WRITER_BUSY;
+}
+
+/* Returns false once there is nothing more to do, and the job has ended. */
+static bool run_writer_step(struct journal *journal, bool may_wait)
+{
+    struct round_outcome outcome = {.at_first = journal->client_batches};
     bool is_due, is_stopped, has_work;
     struct list logs;
 
     list_init(&logs);
     pthread_mutex_lock(&journal->lock);
+    if (may_wait && !list_is_empty(&journal->queue))
+        gather_batches(journal);
     list_move_all(&logs, &journal->queue);
+    outcome.taken = atomic_exchange(&journal->client_batches, 0);
+    journal->has_own_batch = false;
     is_stopped = journal->is_stopped;
     is_due = journal->is_due && !is_stopped;
     journal->is_due = false;
     pthread_mutex_unlock(&journal->lock);
-    run_round(journal, &logs, is_stopped);
+    run_round(journal, &logs, is_stopped, &outcome);
     if (is_due)
         do_due_work(journal);
     pthread_mutex_lock(&journal->lock);
-    has_work = journal->is_writing = journal_has_work(journal);
+    if (outcome.taken > 0)
+        round_pace_note(&journal->pace, &outcome);
+    has_work = journal_has_work(journal);
+    journal->writer_state = has_work ? WRITER_BUSY : WRITER_IDLE;
     pthread_mutex_unlock(&journal->lock);
     return has_work;
 }
@@ -320,9 +344,10 @@ static bool run_writer_step(struct journal *journal)
 void journal_run_writer(struct worker_job *job)
 {
     struct journal *journal = CONTAINER_OF(job, struct journal, writer);
+    bool keeps_thread = journal_may_keep_thread(journal);
 
-    while (run_writer_step(journal)) {
-        if (!journal_may_keep_thread(journal)) {
+    while (run_writer_step(journal, keeps_thread)) {
+        if (!keeps_thread || log_dir_is_stalled(journal->dir)) {
             workers_submit(journal->env->syncers, job);
             return;
         }

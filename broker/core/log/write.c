@@ -66,12 +66,15 @@ static enum pst_status copy_parts(const struct log *log, uint8_t *at, const stru
 }
 
 /* The page cache cuts a write into aligned folios, which get smaller towards an odd end, and each folio has
- * a cost. So a large write continues to a round position, over blocks that read as zeros anyway. */
+ * a cost. So a large write continues to a round position, over blocks that read as zeros anyway. If each
+ * append is synced, the disk would have to write those zeros. */
 static size_t padding_bytes(const struct log *log, int64_t size_bytes)
 {
     int64_t end = log_active(log)->size_bytes + size_bytes;
     int64_t padding = -end & (WRITE_PADDING_STEP_BYTES - 1);
 
+    if (log_flush_messages(&log->config) == 1)
+        return 0;
     return size_bytes >= PADDED_BYTES_MIN && window_has_blocks_to(log, end + padding) ? (size_t)padding : 0;
 }
 

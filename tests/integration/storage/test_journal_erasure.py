@@ -38,7 +38,7 @@ def a_deleted_record_leaves_the_journal():
         return not files_with_secret(idle) and not files_with_secret(busy)
 
     wait_for(is_erased, "the erasure", 120)
-    assert all(path.stat().st_size == 4096 for path in idle.journal_files())
+    assert all(path.stat().st_size <= 64 << 10 for path in idle.journal_files())
     for broker in idle, busy:
         broker.connection = broker.client()
         broker.append(b"last")

@@ -3,6 +3,7 @@
 #include "broker/core/log/files/journal_format.h"
 #include "broker/core/log/files/journal_replay.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/journal_internal.h"
 #include "broker/core/log/log_internal.h"
 #include "common/os/completion.h"
 #include "common/os/turn.h"
@@ -10,6 +11,7 @@
 #include "tests/harness/c/temp_dir.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -199,6 +201,42 @@ static void logs_of_one_turn_share_one_sync(void **state)
         assert_int_equal(log_offsets(logs[i]).readable_end, 2);
         assert_int_equal(log_offsets(logs[i]).recovery_point, 1);
     }
+}
+
+static bool is_writer_gathering(void)
+{
+    struct journal *journal = log_dir_journal(dir);
+    bool is_gathering;
+
+    pthread_mutex_lock(&journal->lock);
+    is_gathering = journal->writer_state == WRITER_GATHERING;
+    pthread_mutex_unlock(&journal->lock);
+    return is_gathering;
+}
+
+/* The wait takes a millisecond, so a busy machine needs several attempts to see it. */
+static void a_round_waits_for_the_writers_of_the_last_one(void **state)
+{
+    bool has_shared = false;
+
+    (void)state;
+    open_logs(2);
+    for (int attempt = 0; attempt < 2000 && !has_shared; attempt++) {
+        uint64_t rounds = counted(JOURNAL_ROUNDS);
+        struct ack acks[2];
+        bool has_waited;
+
+        log_dir_journal(dir)->pace = (struct round_pace){.sync_us = 100000, .expected = 2, .credit = 1};
+        send_batch(0, (struct batch_spec){.value_bytes = 10}, &acks[0]);
+        while (!(has_waited = is_writer_gathering()) && workers_backlog(fixture.workers) > 0)
+            sched_yield();
+        send_batch(1, (struct batch_spec){.value_bytes = 10}, &acks[1]);
+        completion_wait(&acks[0].ended);
+        completion_wait(&acks[1].ended);
+        workers_drain(fixture.workers);
+        has_shared = has_waited && counted(JOURNAL_ROUNDS) == rounds + 1;
+    }
+    assert_true(has_shared);
 }
 
 static void a_replay_brings_back_what_only_the_journal_has(void **state)
@@ -464,6 +502,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         JOURNAL_TEST(logs_of_one_turn_share_one_sync),
+        JOURNAL_TEST(a_round_waits_for_the_writers_of_the_last_one),
         JOURNAL_TEST(a_replay_brings_back_what_only_the_journal_has),
         JOURNAL_TEST(a_large_append_syncs_its_own_segment),
         JOURNAL_TEST(a_roll_moves_the_ticket_and_a_flush_takes_it_from_a_closed_segment),
