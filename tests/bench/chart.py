@@ -44,7 +44,8 @@ def readme():
     """Returns the project's README with the current figures."""
     (_, kafka), rows = headline_figures()
     lines = ["We [measured](tests/bench/README.md#headline-figures) a single node beside %s, each pinned to one CPU." % kafka,
-             "Penstock was built with profile-guided optimization (PGO), which the packages use and the commands above do not.", ""]
+             "Penstock was built with profile-guided optimization (PGO), which the packages use and the commands above do not. "
+             "Unless a figure names syncs, neither broker waited for the disk.", ""]
     for start, sentence in SENTENCES.items():
         (cells,) = (cells for title, *cells in rows if title.startswith(start))
         lines.append("- " + sentence % tuple(cells))

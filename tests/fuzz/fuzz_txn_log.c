@@ -60,6 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     void *txn;
 
     group_fixture_init_kind(&fixture, &txn_shard_kind, &context);
+    fixture.syncs_at_once = true;
     if (replay_records(&fixture, &reader)) {
         group_fixture_wait(&fixture, 3600 * 1000);
         serve(&fixture, STR_LITERAL("new"));

@@ -40,6 +40,11 @@ def reserve_port():
     return holder
 
 
+def durable_files(folder: str) -> str:
+    """The path for Broker.fail that has all files whose sync makes a partition's records durable. All partitions share the journal."""
+    return "/%s/*.log|/.journal.[01]" % folder
+
+
 def write_executable(path, text):
     """Writes a script that the test will run, and creates its folder.
 
@@ -168,6 +173,11 @@ class Broker:
         self.kill()
         for path in filter(Path.exists, (Path(self.dir, "last-boot"), Path(self.dir, "boot-id"))):
             path.write_text("0" + path.read_text())
+
+    def lose_journal(self, directory=None):
+        """Call it when you take records out of a killed broker's segments. Its next start would otherwise replay them."""
+        for path in Path(directory or self.dir).glob(".journal.[01]"):
+            path.unlink()
 
     def restart(self):
         self.kill()

@@ -5,8 +5,9 @@
  *     OPERATION PATH ERROR [PASS]
  *
  * The struct file_ops call with that name (* for any), on a file whose path contains the shell pattern
- * PATH, succeeds PASS times and then fails with ERROR (EIO, ENOSPC, ...). If ERROR is KILL, the daemon
- * kills itself there. If it is HOLD, the call waits for another command. An empty line clears the fault. */
+ * PATH, or one of several patterns that | separates, succeeds PASS times and then fails with ERROR (EIO,
+ * ENOSPC, ...). If ERROR is KILL, the daemon kills itself there. If it is HOLD, the call waits for another
+ * command. An empty line clears the fault. */
 #include "common/bug.h"
 #include "common/os/file_ops.h"
 
@@ -62,12 +63,25 @@ static bool is_current_order(const char *line)
     return false;
 }
 
+/* Overwrites the separators in `patterns`. */
+static bool contains_any(const char *path, char *patterns)
+{
+    char whole[1100];
+
+    for (const char *one; (one = strsep(&patterns, "|")) != NULL;) {
+        snprintf(whole, sizeof whole, "*%s*", one);
+        if (fnmatch(whole, path, 0) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Returns 0 if the call should proceed. Otherwise sets and returns errno. */
 static int fault(const char *operation, const char *path)
 {
     char line[ORDER_BYTES];
     char name[32];
-    char pattern[1024] = "*";
+    char patterns[1024];
     char error[32];
     int pass = 0;
 
@@ -81,10 +95,9 @@ static int fault(const char *operation, const char *path)
     /* The test may be clearing the command, and half of an error's name would count as KILL. */
     if (!is_current_order(line))
         return 0;
-    if (sscanf(line, "%31s %1021s %31s %d", name, pattern + 1, error, &pass) < 3)
+    if (sscanf(line, "%31s %1021s %31s %d", name, patterns, error, &pass) < 3)
         return 0;
-    strcat(pattern, "*");
-    if ((strcmp(name, operation) != 0 && strcmp(name, "*") != 0) || fnmatch(pattern, path, 0) != 0 ||
+    if ((strcmp(name, operation) != 0 && strcmp(name, "*") != 0) || !contains_any(path, patterns) ||
         atomic_fetch_add(&passed, 1) < pass)
         return 0;
     if (strcmp(error, "HOLD") == 0) {

@@ -17,11 +17,12 @@ from tests.harness.certificates import make_self_signed
 from tests.harness.client import Client, fetch_request, fetch_result, produce_request, produce_results
 from tests.harness.file_systems import command, counts_cached_pages
 from tests.harness.messages import ask, encode_request
-from tests.harness.penstock import BUILD, TMP, Broker, is_sanitized, run
+from tests.harness.penstock import BUILD, NOT_DURABLE, TMP, Broker, is_sanitized, run
 
 REQUESTS, BATCH, FETCHED_BATCHES = 100, batch([b"v" * 25000]), 10
 FETCHED_BYTES = FETCHED_BATCHES * len(BATCH)
 HEADERS = 1000  # bytes of a request, of a response, and of the batches' headers that locate an offset
+JOURNAL_BLOCK = 4096
 SMALL_BATCH = batch([b"v" * 50] * 3)
 # Without cachestat, a fetch checks the page cache by reading samples: a byte for each 128 KB, and the last one.
 SAMPLING_CALLS = 0 if counts_cached_pages() else 9
@@ -49,10 +50,15 @@ def cost_of(request: Callable[[], None]) -> collections.Counter:
     return cost
 
 
-def assert_at_most(cost: collections.Counter, **limits: float) -> None:
+def assert_at_most(cost: collections.Counter, appended: int = 0, **limits: float) -> None:
+    """A durable append may also cost a hand-over, and a copy into whole blocks of the journal, which grows by writing zeros."""
+    limits = {**dict.fromkeys(COPIES.values(), HEADERS), "hand_overs": 0.5, **limits}
+    if appended and NOT_DURABLE not in broker.settings:
+        for name, more in ("calls", 1), ("hand_overs", 1), ("read", appended), ("written", 2 * (appended + JOURNAL_BLOCK)):
+            limits[name] += more
     print({name: round(value, 1) for name, value in cost.items()})
     assert cost["calls"] >= 2, "the trace lacks the event loop"
-    for name, limit in {**dict.fromkeys(COPIES.values(), HEADERS), "hand_overs": 0.5, **limits}.items():
+    for name, limit in limits.items():
         assert cost[name] <= limit, "%s: %.1f for each request, and the limit is %.1f" % (name, cost[name], limit)
 
 
@@ -93,7 +99,7 @@ def the_next_fetch_of_a_consumer_reads_one_header() -> None:
 def consumers_at_the_tail_share_a_read() -> None:
     """One request appends to two partitions, whose batches differ only in their files and their values."""
     producer, consumers, values = broker.client(), [broker.client() for _ in range(10)], [b"a" * 1500, b"b" * 1500]
-    request, offsets = produce_request("tail", b"", (0, 1)), itertools.count()
+    request, offsets = produce_request("tail", b"", (0, 1)), itertools.count(producer.list_offset("tail", -1)[2])
     for part, value in zip(request["topicData"][0]["partitionData"], values):
         part["records"] = batch([value])
 
@@ -106,7 +112,7 @@ def consumers_at_the_tail_share_a_read() -> None:
         assert not any(part["errorCode"] for part in produce_results(ask(producer, "Produce", 7, request)))
         for index, consumer in enumerate(consumers):
             assert values[index % 2] in fetch_result(consumer.receive_response("Fetch", 6))["records"]
-    assert_at_most(cost_of(relay), calls=50, read=2 * 1700, written=2 * 1700, received=5000, sent=20000)
+    assert_at_most(cost_of(relay), appended=2 * 1700, calls=50, read=2 * 1700, written=2 * 1700, received=5000, sent=20000)
 
 
 def a_tls_fetch_reads_once_and_sends_many_records_with_a_call() -> None:
@@ -131,7 +137,8 @@ def a_tls_fetch_of_several_tails_is_one_send() -> None:
 
 def a_produce_is_received_once_and_stays_on_its_loop() -> None:
     for client in broker.client(), encrypted_client():
-        assert_at_most(cost_of(lambda client=client: produce(client)), calls=4.9, received=1.05 * len(BATCH), written=1.05 * len(BATCH))
+        assert_at_most(cost_of(lambda client=client: produce(client)), appended=len(BATCH), calls=4.9,
+                       received=1.05 * len(BATCH), written=1.05 * len(BATCH))
 
 
 if __name__ == "__main__":
@@ -155,9 +162,12 @@ if __name__ == "__main__":
     assert all(writer.produce("old", BATCH)[0] == 0 for _ in range(100))
     broker.stop()  # after which the records are not recent
     broker.wrapper = ["strace", "--daemonize", "--follow-forks", "--string-limit=0", "--output", str(TRACE)]
-    broker.start()
-    (loop,) = (str(thread) for thread, name in broker.thread_names().items() if name.startswith("loop"))
-    run(a_cached_fetch_copies_nothing, the_next_fetch_of_a_consumer_reads_one_header, consumers_at_the_tail_share_a_read,
-        a_tls_fetch_reads_once_and_sends_many_records_with_a_call, a_tls_fetch_of_several_tails_is_one_send,
-        a_produce_is_received_once_and_stays_on_its_loop)
-    broker.stop()
+    appends = [consumers_at_the_tail_share_a_read, a_produce_is_received_once_and_stays_on_its_loop]
+    fetches = [a_cached_fetch_copies_nothing, the_next_fetch_of_a_consumer_reads_one_header, a_tls_fetch_reads_once_and_sends_many_records_with_a_call,
+               a_tls_fetch_of_several_tails_is_one_send]
+    for settings, tests in ([], fetches + appends), ([NOT_DURABLE], appends):
+        broker.settings += settings
+        broker.start()
+        (loop,) = (str(thread) for thread, name in broker.thread_names().items() if name.startswith("loop"))
+        run(*tests)
+        broker.stop()

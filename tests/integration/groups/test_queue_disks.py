@@ -11,7 +11,7 @@ from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.messages import ask
-from tests.harness.penstock import TMP, Broker, left_out, run, wait_for
+from tests.harness.penstock import TMP, Broker, durable_files, left_out, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.queue_status import await_blocked_queue, await_counts
 from tests.harness.relaying import HOUR, RelayBroker
@@ -227,7 +227,7 @@ def a_purge_waits_for_due_jobs_that_are_on_their_way() -> None:
     worker.put({"body": "falling due", "delay_ms": HOUR})
     broker.restart()  # so the log is certain to have the setting
     worker.put({"body": "ready"})
-    broker.fail("fdatasync", "/mail-0/*.log", "HOLD")
+    broker.fail("fdatasync", durable_files("mail-0"), "HOLD")
     broker.shift_clock(2 * HOUR)
     wait_for(lambda: any(b"falling due" in log.read_bytes() for log in Path(broker.dir).glob("mail-0/*.log")), "the unsynced job", 60)
     purge = {"topics": [{"name": "mail.later", "partitions": [{"partitionIndex": 0, "offset": 0}]}], "timeoutMs": 0, "purgesQueue": True}

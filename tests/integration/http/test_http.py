@@ -48,7 +48,7 @@ def metrics_follow_activity():
     assert found['penstock_partition_end_offset{topic="t",partition="1"}'] == 15
     assert found['penstock_partition_end_offset{topic="t",partition="0"}'] == 0
     assert found['penstock_partition_size_bytes{topic="t",partition="1"}'] == 5 * len(batch([b"v"] * 3))
-    assert found['penstock_partition_mapped{topic="t",partition="1"}'] == 0
+    assert found['penstock_partition_mapped{topic="t",partition="0"}'] == 0
     assert found['penstock_connections{listener="PLAINTEXT"}'] == 1
     assert found["penstock_log_dir_online%s}" % place] == 1
     assert found["penstock_log_dir_free_bytes%s}" % place] > 0

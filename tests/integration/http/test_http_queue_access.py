@@ -11,7 +11,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.http_workers import HttpWorker, answer_of, await_waiting, counts, new_queue
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker, left_out, run, wait_for
+from tests.harness.penstock import Broker, durable_files, left_out, run, wait_for
 from tests.harness.share_client import SETTINGS
 from tests.harness.teams import TeamBroker, grant, packed
 
@@ -72,7 +72,7 @@ def the_waiting_requests_of_a_deleted_user_do_not_run() -> None:
     sender = HttpWorker(broker, "q.line", "q.line", "dave:a long secret")
     sender.ROOT = "topics"
     assert answer_of(sender.begin("records", value=None))[0] == 201
-    broker.fail("fdatasync", "/q.line-0/*.log", "HOLD")
+    broker.fail("fdatasync", durable_files("q.line-0"), "HOLD")
     sends = [sender.begin("records", value=None) for _ in range(20)]
     assert broker.ask("DELETE", "/users/dave")[0] == 204
     broker.work()

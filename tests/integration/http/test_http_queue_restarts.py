@@ -137,6 +137,7 @@ def new_jobs_after_lost_ones_run() -> None:
     worker.settle("release", [delayed], delay_ms=WEEK)
     broker.kill()
     shutil.rmtree(folder)
+    broker.lose_journal()
     shutil.move(broker.dir + ".copy", folder)
     broker.start()
     worker.add(4)

@@ -11,7 +11,7 @@ from dataclasses import replace
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.file_systems import Unavailable, limit_memory
 from tests.harness.http_workers import answer_of
-from tests.harness.penstock import Broker, is_sanitized, left_out, run, wait_for
+from tests.harness.penstock import NOT_DURABLE, Broker, durable_files, is_sanitized, left_out, run, wait_for
 from tests.harness.queue_client import QueueClient, create_queue
 from tests.harness.schemas import Schemas
 from tests.harness.teams import TeamBroker, grant
@@ -183,12 +183,12 @@ def a_stalled_queue_leaves_memory_for_other_users() -> None:
     except Unavailable as why:
         left_out(why)
         return
-    small = TeamBroker("stalled", SMALL, has_authorizer=False).start()
+    small = TeamBroker("stalled", [*SMALL, NOT_DURABLE], has_authorizer=False).start()
     queue, other = create_queue(small, "held", ALICE, partitions=1), create_queue(small, "other", BOB)
     assert alter(small.client(), TOPIC, "held", {"flush.messages": "1"})[0] == 0
     long_list = [{"body": "", "headers": [{"name": ""}] * 9}] * 100
     for sender, jobs in ((replace(queue, more_headers=(("Cookie", "c" * 60000),)), [{"body": ""}]), (queue, long_list)):
-        small.fail("fdatasync", "/held-0/*.log", "HOLD")
+        small.fail("fdatasync", durable_files("held-0"), "HOLD")
         sends, answers = [], select.poll()
         while not answers.poll(0 if len(sends) < 350 else 20000):
             assert len(sends) < 350, "no request was refused"

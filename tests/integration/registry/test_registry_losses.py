@@ -25,6 +25,7 @@ def lost_ids_are_reported_and_skipped():
     for number, harm in enumerate(harms):
         broker, api, segment = start_with_two_schemas("lost%d" % number)
         broker.kill()
+        broker.lose_journal()
         harm(segment)
         broker.start()
         assert api.register("third", '"float"') == 3 and broker.has_logged("registry.lost")

@@ -1,7 +1,7 @@
 """A registration on a stalled disk gets an error, and one id once the disk responds. The cases mostly wait, so they run together."""
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.harness.penstock import Broker, wait_for
+from tests.harness.penstock import Broker, durable_files, wait_for
 from tests.harness.schemas import Schemas
 
 SETTINGS = ["penstock.log.append.mode=write", "penstock.log.dirs.stall.ms=1000"]
@@ -46,7 +46,7 @@ def the_creation_of_the_topic_hangs():
 
 
 with ThreadPoolExecutor(4) as pool:
-    cases = [pool.submit(the_log_hangs, "write", "pwritev", "/_schemas-0/"), pool.submit(the_log_hangs, "sync", "fdatasync", "/_schemas-0/"),
+    cases = [pool.submit(the_log_hangs, "write", "pwritev", "/_schemas-0/"), pool.submit(the_log_hangs, "sync", "fdatasync", durable_files("_schemas-0")),
              pool.submit(the_log_hangs, "disk", "*", "/"), pool.submit(the_creation_of_the_topic_hangs)]
 for case in cases:
     case.result()

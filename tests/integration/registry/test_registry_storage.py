@@ -11,7 +11,7 @@ from tests import ROOT
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import NOT_DURABLE, Broker, durable_files, run, wait_for
 from tests.harness.relaying import read
 from tests.harness.schemas import Schemas, avro_record, check_responses, compact
 
@@ -56,6 +56,8 @@ def the_leader_appends_only_at_the_expected_offset():
 def nobody_learns_an_id_that_a_power_loss_takes():
     """The broker dies in its next sync, and what it has not synced is cut off."""
     broker, api = start_registry("power", {})
+    broker.settings += [NOT_DURABLE, "penstock.log.append.mode=write"]  # the registry must ask for the sync itself
+    broker.restart()
     assert api.register("synced", '"int"') == 1
     (segment,) = Path(broker.dir, "_schemas-0").glob("*.log")
     synced_bytes = segment.stat().st_size
@@ -64,11 +66,12 @@ def nobody_learns_an_id_that_a_power_loss_takes():
         if is_in_log:
             assert alter(broker.client(), TOPIC, "_schemas", {"flush.messages": None})[0] == 0
             store_version(broker, "lost", 2, '"long"')
-        broker.fail("fdatasync", "/_schemas-0/*.log", "KILL")
+        broker.fail("fdatasync", durable_files("_schemas-0"), "KILL")
         with ThreadPoolExecutor(1) as pool:
             assert isinstance(pool.submit(api.offer, "lost", '"long"').exception(), OSError), "the response came before the sync"
         broker.kill()
         broker.work()
+        broker.lose_journal()
         os.truncate(segment, synced_bytes)
         broker.start()
     assert api.get("/next-id") == {"nextId": 2}
@@ -83,7 +86,7 @@ def a_full_or_failed_disk_gives_no_id():
     assert api.get("/subjects") == ["a"] and api.register("a", '"int"') == 1
     broker.work()
     assert wait_for(lambda: api.offer("c", '"float"')[0] == 0, "room") and api.register("c", '"float"') == 2
-    broker.fail("fdatasync", "/_schemas-0/*.log", "EIO")
+    broker.fail("fdatasync", durable_files("_schemas-0"), "EIO")
     with ThreadPoolExecutor(1) as pool:
         attempt = pool.submit(api.offer, "d", '"bytes"')
         assert isinstance(attempt.exception(), OSError) or attempt.result()[0] == 50001  # the broker stops without its only directory

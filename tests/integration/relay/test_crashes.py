@@ -146,6 +146,7 @@ def an_old_copy_of_the_waiting_topic_repeats_records_but_loses_none() -> None:
     send(client, "later", [Sent(b"lost", [])])
     read_until(client, "copy", b"lost")
     broker.kill()
+    broker.lose_journal()
     os.truncate(segment, old_bytes + 70)
     everything_arrives(broker.start(), [b"old", b"lost", b"old"])
 
@@ -176,6 +177,7 @@ def new_records_at_the_offsets_of_lost_ones_are_copied() -> None:
     send(client, "target", plain(b"lost", b"lost too"))
     expected = values(read_until(client, "copy", b"lost too"))
     broker.kill()
+    broker.lose_journal()
     os.truncate(segment, kept_bytes + 70)
     client = outgrow_the_position(broker, [b"a", b"b", b"c"])
     expected += [b"a", b"b", b"c"]
@@ -184,6 +186,7 @@ def new_records_at_the_offsets_of_lost_ones_are_copied() -> None:
     send(client, "target", plain(b"d"))
     read_until(client, "copy", b"d")
     broker.kill()
+    broker.lose_journal()
     os.remove(os.path.join(broker.dir, "metadata.copy"))  # it would bring the epochs back
     for folder in folders:
         shutil.rmtree(folder)

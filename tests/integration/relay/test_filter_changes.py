@@ -11,7 +11,7 @@ from tests.harness.admin import TOPIC, alter, create, own_settings, replace
 from tests.harness.batches import Sent
 from tests.harness.client import Closed
 from tests.harness.messages import ask
-from tests.harness.penstock import BUILD, run, wait_for
+from tests.harness.penstock import BUILD, NOT_DURABLE, run, wait_for
 from tests.harness.relaying import HOUR, RelayBroker, now_ms, read_until, send, values
 
 COPY_OF, FILTER = "penstock.copy.of", "penstock.copy.filter"
@@ -165,6 +165,8 @@ def a_change_on_a_full_disk_applies_from_the_record_that_waits() -> None:
 
 
 def an_io_error_before_the_note_reveals_nothing() -> None:
+    broker.settings.append(NOT_DURABLE)  # so the copies still need a sync
+    broker.restart().settings.pop()
     withhold_a_record("failed")
     broker.fail("fdatasync", "/failed.copy-0/*.log", "EIO")
     with contextlib.suppress(Closed):  # the broker may exit before it responds
@@ -255,6 +257,7 @@ def lost_copies_from_before_a_change_are_reported_and_not_made_by_the_new_filter
     put("torn", b"b1")
     copies("torn", b"b1")
     broker.kill()
+    broker.lose_journal()
     os.truncate(segment, size)
     broker.start()
     assert copies("torn", b"b1") == [b"a1", b"b1"] and has_loss("torn")

@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import Sent
 from tests.harness.messages import ask
-from tests.harness.penstock import BUILD, TMP, run, wait_for
+from tests.harness.penstock import BUILD, NOT_DURABLE, TMP, run, wait_for
 from tests.harness.relaying import HOUR, RelayBroker, now_ms, read_until, send, values
 
 COPY_OF, FILTER, DELIVER_TO = "penstock.copy.of", "penstock.copy.filter", "penstock.deliver.to"
@@ -59,6 +59,8 @@ def a_script_may_create_a_filtered_topic_or_else_link_the_existing_one() -> None
 
 
 def partitions_are_added_only_once_the_positions_are_stored() -> None:
+    broker.settings.append(NOT_DURABLE)  # so the copies still need a sync
+    broker.restart().settings.pop()
     create(broker.client(120), "wide", partitions=2)
     put("wide", b"a1", partition=1)
     create(broker.client(120), "narrow", {COPY_OF: "wide"})

@@ -22,6 +22,7 @@ def written(name, *ends):
     getattr(broker, ends[0])()
     for end in ends[1:]:
         getattr(broker.start(), end)()
+    broker.lose_journal()
     return broker, Path(broker.dir, "t-0", "%020d.log" % 0)
 
 

@@ -2,7 +2,7 @@
 import os, re, signal
 
 from tests.harness.batches import batch
-from tests.harness.penstock import TMP, Broker, run, wait_for
+from tests.harness.penstock import TMP, Broker, durable_files, run, wait_for
 
 STORAGE_ERROR = 56
 SYNCED = [("flush.messages", "1")]
@@ -42,7 +42,7 @@ def a_failed_directory_takes_no_other_with_it():
         assert client.create_topic("new", partitions=2, configs=SYNCED)[0] == 0
         assert [place_of(broker, "new", i) for i in range(2)] == ["a", "a"]
         assert client.produce("new", batch([b"v"]), 1) == (0, 0)
-        assert "log.offline" in broker.text() and "/b" in broker.text()
+        assert any("/b" in line for line in broker.text().splitlines() if " log.offline " in line or " journal.failed " in line)
         broker.restart()
         client = broker.client()
         for i in range(4):
@@ -144,7 +144,7 @@ def without_any_directory_the_daemon_ends():
     client = broker.client()
     assert client.create_topic("t", configs=SYNCED)[0] == 0
     assert client.produce("t", batch([b"v"])) == (0, 0)
-    broker.fail("fdatasync", "/t-0/", "EIO")
+    broker.fail("fdatasync", durable_files("t-0"), "EIO")
     assert client.produce("t", batch([b"w"]))[0] == STORAGE_ERROR
     assert broker.process.wait(60) == 1
     assert "every log directory has failed" in broker.text()

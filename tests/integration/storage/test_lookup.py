@@ -181,6 +181,7 @@ def an_index_of_other_records_is_not_believed() -> None:
     (index,), (log,) = files("lost"), files("lost", "log")
     shutil.copy(index, TMP + "/old-index")
     broker.kill()
+    broker.lose_journal()
     os.truncate(log, 0)
     broker.start()
     for data in (other, one, last):

@@ -32,6 +32,7 @@ def filled(name: str, *settings: str, **more) -> Broker:
 
 
 def keep_records(broker: Broker, count: int, topic: str = "t", record: bytes = RECORD) -> None:
+    broker.lose_journal()
     os.truncate(Path(broker.dir, topic + "-0", "%020d.log" % 0), count * len(record))
 
 

@@ -3,7 +3,7 @@ import glob, os
 
 from tests.harness.batches import batch
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker
+from tests.harness.penstock import NOT_DURABLE, Broker
 
 TOPIC = "t"
 FENCED_LEADER_EPOCH = 74
@@ -25,7 +25,7 @@ def fetch(client, offset, current_epoch, last_epoch):
 
 
 def main():
-    broker = Broker(settings=["replica.high.watermark.checkpoint.interval.ms=3600000"]).start()
+    broker = Broker(settings=[NOT_DURABLE, "replica.high.watermark.checkpoint.interval.ms=3600000"]).start()
     client = broker.client()
     assert client.create_topic(TOPIC)[0] == 0
     assert leader_epoch(client) == 0

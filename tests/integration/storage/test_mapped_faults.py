@@ -73,6 +73,7 @@ def truncate(name, length):
     if not scene.refuses(b"x" * 100):
         return False
     scene.expect_offline()
+    scene.broker.lose_journal(scene.bad_dir)
     scene.expect_after_restart(scene.sent[:length(scene.end) // (scene.end // len(scene.sent))])
     return True
 

@@ -31,7 +31,7 @@ class SyncingBroker(Broker):
     def fail_syncs(self):
         """The process stands still meanwhile, so that no sync succeeds between the end of a hold and this fault."""
         with self.suspended():
-            self.fail("fdatasync", "/t-0/*.log", "EIO")
+            self.fail("fdatasync", "{0}/t-0/*.log|{0}/.journal.[01]".format(self.home()), "EIO")
 
     def check_refusal(self, data):
         self.fail_syncs()

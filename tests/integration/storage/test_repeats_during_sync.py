@@ -7,12 +7,12 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import Broker, durable_files, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.share_client import ACCEPT, INVALID_RECORD_STATE, Queue
 from tests.harness.transactions import CONCURRENT, Producer
 
-SETTINGS = ["log.flush.interval.messages=1", "num.network.threads=1", "log.retention.ms=-1",
+SETTINGS = ["num.network.threads=1", "log.retention.ms=-1",
             "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]
 GROUP_ID_NOT_FOUND = 69
 EARLY_SECONDS = 0.2  # a response that does not wait needs about a millisecond; a correct broker passes with any value
@@ -25,7 +25,7 @@ def attempts(topic, first, repeat=None, files="*.log", call="fdatasync", refusal
 
     before = contents()
     with ThreadPoolExecutor() as pool:
-        broker.fail(call, "/%s-0/%s" % (topic, files), "HOLD")
+        broker.fail(call, durable_files(topic + "-0") if files == "*.log" else "/%s-0/%s" % (topic, files), "HOLD")
         try:
             running = [pool.submit(first)]
             wait_for(lambda: contents() != before, "the write of the first attempt")

@@ -1,11 +1,11 @@
-"""Partitions sync at the same time but each for itself, and a large write leaves the event loop if other clients need it."""
+"""Partitions that do not use the journal sync at the same time but each for itself, and a large write leaves the event loop if other clients need it."""
 import contextlib
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.client import Client, Closed
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import Broker, durable_files, run, wait_for
 from tests.harness.pipelines import has_response
 
 PARTITIONS = 12
@@ -29,6 +29,8 @@ def syncs_overlap_and_none_stands_in_for_another() -> None:
     for topic in ("held", "free"):
         create(client, topic, {"flush.messages": "1"}, PARTITIONS)
         assert errors_of(send_to_all(broker, topic)) == [0] * PARTITIONS
+    broker.stop()
+    client = broker.start().client()  # the first sync after a start is a log's own
     broker.fail("fdatasync", "/held-", "HOLD")
     held = send_to_all(broker, "held")
     ends = {"replicaId": DEBUGGER, "topics": [{"name": "held", "partitions": [{"partitionIndex": i, "timestamp": -1} for i in range(PARTITIONS)]}]}
@@ -45,7 +47,7 @@ def a_failed_sync_reaches_every_producer() -> None:
     create(broker.client(), "t", {"flush.messages": "1"}, PARTITIONS)
     clients = send_to_all(broker, "t")
     assert errors_of(clients) == [0] * PARTITIONS
-    broker.fail("fdatasync", "/t-", "EIO")
+    broker.fail("fdatasync", durable_files("t-*"), "EIO")
     for index, client in enumerate(clients):
         with contextlib.suppress(OSError):  # the broker stops when its only directory has failed
             client.send(0, 3, client.produce_body("t", batch([b"x"]), index))

@@ -6,7 +6,7 @@ from pathlib import Path
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.client import Closed, fetch_request, fetch_result, produce_request
-from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.penstock import Broker, durable_files, run, wait_for
 from tests.harness.queue_client import create_queue
 from tests.harness.transactions import Producer, read_committed
 
@@ -19,7 +19,7 @@ def send_while_syncs_hang(topic, value, acks=-1, **fields):
     """Returns the producer's connection once the broker has appended the record."""
     producer = broker.client()
     if not broker.order[0]:
-        broker.fail("fdatasync", "/%s-0/*.log" % topic, "HOLD")
+        broker.fail("fdatasync", durable_files(topic + "-0"), "HOLD")
     producer.send_request("Produce", 3, produce_request(topic, batch([value], **fields), acks=acks))
     wait_for(lambda: any(value in path.read_bytes() for path in Path(broker.dir, topic + "-0").glob("*.log")), "the append")
     broker.client().api_versions()  # the only loop has now finished the append

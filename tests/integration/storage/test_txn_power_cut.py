@@ -6,7 +6,7 @@ from tests.harness.admin import create
 from tests.harness.client import Closed
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.groups import GroupClient
-from tests.harness.penstock import NOT_DURABLE, TMP, Broker, run
+from tests.harness.penstock import NOT_DURABLE, TMP, Broker, durable_files, run
 from tests.harness.transactions import Producer, patient, read_committed
 
 
@@ -52,7 +52,7 @@ def a_commit_survives_the_loss_of_its_completion():
         create(broker.start().client(), "ledger")
         producer = Producer(broker.client(), "app", epochs, 900000)
         assert producer.send("ledger", [b"committed"])[0] == 0
-        broker.fail("fdatasync", "__transaction_state-0/*.log", "KILL", after=1)
+        broker.fail("fdatasync", durable_files("__transaction_state-0"), "KILL", after=2)  # the decision and the marker
         is_answered = False
         with contextlib.suppress(Closed, ConnectionError):
             is_answered = producer.end() == 0

@@ -175,6 +175,7 @@ def test_files_that_are_lost_after_a_kill_leave_a_gap() -> None:
         if "folder" in steps:
             lose_folder(broker, "t")
         else:
+            broker.lose_journal()
             os.truncate(Path(broker.dir, "t-0", "%020d.log" % 0), 0)
         if "outage" in steps:  # the clean stop must not make the broker forget the kill
             os.rename(broker.bucket, broker.bucket + ".away")

@@ -17,7 +17,9 @@
 
 #include <cmocka.h>
 
-#define MARKS_MAX 16
+#define COMPLETION_MS 10 /* for which the coordinator may put off the record of a completion */
+
+#define MARKS_MAX     16
 
 static struct group_fixture fixture;
 
@@ -69,6 +71,7 @@ static int setup(void **state)
     (void)state;
     world = (struct world){.next_id = 1000, .marking = TXN_MARKED};
     group_fixture_init_kind(&fixture, &txn_shard_kind, &context);
+    fixture.syncs_at_once = true;
     return 0;
 }
 
@@ -319,6 +322,7 @@ static void a_transaction_ends_with_a_marker_for_each_partition(void **state)
     (void)state;
     open_txn("a", &producer, 0);
     assert_int_equal(end("a", &producer, true, 4), KAFKA_NONE);
+    group_fixture_wait(&fixture, COMPLETION_MS);
     assert_string_equal(state_of("a"), "CompleteCommit");
     assert_int_equal(world.count, 2);
     for (unsigned i = 0; i < 2; i++) {
@@ -472,6 +476,7 @@ static void a_late_result_does_not_count_for_the_next_transaction(void **state)
     fixture_call_free(fixture_run(&fixture, txn_marked, &late, 0, NULL));
     assert_string_equal(state_of("a"), "PrepareCommit");
     report(0, 0, true);
+    group_fixture_wait(&fixture, COMPLETION_MS);
     assert_string_equal(state_of("a"), "CompleteCommit");
     fixture_call_free(call);
 }
