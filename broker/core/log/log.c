@@ -834,6 +834,9 @@ enum pst_status log_delete(struct log *log)
     enum pst_status status = to == NULL ? PST_NOMEM : PST_OK;
 
     log_enter(log, LOG_DELETED);
+    /* The backup may still need the folder's last records. A failure takes the directory offline. */
+    if (log->ticket.state != TICKET_NONE && log_config_of(log).uploads)
+        (void)!log_flush(log);
     abandon_journal(log);
     if (status == PST_OK && set_aside_rename(log->env.files, log->path, to) != 0)
         status = pst_status_of_errno(errno);

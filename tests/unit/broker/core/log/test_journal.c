@@ -496,6 +496,20 @@ static void closed_paused_and_deleted_logs_leave_the_journal(void **state)
     assert_false(path_exists(path_in(fixture.root, ".journal.1")));
 }
 
+static void a_deleted_log_is_synced_only_for_the_backup(void **state)
+{
+    (void)state;
+    open_logs(2);
+    produce_to_all_in_one_turn();
+    fixture.config.uploads = true;
+    log_set_config(logs[0], &fixture.config);
+    failing.fdatasync_calls = 0;
+    assert_int_equal(log_delete(logs[--log_count]), PST_OK);
+    assert_int_equal(failing.fdatasync_calls, 0);
+    assert_int_equal(log_delete(logs[--log_count]), PST_OK);
+    assert_int_equal(failing.fdatasync_calls, 1);
+}
+
 #define JOURNAL_TEST(name) cmocka_unit_test_teardown(name, close_logs)
 
 int main(void)
@@ -517,6 +531,7 @@ int main(void)
         JOURNAL_TEST(a_failed_sync_takes_the_directory_offline),
         JOURNAL_TEST(a_log_syncs_itself_if_the_journal_cannot_grow),
         JOURNAL_TEST(closed_paused_and_deleted_logs_leave_the_journal),
+        JOURNAL_TEST(a_deleted_log_is_synced_only_for_the_backup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
