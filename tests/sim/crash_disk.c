@@ -620,11 +620,15 @@ void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice)
 void crash_disk_watched_image(const char *to, enum crash_kind kind, struct dice *dice,
                               void (*written)(const char *name, const char *image_path, int newest_fd))
 {
+    static const enum content contents[] = {[CRASH_KILL] = CONTENT_NEWEST,
+                                            [CRASH_KEEPS_NOTHING] = CONTENT_SYNCED,
+                                            [CRASH_KEEPS_NAMES] = CONTENT_SYNCED,
+                                            [CRASH_TEARS_PAGES] = CONTENT_MIXED};
     static struct name names[NAMES_MAX];
     unsigned count = 0;
-    uint32_t all = kind == CRASH_KILL ? 0 : dice_roll(dice, 4);
+    uint32_t all = kind == CRASH_POWER ? dice_roll(dice, 4) : kind == CRASH_KEEPS_NOTHING;
     unsigned changes = all == 1 ? 0 : all == 2 ? dice_roll(dice, disk.change_count + 1) : disk.change_count;
-    enum content content = kind == CRASH_KILL ? CONTENT_NEWEST : (enum content)dice_roll(dice, 3);
+    enum content content = kind == CRASH_POWER ? (enum content)dice_roll(dice, 3) : contents[kind];
 
     empty(to);
     mkdir(to, 0755);

@@ -37,8 +37,11 @@ void crash_disk_load_synced(int fd);
 int crash_disk_sync_all(int fd);
 
 enum crash_kind {
-    CRASH_KILL,  /* only the process dies: all writes survive */
-    CRASH_POWER, /* the machine loses power */
+    CRASH_KILL,          /* only the process dies: all writes survive */
+    CRASH_POWER,         /* the machine loses power */
+    CRASH_KEEPS_NOTHING, /* one outcome of that: all that was not synced is lost */
+    CRASH_KEEPS_NAMES,   /* another: all changes of names survive, but no unsynced contents */
+    CRASH_TEARS_PAGES,   /* another: all changes of names survive, and some of the unsynced pages */
 };
 /* Writes a crash state into `to`, which is created or emptied first. */
 void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice);

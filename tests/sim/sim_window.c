@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include <cmocka.h>
@@ -82,4 +83,6 @@ void sim_window_expect_coverage(void)
         fprintf(stderr, "%u of %u crashes met %s\n", crashes_in[i], crashes, state_names[i]);
     for (unsigned i = 0; i < STATE_COUNT && crashes >= CRASHES_JUDGED_MIN; i++)
         assert_true(crashes_in[i] >= crashes / SHARE_MIN_DIVISOR);
+    crashes = 0;
+    memset(crashes_in, 0, sizeof crashes_in);
 }

@@ -17,7 +17,7 @@ void sim_window_run_jobs(struct log_fixture *fixture, struct dice *dice);
 void sim_window_step(struct log_fixture *fixture, struct dice *dice);
 /* Counts the state in which a crash finds the log, which may be NULL. Takes no lock. */
 void sim_window_note_crash(const struct log *log);
-/* Prints the counts, and fails the test if too few crashes met one of the states. */
+/* Prints the counts since the last call, and fails the test if too few crashes met one of the states. */
 void sim_window_expect_coverage(void);
 /* Whether the active segment is being trimmed. That state is short, so a simulation with few crashes has to
  * aim at it. `log` may be NULL. */

@@ -4,15 +4,20 @@
  * All batches ever appended form a tree, in which each batch's parent is the batch that it was appended
  * after. At any time, and after every crash, the log must be a path in this tree. Its producers,
  * transactions and epochs must equal those of a fresh log with the same batches. Bytes that a consumer
- * holds must never change. A batch that a truncation sets aside must be in the log or in its folder. */
+ * holds must never change. A batch that a truncation sets aside must be in the log or in its folder.
+ *
+ * A durable log has a journal. It also leads at times, so that a truncation meets batches that wait for a
+ * round. */
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/truncation.h"
 #include "tests/harness/c/log_fixture.h"
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
+#include "tests/sim/sim_journal.h"
 #include "tests/sim/sim_window.h"
 
 #include <glob.h>
@@ -28,6 +33,7 @@
 #include <cmocka.h>
 
 #define CRASHES_DEFAULT 1500
+#define DURABLE_CRASHES 1000
 #define NODES_MAX       8192
 #define NOTHING         (-1) /* the parent of a first batch */
 #define PRODUCERS       4u
@@ -62,6 +68,7 @@ struct saved_batches {
 struct follower {
     struct dice dice;
     struct log_fixture fixture;
+    struct log_dir *dir; /* NULL unless the log is durable and open */
     char image[300];
     char reference[300];
     struct node nodes[NODES_MAX];
@@ -379,6 +386,10 @@ static enum crash_kind leave_image(struct follower *run)
     enum crash_kind kind = dice_hit(&run->dice, 4) ? CRASH_KILL : CRASH_POWER;
 
     crash_disk_image(run->image, kind, &run->dice);
+    if (run->fixture.config.is_durable) {
+        assert_int_equal(sim_journal_count_differences(run->fixture.root), 0);
+        sim_journal_replay(run->image);
+    }
     return kind;
 }
 
@@ -479,6 +490,14 @@ static uint8_t *next_bytes(struct follower *run, uint32_t *ret_size)
     return bytes;
 }
 
+static void number_node(struct follower *run, struct node *node)
+{
+    node->epoch = run->epoch;
+    record_batch_set_offsets(node->bytes, node->base_offset, node->epoch);
+    node->same_offset = run->by_offset[node->base_offset % NODES_MAX];
+    run->by_offset[node->base_offset % NODES_MAX] = run->node_count++;
+}
+
 /* Adds the next batch of the leader's log. Compaction may have left a gap before it. */
 static const struct node *add_node(struct follower *run, int parent)
 {
@@ -497,11 +516,72 @@ static const struct node *add_node(struct follower *run, int parent)
             node->base_offset = 0;
         node->end_offset = node->base_offset + info.last_offset_delta + 1;
     }
-    node->epoch = run->epoch;
-    record_batch_set_offsets(node->bytes, node->base_offset, node->epoch);
-    node->same_offset = run->by_offset[node->base_offset % NODES_MAX];
-    run->by_offset[node->base_offset % NODES_MAX] = run->node_count++;
+    number_node(run, node);
     return node;
+}
+
+struct waiter {
+    struct log_flush_waiter waiter;
+    struct follower *run;
+    int node;
+};
+
+/* The batch may have been truncated since, and the waiter then stands for nothing. */
+static void note_durable(struct log_flush_waiter *waiter, enum pst_status status)
+{
+    struct waiter *own = CONTAINER_OF(waiter, struct waiter, waiter);
+    struct follower *run = own->run;
+
+    assert_true(status == PST_OK || status == PST_OUT_OF_RANGE);
+    if (status == PST_OK && comes_after(run, run->tip, own->node) &&
+        comes_after(run, own->node, run->durable))
+        run->durable = own->node;
+    free(own);
+}
+
+static void wait_for_tip(struct follower *run)
+{
+    struct waiter *waiter = malloc(sizeof *waiter);
+
+    assert_non_null(waiter);
+    *waiter = (struct waiter){{.end_offset = end_of(run, run->tip), .done = note_durable}, run, run->tip};
+    log_flush_wait(run->fixture.log, &waiter->waiter);
+}
+
+static void append_as_leader(struct follower *run)
+{
+    struct node *node = &run->nodes[run->node_count];
+    struct batch_spec spec = {.count = 1,
+                              .value_bytes = dice_roll(&run->dice, dice_hit(&run->dice, 4) ? 3000 : 300),
+                              .timestamp_ms = FIXTURE_NOW_MS + 10 * run->node_count,
+                              .first_key = run->node_count * 10 + 1};
+    struct log_append append = {.origin = APPEND_FROM_CLIENT, .leader_epoch = run->epoch};
+
+    append.bytes = batch_make(&spec, &append.size_bytes);
+    *node = (struct node){.parent = run->tip,
+                          .base_offset = end_of(run, run->tip),
+                          .end_offset = end_of(run, run->tip) + 1,
+                          .size_bytes = append.size_bytes};
+    node->bytes = batch_make(&spec, &node->size_bytes);
+    number_node(run, node);
+    log_append_prepare(run->fixture.log);
+    log_append(run->fixture.log, &append, 1);
+    assert_int_equal(append.outcome, APPEND_OK);
+    free(append.bytes);
+    run->tip = run->node_count - 1;
+    wait_for_tip(run);
+}
+
+static void lead(struct follower *run)
+{
+    log_become_leader(run->fixture.log, ++run->epoch);
+    for (unsigned left = 1 + dice_roll(&run->dice, TOGETHER_MAX); left > 0; left--) {
+        append_as_leader(run);
+        while (dice_hit(&run->dice, 2) && inline_workers_run(run->fixture.workers, &run->dice))
+            before_step(run);
+    }
+    log_become_follower(run->fixture.log);
+    run->epoch++;
 }
 
 static void replicate(struct follower *run)
@@ -526,6 +606,8 @@ static void replicate(struct follower *run)
     assert_int_equal(append.end_offset, end_of(run, tip));
     run->tip = tip;
     free(bytes);
+    if (run->fixture.config.is_durable)
+        wait_for_tip(run);
 }
 
 static void compact(struct follower *run)
@@ -581,6 +663,8 @@ static void truncate_log(struct follower *run)
         int64_t high_watermark = run->fixture.log->high_watermark;
 
         run->one_in = 0;
+        if (run->fixture.config.is_durable) /* a truncation at the end leaves waiting batches hidden */
+            workers_drain(run->fixture.workers);
         assert_int_equal(check_path(run, run->fixture.log), tip);
         expect_like_fresh(run, run->fixture.log, tip);
         log_set_high_watermark(run->fixture.log, high_watermark);
@@ -671,9 +755,12 @@ static void take_step(struct follower *run)
 {
     uint32_t roll = dice_roll(&run->dice, 108);
 
+    journal_tick(log_dir_journal(run->dir));
     sim_window_run_jobs(&run->fixture, &run->dice);
     before_step(run);
-    if (roll < 40)
+    if (roll < 25 && run->fixture.config.is_durable)
+        lead(run);
+    else if (roll < 40)
         replicate(run);
     else if (roll < 52)
         truncate_log(run);
@@ -709,12 +796,21 @@ static void open_log(struct follower *run)
     sim_window_configure(&run->fixture, &run->dice, run->turn++, 5000 + dice_roll(&run->dice, 20000));
     run->epoch++;
     env.replicated = true; /* otherwise recovery sets torn tails aside */
-    assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
+    run->dir = sim_journal_open(&run->fixture, &run->dice);
+    assert_int_equal(log_open(&env, run->dir, &opening, &run->fixture.config, &run->fixture.log, &text),
+                     PST_OK);
     log_become_follower(run->fixture.log);
     log_set_high_watermark(run->fixture.log, log_last_high_watermark(run->fixture.log));
     run->tip = run->durable = check_path(run, run->fixture.log);
     if (run->tip == NOTHING)
         run->begin = log_offsets(run->fixture.log).end;
+}
+
+static void close_log(struct follower *run)
+{
+    log_fixture_close(&run->fixture);
+    sim_journal_close(run->dir);
+    run->dir = NULL;
 }
 
 static void close_cleanly(struct follower *run)
@@ -723,7 +819,7 @@ static void close_cleanly(struct follower *run)
     workers_drain(run->fixture.workers);
     flush(run);
     checkpoint(run);
-    log_fixture_close(&run->fixture);
+    close_log(run);
     run->clean = true;
 }
 
@@ -736,7 +832,7 @@ static void lose_power(struct follower *run)
     leave_image(run);
     stop_consuming(run);
     workers_drain(run->fixture.workers);
-    log_fixture_close(&run->fixture);
+    close_log(run);
     crash_disk_end();
     snprintf(left, sizeof left, "%s/topic-0", run->image);
     snprintf(old, sizeof old, "%s/old", run->image);
@@ -752,6 +848,8 @@ static void live(struct follower *run)
         take_step(run);
     run->one_in = 0;
 }
+
+static bool is_durable;
 
 static unsigned simulate(uint64_t seed, const char *image)
 {
@@ -773,6 +871,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     run->fixture.env.checkpoint = checkpoint_now;
     run->fixture.env.arg = run;
     run->turn = seed;
+    run->fixture.config.is_durable = is_durable;
     run->fixture.config.compact = dice_hit(&run->dice, 3);
     run->fixture.config.delete_retention_ms = 1000;
     run->fixture.config.index_interval_bytes = dice_roll(&run->dice, 3000);
@@ -808,10 +907,19 @@ static void every_crash_leaves_a_path_of_appended_batches(void **state)
     assert_true(crashes_while_saving > 0);
 }
 
+static void the_journal_brings_back_no_truncated_batch(void **state)
+{
+    (void)state;
+    is_durable = true;
+    crash_disk_repeat(simulate, DURABLE_CRASHES);
+    sim_journal_expect_coverage();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_crash_leaves_a_path_of_appended_batches),
+        cmocka_unit_test(the_journal_brings_back_no_truncated_batch),
     };
 
     char *memory = crash_disk_in_memory();

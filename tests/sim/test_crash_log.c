@@ -1,10 +1,12 @@
 /* A partition's log on a disk that loses power: after every crash, all records acknowledged as durable
- * exist, and the log goes on above every offset that a checkpoint has.
+ * exist, and the log goes on above every offset that a checkpoint has. A durable log, which has a journal,
+ * also keeps all that was readable, and never leaves a gap.
  *
  * One thread runs everything, including the workers' jobs, and a seed drives all decisions. The printed
  * seed repeats a run. */
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/lost_end.h"
 #include "common/minmax.h"
@@ -12,6 +14,7 @@
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
+#include "tests/sim/sim_journal.h"
 #include "tests/sim/sim_window.h"
 
 #include <limits.h>
@@ -25,6 +28,7 @@
 
 #include <cmocka.h>
 
+#define DURABLE_CRASHES 1200
 #define BATCHES_MAX     8192u
 #define PRODUCER_ID     77
 #define TXN_PRODUCER_ID 78 /* the first of TXN_PRODUCERS ids */
@@ -57,6 +61,7 @@ struct waiter {
 struct run {
     struct dice dice;
     struct log_fixture fixture;
+    struct log_dir *dir; /* NULL unless the log is durable and open */
     char image[300];
     struct sent sent[BATCHES_MAX];
     unsigned sent_count; /* the last one may not be acknowledged */
@@ -288,6 +293,7 @@ static unsigned gap_count;
 static void settle_end(struct run *run, struct log *log)
 {
     if (log_is_short(log)) {
+        assert_false(run->fixture.config.is_durable);
         gap_count++;
         assert_true(log_reached_offset(log) <= run->highest_end);
         assert_int_equal(log_settle_end(log), PST_OK);
@@ -340,6 +346,10 @@ static enum crash_kind leave_image(struct run *run)
     enum crash_kind kind = dice_hit(&run->dice, 4) ? CRASH_KILL : CRASH_POWER;
 
     crash_disk_image(run->image, kind, &run->dice);
+    if (run->fixture.config.is_durable) {
+        assert_int_equal(sim_journal_count_differences(run->fixture.root), 0);
+        sim_journal_replay(run->image);
+    }
     return kind;
 }
 
@@ -428,6 +438,8 @@ static void appended(struct run *run, const struct log_append *append)
     assert_int_equal(append->outcome, APPEND_OK);
     assert_int_equal(append->base_offset, run->published_end);
     run->published_end = append->end_offset;
+    if (run->fixture.config.is_durable)
+        wait_for_disk(run);
 }
 
 static void append_batch(struct run *run)
@@ -533,7 +545,7 @@ static void append_in_parts(struct run *run)
 static void checkpoint(struct run *run)
 {
     run->checkpointed_recovery_point = log_offsets(run->fixture.log).recovery_point;
-    run->checkpointed_end = log_offsets(run->fixture.log).end;
+    run->checkpointed_end = log_offsets(run->fixture.log).readable_end;
     run->checkpointed_start = log_offsets(run->fixture.log).start;
     run->checkpointed_cleaned = log_cleaned_offset(run->fixture.log);
 }
@@ -544,7 +556,8 @@ static void raise_start(struct run *run)
     int64_t start;
 
     assert_int_equal(
-        log_raise_start(run->fixture.log, offsets.start + (offsets.end - offsets.start) / 2, &start), PST_OK);
+        log_raise_start(run->fixture.log, offsets.start + (offsets.readable_end - offsets.start) / 2, &start),
+        PST_OK);
     run->deleted_below = start;
 }
 
@@ -565,7 +578,10 @@ static void take_step(struct run *run)
 {
     uint32_t roll = dice_roll(&run->dice, 120);
 
+    journal_tick(log_dir_journal(run->dir));
     sim_window_run_jobs(&run->fixture, &run->dice);
+    if (run->fixture.config.is_durable)
+        run->durable_end = max_i64(run->durable_end, log_offsets(run->fixture.log).readable_end);
     before_step(run);
     if (roll < 20)
         append_batch(run);
@@ -619,8 +635,10 @@ static void open_log(struct run *run)
     run->epoch++;
     opening.leader_epoch++;
     run->is_recovering = true;
+    run->dir = sim_journal_open(&run->fixture, &run->dice);
     assert_int_equal(
-        log_open(&run->fixture.env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
+        log_open(&run->fixture.env, run->dir, &opening, &run->fixture.config, &run->fixture.log, &text),
+        PST_OK);
     forget_lost(run, log_offsets(run->fixture.log).end);
     settle_end(run, run->fixture.log);
     run->published_end = log_offsets(run->fixture.log).end;
@@ -629,13 +647,20 @@ static void open_log(struct run *run)
     run->is_recovering = false;
 }
 
+static void close_log(struct run *run)
+{
+    log_fixture_close(&run->fixture);
+    sim_journal_close(run->dir);
+    run->dir = NULL;
+}
+
 static void close_cleanly(struct run *run)
 {
     workers_drain(run->fixture.workers);
     assert_int_equal(log_flush(run->fixture.log), PST_OK);
     checkpoint(run);
     run->start = log_offsets(run->fixture.log).start;
-    log_fixture_close(&run->fixture);
+    close_log(run);
     run->durable_end = run->published_end;
     run->clean = true;
 }
@@ -651,7 +676,7 @@ static void lose_power(struct run *run)
     run->start = log_offsets(run->fixture.log).start;
     run->published_end = run->durable_end;
     workers_drain(run->fixture.workers); /* these writes are not part of the image */
-    log_fixture_close(&run->fixture);
+    close_log(run);
     run->durable_end = run->published_end;
     crash_disk_end();
     snprintf(left, sizeof left, "%s/topic-0", run->image);
@@ -684,6 +709,8 @@ static void live_on(struct run *run)
     close_cleanly(run);
 }
 
+static bool is_durable;
+
 static unsigned simulate(uint64_t seed, const char *image)
 {
     struct run *run = calloc(1, sizeof *run);
@@ -698,6 +725,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     log_fixture_init(&run->fixture);
     run->fixture.env.files = &crash_files;
     run->turn = seed;
+    run->fixture.config.is_durable = is_durable;
     run->fixture.config.compact = dice_hit(&run->dice, 3);
     run->fixture.config.delete_retention_ms = 1000;
     run->fixture.config.index_interval_bytes = dice_roll(&run->dice, 3000);
@@ -723,10 +751,20 @@ static void acknowledged_records_survive_every_crash(void **state)
     assert_true(gap_count > 0);
 }
 
+static void a_durable_log_loses_nothing_and_leaves_no_gap(void **state)
+{
+    (void)state;
+    is_durable = true;
+    crash_disk_repeat(simulate, DURABLE_CRASHES);
+    sim_window_expect_coverage();
+    sim_journal_expect_coverage();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(acknowledged_records_survive_every_crash),
+        cmocka_unit_test(a_durable_log_loses_nothing_and_leaves_no_gap),
     };
 
     char *memory = crash_disk_in_memory();

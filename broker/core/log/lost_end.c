@@ -8,6 +8,7 @@
 #include "broker/core/log/log_start.h"
 #include "broker/core/log/log_tier.h"
 #include "common/minmax.h"
+#include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 #include "protocol/txn_marker.h"
@@ -185,6 +186,7 @@ enum pst_status log_upgrade_gap_markers(struct log *log)
 {
     enum pst_status status = PST_OK;
 
+    ASSERT(log->ticket.state == TICKET_NONE);
     for (int64_t offset = log->start_offset; status == PST_OK && holds_transaction_states(log); offset++) {
         struct record_batch_info batch;
         struct segment *segment;

@@ -9,7 +9,6 @@
 #include "tests/sim/broker/jobs.h"
 #include "tests/sim/broker/machine.h"
 #include "tests/sim/broker/power_cut.h"
-#include "tests/sim/broker/producers.h"
 #include "tests/sim/broker/reminders.h"
 #include "tests/sim/broker/scheduler.h"
 #include "tests/sim/broker/server.h"
@@ -48,7 +47,6 @@ static _Noreturn void end_life(enum ending ending)
     run->chance = dice_of(progress->next_seed++);
     if (ending == ENDING_POWER_CUT) {
         reminders_before_power_cut(run->root);
-        producers_before_power_cut();
         power_cut(run->root);
     } else if (!run->is_complete) {
         crash_disk_save_synced(synced_fd);

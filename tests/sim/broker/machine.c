@@ -87,6 +87,7 @@ static void judge_event(const char *event)
             finding("false alarm", "the broker syncs everything, but logs %s", event);
     }
     run->events[EVENT_torn_pages] += run->is_durable && strcmp(event, "log.set_aside") == 0;
+    run->events[EVENT_replays] += strcmp(event, "journal.replayed") == 0;
     run->events[EVENT_logs_moved] += strcmp(event, "partition.moved") == 0;
 }
 

@@ -4,6 +4,7 @@
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/broker/disk.h"
 #include "tests/sim/broker/machine.h"
+#include "tests/sim/broker/producers.h"
 #include "tests/sim/broker/stored_logs.h"
 #include "tests/sim/crash_disk.h"
 
@@ -83,10 +84,13 @@ static int64_t bytes_in(const char *dir)
 
 void power_cut(const char *root)
 {
+    bool tears = producers_are_in_burst() && !dice_hit(&run->chance, 4);
     char image[PATH_MAX];
 
+    run->events[EVENT_cuts_in_burst] += producers_are_in_burst();
     snprintf(image, sizeof image, "%s.image", root);
-    crash_disk_watched_image(image, CRASH_POWER, &run->chance, stored_logs_note_image);
+    crash_disk_watched_image(image, tears ? CRASH_TEARS_PAGES : CRASH_POWER, &run->chance,
+                             stored_logs_note_image);
     BUG_ON(ftw(image, fill_holes, 4) != 0);
     stored_logs_read(root, true);
     note_hit_partitions();

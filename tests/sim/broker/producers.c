@@ -131,9 +131,9 @@ bool produce_burst(struct client *client)
     return true;
 }
 
-void producers_before_power_cut(void)
+bool producers_are_in_burst(void)
 {
-    run->events[EVENT_cuts_in_burst] += large_batches_in_flight > 1;
+    return large_batches_in_flight > 1;
 }
 
 static bool send_last_batch(struct client *client, struct idempotent_producer *producer)

@@ -21,7 +21,7 @@ bool produce_plainly(struct client *client);
 bool produce_idempotently(struct client *client);
 /* Sends large batches on several connections at once, and may cut the power while they are in flight. */
 bool produce_burst(struct client *client);
-void producers_before_power_cut(void);
+bool producers_are_in_burst(void);
 
 /* ---- for transactions.c ---- */
 

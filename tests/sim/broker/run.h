@@ -34,7 +34,7 @@ enum ending { ENDING_STOP, ENDING_KILL, ENDING_POWER_CUT };
     X(lost_in_power_cut) \
     X(losses_reported) X(commits_read) X(jobs_accepted) X(jobs_delayed) X(jobs_retried) X(dead_letters) \
     X(jobs_taken) X(purges) X(reminders_moved) X(cuts_after_copy) X(cuts_after_move) \
-    X(cuts_in_burst) X(torn_pages) X(topics_deleted) X(truncations) X(logs_moved) \
+    X(cuts_in_burst) X(torn_pages) X(replays) X(topics_deleted) X(truncations) X(logs_moved) \
     X(writes_without_space) X(stops) X(kills) X(power_cuts)
 /* clang-format on */
 #define EVENT_ID(name) EVENT_##name,

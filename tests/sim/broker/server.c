@@ -2,6 +2,7 @@
 
 #include "broker/broker.h"
 #include "broker/broker_internal.h"
+#include "broker/core/log/journal.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "common/bug.h"
 #include "common/minmax.h"
@@ -79,6 +80,7 @@ void server_start(void)
     set_option("log.flush.interval.messages", run->syncs_everything && !run->is_durable ? "1" : NULL);
     set_option("log.cleanup.policy", edit_default_policy(&run->chance));
     set_option("penstock.log.append.mode", dice_hit(&run->chance, 8) ? "mmap" : NULL);
+    journal_force_file_bytes(INT64_C(16384) << dice_roll(&run->chance, 4));
     if (broker_start(&options, &broker, &messages) != PST_OK)
         finding("no start", "%.*s", STR_FORMAT(buf_view(&messages)));
     pthread_create(&ticker, NULL, tick_until_stop, NULL);
