@@ -381,7 +381,48 @@ LIMIT_HISTORY_BUGS = ["deletes compacted records", "deletes records without rete
 LIMIT_CRASH_BUGS = [*LIMIT_HISTORY_BUGS, "ignores an unconfirmed retention", "does not wait for the backup", "takes tiered segments in their turn",
                     "drops the remote part", "deletes from a mirror's copy"]
 
+JOURNAL_CASES, HISTORIES = "tests/sim/test_crash_journal.c", "tests/sim/broker/test_histories.c"
+FLUSHER, TICKET, ROUND, CHECKPOINT, REPLAY, RECOVERY = (
+    "broker/core/log/%s.c" % name for name in ("flusher", "ticket", "journal_round", "journal_checkpoint", "files/journal_replay", "recovery"))
+ROUND_END, SEGMENT_OPEN = "reveals = reveal_records(log, point->end_offset);", "files->open(segment->path, O_WRONLY, 0);"
+# description: (file, original code, mutated code, and perhaps a second change)
+JOURNAL_BUGS = {
+    "nothing is replayed": (REPLAY, "status = restore_segments(&found, target, ret);", "status = PST_OK;"),
+    "a round is not synced": ("broker/core/log/files/journal_file.c", "files->fdatasync(file->fd) == 0", "true"),
+    "a checkpoint syncs nothing": (CHECKPOINT, ": log_flush(log);", ": PST_OK;"),
+    "a ticket's name is not synced": (FLUSHER, "log->dir_dirty || has_new_file", "log->dir_dirty"),
+    "a round raises the recovery point": (FLUSHER, ROUND_END, ROUND_END + " log->recovery_point = point->end_offset;"),
+    "a round acknowledges up to the present end": (FLUSHER, "take_waiters(log, point->end_offset)", "take_waiters(log, log->end_offset)"),
+    "a round shows readers the present end": (FLUSHER, ROUND_END, "reveals = reveal_records(log, log->end_offset);"),
+    "an old ticket stays": (TICKET, "file_unlink(log->env.files, ticket_path_to(path, log->path, &log->ticket.name));", "PST_OK;"),
+    "the replay is not synced": (REPLAY, "syncs && files->fdatasync(fd) != 0", "false"),
+    "the names of its files are not synced": (ROUND, "file_sync_dir(log_dir_files(journal->dir), log_dir_path(journal->dir));", "PST_OK;"),
+    "a flush takes its shortcut past an old ticket": (FLUSHER, "&& !ticket_is_outdated(log)", ""),
+    "the replay ignores the CRC": ("broker/core/log/files/journal_format.c", "load_be32(&header.crc) != crc_of_round(bytes, length)", "false"),
+    "a truncation keeps its ticket": (
+        "broker/core/log/truncation.c", "status = log_flush_and_revoke(log);", "", ("BUG_ON(ticket_is_below(log, INT64_MAX));", "")),
+    "a truncation removes its ticket before the sync": (
+        FLUSHER, "status = sync_to_end_locked(log, false, &end);", "status = ticket_revoke(log); status = sync_to_end_locked(log, false, &end);"),
+    "a round completes after its ticket has changed": (TICKET, "log->ticket.serial != point->serial", "false"),
+    "a closing log leaves the checkpoint before its flush": (
+        "broker/core/log/log.c", "status = log_flush_and_revoke(log);", "journal_forget(log); status = log_flush_and_revoke(log);"),
+    "a file is reused before its checkpoint ends": (ROUND, "journal->old_state = OLD_FILE_SYNCING;", "journal->old_state = OLD_FILE_SYNCED;"),
+    "a file is reused after its checkpoint has failed": (CHECKPOINT, "is_complete ? OLD_FILE_SYNCED : OLD_FILE_UNSYNCED", "OLD_FILE_SYNCED"),
+    "the replay stops at a bad round": ("broker/core/log/files/journal_format.c", "if (length > 0) {", "if (length == 0) break; else {"),
+    "the replay creates a file": (
+        REPLAY, SEGMENT_OPEN, "files->open(segment->path, O_WRONLY | O_CREAT, 0644);", ("access(ret->path, F_OK) != 0 && errno == ENOENT", "false")),
+    "the replay cuts a segment": (
+        REPLAY, "if (status == PST_OK && syncs", "files->ftruncate(fd, segment->ranges[segment->count - 1].position + "
+        "(off_t)segment->ranges[segment->count - 1].bytes.length); if (status == PST_OK && syncs"),
+    "the hole of a bad round passes for a torn page": (RECOVERY, "&& !opening->has_damaged_journal", ""),
+}
+JOURNAL_HISTORY_BUGS = ["nothing is replayed", "a round is not synced", "a round raises the recovery point", "a truncation keeps its ticket"]
+UNSYNCED_SIGNS = RECOVERY, "return log_flush_messages(&scan->log->config) == 1 &&", "return false &&"
 BUGS = {
+    **{"sim: journal: " + name: Bug(JOURNAL_CASES, *change) for name, change in JOURNAL_BUGS.items()},
+    **{"sim: histories: journal: " + name: Bug(HISTORIES, *JOURNAL_BUGS[name]) for name in JOURNAL_HISTORY_BUGS},
+    "sim: histories: journal: recovery reports a torn page as a loss": Bug(HISTORIES, *UNSYNCED_SIGNS),
+    "rule: journal: recovery reports a torn page as a loss": Bug("tests/unit/broker/core/log/test_lost_end.c", *UNSYNCED_SIGNS),
     **{"sim: the disk limit " + name: DISK_LIMIT_BUGS[name]._replace(test="tests/sim/test_crash_limit.c") for name in LIMIT_CRASH_BUGS},
     **{"sim: histories: the disk limit " + name: DISK_LIMIT_BUGS[name]._replace(test="tests/sim/broker/test_histories.c") for name in LIMIT_HISTORY_BUGS},
     **{"rule: the disk limit " + name: bug for name, bug in DISK_LIMIT_BUGS.items()},

@@ -1,6 +1,9 @@
 /* A clean shutdown of many partitions, interrupted by a power loss. Records flushed earlier must survive,
- * and all records must if the clean-shutdown file exists. */
+ * and all records must if the clean-shutdown file exists. Durable logs have a journal, whose checkpoints sync
+ * the whole file system. */
 #include "broker/core/log/files/open_files.h"
+#include "broker/core/log/journal.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "tests/harness/c/log_fixture.h"
 #include "tests/harness/c/quiet_manager.h"
@@ -22,6 +25,8 @@
 
 #define CRASHES_DEFAULT 60
 #define PARTITIONS      70 /* enough to be synced together */
+#define JOURNAL_BYTES   (128 << 10)
+#define DURABLE_PASSES  7 /* enough to reuse a file of the journal */
 #define FILES_MAX       30
 #define TOPIC           STR_LITERAL("topic")
 
@@ -61,6 +66,7 @@ static void recover(const struct run *run, enum crash_kind kind)
     for (int32_t i = 0; i < PARTITIONS; i++) {
         after.log = open_log(&after, manager, i);
         assert_true(log_offsets(after.log).end >= (all ? run->end[i] : run->durable_end[i]));
+        assert_false(after.config.is_durable && log_is_short(after.log));
         assert_int_equal(log_fixture_read_all(&after), log_offsets(after.log).end);
     }
     assert_int_equal(log_manager_close(manager), PST_OK);
@@ -131,6 +137,42 @@ static void fill(struct run *run, struct log_manager *manager)
     }
 }
 
+static void expect_success(struct log_flush_waiter *waiter, enum pst_status status)
+{
+    (void)waiter;
+    assert_int_equal(status, PST_OK);
+}
+
+/* Each pass gives most logs a record, and is one round after the first. */
+static void fill_journal(struct run *run, struct log_manager *manager)
+{
+    struct batch_spec spec = {.count = 1, .timestamp_ms = FIXTURE_NOW_MS};
+    struct log_flush_waiter waiters[PARTITIONS];
+
+    for (int32_t i = 0; i < PARTITIONS; i++)
+        open_log(&run->fixture, manager, i);
+    for (int32_t pass = 0; pass < DURABLE_PASSES; pass++) {
+        for (int32_t i = pass; i < PARTITIONS; i++) {
+            struct log *log = run->fixture.log = log_manager_find(manager, TOPIC, i);
+
+            spec.value_bytes = 400 + dice_roll(&run->dice, 400);
+            if (log_append_blocks(log))
+                log_append_prepare(log);
+            log_fixture_append(&run->fixture, &spec);
+            run->end[i] = log_offsets(log).end;
+            waiters[i] = (struct log_flush_waiter){.end_offset = run->end[i], .done = expect_success};
+            log_flush_wait(log, &waiters[i]);
+        }
+        workers_drain(run->fixture.workers);
+        memcpy(run->durable_end, run->end, sizeof run->end);
+    }
+    run->fixture.log = NULL;
+    assert_true(journal_count(log_dir_journal(log_manager_dir(manager, 0)), JOURNAL_CHECKPOINTS) >= 2);
+    crash(run);
+}
+
+static bool is_durable;
+
 static unsigned simulate(uint64_t seed, const char *image)
 {
     struct run *run = calloc(1, sizeof *run);
@@ -145,15 +187,16 @@ static unsigned simulate(uint64_t seed, const char *image)
     run->image = image;
     log_fixture_init(&run->fixture);
     run->fixture.env.files = &crash_files;
-    run->fixture.config.segment_bytes = 5000;
+    run->fixture.config.segment_bytes = is_durable ? 10000 : 5000;
+    run->fixture.config.is_durable = is_durable;
     root = run->fixture.root;
     snprintf(synced_root, sizeof synced_root, "%s", root);
-    open_files_set_max(FILES_MAX);
+    open_files_set_max(is_durable ? 2 * PARTITIONS : FILES_MAX); /* a log is synced before its files close */
     crash_disk_begin(root, before_step, run);
     settings = (struct log_manager_settings){
         .env = &run->fixture.env, .dirs = &root, .dir_count = 1, .node_id = 1, .sync_all = sync_everything};
     assert_int_equal(log_manager_new(&settings, &manager, &text), PST_OK);
-    fill(run, manager);
+    (is_durable ? fill_journal : fill)(run, manager);
     assert_int_equal(log_manager_close(manager), PST_OK);
     run->stopped = true;
     crash(run);
@@ -170,10 +213,19 @@ static void a_stop_that_is_interrupted_loses_nothing(void **state)
     crash_disk_repeat(simulate, CRASHES_DEFAULT);
 }
 
+static void nor_does_one_with_a_journal(void **state)
+{
+    (void)state;
+    is_durable = true;
+    journal_force_file_bytes(JOURNAL_BYTES);
+    crash_disk_repeat(simulate, CRASHES_DEFAULT / 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stop_that_is_interrupted_loses_nothing),
+        cmocka_unit_test(nor_does_one_with_a_journal),
     };
 
     char *memory = crash_disk_in_memory();
