@@ -166,25 +166,37 @@ static bool is_interesting(const struct dump *dump, const char *directory, const
 static bool dump_directory(struct dump *dump, const char *path, unsigned depth)
 {
     struct dirent **names;
-    int count = scandir(path, &names, NULL, alphasort);
+    int64_t unreplayed = dump->verify || dump->export.is_on ? dump_unreplayed_offset(dump, path) : -1;
     bool shown = true;
+    int count;
 
+    if (unreplayed >= 0) {
+        cli_error(&dump->cli, "%s: " DATA_UNREPLAYED_TEXT "%s; run `penstock recover --replay %s` first",
+                  path, dump->export.is_on ? "" : ", so its last segment is not verified",
+                  dump->data_dir.path);
+        if (dump->export.is_on)
+            return false;
+    }
+    count = scandir(path, &names, NULL, alphasort);
     if (count < 0) {
         cli_error(&dump->cli, "%s: %s", path, strerror(errno));
         return false;
     }
     dump->next_offset = 0;
     for (int i = 0; i < count; i++) {
+        int64_t base_offset = -1;
         char inner[4096];
 
-        if (is_interesting(dump, path, names[i]->d_name, depth)) {
+        segment_name_parse(names[i]->d_name, &base_offset);
+        if (is_interesting(dump, path, names[i]->d_name, depth) &&
+            (unreplayed < 0 || base_offset < unreplayed)) {
             snprintf(inner, sizeof inner, "%s/%s", path, names[i]->d_name);
             shown = dump_path(dump, inner, depth) && shown;
         }
         free(names[i]);
     }
     free(names);
-    if (dump->verify)
+    if (dump->verify && unreplayed < 0)
         verify_partition(dump, path);
     return shown;
 }

@@ -94,6 +94,9 @@ static void forecast_partition(struct start_forecast *forecast, const struct dat
     if (recover_is_stray(recover, dir, name)) {
         print_forecast(forecast, name, str_null(),
                        str_of("not in the metadata: it would be renamed to …-stray and ignored"), 0);
+    } else if (data_dir_unreplayed_offset(dir, name) >= 0) {
+        print_forecast(forecast, name, STR_LITERAL("write its newest records back from the journal\n"),
+                       str_null(), 0);
     } else if (!scratch_log_open(&scratch, dir, name)) {
         cli_error(&recover->cli, "%s", scratch.reason);
         recover->has_failed = true;
@@ -156,6 +159,11 @@ static void forecast_directory(struct start_forecast *forecast, const struct dat
     if (dir->bad_checkpoint != NULL)
         cli_error(cli, "%s/%s cannot be read; a start would check all segments", dir->path,
                   dir->bad_checkpoint);
+    if (dir->journal.is_damaged) {
+        cli_error(cli, "%s: the journal is damaged; a start would report that records may be lost",
+                  dir->path);
+        forecast->has_damage = true;
+    }
     if (metadata_is_kept_in(dir->path)) {
         forecast_metadata(forecast, dir);
         forecast->home = dir;

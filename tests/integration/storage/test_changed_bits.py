@@ -117,6 +117,8 @@ CASES = [
 # The files that the broker of this test does not have, or whose bytes nothing reads.
 LEFT_OUT = {
     ".lock": "is empty",
+    ".journal.*": "its rounds depend on timing; test_journal_crashes.py changes each field",
+    "TOPIC-N/.journal-*.deleted": "counts by its name, which test_journal_crashes.py changes",
     ".log-dirs": "needs two directories, and has a test below",
     ".reserve*": "only takes space",
     "needs-authorizer": "counts by its name",
