@@ -235,6 +235,7 @@ def a_torn_state_falls_back_to_the_write_before() -> None:
     assert len(member.take()) == 4 and member.ack((0, 0, ACCEPT)) == 0 and member.ack((2, 2, ACCEPT)) == 0
     size = len(queue.client.fetch(STATE_TOPIC, 0)[2])
     broker.kill()
+    broker.lose_journal()
     os.truncate(os.path.join(broker.dir, STATE_TOPIC + "-0", "%020d.log" % 0), size - 5)
     broker.start()
     assert offsets(queue.member().take()) == [1, 2, 3]

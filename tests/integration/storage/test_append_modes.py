@@ -3,7 +3,7 @@ import json, os, subprocess
 
 from tests.harness.append_methods import appended_bytes, can_map, metrics
 from tests.harness.batches import batch
-from tests.harness.penstock import BUILD, TMP, Broker, left_out, run, wait_for
+from tests.harness.penstock import BUILD, NOT_DURABLE, TMP, Broker, left_out, run, wait_for
 
 SMALL = batch([os.urandom(200)])
 LARGE = batch([os.urandom(300000)])
@@ -67,7 +67,7 @@ def mode_mmap_maps_large_batches_and_overrides_the_older_switch():
 def these_are_written():
     for name, data, settings in (("write", SMALL, ["penstock.log.append.mode=write"]),
                                  ("older", SMALL, ["penstock.log.map.landing.enable=false"]),
-                                 ("synced", SMALL, ["log.flush.interval.messages=1"]),
+                                 ("synced", SMALL, [NOT_DURABLE, "log.flush.interval.messages=2"]),
                                  ("large", LARGE, [])):
         broker, client = start(name, *settings)
         for _ in range(10):

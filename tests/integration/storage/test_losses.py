@@ -68,6 +68,7 @@ def a_cut_at_a_bad_batch_is_one_loss():
     for offset in range(3):
         assert client.produce("t", batch([b"value %d" % offset])) == (0, offset)
     broker.lose_power()
+    broker.lose_journal()
     Path(broker.dir, "recovery-point-offset-checkpoint").unlink(missing_ok=True)
     segment, = Path(broker.dir, "t-0").glob("*.log")
     with segment.open("r+b") as file:
