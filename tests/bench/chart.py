@@ -44,7 +44,8 @@ def readme():
     """Returns the project's README with the current figures."""
     (_, kafka), rows = headline_figures()
     lines = ["We [measured](tests/bench/README.md#headline-figures) a single node beside %s, each pinned to one CPU." % kafka,
-             "Penstock was built with profile-guided optimization (PGO), which the packages use and the commands above do not.", ""]
+             "Penstock was built with profile-guided optimization (PGO), which the packages use and the commands above do not. "
+             "Unless a figure names syncs, neither broker waited for the disk.", ""]
     for start, sentence in SENTENCES.items():
         (cells,) = (cells for title, *cells in rows if title.startswith(start))
         lines.append("- " + sentence % tuple(cells))
@@ -67,7 +68,7 @@ def sizing():
     """Returns the sizing page with the current figures."""
     records, megabytes = (recorded_column("capacity", unit + " per CPU second") for unit in ("records", "MB"))
     lines = ["One fully loaded CPU [handles this many records of 1 KB in a second](../../../tests/bench/README.md#what-one-cpu-handles):", "",
-             "| Load | Default set-up | Production set-up |", "|---|---|---|"]
+             "| Load | Without TLS and syncs | Production set-up |", "|---|---|---|"]
     for action in "produce", "consume":
         for form, words in ("single", "one record in each request"), ("batched", "in batches of 16 KB"):
             titles = [f"{action}: {setup}, 1 KB, {form}" for setup in ("defaults", "production")]

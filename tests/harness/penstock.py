@@ -15,6 +15,7 @@ from tests.harness.waiting import wait_for
 BUILD = os.environ.get("PENSTOCK_BUILD", "build/release")
 TMP = os.environ.get("PENSTOCK_TMP") or tempfile.mkdtemp(prefix="penstock-")
 FREE_HTTP_PORT = "penstock.http.listener=http://127.0.0.1:0"
+NOT_DURABLE = "penstock.log.durable=false"  # for tests of what only such a broker does, such as losing records in a power cut
 DEFAULT_PORT = re.compile(r" (daemon\.ready|\w+\.listening) .*address=\S*:(8081|9092|9093|9644)\b")
 
 report_crashes()
@@ -37,6 +38,11 @@ def reserve_port():
     holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     holder.bind(("127.0.0.1", 0))
     return holder
+
+
+def durable_files(folder: str) -> str:
+    """The path for Broker.fail that has all files whose sync makes a partition's records durable. All partitions share the journal."""
+    return "/%s/*.log|/.journal.[01]" % folder
 
 
 def write_executable(path, text):
@@ -167,6 +173,11 @@ class Broker:
         self.kill()
         for path in filter(Path.exists, (Path(self.dir, "last-boot"), Path(self.dir, "boot-id"))):
             path.write_text("0" + path.read_text())
+
+    def lose_journal(self, directory=None):
+        """Call it when you take records out of a killed broker's segments. Its next start would otherwise replay them."""
+        for path in Path(directory or self.dir).glob(".journal.[01]"):
+            path.unlink()
 
     def restart(self):
         self.kill()

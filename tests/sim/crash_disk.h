@@ -6,8 +6,9 @@
  * - names: the changes in their order, up to some point
  * - contents: the synced bytes, the newest bytes, or for each 4 KB page either version or a torn mix
  * - lengths: old, new or in between
- * Stores into mappings count as writes. Directories are durable once created, but their renames are changes
- * of names like any other.
+ * Stores into mappings count as writes. Directories are durable once created, but their renames and removals
+ * are changes of names like any other. As on ext4 and XFS, such a change is durable before anything that
+ * depends on it.
  *
  * There is one disk and one thread. An internal failure ends the program. */
 #ifndef PENSTOCK_TESTS_SIM_CRASH_DISK_H
@@ -36,8 +37,11 @@ void crash_disk_load_synced(int fd);
 int crash_disk_sync_all(int fd);
 
 enum crash_kind {
-    CRASH_KILL,  /* only the process dies: all writes survive */
-    CRASH_POWER, /* the machine loses power */
+    CRASH_KILL,          /* only the process dies: all writes survive */
+    CRASH_POWER,         /* the machine loses power */
+    CRASH_KEEPS_NOTHING, /* one outcome of that: all that was not synced is lost */
+    CRASH_KEEPS_NAMES,   /* another: all changes of names survive, but no unsynced contents */
+    CRASH_TEARS_PAGES,   /* another: all changes of names survive, and some of the unsynced pages */
 };
 /* Writes a crash state into `to`, which is created or emptied first. */
 void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice);

@@ -251,7 +251,7 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
     note_end_at_cut(log);
     if (awaits_sync) {
         log->hidden_from = min_i64(log->hidden_from, log->end_offset);
-        log->next_hidden_from = min_i64(log->next_hidden_from, log->end_offset);
+        log->awaited_end = batch->info.last_offset + 1;
     }
     segment_note_append(segment, batch->info.last_offset, position, batch->info.size_bytes,
                         batch->info.max_timestamp_ms, log->config.index_interval_bytes);
@@ -262,16 +262,18 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
     intact_ranges_note_append(&segment->intact, position);
     atomic_store_explicit(&segment->size_bytes, position + batch->info.size_bytes, memory_order_release);
     atomic_store_explicit(&log->end_offset, batch->info.last_offset + 1, memory_order_release);
+    if (awaits_sync)
+        journal_note_batch(log, batch->append != NULL && batch->append->origin == APPEND_FROM_CLIENT);
     pthread_mutex_unlock(&log->state_lock);
     atomic_fetch_add(&log->size_bytes, batch->info.size_bytes);
     log_mark_busy(log);
 }
 
-/* Counts the batch's records. Returns true if flush.messages requires a flush. */
+/* Counts the batch's records. Returns true if the batch must wait for a flush. */
 static bool note_unflushed(struct log *log, const struct append_batch *batch)
 {
     log->unflushed_records += (int64_t)batch->info.last_offset_delta + 1;
-    if (log->unflushed_records >= log->config.flush_messages) {
+    if (log->unflushed_records >= log_flush_messages(&log->config)) {
         log->unflushed_records = 0;
         return true;
     }

@@ -97,6 +97,7 @@ struct log_config {
     double min_cleanable_ratio; /* the share of dirty bytes at which a log is compacted */
     int compression_codec;      /* LOG_COMPRESSION_PRODUCER or enum compress_codec */
     int compression_level;
+    bool is_durable; /* every append waits for a flush, whatever flush_messages says */
     bool log_append_time;
     bool compact;              /* cleanup.policy has "compact": records need keys */
     bool delete_expired;       /* cleanup.policy has "delete" */
@@ -125,6 +126,12 @@ struct log_config {
     int64_t local_retention_bytes; /* likewise */
 };
 
+/* Returns the number of unsynced records at which an append waits for a flush. 1 means that all do. */
+static inline int64_t log_flush_messages(const struct log_config *config)
+{
+    return config->is_durable ? 1 : config->flush_messages;
+}
+
 /* ---- lifecycle ---- */
 
 /* What the checkpoints and the clean-shutdown file say about a log that is being opened. */
@@ -143,6 +150,7 @@ struct log_opening {
     bool is_being_restored;          /* the caller decides where the log ends, so it is never short */
     bool has_exact_end;              /* only an interrupted start has followed the clean stop */
     bool has_all_writes;             /* the process has ended, but the machine has kept its unsynced writes */
+    bool has_damaged_journal;        /* its replay may have left out acknowledged records */
     _Atomic int64_t *verified_bytes; /* recovery adds the bytes it has verified; may be NULL */
 };
 
@@ -349,14 +357,15 @@ struct log_flush_waiter {
     bool until_readable; /* in: it is enough that no batch below end_offset is hidden any more */
 };
 
-/* Group commit: calls done() once everything below end_offset is durable. One fdatasync serves all
- * waiters. The status is PST_OFFLINE after an I/O error, and PST_OUT_OF_RANGE if the records were
- * truncated. Any thread; never blocks. */
+/* Group commit: calls done() once everything below end_offset is durable, in the synced segment
+ * or in the directory's journal. One fdatasync serves all waiters. The status is PST_OFFLINE after an I/O
+ * error, and PST_OUT_OF_RANGE if the records were truncated. Any thread; never blocks. */
 void log_flush_wait(struct log *log, struct log_flush_waiter *waiter);
 /* Call this about once a second. Starts a flush if flush.ms would pass before the next call, and releases
  * the mapped window of a log that has gone quiet. Any thread; never blocks. */
 void log_tick(struct log *log);
-/* Blocks until everything published is synced. Runs on a worker or the control thread. */
+/* Blocks until everything published is synced in its segment, and no closed segment has a ticket (ticket.h).
+ * Runs on a worker or the control thread. */
 MUST_CHECK enum pst_status log_flush(struct log *log);
 
 /* ---- offsets ---- */

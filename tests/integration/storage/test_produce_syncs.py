@@ -1,4 +1,4 @@
-"""With flush.messages=1, no batch is acknowledged whose sync fails. There is a case for each way to the log that produce.c lists."""
+"""No batch is acknowledged whose sync fails. There is a case for each way to the log that produce.c lists."""
 import contextlib
 from pathlib import Path
 
@@ -31,7 +31,7 @@ class SyncingBroker(Broker):
     def fail_syncs(self):
         """The process stands still meanwhile, so that no sync succeeds between the end of a hold and this fault."""
         with self.suspended():
-            self.fail("fdatasync", "/t-0/*.log", "EIO")
+            self.fail("fdatasync", "{0}/t-0/*.log|{0}/.journal.[01]".format(self.home()), "EIO")
 
     def check_refusal(self, data):
         self.fail_syncs()
@@ -59,7 +59,7 @@ def marked(values, **more):
 def running(name, topic_settings=None):
     broker = SyncingBroker(name).start()
     try:
-        create(broker.client(), "t", {"flush.messages": "1", "retention.ms": "-1", **(topic_settings or {})})
+        create(broker.client(), "t", {"retention.ms": "-1", **(topic_settings or {})})
         assert broker.client().produce("t", batch([VALUE])) == (0, 0)
         yield broker
     finally:

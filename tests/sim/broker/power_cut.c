@@ -4,12 +4,12 @@
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/broker/disk.h"
 #include "tests/sim/broker/machine.h"
+#include "tests/sim/broker/producers.h"
 #include "tests/sim/broker/stored_logs.h"
 #include "tests/sim/crash_disk.h"
 
 #include <fcntl.h>
 #include <ftw.h>
-#include <glob.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,18 +58,6 @@ static void note_hit_partitions(void)
     }
 }
 
-/* An image has only the folders that have files. */
-static void keep_empty_partitions(const char *root, const char *image)
-{
-    glob_t folders;
-
-    if (glob(path_in(root, "*-[0-9]"), 0, NULL, &folders) != 0)
-        return;
-    for (size_t i = 0; i < folders.gl_pathc; i++)
-        mkdir(path_in(image, folders.gl_pathv[i] + strlen(root) + 1), 0755);
-    globfree(&folders);
-}
-
 /* An image has holes in place of zeros, so the broker's reserves would hold no space. */
 static int fill_holes(const char *path, const struct stat *info, int type)
 {
@@ -96,11 +84,13 @@ static int64_t bytes_in(const char *dir)
 
 void power_cut(const char *root)
 {
+    bool tears = producers_are_in_burst() && !dice_hit(&run->chance, 4);
     char image[PATH_MAX];
 
+    run->events[EVENT_cuts_in_burst] += producers_are_in_burst();
     snprintf(image, sizeof image, "%s.image", root);
-    crash_disk_watched_image(image, CRASH_POWER, &run->chance, stored_logs_note_image);
-    keep_empty_partitions(root, image);
+    crash_disk_watched_image(image, tears ? CRASH_TEARS_PAGES : CRASH_POWER, &run->chance,
+                             stored_logs_note_image);
     BUG_ON(ftw(image, fill_holes, 4) != 0);
     stored_logs_read(root, true);
     note_hit_partitions();

@@ -231,6 +231,9 @@ static const char *loss_cause_text(enum loss_cause cause)
                "offsets and the reason";
     case LOSS_TRUNCATED:
         return "the replica gave up committed records that its leader lacks";
+    case LOSS_JOURNAL_DAMAGED:
+        return "the journal was damaged, so any partition of the directory may lack records from just before "
+               "the crash";
     case LOSS_UNLISTED:
         return "there were more losses than the list holds; the broker has logged each as log.loss";
     case LOSS_LIST_DAMAGED:
@@ -294,7 +297,10 @@ static bool fill_store_health(const struct call *call, struct describe_log_dirs_
 static bool fill_node_health(const struct call *call, struct describe_log_dirs_response *response)
 {
     struct node_health node = {.arena = call->arena};
+    const char *hint = node_hint(call->env, call->arena);
 
+    if (hint != NULL)
+        response->hint = str_of(hint);
     node_health_read(call->env, &node);
     response->stray_bytes = node.stray_bytes;
     response->node_problems = arena_array(call->arena, CHECK_COUNT, sizeof *response->node_problems);
