@@ -428,8 +428,8 @@ static void deliver_late_mail(struct broker *broker)
 }
 
 /* Drains the control thread, including the jobs that wait for a log to be unpinned. Requests end on
- * their loops, which have stopped, so this function delivers the loops' mail, which may submit further jobs.
- */
+ * their loops, which have stopped, so this function delivers the loops' mail, which may submit
+ * further jobs. */
 static void finish_metadata_ops(struct broker *broker)
 {
     if (broker->api.control == NULL)

@@ -14,8 +14,8 @@ struct aborted_filter {
     bool is_sorted;
 };
 
-/* Empties the filter, and makes room for `count` calls of aborted_filter_add. Returns false if out of memory.
- */
+/* Empties the filter, and makes room for `count` calls of aborted_filter_add. Returns false if out
+ * of memory. */
 MUST_CHECK bool aborted_filter_reset(struct aborted_filter *filter, size_t count);
 /* The transactions may come in any order. */
 void aborted_filter_add(struct aborted_filter *filter, int64_t producer_id, int64_t first_offset);

@@ -1,5 +1,5 @@
-/* A data directory, or a backup of one, as the commands that run without a broker see it. Main thread only.
- */
+/* A data directory, or a backup of one, as the commands that run without a broker see it. Main
+ * thread only. */
 #ifndef PENSTOCK_BROKER_TOOLS_DATA_DIR_H
 #define PENSTOCK_BROKER_TOOLS_DATA_DIR_H
 

@@ -19,7 +19,7 @@
 #define FETCH_FIRST_BYTES    ((size_t)1 << 20)
 #define FETCH_PARTITION_BYTES                                                                                \
     ((size_t)1 << 10)              /* more for each partition, which both sides have to visit                \
-                                    */
+                                    * \ */
 #define LINK_BYTES_PER_US     1000 /* the speed that fetches aim for */
 #define ROUND_TRIPS_PER_FETCH 4    /* a transfer of this length hides most of the round trip */
 #define STARVED_BEFORE_GROWTH 4

@@ -57,8 +57,8 @@ static void *work(void *arg)
     return arg;
 }
 
-/* The consumer commits after this callback.  Without the wait, the next owner would repeat unfinished jobs.
- */
+/* The consumer commits after this callback.  Without the wait, the next owner would repeat
+ * unfinished jobs. */
 static void on_rebalance(struct pst_consumer *member, enum pst_rebalance event,
                          const struct pst_partition_name *partitions, size_t count, void *arg)
 {

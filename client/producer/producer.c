@@ -1,5 +1,5 @@
-/* The application's side of the producer: accepts records, and waits for metadata, buffer space and results.
- */
+/* The application's side of the producer: accepts records, and waits for metadata, buffer space
+ * and results. */
 #include "client/producer/producer.h"
 
 #include "client/core/call.h"

@@ -9,8 +9,8 @@
  *
  * Threads: `lock` guards every field that is not marked otherwise.  Application threads append under the
  * lock.  The reactor drains batches under the lock, and compresses and sends them outside it.  Application
- * threads touch a batch only while it is open; a closed batch belongs to the reactor until it has a result.
- */
+ * threads touch a batch only while it is open; a closed batch belongs to the reactor until it has
+ * a result. */
 #ifndef PENSTOCK_CLIENT_PRODUCER_PRODUCER_H
 #define PENSTOCK_CLIENT_PRODUCER_PRODUCER_H
 
@@ -151,8 +151,8 @@ static inline pst_err_t producer_fatal_error(const struct pst_producer *producer
 
 /* A caller that reads a file gains nothing from filling buffer.memory.  After this call, pst_produce waits
  * briefly for deliveries while more than a soft limit is buffered.  The limit rises when none arrives in
- * time, and stays above the bytes in flight, so an outage or a distant cluster still gets the whole buffer.
- */
+ * time, and stays above the bytes in flight, so an outage or a distant cluster still gets the
+ * whole buffer. */
 void producer_enable_pacing(struct pst_producer *producer);
 /* Checks the fields and the size of a record as pst_produce does.  Any thread. */
 pst_err_t producer_check_record(struct pst_client *client, const struct pst_record *record,
@@ -231,8 +231,8 @@ struct batch_records {
     size_t header_capacity;
 };
 
-/* `index` must not fall between calls.  *ret is valid until the next one.  Returns false if memory runs out.
- */
+/* `index` must not fall between calls.  *ret is valid until the next one.  Returns false if memory
+ * runs out. */
 bool batch_records_get(struct batch_records *records, int32_t index, struct pst_record *ret);
 void batch_records_close(struct batch_records *records);
 
@@ -246,8 +246,8 @@ void producer_batch_finish(struct pst_producer *producer, struct batch *batch,
                            const struct batch_result *result);
 /* The caller must not hold `lock`.  Wakes the waiting threads and the application's event loop. */
 void producer_signal_progress(struct pst_producer *producer);
-/* The caller holds `lock`, which is released for the callbacks.  Runs those that wait for pst_producer_poll.
- */
+/* The caller holds `lock`, which is released for the callbacks.  Runs those that wait
+ * for pst_producer_poll. */
 void producer_run_reports(struct pst_producer *producer);
 
 enum batch_selection { BATCHES_NEVER_SENT, BATCHES_WAITING, BATCHES_ALL };

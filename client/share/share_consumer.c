@@ -170,8 +170,8 @@ static bool has_locked_delivery(struct list *deliveries, const struct share_clie
     return false;
 }
 
-/* Locks end with their connection, so a channel is in use from the arrival of a record until all are settled.
- */
+/* Locks end with their connection, so a channel is in use from the arrival of a record until all
+ * are settled. */
 static void let_share_channels_idle(struct pst_share_consumer *consumer)
 {
     LIST_FOR_EACH (link, &consumer->sessions) {
@@ -363,8 +363,8 @@ pst_err_t pst_share_subscribe(struct pst_share_consumer *consumer, const char *c
     return PST_ERR_NONE;
 }
 
-/* Returns the record's delivery if a poll has returned it and it has no final acknowledgement, or else NULL.
- */
+/* Returns the record's delivery if a poll has returned it and it has no final acknowledgement, or
+ * else NULL. */
 static struct share_delivery *find_holding_delivery(struct pst_share_consumer *consumer,
                                                     const struct pst_message *wanted)
 {
@@ -389,8 +389,8 @@ static struct share_held_record *find_held_record(struct pst_share_consumer *con
     return delivery == NULL ? NULL : share_delivery_find(delivery, wanted->offset);
 }
 
-/* A worker may still hold an earlier delivery of the record, whose lock has expired.  This one replaces it.
- */
+/* A worker may still hold an earlier delivery of the record, whose lock has expired.  This one
+ * replaces it. */
 static struct pst_share_message return_share_record(struct pst_share_consumer *consumer,
                                                     struct share_delivery *delivery)
 {

@@ -1,8 +1,8 @@
 /* The records of one partition that one ShareFetch response has acquired. The response has whole batches,
  * and only the records in its acquired ranges belong to this member.
  *
- * Thread: the reactor creates a delivery, and the application's thread owns it from the poll that takes it.
- */
+ * Thread: the reactor creates a delivery, and the application's thread owns it from the poll that
+ * takes it. */
 #ifndef PENSTOCK_CLIENT_SHARE_SHARE_DELIVERY_H
 #define PENSTOCK_CLIENT_SHARE_SHARE_DELIVERY_H
 

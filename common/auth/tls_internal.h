@@ -21,8 +21,8 @@ struct tls_context {
 
 /* Returns seconds since 1970, or 0 if the time cannot be parsed. */
 int64_t tls_time_s(const ASN1_TIME *time);
-/* Returns the start of the last quarter of this period, but no time that is over `notice_s` before its end.
- */
+/* Returns the start of the last quarter of this period, but no time that is over `notice_s` before
+ * its end. */
 int64_t tls_overdue_s(const ASN1_TIME *start, const ASN1_TIME *end, int64_t notice_s);
 
 /* ---- tls_choice.c ---- */
@@ -75,8 +75,8 @@ MUST_CHECK bool tls_socket_attach(struct tls_socket *socket, const BIO_METHOD *m
 
 /* For SSL_CTX_set_verify: records why a certificate is refused. */
 int tls_on_verify(int ok, X509_STORE_CTX *store);
-/* For SSL_CTX_set_msg_callback: counts key updates and tickets, with which a peer could keep the thread busy.
- */
+/* For SSL_CTX_set_msg_callback: counts key updates and tickets, with which a peer could keep the
+ * thread busy. */
 void tls_on_message(int sent, int version, int type, const void *bytes, size_t length, SSL *ssl, void *arg);
 /* For SSL_CTX_set_client_cert_cb: records that the server requested a certificate and the client has none. */
 int tls_on_certificate_wanted(SSL *ssl, X509 **certificate, EVP_PKEY **key);

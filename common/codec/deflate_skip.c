@@ -71,8 +71,8 @@ static void fill_steps(const struct huffman_code *code, bool is_distance, uint16
     }
 }
 
-/* Joins two steps wherever an index holds both codewords. It works downward, so the second is still single.
- */
+/* Joins two steps wherever an index holds both codewords. It works downward, so the second is
+ * still single. */
 static void join_steps(uint16_t *steps)
 {
     for (unsigned index = TABLE_STEPS; index-- > 0;) {

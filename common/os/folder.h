@@ -1,5 +1,5 @@
-/* Names, lists and removes the files of a folder, without allocating their paths. Thread: any that may block.
- */
+/* Names, lists and removes the files of a folder, without allocating their paths. Thread: any that
+ * may block. */
 #ifndef PENSTOCK_COMMON_OS_FOLDER_H
 #define PENSTOCK_COMMON_OS_FOLDER_H
 
@@ -7,8 +7,8 @@
 
 #include <limits.h>
 
-/* A path that is cut to fit this buffer is still too long for every system call, so it names no other file.
- */
+/* A path that is cut to fit this buffer is still too long for every system call, so it names no
+ * other file. */
 #define PATH_BYTES (PATH_MAX + 1)
 
 /* Both return `to`. */

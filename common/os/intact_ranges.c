@@ -32,8 +32,8 @@ void intact_ranges_add(struct intact_ranges *ranges, int64_t from, int64_t to)
     pthread_mutex_unlock(&ranges->lock);
 }
 
-/* Returns the first position from `position` on that is not intact, or INT64_MAX. The caller holds the lock.
- */
+/* Returns the first position from `position` on that is not intact, or INT64_MAX. The caller holds
+ * the lock. */
 static int64_t end_of_intact_bytes(const struct intact_ranges *ranges, int64_t position)
 {
     for (unsigned i = 0; i < INTACT_RANGES_MAX; i++)

@@ -26,16 +26,15 @@ struct memory_claim {
 
 /* Changes one part of a claim from *part_bytes to `bytes`. A part can always shrink. Otherwise nothing
  * changes after an error: PST_BUSY if other claims hold the memory, and PST_FULL if the claim can never be so
- * large.
- */
+ * large. */
 MUST_CHECK enum pst_status memory_claim_set(struct memory_claim *claim, size_t *part_bytes, size_t bytes);
 /* Gives one part of a claim back. */
 void memory_claim_drop(struct memory_claim *claim, size_t *part_bytes);
 /* Returns whether the other claims leave so much room that the owner may hold this one while it is idle. */
 bool memory_claim_may_stay(const struct memory_claim *claim);
 
-/* Makes buffers a part of a claim: give them `account` with buf_set_account, and free them before the claim.
- */
+/* Makes buffers a part of a claim: give them `account` with buf_set_account, and free them before
+ * the claim. */
 struct claimed_bufs {
     struct buf_account account;
     struct memory_claim *claim;

@@ -112,8 +112,8 @@ static inline bool transport_reads_files(const struct transport *transport)
     return transport->kind->reads_files != NULL && transport->kind->reads_files(transport);
 }
 
-/* Whether transport_send_file would read so many bytes in one step now. It may ask the socket for its room.
- */
+/* Whether transport_send_file would read so many bytes in one step now. It may ask the socket for
+ * its room. */
 bool transport_fits_one_step(const struct transport *transport, size_t length);
 
 static inline void transport_close(struct transport *transport)

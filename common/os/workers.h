@@ -67,8 +67,8 @@ void workers_submit_after(struct workers *workers, struct worker_job *job, int64
 void workers_drain(struct workers *workers);
 /* Like workers_drain, but returns false at this time of real_clock's monotonic clock. */
 MUST_CHECK bool workers_drain_until(struct workers *workers, int64_t deadline_us);
-/* Runs fn(arg) as a job with this ordering key, and waits until it has returned. Do not call it from a job.
- */
+/* Runs fn(arg) as a job with this ordering key, and waits until it has returned. Do not call it from
+ * a job. */
 void workers_call(struct workers *workers, uint64_t ordering_key, void (*fn)(void *arg), void *arg);
 /* Returns the number of queued and running jobs, for metrics and backpressure. */
 unsigned workers_backlog(const struct workers *workers);

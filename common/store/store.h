@@ -68,8 +68,8 @@ void store_cancel(struct store *store);
 /* No call may be running. Accepts NULL. */
 void store_close(struct store *store);
 const char *store_url(const struct store *store);
-/* Whether a downloaded object has had a version. A deletion then may leave the object's old versions behind.
- */
+/* Whether a downloaded object has had a version. A deletion then may leave the object's old
+ * versions behind. */
 bool store_has_versions(const struct store *store);
 
 /* The content of an object: a range of a file, and then bytes from memory. Either may be empty. */

@@ -14,8 +14,8 @@
 
 struct store_driver {
     const char *scheme;
-    /* `location` is the URL after the scheme. `open` sets store->state, and `close` follows even if it fails.
-     */
+    /* `location` is the URL after the scheme. `open` sets store->state, and `close` follows even if
+     * it fails. */
     enum pst_status (*check)(const char *location, const struct store_settings *settings,
                              struct store_error *error);
     enum pst_status (*open)(struct store *store, const char *location, const struct store_settings *settings,

@@ -51,8 +51,8 @@ static bool is_empty_or_padded(struct str text)
            isspace((unsigned char)text.at[text.length - 1]);
 }
 
-/* Kafka's plug-ins can have other types of principals. Where there are none, an allow for one does no harm.
- */
+/* Kafka's plug-ins can have other types of principals. Where there are none, an allow for one does
+ * no harm. */
 static bool allows_other_type(const struct acl *acl)
 {
     struct str name = acl->principal;
@@ -77,8 +77,8 @@ static const char *acl_principal_flaw(struct str name)
     return NULL;
 }
 
-/* The ACLs of topics also guard the schema registry's subjects, which may be paths such as shop/money.proto.
- */
+/* The ACLs of topics also guard the schema registry's subjects, which may be paths such
+ * as shop/money.proto. */
 static bool can_name_topic_or_subject(const struct acl *acl)
 {
     if (has_any_character(acl->name, "/"))

@@ -21,8 +21,8 @@ struct avro_branches {
     struct buf key;
 };
 
-/* Borrows `json`, which may be null. Returns false after failing the walk. Always call avro_branches_close.
- */
+/* Borrows `json`, which may be null. Returns false after failing the walk. Always
+ * call avro_branches_close. */
 bool avro_branches_open(struct avro_branches *it, struct str json, struct schema_walk *walk);
 void avro_branches_close(struct avro_branches *it);
 

@@ -61,8 +61,8 @@ static inline struct str schema_header_name(enum record_part part)
 }
 
 /* A decoded key or value. Without `json` and `problem` there was nothing to decode, as with text or null.
- * The views are valid until the decoder's next call for the same part, or its next call of decoder_is_ready.
- */
+ * The views are valid until the decoder's next call for the same part, or its next call
+ * of decoder_is_ready. */
 struct decoded {
     struct str json; /* valid UTF-8; may have line breaks */
     const char *problem;

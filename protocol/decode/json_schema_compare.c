@@ -204,8 +204,8 @@ static const struct json_node *schema_of_undeclared(const struct json_pair *it,
     return other_properties(schema);
 }
 
-/* Returns whether other schemas than the writer's own may restrict the properties that it does not declare.
- */
+/* Returns whether other schemas than the writer's own may restrict the properties that it does
+ * not declare. */
 static bool may_be_closed_elsewhere(const struct json_node *writer)
 {
     return !accepts_everything(keyword_of(writer, "unevaluatedProperties")) && combines_schemas(writer);
@@ -489,8 +489,8 @@ static const struct json_node *only_allowed_value(const struct json_node *schema
     return values != NULL && values->count == 1 ? values->first : keyword_of(schema, "const");
 }
 
-/* Returns the value of a property that is constant in both branches, unless they differ in such a property.
- */
+/* Returns the value of a property that is constant in both branches, unless they differ in such
+ * a property. */
 static const struct json_node *shared_discriminator(struct schema_walk *walk, const struct json_node *reader,
                                                     const struct json_node *writer)
 {
@@ -669,8 +669,8 @@ struct branch_match {
     const struct json_node *visited_for;
 };
 
-/* Finds an augmenting path of a bipartite matching. `added` is the writer's branch at which the path begins.
- */
+/* Finds an augmenting path of a bipartite matching. `added` is the writer's branch at which the
+ * path begins. */
 static bool match_json_branch(const struct json_pair *it, struct branch_match *matches,
                               const struct json_node *writer, const struct json_node *added)
 {

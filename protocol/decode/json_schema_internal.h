@@ -51,8 +51,8 @@ unsigned json_schema_types(const struct json_node *schema);
 unsigned json_type_of(const struct json_node *value);
 /* Names one of the types. */
 const char *json_type_name(unsigned types);
-/* Returns the schema of an array's first position, or NULL, and gives that of the items after the positions.
- */
+/* Returns the schema of an array's first position, or NULL, and gives that of the items after
+ * the positions. */
 const struct json_node *json_schema_positions(const struct json_node *schema,
                                               const struct json_node **ret_rest);
 

@@ -52,8 +52,8 @@ static bool refuse_loaded_schema(struct schema_loader *loader, const char *probl
     return give_up_loading(loader, SCHEMA_UNUSABLE, problem);
 }
 
-/* A registry says what it lacks with a code such as 40403.  An unknown path gets a plain 404. Returns false.
- */
+/* A registry says what it lacks with a code such as 40403.  An unknown path gets a plain 404.
+ * Returns false. */
 static bool explain_missing_schema(struct schema_loader *loader)
 {
     struct str code;

@@ -1,6 +1,6 @@
 /* The gaps that lost records have left in a partition's offsets, which no count of records may include. The
- * offsets that compaction has removed count only where they look like such a gap. Pure functions; any thread.
- */
+ * offsets that compaction has removed count only where they look like such a gap. Pure functions;
+ * any thread. */
 #ifndef PENSTOCK_PROTOCOL_GROUPS_OFFSET_GAPS_H
 #define PENSTOCK_PROTOCOL_GROUPS_OFFSET_GAPS_H
 

@@ -46,8 +46,8 @@ struct described_settings {
     const char *values[COMPARED_KEYS_MAX]; /* NULL if missing or hidden */
 };
 
-/* What is compared, and how the brokers are asked.  The command line and the daemon each embed this struct.
- */
+/* What is compared, and how the brokers are asked.  The command line and the daemon each embed
+ * this struct. */
 struct compared_cluster {
     struct arena *arena; /* for the comparison and all responses */
     const int32_t *brokers;

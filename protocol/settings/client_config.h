@@ -56,8 +56,8 @@ MUST_CHECK enum pst_status client_config_set(struct pst_config *config, const ch
                                              struct config_error *error);
 /* Returns NULL for an unknown key. */
 const char *client_config_get(const struct pst_config *config, const char *key);
-/* Resolves the backoffs and timeouts that depend on each other.  Fails with PST_INVALID without an address.
- */
+/* Resolves the backoffs and timeouts that depend on each other.  Fails with PST_INVALID without
+ * an address. */
 MUST_CHECK enum pst_status client_config_settle_link(struct pst_config *config, struct config_error *error);
 
 /* Stores the message, unless `error` is NULL, and returns PST_INVALID. */

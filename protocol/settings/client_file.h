@@ -16,8 +16,8 @@ MUST_CHECK enum pst_status client_file_read(const char *path, const char *label,
 
 /* ---- the parts, for the command line, whose files have further keys ---- */
 
-/* Reads the text, which the caller wipes and frees.  Returns NULL, or a static text that says what is wrong.
- */
+/* Reads the text, which the caller wipes and frees.  Returns NULL, or a static text that says what
+ * is wrong. */
 const char *client_file_load(const char *path, file_read_fn *read_file, char **ret, size_t *ret_length);
 /* Returns true if ignoring this unknown key changes nothing.  That includes Java's defaults for TLS. */
 bool client_setting_is_harmless(const char *key, const char *value);

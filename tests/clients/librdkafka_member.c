@@ -21,8 +21,8 @@ static void check(int failed, const char *what)
     exit(1);
 }
 
-/* `protocol` is "classic" or "cooperative". `instance` is the group.instance.id, or "-" for a dynamic member.
- */
+/* `protocol` is "classic" or "cooperative". `instance` is the group.instance.id, or "-" for a
+ * dynamic member. */
 static rd_kafka_t *start(const char *bootstrap, const char *group, const char *protocol, const char *instance)
 {
     int is_static = strcmp(instance, "-") != 0;

@@ -1,8 +1,8 @@
 /* The variables of the container images, and the JAAS file.  No message may show a password, and a module
  * that is written out must read back the same.
  *
- * Input: NAME=VALUE lines, an empty line, and the content of every mounted file that the variables may name.
- */
+ * Input: NAME=VALUE lines, an empty line, and the content of every mounted file that the variables
+ * may name. */
 #include "broker/core/options/environment.h"
 #include "broker/core/options/jaas_file.h"
 #include "broker/core/reconfig/option_rules.h"

@@ -1,6 +1,6 @@
 /* An object store in memory. It can fail a request, lose its response or apply it late, and it lets the test
- * act between any two requests, and between the two pages of a listing. The pages split the keys at random.
- */
+ * act between any two requests, and between the two pages of a listing. The pages split the keys
+ * at random. */
 #ifndef PENSTOCK_TESTS_SIM_MEMORY_STORE_H
 #define PENSTOCK_TESTS_SIM_MEMORY_STORE_H
 

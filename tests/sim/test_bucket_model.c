@@ -1134,8 +1134,8 @@ static void a_reading_in_many_attempts_finds_the_same_headers(void **state)
 
 enum { OBJECTS, STORED_BYTES, MEMORY_BYTES, START_REQUESTS, DAILY_REQUESTS, FIGURES };
 
-/* One topic keeps a week, one is recreated weekly, and one is written only once. The broker restarts daily.
- */
+/* One topic keeps a week, one is recreated weekly, and one is written only once. The broker
+ * restarts daily. */
 static void run_day_of_year(unsigned day, unsigned rounds, int64_t figures[FIGURES])
 {
     struct world_node *node = &original->nodes[0];

@@ -1,6 +1,6 @@
 /* Each reason for which the sweep spares a segment that seems abandoned or erased (rules 12 and 13 of
- * broker/services/backup/README.md). The test writes the manifests itself, so that only one reason applies.
- */
+ * broker/services/backup/README.md). The test writes the manifests itself, so that only one
+ * reason applies. */
 #include "broker/services/backup/bucket_note.h"
 #include "broker/services/backup/sweep.h"
 #include "common/os/file_ops.h"

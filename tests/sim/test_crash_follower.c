@@ -57,8 +57,8 @@ struct held {
     uint8_t *bytes;
 };
 
-/* The batches after `kept` and up to `last`, which the latest truncation has set aside or is setting aside.
- */
+/* The batches after `kept` and up to `last`, which the latest truncation has set aside or is
+ * setting aside. */
 struct saved_batches {
     int kept;
     int last;

@@ -38,8 +38,7 @@ struct coordinator_settings { /* all pointers must outlive the coordinator */
     struct workers *workers;
     unsigned thread_count;
     bool is_clustered; /* false on a standalone broker, which leads every partition */
-    /* May be NULL. With hooks, the thread starts only when the topic exists or coordinator_run is called.
-     */
+    /* May be NULL. With hooks, the thread starts only when the topic exists or coordinator_run is called. */
     const struct coordinator_hooks *hooks;
     struct deletion_records *deletions; /* may be NULL */
 };

@@ -71,8 +71,8 @@ enum pst_status journal_open(struct log_dir *dir, const struct log_env *env, syn
     return PST_OK;
 }
 
-/* The logs have removed their tickets, so a crash in between leaves nothing to replay, and no sign of damage.
- */
+/* The logs have removed their tickets, so a crash in between leaves nothing to replay, and no sign
+ * of damage. */
 enum pst_status journal_remove(struct journal *journal)
 {
     enum pst_status status = PST_OK;

@@ -325,8 +325,8 @@ struct log_replicated {
  * requires it. Runs on a worker, one call at a time. */
 void log_append_replicated(struct log *log, struct log_replicated *append);
 
-/* Returns PST_OK, PST_AGAIN, PST_NOSPACE, PST_NOMEM, PST_OFFLINE, or PST_INVALID for batches that do not fit.
- */
+/* Returns PST_OK, PST_AGAIN, PST_NOSPACE, PST_NOMEM, PST_OFFLINE, or PST_INVALID for batches that do
+ * not fit. */
 MUST_CHECK enum pst_status append_outcome_status(enum append_outcome outcome);
 
 /* Raises the high watermark, below which all in-sync replicas have the records. Consumers read up to it,

@@ -540,8 +540,8 @@ static enum pst_status expect_segments(struct log *log, const struct manifest *m
     return status;
 }
 
-/* Gives the segments their listed ends. Damage that was known before is looked at again once the log is open.
- */
+/* Gives the segments their listed ends. Damage that was known before is looked at again once the log
+ * is open. */
 static void note_listed(struct log *log, const struct manifest *manifest)
 {
     for (unsigned i = 0; i < manifest->count; i++) {

@@ -38,8 +38,8 @@ MUST_CHECK enum pst_status log_load_remote_start(struct log *log, bool *epochs_l
 void log_assume_remote_start(struct log *log, int64_t checkpoint_offset, int64_t cleaned_offset);
 /* Recovery calls this for a log with a valid manifest. */
 void log_load_manifest_start(struct log *log, const struct manifest *manifest);
-/* Recovery calls this last. Fits both starts into the records that it has found, and returns the local one.
- */
+/* Recovery calls this last. Fits both starts into the records that it has found, and returns the
+ * local one. */
 int64_t log_open_start(struct log *log, int64_t stored_local_start, int64_t end_offset);
 /* A short log may have ended below its stored start. Once the backup or a gap has extended the log, this
  * raises the start again. The caller holds no lock. */

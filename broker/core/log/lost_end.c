@@ -18,8 +18,8 @@
 #include <sys/mman.h>
 
 /* The offsets on record can be a few seconds old, so the gap also covers what may have been appended since. A
- * busy log has high offsets, so that margin is as large as the offset, from LOG_GAP_MIN_OFFSETS up to this.
- */
+ * busy log has high offsets, so that margin is as large as the offset, from LOG_GAP_MIN_OFFSETS up
+ * to this. */
 #define MARGIN_MAX_OFFSETS INT64_C(100000000)
 #define MARK_BYTES_MAX     32
 
@@ -138,8 +138,8 @@ static bool holds_transaction_states(const struct log *log)
 }
 
 /* A consumer moves only past batches that it receives, so the gap has to end with one; FILES.md compares the
- * forms. Kafka's cleaner cannot rewrite a transactional batch without a producer, so it lacks that attribute.
- */
+ * forms. Kafka's cleaner cannot rewrite a transactional batch without a producer, so it lacks
+ * that attribute. */
 static enum pst_status append_gap_marker(struct log *log, int64_t offset, bool resets_producers)
 {
     const struct txn_marker commit = {.producer_id = NO_PRODUCER_ID, .producer_epoch = -1, .commit = true};
@@ -266,8 +266,8 @@ static enum pst_status leave_gap(struct log *log, const struct end_verdict *verd
     int64_t planned = end->found.planned_offset;
     int64_t lost_end_offset = verdict->reached_offset > log->end_offset ? verdict->reached_offset : -1;
     bool is_announced = lost_end_offset < 0 && planned >= 0; /* by a restore or an interrupted start */
-    /* A log that has left its source has synced a reset of the producers. It may have lost that record too.
-     */
+    /* A log that has left its source has synced a reset of the producers. It may have lost that
+     * record too. */
     bool resets_producers =
         log_config_of(log).had_source && (verdict->is_unknown || verdict->may_lack_synced);
     enum pst_status status;
@@ -280,8 +280,8 @@ static enum pst_status leave_gap(struct log *log, const struct end_verdict *verd
         if (verdict->is_unknown && end->next_offset != planned) /* or a crash would cause a second gap */
             (void)!log_mark_end_unknown(log->env.files, log->path, end->next_offset);
     }
-    /* The marker begins a segment, for log_is_bare_gap. On a full disk it matters more that the log goes on.
-     */
+    /* The marker begins a segment, for log_is_bare_gap. On a full disk it matters more that the log
+     * goes on. */
     (void)!log_roll_below(log, end->first_lost_offset);
     status = append_gap_marker(log, end->next_offset - 1, resets_producers);
     if (status == PST_OK && is_announced)

@@ -54,8 +54,8 @@ MUST_CHECK enum pst_status log_upgrade_gap_markers(struct log *log);
 bool log_is_gap_marker(const struct record_batch_info *batch);
 /* Whether the active segment has no other batch than that. The log must not be shared. Blocks. */
 bool log_ends_with_gap(const struct log *log);
-/* Makes the log short, so that log_settle_end continues it at the end of an earlier gap and reports nothing.
- */
+/* Makes the log short, so that log_settle_end continues it at the end of an earlier gap and
+ * reports nothing. */
 void log_repeat_gap(struct log *log, int64_t next_offset);
 /* Returns a round number, so that an operator can tell a gap from a backlog. */
 int64_t log_offset_after_gap(int64_t reached);

@@ -796,8 +796,8 @@ static void ignore_leftover_segments(struct log *log, int64_t start_offset)
     log->has_leftover_segments = true;
 }
 
-/* Returns the offset that the manifest, the files' names and the leader epochs show the log to have reached.
- */
+/* Returns the offset that the manifest, the files' names and the leader epochs show the log to
+ * have reached. */
 static int64_t highest_named_offset(const struct scan *scan)
 {
     const struct log *log = scan->log;

@@ -298,8 +298,8 @@ static void log_deleted_runs(const struct log *log, const struct log_config *con
     }
 }
 
-/* On full disks the high watermark may stand still until there is room, so it must not hold retention back.
- */
+/* On full disks the high watermark may stand still until there is room, so it must not hold
+ * retention back. */
 static int64_t deletable_end(const struct log *log)
 {
     return log->dir != NULL && log_dir_is_full(log->dir) ? INT64_MAX : log_offsets(log).high_watermark;

@@ -28,8 +28,8 @@ struct log_prefix {
     struct epoch_cache *epochs;
 };
 
-/* Durably writes the snapshot and the remote checkpoint, which mean nothing to an empty log at start_offset.
- */
+/* Durably writes the snapshot and the remote checkpoint, which mean nothing to an empty log
+ * at start_offset. */
 MUST_CHECK enum pst_status log_prefix_write(const struct log_prefix *prefix, const struct file_ops *files,
                                             const char *dir_path);
 /* Does the work of log_restart_from_tail. The caller frees what the prefix points to afterwards. */

@@ -29,8 +29,8 @@ void writeback_queue_seal(struct log *log, struct writeback_entry *entry, struct
 /* Runs a sync on the directory's pool, on a spare thread if the steps occupy the others. Returns false if the
  * log has no such pool. */
 bool writeback_submit_sync(struct log *log, struct worker_job *sync);
-/* Drops the queued ranges and submits the waiting seals. Afterwards only what log.jobs counts uses the log.
- */
+/* Drops the queued ranges and submits the waiting seals. Afterwards only what log.jobs counts uses
+ * the log. */
 void writeback_queue_cancel(struct log *log);
 
 #endif

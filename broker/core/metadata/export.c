@@ -184,8 +184,8 @@ static bool export_survivor_topic(void *arg, const struct metadata_topic *topic)
         partition.partition_epoch = unused_epoch(export, partition.partition_epoch, EPOCH_MARGIN);
         partition.recovery_state = 0;
         partition.eligible_count = 0;
-        /* After an unclean shutdown a sole replica leaves the ISR, and is elected as the last known leader.
-         */
+        /* After an unclean shutdown a sole replica leaves the ISR, and is elected as the last
+         * known leader. */
         partition.isr = partition.last_eligible = partition.replicas;
         partition.isr_count = partition.replica_count == 1;
         partition.last_eligible_count = partition.replica_count == 1 && has_eligible;

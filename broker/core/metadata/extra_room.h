@@ -17,8 +17,8 @@ struct extra_reservation *extra_reservation_new(struct metadata *md, struct str 
 /* Adds room for `count` new extra settings. Returns NULL, or why there is none. Call it before the control
  * thread applies another image. */
 const char *extra_reserve(struct extra_reservation *reservation, unsigned count);
-/* Call it once the image has the extra settings, or never will. Accepts NULL, and a second call. Any thread.
- */
+/* Call it once the image has the extra settings, or never will. Accepts NULL, and a second call.
+ * Any thread. */
 void extra_reservation_end(struct extra_reservation *reservation);
 
 #endif

@@ -85,8 +85,8 @@ void metadata_publish(struct metadata *md, struct image_change *change);
 void metadata_note_seen(struct metadata *md, int64_t offset);
 void metadata_note_directories(struct metadata *md, const struct metadata_registration *registration);
 
-/* The input of metadata_encode_snapshot, which encodes an image as record batches with a header and a footer.
- */
+/* The input of metadata_encode_snapshot, which encodes an image as record batches with a header and
+ * a footer. */
 struct snapshot_source {
     const struct metadata_image *image;
     int32_t epoch;

@@ -3,8 +3,8 @@
  * same requests.
  *
  * A refusal is a text in the arena or a static one, and NULL means that the change may be made. A queue whose
- * penstock.queue.state is not "ready" has no protection, so that it can be created and repaired. Thread: any.
- */
+ * penstock.queue.state is not "ready" has no protection, so that it can be created and repaired.
+ * Thread: any. */
 #ifndef PENSTOCK_BROKER_CORE_METADATA_QUEUE_GUARD_H
 #define PENSTOCK_BROKER_CORE_METADATA_QUEUE_GUARD_H
 

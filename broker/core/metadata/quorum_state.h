@@ -17,8 +17,8 @@ struct quorum_state quorum_state_of(struct metadata *md);
 /* Returns why the broker can no longer follow its controllers. The string lives as long as `md`. Returns
  * NULL if the broker can follow them or is standalone. */
 const char *quorum_failure(struct metadata *md);
-/* While `wanted`, the heartbeats ask the controllers to fence this broker. Never blocks; only in a cluster.
- */
+/* While `wanted`, the heartbeats ask the controllers to fence this broker. Never blocks; only in
+ * a cluster. */
 void quorum_want_fence(struct metadata *md, bool wanted);
 /* Records that the control thread does not apply what the controllers send. Only in a cluster. */
 void quorum_set_behind(struct metadata *md, bool is_behind);

@@ -46,8 +46,8 @@ struct conn_owner {
      * what has arrived after its length prefix, and may be empty. May be NULL. */
     bool (*has_room_for)(struct conn *conn, struct str begun);
     /* Called about once a second while the connection has had no traffic for longer than idle_ms_max. It
-     * stays open while this returns true. `active_us` is the monotonic time of its last traffic. May be NULL.
-     */
+     * stays open while this returns true. `active_us` is the monotonic time of its last traffic. May
+     * be NULL. */
     bool (*is_in_use)(struct conn *conn, int64_t active_us);
 };
 

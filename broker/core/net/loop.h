@@ -36,8 +36,8 @@ void loop_post(struct loop *loop, struct mail *mail); /* any thread; see mail_ba
 
 /* ---- a loop that is stuck; call these from one other thread ---- */
 
-/* Asks the loop for a sign of life. Returns how many calls in a row have found the last request unanswered.
- */
+/* Asks the loop for a sign of life. Returns how many calls in a row have found the last
+ * request unanswered. */
 unsigned loop_ping(struct loop *loop);
 /* Sends the connections that listeners would give to `loop` to `substitute`. NULL ends that. */
 void loop_divert(struct loop *loop, struct loop *substitute);

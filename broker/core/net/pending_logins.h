@@ -28,8 +28,8 @@ void pending_logins_free(struct pending_logins *all); /* also frees those that h
 /* Returns whether the listener may accept a connection. If not, evicts some that have had their time. */
 bool pending_logins_make_room(struct pending_logins *all, int64_t now_us);
 
-/* Returns NULL if out of memory. The socket must stay open until one of the next two calls frees the result.
- */
+/* Returns NULL if out of memory. The socket must stay open until one of the next two calls frees
+ * the result. */
 struct pending_login *pending_login_begin(struct pending_logins *all, int fd, struct str host,
                                           int64_t now_us);
 void pending_login_succeed(struct pending_login *login, int64_t now_us);

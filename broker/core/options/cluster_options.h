@@ -7,8 +7,8 @@
 #define CONTROLLERS_MAX      64u
 #define CONTROLLER_HOST_MAX  256u
 
-/* The default of broker.heartbeat.interval.ms in a cluster. It suits the sessions of Penstock's controllers.
- */
+/* The default of broker.heartbeat.interval.ms in a cluster. It suits the sessions of
+ * Penstock's controllers. */
 #define CLUSTER_HEARTBEAT_MS 500
 
 #define CONTROLLER_DIR_NAME  "controller" /* in one of the log directories */

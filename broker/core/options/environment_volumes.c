@@ -112,8 +112,8 @@ static struct dir_choice choose_data_dirs(struct environment *environment, const
     return (struct dir_choice){.dirs = own, .reason = "it is the image's default"};
 }
 
-/* Returns whether a data directory is `folder`, or with `or_below` inside it. One volume may have two paths.
- */
+/* Returns whether a data directory is `folder`, or with `or_below` inside it. One volume may have
+ * two paths. */
 static bool is_folder_used(struct environment *environment, const char *folder, bool or_below)
 {
     const char *dirs = environment_text(environment, "%s,%s", environment->options->log_dirs,

@@ -82,8 +82,8 @@ enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, s
     return PST_INVALID;
 }
 
-/* AlterConfigs stores the other keys of the table, because Kafka's brokers in the same cluster may use them.
- */
+/* AlterConfigs stores the other keys of the table, because Kafka's brokers in the same cluster may
+ * use them. */
 bool kafka_key_is_static(const char *key)
 {
     static const char read_only[] =

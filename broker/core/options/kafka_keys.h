@@ -44,8 +44,8 @@ bool kafka_key_is_static(const char *key);
 
 /* Whether a node that runs a controller passes the setting on to it. */
 bool kafka_key_is_for_controllers(const struct kafka_key *row);
-/* Removes kafka_key_report's notes about those settings. A setting may be read before the node's roles are.
- */
+/* Removes kafka_key_report's notes about those settings. A setting may be read before the node's
+ * roles are. */
 void kafka_keys_withdraw_controller_notes(struct buf *messages);
 
 #endif

@@ -30,8 +30,8 @@ struct batch_reader {
     bool shows_expired;          /* penstock.ttl.ms hides nothing, whatever the view */
     bool may_block;              /* the reader waits for the disk itself instead of returning PST_AGAIN */
     bool is_warmed;              /* a worker has just read the data, so a read from the file may wait */
-    /* Otherwise the reader loads the slice at once, and checks the CRCs of markers and aborted batches too.
-     */
+    /* Otherwise the reader loads the slice at once, and checks the CRCs of markers and aborted
+     * batches too. */
     bool reads_headers;
     bool accepts_bad_crc; /* on a standalone broker, where no repair can follow */
     /* The next record is the first from this offset on. The caller may raise it, and does so to get past a
@@ -116,8 +116,8 @@ void batch_reader_rewind(struct batch_reader *reader);
 /* Keeps the reader's place and memory for a later step of this user, until batch_reader_free. If nothing is
  * left to read, or the user or the budget has no room, it frees the reader instead and returns false. */
 bool batch_reader_suspend(struct batch_reader *reader, struct work_account *account);
-/* Returns true if a step would be wasted, because the reader has needed a suspension and would get none now.
- */
+/* Returns true if a step would be wasted, because the reader has needed a suspension and would get
+ * none now. */
 bool batch_reader_must_wait(const struct batch_reader *reader, const struct work_account *account);
 
 /* A wait for cold data. The owner embeds it, and keeps it until `done`. */

@@ -36,8 +36,7 @@ void partition_install_batches(struct partition *partition, struct log_replicate
 void partition_repeat_reset(const struct partition *partition, struct log *log, int32_t leader_epoch);
 /* Empties the leader's log, and lets it begin at an offset above its end. The end itself changes nothing. The
  * followers then find theirs out of range, and do the same. Returns PST_INVALID if the log ends higher, and
- * PST_AGAIN on a follower. Blocks.
- */
+ * PST_AGAIN on a follower. Blocks. */
 MUST_CHECK enum pst_status partition_restart_leader(struct partition *partition, int64_t offset);
 /* Empties the log, which then begins at start_offset. With a tail, it has the store's objects up to that one.
  * Fails as log_restart_from_tail does. Blocks. */

@@ -12,8 +12,8 @@
 struct replica_log;
 struct log_lookup;
 
-/* ---- the log's state; these succeed for a log whose directory has failed too, because it is in memory ----
- */
+/* ---- the log's state; these succeed for a log whose directory has failed too, because it is in
+ * memory ---- */
 
 struct log_summary {
     struct log_offsets offsets;
@@ -59,8 +59,8 @@ MUST_CHECK enum pst_status partition_leader_offsets(struct partition *partition,
 MUST_CHECK bool partition_epoch_end(struct partition *partition, int32_t epoch, int32_t current_epoch,
                                     int32_t *ret_epoch, int64_t *ret_end_offset);
 void partition_skip_lost_start(struct partition *partition, int64_t limit); /* as log_skip_lost_start */
-/* Describes the end of the log for an election. Returns false if the log is unusable or its disk is stalled.
- */
+/* Describes the end of the log for an election. Returns false if the log is unusable or its disk
+ * is stalled. */
 MUST_CHECK bool partition_describe_log(struct partition *partition, struct replica_log *ret);
 
 /* Each field is -1 if it does not apply. */
@@ -76,8 +76,7 @@ struct listed_offset {
 MUST_CHECK enum pst_status partition_list_offset(struct partition *partition, int64_t timestamp,
                                                  enum partition_view view, struct listed_offset *ret);
 /* Finds the first record below end_offset at or after this time, or returns PST_NOT_FOUND. Waits for
- * the disk, but not for the object store: PST_BUSY means that a download has begun; see chunk_wait.h.
- */
+ * the disk, but not for the object store: PST_BUSY means that a download has begun; see chunk_wait.h. */
 MUST_CHECK enum pst_status partition_find_time(struct partition *partition, int64_t timestamp_ms,
                                                int64_t end_offset, struct listed_offset *ret);
 

@@ -155,8 +155,8 @@ static bool ends_without_producers(const struct promotion *promotion, int64_t of
     return has_none && reader.offset >= end_offset;
 }
 
-/* It is not enough that the producers have expired here: a replica that reads their batches knows them again.
- */
+/* It is not enough that the producers have expired here: a replica that reads their batches knows
+ * them again. */
 static bool has_expired_producers(const struct promotion *promotion)
 {
     struct log_offsets offsets = log_offsets(promotion->log);

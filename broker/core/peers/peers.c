@@ -9,7 +9,7 @@
 
 #define RESPONSE_ARENA_BYTES                                                                                 \
     ((size_t)256 * 1024 * 1024)      /* for decoded structs; records stay in the frame                       \
-                                      */
+                                      * \ */
 #define CLIENT_ID_PREFIX "penstock-" /* the node id follows */
 #define SETUP_US         10000000
 #define SETUP_MAX_US     30000000

@@ -25,8 +25,8 @@ static void set_copier_key(struct copier_key *key, struct str text)
     memcpy(key->text, text.at, text.length);
 }
 
-/* `key` is any cluster-wide broker setting. An invalid extra value stays where it is, and the sweep logs it.
- */
+/* `key` is any cluster-wide broker setting. An invalid extra value stays where it is, and the sweep
+ * logs it. */
 static enum home_step find_home_step(const struct metadata_image *image, struct str key,
                                      struct home_work *ret)
 {

@@ -44,8 +44,7 @@ enum own_default { OWN_DEFAULT_NOT_SET, OWN_DEFAULT_KEEPS_NO_MORE, OWN_DEFAULT_K
 
 /* Compares the value of the broker's own dynamic setting, or else of its file, with the built-in default.
  * `out` must be empty, and gets the record's value. A cluster default needs no record, because the metadata
- * has it.
- */
+ * has it. */
 enum own_default kept_default_of_broker(const struct kept_defaults *kept, const char *key, struct buf *out);
 
 /* Sets the options that have gone missing in `options`, and logs a warning for them. */

@@ -135,8 +135,8 @@ static void store_unused_check(struct worker_job *job)
 
 /* ---- on the check's own thread ---- */
 
-/* A group that came and went since the last check counts too. A collision of hashes only delays the expiry.
- */
+/* A group that came and went since the last check counts too. A collision of hashes only delays
+ * the expiry. */
 static bool is_group_in_use(struct shard *shard, struct str id)
 {
     const struct group_table *table = group_table(shard);

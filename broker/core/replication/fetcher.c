@@ -160,8 +160,8 @@ static bool find_position(const struct fetcher *fetcher, const struct followed *
         return false;
     follows = partition_follow_position(partition, ret) && ret->leader == fetcher->leader &&
               may_fetch_partition(fetcher, ret);
-    /* The other fetcher may be in the middle of an append. A fetch offset acknowledges all records below it.
-     */
+    /* The other fetcher may be in the middle of an append. A fetch offset acknowledges all records
+     * below it. */
     if (follows && ret->is_syncing) {
         ret->deferred = true;
         follows = false;
@@ -523,8 +523,8 @@ static int64_t catch_up_pause_us(const struct followed *followed, const struct l
 
 /* The local disk may be behind. Replicas that are catching up then pause together, and the other
  * partitions go on. A replica in the ISR pauses later, and with the whole fetcher. So does one that has
- * reached the high watermark: it joins the ISR with its next fetch, but would be behind again after a pause.
- */
+ * reached the high watermark: it joins the ISR with its next fetch, but would be behind again after
+ * a pause. */
 static void pause_for_saturated_disk(struct fetcher *fetcher, struct followed *followed,
                                      struct partition *partition, const struct follow_response *response)
 {

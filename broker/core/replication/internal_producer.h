@@ -35,8 +35,8 @@ struct local_produce {
     struct partition *partition; /* a reference, which is released before `done` */
     int32_t timeout_ms;          /* for the replicas */
     bool skips_replicas;         /* as with acks=1 */
-    /* Appends, and takes from the result what the caller needs. Not called if the partition takes no writes.
-     */
+    /* Appends, and takes from the result what the caller needs. Not called if the partition takes
+     * no writes. */
     enum kafka_error (*append)(struct local_produce *local, struct log_append *append);
     void (*done)(struct local_produce *local, enum kafka_error error); /* as in struct internal_produce */
     struct pending_ack ack;                                            /* private */

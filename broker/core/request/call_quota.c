@@ -8,8 +8,8 @@
 #include "protocol/message_error.h"
 
 /* Brokers also send clients' requests, for many users at once: deliveries, copies, dead letters and the
- * console's. The client id only declares that. The permission proves it, as it does for a follower's Fetch.
- */
+ * console's. The client id only declares that. The permission proves it, as it does for a
+ * follower's Fetch. */
 static bool is_from_other_broker(const struct call *call)
 {
     const struct listener_context *listener = conn_listener_data(call->session->conn);

@@ -18,8 +18,7 @@ struct leader_fetch {
 
 /* Opens the reader with the batches at its offset, in its view. Fails as batch_reader_open_fetched does, with
  * PST_OUT_OF_RANGE, or with PST_OFFLINE if no other broker leads the partition or the leader does not serve
- * it.
- */
+ * it. */
 MUST_CHECK enum pst_status leader_fetch(const struct api_env *api, const struct leader_fetch *fetch,
                                         struct batch_reader *reader);
 

@@ -35,8 +35,8 @@ struct leaders;
 struct leader_work {
     int16_t api_key;
     int16_t version;
-    /* Fills `body`, a request struct with its defaults, from leaders->arena. Returns false if that is full.
-     */
+    /* Fills `body`, a request struct with its defaults, from leaders->arena. Returns false if that
+     * is full. */
     bool (*build)(struct leaders *leaders, const struct leader_request *request, void *body);
     /* Takes the result of one request, also if call->status says that it has failed. */
     void (*take)(struct leaders *leaders, const struct leader_request *request, const struct peer_call *call);

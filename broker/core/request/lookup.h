@@ -46,8 +46,8 @@ MUST_CHECK enum kafka_error call_topic_by_id(const struct call *call, const stru
 
 /* Returns a name that lives as long as the image, or null for an unknown id. */
 struct str name_of_topic_id(const struct metadata_image *image, const struct uuid *id);
-/* Returns the error of a topic that call_sort_topics has not allowed. A null name stands for an unknown id.
- */
+/* Returns the error of a topic that call_sort_topics has not allowed. A null name stands for an
+ * unknown id. */
 enum kafka_error error_of_removed_topic(struct str name);
 
 #endif

@@ -181,8 +181,8 @@ static enum sasl_outcome offer_layers(struct gssapi_exchange *exchange, struct b
     return SASL_CONTINUE;
 }
 
-/* The errors of the Kerberos protocol are negative. For others, the library may say no more than "Success".
- */
+/* The errors of the Kerberos protocol are negative. For others, the library may say no more
+ * than "Success". */
 static bool is_malformed_ticket(OM_uint32 major, OM_uint32 minor)
 {
     return major == GSS_S_DEFECTIVE_TOKEN || ((int32_t)minor >= 0 && !is_system_failure(major, minor));

@@ -36,8 +36,8 @@ MUST_CHECK enum pst_status node_certificate_check_renewal(const struct node_cert
                                                           bool peers_have_old_trust, struct buf *reason);
 
 /* Checks the stores that the options name, for --check-config. Appends an error for a flaw that the nodes
- * refuse, and returns PST_INVALID. Appends a warning for a flaw that their own settings or an ACL may excuse.
- */
+ * refuse, and returns PST_INVALID. Appends a warning for a flaw that their own settings or an ACL
+ * may excuse. */
 MUST_CHECK enum pst_status node_certificates_check(const struct broker_options *options,
                                                    struct buf *messages);
 /* Logs the errors of that check as a node starts. The node still starts, because the other nodes may have

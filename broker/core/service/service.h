@@ -75,8 +75,8 @@ struct service {
 
     /* Returns a static table, which the HTTP server serves. */
     const struct http_route *(*routes)(unsigned *ret_count);
-    /* The next three run on any thread that may block briefly. Health has two parts, as in DescribeLogDirs.
-     */
+    /* The next three run on any thread that may block briefly. Health has two parts, as
+     * in DescribeLogDirs. */
     void (*node_health)(const struct api_env *api, struct node_health *health);
     void (*store_health)(const struct api_env *api, struct store_health *health);
     void (*metrics)(const struct api_env *api, struct buf *to);
@@ -86,8 +86,8 @@ struct service {
 struct service_row {
     const char *name;              /* NULL ends the table */
     const struct service *service; /* &missing_service if this build lacks it */
-    /* Lists with commas, or NULL. A setting asks for the service if it is set, and neither empty nor false.
-     */
+    /* Lists with commas, or NULL. A setting asks for the service if it is set, and neither empty
+     * nor false. */
     const char *options;
     const char *topic_settings;
     bool (*has_role)(const struct broker_options *options); /* process.roles asks for it; may be NULL */

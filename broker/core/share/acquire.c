@@ -77,8 +77,7 @@ static struct wanted_run next_wanted_run(struct acquiring *acquiring, int64_t of
 /* Records that have failed in half of their deliveries go out in ever smaller numbers, and alone at last, so
  * that one bad record does not take others with it. A queue has suspects.h for that, and only keeps a last
  * delivery out of a response that its worker may fail as a whole. Returns false if the run must wait for
- * another response.
- */
+ * another response. */
 static bool isolate_failing_records(struct acquiring *acquiring, const struct span *span)
 {
     int32_t limit = acquiring->share->flight.rules->delivery_count_limit;
@@ -343,8 +342,8 @@ static enum pst_status check_verified(struct acquiring *acquiring)
     return PST_CORRUPT;
 }
 
-/* Makes a part of a compacted batch begin with a record. A response without any costs a client a whole poll.
- */
+/* Makes a part of a compacted batch begin with a record. A response without any costs a client a
+ * whole poll. */
 static void skip_compacted_offsets(struct acquiring *acquiring)
 {
     const struct cached_batch *cached = get_cached_batch(acquiring, true);

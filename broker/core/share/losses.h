@@ -27,8 +27,8 @@ void losses_add_dropped(struct share_partition *share, enum share_loss_cause cau
 /* Counts those that the in-flight records have dropped since the last call. */
 void losses_collect_dropped(struct share_partition *share);
 
-/* Returns when losses_report should be called next (monotonic), or INT64_MAX if there is nothing to report.
- */
+/* Returns when losses_report should be called next (monotonic), or INT64_MAX if there is nothing
+ * to report. */
 int64_t losses_report_due_ms(const struct share_partition *share);
 /* Logs the losses since the last call. */
 void losses_report(struct share_partition *share);

@@ -261,8 +261,8 @@ static void share_state_was_read(struct share_state_call *call)
     share->stored_start = share->item.start_offset;
     shares_of(share)->start_was_read(shares_of(share), share->group->id, &share->key,
                                      max_i64(share->stored_start, 0));
-    /* A new start offset is stored at once. Otherwise an idle group would choose a later one after each load.
-     */
+    /* A new start offset is stored at once. Otherwise an idle group would choose a later one after
+     * each load. */
     share->needs_write = share->item.start_offset == -1;
     share->reset_ms = share_reset_time_ms(share);
     share->start_job = (struct worker_job){.run = find_share_start};

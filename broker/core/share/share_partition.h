@@ -153,8 +153,8 @@ void share_partition_charge(struct share_partition *share);
 void share_partition_limit(struct share_partition *share);
 /* Has the share partition looked at by the end of the turn: its changes are stored and its timer is set. */
 void share_partition_touch(struct share_partition *share);
-/* Like share_partition_touch, after a change of the in-flight records that may let a waiting request go on.
- */
+/* Like share_partition_touch, after a change of the in-flight records that may let a waiting request
+ * go on. */
 void share_partition_wake(struct share_partition *share);
 /* Removes it from its group. Its waits end at the end of the turn. `error` is for acknowledgements. */
 void share_partition_discard(struct share_partition *share, enum kafka_error error);

@@ -82,8 +82,8 @@ struct share_request {
     unsigned open_count; /* the waits for writes, and one until it has stopped waiting for records */
 };
 
-/* `done` runs on the share thread or, while the broker stops, on any thread and possibly at once. Any thread.
- */
+/* `done` runs on the share thread or, while the broker stops, on any thread and possibly at once.
+ * Any thread. */
 void share_request_submit(struct shares *shares, struct share_request *request);
 
 /* These end the wait of the session's parked request, if there is one: now, or soon. Share thread. */

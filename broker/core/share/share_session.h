@@ -1,6 +1,6 @@
 /* Share sessions: one for each member of a group that fetches from this broker. A session holds the member's
- * partitions, owns the records that it has acquired, and ends with its connection. Owner: the share thread.
- */
+ * partitions, owns the records that it has acquired, and ends with its connection. Owner: the
+ * share thread. */
 #ifndef PENSTOCK_BROKER_CORE_SHARE_SHARE_SESSION_H
 #define PENSTOCK_BROKER_CORE_SHARE_SHARE_SESSION_H
 

@@ -1,8 +1,8 @@
 /* The share thread, as the modules of this folder see it: the broker's services, mail and timers.
  *
  * It is the thread of the share coordinator. Once the broker stops, whichever thread stops it takes its
- * place, and is_stopped is set. Unless a comment says otherwise, only the share thread may use anything here.
- */
+ * place, and is_stopped is set. Unless a comment says otherwise, only the share thread may use
+ * anything here. */
 #ifndef PENSTOCK_BROKER_CORE_SHARE_SHARE_THREAD_H
 #define PENSTOCK_BROKER_CORE_SHARE_SHARE_THREAD_H
 

@@ -20,8 +20,8 @@ void shares_store_locks(struct shares *shares);
  * not counted.
  * shares_stop ends the thread, once the connections are closed and while the peers and control threads still
  * run. shares_drain delivers the last results, once the workers have finished and no ack is pending; they may
- * still go to the group coordinator and the loops. shares_free comes when nothing can submit a call any more.
- */
+ * still go to the group coordinator and the loops. shares_free comes when nothing can submit a call
+ * any more. */
 void shares_begin_stop(struct shares *shares);
 void shares_stop(struct shares *shares);
 void shares_drain(struct shares *shares);

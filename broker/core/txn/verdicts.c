@@ -63,8 +63,8 @@ static enum txn_verdict verdict_on_txn(struct shard *shard, struct txn *txn, con
     if (partition == NULL || is_unverified)
         return TXN_VERDICT_FORGOTTEN;
     if (txn->state == TXN_PREPARE_ABORT || (txn->state == TXN_ONGOING && txn->forgotten_epoch >= 0))
-        return TXN_VERDICT_LATER; /* the marker ends the transaction, unless the partition has a higher epoch
-                                   */
+        return TXN_VERDICT_LATER; /* the marker ends the transaction, unless the partition has a
+                                   * higher epoch */
     *ret_floor_offset = partition->floor_offset;
     if (txn->state == TXN_ONGOING ? txn->epoch == asked->producer_epoch
                                   : commits_epoch(shard, txn, asked->producer_epoch))

@@ -20,8 +20,8 @@ enum txn_verdict {
 /* Returns a response that covers no shard yet, or NULL if the arena is full. Any thread. */
 struct list_transactions_response *
 txn_verdicts_new(struct arena *arena, const struct list_transactions_request *request, int32_t shard_count);
-/* Adds the shard's verdicts, and fences the producers for which the request asks that. Thread: the shard's.
- */
+/* Adds the shard's verdicts, and fences the producers for which the request asks that. Thread:
+ * the shard's. */
 void txn_verdicts_add(struct shard *shard, const struct list_transactions_request *request,
                       struct list_transactions_response *response);
 

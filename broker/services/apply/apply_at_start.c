@@ -183,8 +183,8 @@ static bool is_other_acl(void *wanted, const struct acl *acl)
     return !acl_matches_filter(acl, wanted);
 }
 
-/* An ACL that an earlier release has created leaves no more open than before, so it must not stop an upgrade.
- */
+/* An ACL that an earlier release has created leaves no more open than before, so it must not stop
+ * an upgrade. */
 static bool newly_leaves_access_open(const struct api_env *api, struct acl acl)
 {
     const struct metadata_image *image = metadata_acquire(api->metadata);
@@ -195,8 +195,8 @@ static bool newly_leaves_access_open(const struct api_env *api, struct acl acl)
     return is_open;
 }
 
-/* Takes the ACLs that match nothing out of the file.  Returns false if the broker must not serve without one.
- */
+/* Takes the ACLs that match nothing out of the file.  Returns false if the broker must not serve
+ * without one. */
 static bool drop_flawed_acls(struct start_apply *apply)
 {
     size_t kept = 0;

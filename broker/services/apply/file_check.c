@@ -9,8 +9,8 @@
 #include "protocol/ops/apply/file.h"
 #include "protocol/ops/queue/queue.h"
 
-/* Checks the settings from `first` on, which belong to one resource.  Appends to `reason` if they are wrong.
- */
+/* Checks the settings from `first` on, which belong to one resource.  Appends to `reason` if they
+ * are wrong. */
 static void check_declared_settings(enum metadata_resource type, const struct apply_item *first,
                                     const struct apply_item *end, const struct broker_options *options,
                                     struct buf *reason)

@@ -57,8 +57,8 @@ struct backup_writer {
     int64_t first_backup_ms;   /* when this run has found no manifest of its cluster; wall clock */
     int64_t suspect_ms;        /* since when a cluster has had a head that may be a rival; 0: it has none */
     int64_t suspect_stored_ms; /* of the newest such head, by the store's clock */
-    char unreadable[TIER_ERROR_BYTES]; /* a damaged or archived segment that the last audit has left; or empty
-                                        */
+    char unreadable[TIER_ERROR_BYTES]; /* a damaged or archived segment that the last audit has left;
+                                        * or empty */
     /* of the last round */
     char problem[TIER_ERROR_BYTES]; /* why some log could not be saved; waiting does not help; or empty */
     unsigned gaps;                  /* logs of which the store has lost records */

@@ -352,8 +352,8 @@ int64_t manifest_log_saved_end(const struct manifest_log *log)
     return log->object_count == 0 ? end : max_i64(end, log->objects[log->object_count - 1].next_offset);
 }
 
-/* A new leader's copy has all that was committed. Its first objects may not, so they rank by their records.
- */
+/* A new leader's copy has all that was committed. Its first objects may not, so they rank by
+ * their records. */
 int64_t manifest_log_saved_epoch(const struct manifest_log *log)
 {
     int64_t epoch = log->has_copy ? log->leader_epoch : -1;

@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
-/* A note always has the same size, and fits into one sector, because a full disk has it overwritten in place.
- */
+/* A note always has the same size, and fits into one sector, because a full disk has it overwritten
+ * in place. */
 #define NOTE_BYTES_MAX 512
 
 static void put_noted_id(struct buf *to, struct run_id id)

@@ -23,7 +23,7 @@
 #define OUTAGE_TICKS_MAX     30 /* between attempts while the store or the disk is at fault */
 #define REFUSAL_TICKS_MAX                                                                                    \
     3600 /* while the bucket cannot help, because each attempt may download a segment                        \
-          */
+          * \ */
 #define RECOVER_ADVICE                                                                                       \
     "stop the broker, and run penstock recover --from with the bucket's URL or a file backup"
 
@@ -185,8 +185,8 @@ static enum pst_status skip_unneeded_records(struct bucket_supply *supply)
     return status;
 }
 
-/* Gives a short log the records that the bucket has beyond its end. Returns PST_EOF once it is served again.
- */
+/* Gives a short log the records that the bucket has beyond its end. Returns PST_EOF once it is
+ * served again. */
 static enum pst_status extend_from_bucket(struct bucket_repairs *repairs, struct bucket_supply *supply,
                                           struct partition *partition)
 {

@@ -120,8 +120,8 @@ static void keep_what_leader_lacks(struct backup_round *round, struct round_log 
     }
     if (log->earlier != NULL && log->earlier->compared_epoch == entry->compared_epoch)
         return;
-    /* A deposed leader may not know it yet. The records of its successor have a later epoch, and are no loss.
-     */
+    /* A deposed leader may not know it yet. The records of its successor have a later epoch, and are
+     * no loss. */
     if (best != NULL && manifest_log_saved_epoch(best) < entry->compared_epoch &&
         !continues_entry(log->partition, best))
         keep_manifest(round, log->partition, best, peer->manifest.name.id);
@@ -166,8 +166,8 @@ static bool has_peer_taken_over(const struct backup_round *round, const struct m
            manifest_log_saved_end(best) >= manifest_log_saved_end(earlier);
 }
 
-/* A carried entry may be from the time when the log was compacted or not tiered, and then claims no segments.
- */
+/* A carried entry may be from the time when the log was compacted or not tiered, and then claims
+ * no segments. */
 static void enter_catalog(struct backup_round *round, struct round_log *log, struct manifest_log *entry)
 {
     if (!log->catalog.is_discarded)

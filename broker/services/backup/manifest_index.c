@@ -98,8 +98,8 @@ static enum pst_status lack_manifest(struct run_id id, struct store_error *error
                       run_id_text(id).text);
 }
 
-/* A broker that has started again may have more records than at its clean stop, even before its first round.
- */
+/* A broker that has started again may have more records than at its clean stop, even before its
+ * first round. */
 static void withdraw_clean_stop(const struct manifest_index *index, int64_t stored_ms,
                                 struct bucket_manifest *manifest)
 {

@@ -202,8 +202,8 @@ static enum pst_status upload_lone_part(struct packer *packer, struct copy_part 
 
 enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd)
 {
-    /* Most new parts are soon merged into larger ones. A quiet log's part beside them would move every time.
-     */
+    /* Most new parts are soon merged into larger ones. A quiet log's part beside them would move
+     * every time. */
     struct open_pack *pack =
         packer->drops_unused_bytes && part->pack_bytes > 0 ? &packer->moved : &packer->fresh;
     const struct backup_object *bytes = &part->object;

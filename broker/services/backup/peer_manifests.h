@@ -17,8 +17,8 @@ struct peer_manifests { /* begins zeroed */
 };
 
 void peer_manifests_free(struct peer_manifests *peers); /* leaves it zeroed */
-/* Downloads what the index has from the runs that `own` names as registered. A cloned cluster has other runs.
- */
+/* Downloads what the index has from the runs that `own` names as registered. A cloned cluster has
+ * other runs. */
 MUST_CHECK enum pst_status peer_manifests_update(struct peer_manifests *peers,
                                                  const struct manifest_index *index,
                                                  const struct manifest_header *own,

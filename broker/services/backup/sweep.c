@@ -274,8 +274,8 @@ static bool count_inherited_needs(struct sweep *sweep)
 
 /* The sweep spares a topic that no manifest knows, because an earlier release may be writing it. So before a
  * deleted topic's last manifest goes, a flag object records the deletion for later sweeps. A full store may
- * refuse even that object. The result is then PST_NOSPACE, until this sweep has deleted the topic's segments.
- */
+ * refuse even that object. The result is then PST_NOSPACE, until this sweep has deleted the
+ * topic's segments. */
 static enum pst_status mark_dropped_topics(struct sweep *sweep, const struct manifest_series *series)
 {
     struct bucket_manifest full;

@@ -1,5 +1,5 @@
-/* Lets a quorum start after the addresses of its voters have changed together. README.md has the reasoning.
- */
+/* Lets a quorum start after the addresses of its voters have changed together. README.md has
+ * the reasoning. */
 #ifndef PENSTOCK_BROKER_SERVICES_CONTROLLER_ADDRESSES_H
 #define PENSTOCK_BROKER_SERVICES_CONTROLLER_ADDRESSES_H
 

@@ -223,8 +223,8 @@ static enum founding_step judge_responses(struct founding *founding)
     return exists ? FOUNDING_JOIN : judge_founder(founding);
 }
 
-/* The queries take time. If a second round finds the same directories, all were without a log at one moment.
- */
+/* The queries take time. If a second round finds the same directories, all were without a log at
+ * one moment. */
 static enum founding_step decide_founding(struct founding *founding)
 {
     struct node_state first[CONTROLLERS_MAX];
@@ -245,8 +245,8 @@ static enum founding_step decide_founding(struct founding *founding)
     return step;
 }
 
-/* A promoted node begins as the only voter: any other first leader would begin the log without its metadata.
- */
+/* A promoted node begins as the only voter: any other first leader would begin the log without
+ * its metadata. */
 static enum pst_status found_quorum(const struct founding *founding, struct controller_storage *storage)
 {
     const char *listener = founding->listeners.bound.at[0].name;

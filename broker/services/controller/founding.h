@@ -1,5 +1,5 @@
-/* Decides whether a node without a metadata log founds the quorum or joins it. README.md has the reasoning.
- */
+/* Decides whether a node without a metadata log founds the quorum or joins it. README.md has
+ * the reasoning. */
 #ifndef PENSTOCK_BROKER_SERVICES_CONTROLLER_FOUNDING_H
 #define PENSTOCK_BROKER_SERVICES_CONTROLLER_FOUNDING_H
 

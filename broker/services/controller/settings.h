@@ -6,8 +6,8 @@
 
 /* Appends the file, which contains secrets, for a controller that keeps its data in `dir`. With `may_join`,
  * the controller makes itself a voter, in place of any other with its node id. The options must have passed
- * options_check. Reads the TLS stores, to learn their format. Fails with PST_INVALID, PST_FULL or PST_NOMEM.
- */
+ * options_check. Reads the TLS stores, to learn their format. Fails with PST_INVALID, PST_FULL
+ * or PST_NOMEM. */
 MUST_CHECK enum pst_status controller_settings_write(const struct broker_options *options, const char *dir,
                                                      bool may_join, struct buf *out);
 

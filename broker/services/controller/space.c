@@ -23,8 +23,8 @@ static struct reserve controller_reserve(const struct file_ops *files, const cha
                             .inodes = 0};
 }
 
-/* Only a write tells: a quota or a lack of inodes can refuse it, and root may use blocks that others cannot.
- */
+/* Only a write tells: a quota or a lack of inodes can refuse it, and root may use blocks that
+ * others cannot. */
 static enum pst_status probe_disk(const struct file_ops *files, const char *dir)
 {
     static char zeros[BLOCK_BYTES];

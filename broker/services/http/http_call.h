@@ -195,8 +195,8 @@ struct http_slot {
  * ends the call with status 429, if no slot is free. */
 MUST_CHECK bool http_slot_take(struct http_call *call, const char *kind, unsigned count_max,
                                struct http_slot *ret);
-/* The same, but waits until a slot is free. All callers wait in one line, so none may exceed its user's half.
- */
+/* The same, but waits until a slot is free. All callers wait in one line, so none may exceed its
+ * user's half. */
 void http_slot_await(struct http_call *call, const char *kind, unsigned count_max, struct http_slot *ret);
 /* The same for a user's half of `bytes_max`. A user's first slot may exceed the half, and the first of all
  * may have any size. Returns false, without ending the call, if there is no room. */

@@ -364,8 +364,8 @@ bool http_connections_uses_reserve(const struct http_connections *connections, s
 }
 
 /* A few connections may use the reserve, so that probes and operators get through. A new connection has no
- * descriptor yet, so the one before it shows whether the others are used up. Returns true if it closed any.
- */
+ * descriptor yet, so the one before it shows whether the others are used up. Returns true if it
+ * closed any. */
 static bool leave_descriptors_for_files(struct http_connections *connections)
 {
     struct list *link = connections->open.previous;

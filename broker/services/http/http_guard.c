@@ -103,8 +103,8 @@ static bool is_media_type(const char *type, const char *wanted)
     return type != NULL && same_name(str_of_bytes(type, strcspn(type, "; ")), str_of(wanted));
 }
 
-/* A page of another site can send none of these types. It can send no type, but its browser then adds Origin.
- */
+/* A page of another site can send none of these types. It can send no type, but its browser then
+ * adds Origin. */
 static bool is_json(const struct http_head *head)
 {
     const char *type = head->content_type;

@@ -318,8 +318,8 @@ bool http_admit_again(struct http_call *call)
     return http_login_again(call) && trusts_acls(call) && may_run(call) && http_quota_begin(call);
 }
 
-/* The first step of a queue's handler never blocks. For a small request, it costs less than waking a thread.
- */
+/* The first step of a queue's handler never blocks. For a small request, it costs less than waking
+ * a thread. */
 static void start_handler(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;

@@ -1,7 +1,7 @@
 /* The sessions of users who have logged in at the console. They live in this broker's memory only.
  *
- * A session is known by a random token, of which only a digest is stored. Times are monotonic. Thread: any.
- */
+ * A session is known by a random token, of which only a digest is stored. Times are monotonic.
+ * Thread: any. */
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_HTTP_SESSIONS_H
 #define PENSTOCK_BROKER_SERVICES_HTTP_HTTP_SESSIONS_H
 

@@ -20,8 +20,8 @@ static void run_next_http_step(struct worker_job *job)
     exchange->next_step(&exchange->call);
 }
 
-/* Jobs with the same ordering key run one at a time, and a user has half as many keys as there are threads.
- */
+/* Jobs with the same ordering key run one at a time, and a user has half as many keys as there
+ * are threads. */
 void http_resume(struct http_call *call, http_step step)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);

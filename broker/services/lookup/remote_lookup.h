@@ -1,5 +1,5 @@
-/* Finds records by key or header below the local start. Objects have no key index, so this reads all records.
- */
+/* Finds records by key or header below the local start. Objects have no key index, so this reads
+ * all records. */
 #ifndef PENSTOCK_BROKER_SERVICES_LOOKUP_REMOTE_LOOKUP_H
 #define PENSTOCK_BROKER_SERVICES_LOOKUP_REMOTE_LOOKUP_H
 

@@ -136,8 +136,8 @@ static void judge_group_offsets(const struct shard *shard, struct copied_group *
         judge_offset(offset, here == NULL ? -1 : here->offset, is_own);
         withhold_metadata(offset, here);
         offset->is_written |= here != NULL && needs_new_commit(shard, offset, here);
-        /* The transaction may be left from before a failover, so it does not show that the group has moved.
-         */
+        /* The transaction may be left from before a failover, so it does not show that the group
+         * has moved. */
         if (has_transaction && offset->is_written) {
             offset->is_written = false;
             offset->is_behind = true;

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 #define RETRY_US                    100000
-/* A broker of the source that has just started, or has missed a creation, knows no such topic for a moment.
- */
+/* A broker of the source that has just started, or has missed a creation, knows no such topic for
+ * a moment. */
 #define MISSING_GRACE_US            2000000
 /* Kafka's defaults. */
 #define DEFAULT_DELETE_RETENTION_MS 86400000

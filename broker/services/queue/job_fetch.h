@@ -70,8 +70,8 @@ struct job_fetch {
 };
 
 /* Fetches from the topic's partitions at query->leader, and later calls `done` on the HTTP server's thread.
- * The caller checks the user's permissions. `topic` is NULL if jobs_max is 0. Returns false if out of memory.
- */
+ * The caller checks the user's permissions. `topic` is NULL if jobs_max is 0. Returns false if out
+ * of memory. */
 bool job_fetch_start(struct http_queues *queues, const struct job_query *query,
                      const struct metadata_topic *topic, void (*done)(struct job_fetch *fetch, void *arg),
                      void *arg);

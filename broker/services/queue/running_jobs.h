@@ -4,8 +4,8 @@
 
 #include "broker/core/server/network/broker_client.h"
 
-/* Also returns true if a leader cannot tell. Unlike queue_status_read, it needs only a worker's permissions.
- */
+/* Also returns true if a leader cannot tell. Unlike queue_status_read, it needs only a
+ * worker's permissions. */
 bool queue_may_have_running_jobs(const struct broker_client *client, struct str queue);
 
 #endif

@@ -13,8 +13,8 @@ struct copied_batch {
     struct copy_source source;
     struct relay_origin origin;
     int64_t oldest_ms; /* older records are not copied */
-    /* Above 0: nothing is copied. The reader stops at this offset, or before a record that is not withheld.
-     */
+    /* Above 0: nothing is copied. The reader stops at this offset, or before a record that is
+     * not withheld. */
     int64_t skips_until;
 
     /* out */
@@ -46,8 +46,8 @@ struct copied_batch {
  * batch is full, or the status with which the reader has stopped; the batch has the records up to there. */
 MUST_CHECK enum pst_status copied_batch_fill(struct copied_batch *batch, const struct log_config *config,
                                              struct str filter);
-/* Frees what the batch holds, and charges the packer's time. Accepts a zeroed batch, or one that has ended.
- */
+/* Frees what the batch holds, and charges the packer's time. Accepts a zeroed batch, or one that
+ * has ended. */
 void copied_batch_end(struct copied_batch *batch);
 
 #endif

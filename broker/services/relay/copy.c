@@ -521,8 +521,8 @@ static int64_t step_topic_copy(struct relay_task *task)
     return min_i64(advance_topic_copy(task), DELETED_COPY_CHECK_MS);
 }
 
-/* If the link is removed, names another source, or its user has lost a permission, no other task takes over.
- */
+/* If the link is removed, names another source, or its user has lost a permission, no other task
+ * takes over. */
 static void finish_topic_copy(struct relay_task *task)
 {
     struct topic_copy *copy = CONTAINER_OF(task, struct topic_copy, task);

@@ -61,8 +61,8 @@ void examined_skip_deleted(const struct examined *examined, struct relay_task *t
 }
 
 /* A record may have arrived past its TTL, so that no consumer could read it. The log does not keep the time
- * of a record's arrival, so the broker cannot tell such a record from one that has expired while it waited.
- */
+ * of a record's arrival, so the broker cannot tell such a record from one that has expired while
+ * it waited. */
 void examined_skip_expired(const struct examined *examined, const struct relay_task *task,
                            struct copy_position at, int64_t end_offset)
 {

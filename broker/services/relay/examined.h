@@ -23,8 +23,8 @@ struct examined {
     int64_t next_check_us;  /* until then, the last note may still be on its way */
 };
 
-/* Moves *last from the last copy to the noted position, if that is later. Fails as copy_position_read does.
- */
+/* Moves *last from the last copy to the noted position, if that is later. Fails as
+ * copy_position_read does. */
 MUST_CHECK enum pst_status examined_load(struct examined *examined, struct relay_task *task,
                                          struct copy_position *last);
 /* Call it before each batch, with the source's last stable offset. Returns the milliseconds for which the

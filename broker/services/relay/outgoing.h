@@ -18,8 +18,8 @@ struct relay_origin {
 size_t relay_added_bytes(const struct relay_origin *origin);
 
 /* Adds the record with a new penstock-origin. It loses the headers whose offsets mean nothing in another
- * partition, and with `is_delivery` also the headers that scheduled it. Fails like record_batch_builder_add.
- */
+ * partition, and with `is_delivery` also the headers that scheduled it. Fails
+ * like record_batch_builder_add. */
 MUST_CHECK enum pst_status relay_add_record(struct record_batch_builder *builder,
                                             const struct relay_origin *origin, const struct record *record,
                                             bool is_delivery);

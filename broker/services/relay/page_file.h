@@ -20,8 +20,8 @@ bool page_file_is_on_disk(const struct page_file *file);
 
 /* Adds a zeroed page. Fails only with PST_NOMEM. */
 MUST_CHECK enum pst_status page_file_add(struct page_file *file, uint32_t *ret_number);
-/* Gets a page, which is valid until the next call. Fails with PST_NOMEM, or with PST_IO if the page is lost.
- */
+/* Gets a page, which is valid until the next call. Fails with PST_NOMEM, or with PST_IO if the page
+ * is lost. */
 MUST_CHECK enum pst_status page_file_get(struct page_file *file, uint32_t number, bool will_change,
                                          void **ret);
 void page_file_drop(struct page_file *file, uint32_t number);

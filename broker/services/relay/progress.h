@@ -8,8 +8,8 @@
 
 #define PROGRESS_OFFSETS_MAX 4096u
 
-/* It announces one batch for the target, or none, and says that all batches announced before it have arrived.
- */
+/* It announces one batch for the target, or none, and says that all batches announced before it
+ * have arrived. */
 struct relay_progress {
     int64_t floor;       /* every record below this offset is delivered, cancelled or moved */
     uint32_t count;      /* of the batch's records; 0: there is no batch, and the other fields mean nothing */

@@ -27,8 +27,7 @@ void relay_room_init(struct relay_room *room, uint64_t memory_bytes);
 void relay_room_free(struct relay_room *room);
 
 /* Asks for the tasks of the last link. The image must live until the decision. Returns false if out of
- * memory.
- */
+ * memory. */
 MUST_CHECK bool relay_room_ask(struct relay_room *room, const struct metadata_image *image,
                                const struct relay_links *links);
 /* Sets lacks_room of the links that have asked. Those that ran before come first, and then the smaller ones.

@@ -146,8 +146,8 @@ void relay_task_release_outgoing(struct relay_task *task);
 /* Begins an operation, which any thread ends with relay_task_complete. */
 void relay_task_begin(struct relay_task *task);
 void relay_task_complete(struct relay_task *task, enum kafka_error error);
-/* Like relay_task_begin, for an operation on a worker or the packer. The relay does not stop before its end.
- */
+/* Like relay_task_begin, for an operation on a worker or the packer. The relay does not stop before
+ * its end. */
 void relay_task_begin_job(struct relay_task *task);
 /* Readies one of the task's readers for this step. Returns PST_BUSY if it has to wait. */
 MUST_CHECK enum pst_status relay_task_enter_reader(struct relay_task *task, struct batch_reader *reader,

@@ -47,8 +47,8 @@ static enum pst_status open_timetable_slice(int64_t log_start, struct batch_read
     return batch_reader_open(reader, TIMETABLE_SLICE_BYTES);
 }
 
-/* Call it at the end of a slice that was opened in this step. If it had no batch, none is left below its end.
- */
+/* Call it at the end of a slice that was opened in this step. If it had no batch, none is left below
+ * its end. */
 static void skip_missing_batches(struct batch_reader *reader)
 {
     const struct log_fetch *fetch = &reader->read.fetch;

@@ -42,8 +42,8 @@ MUST_CHECK enum pst_status waiting_records_find(struct waiting_records *records,
 MUST_CHECK enum pst_status waiting_records_next(struct waiting_records *records, int64_t offset,
                                                 struct waiting_row *ret);
 /* Forgets the records below `log_start` and the outdated entries at the front of the queue, and returns its
- * first entry or NULL. Returns PST_AGAIN after some thousands of them, so that the caller can do other work.
- */
+ * first entry or NULL. Returns PST_AGAIN after some thousands of them, so that the caller can do
+ * other work. */
 MUST_CHECK enum pst_status waiting_records_first(struct waiting_records *records, int64_t log_start,
                                                  const struct due_entry **ret);
 

@@ -122,8 +122,8 @@ static bool is_id_in_subject(const struct validation *validation, enum record_pa
     return false;
 }
 
-/* Only a current state can refuse an id, because the producer may just have registered it at another broker.
- */
+/* Only a current state can refuse an id, because the producer may just have registered it at
+ * another broker. */
 static enum pst_status validate_schema_id(struct validation *validation, enum record_part part,
                                           const struct schema_id *id)
 {

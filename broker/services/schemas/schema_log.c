@@ -48,8 +48,8 @@ static void fail_append_condition(struct log_append *append, const struct log_of
     append->wait_for_replicas = true;
 }
 
-/* The epoch is checked before the offsets are read, and again by the append, so no truncation is in between.
- */
+/* The epoch is checked before the offsets are read, and again by the append, so no truncation is
+ * in between. */
 static void append_if_log_ends_at(struct partition *partition, struct log_append *append, int64_t end)
 {
     struct log_offsets offsets;

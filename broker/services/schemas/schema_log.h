@@ -1,7 +1,7 @@
 /* Reads and appends to the topic _schemas, whichever broker leads it. README.md explains conditional appends.
  *
- * Results are Kafka's error codes. Thread: any that may block, except the control thread and a log's workers.
- */
+ * Results are Kafka's error codes. Thread: any that may block, except the control thread and a
+ * log's workers. */
 #ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_LOG_H
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_SCHEMA_LOG_H
 
@@ -32,8 +32,8 @@ enum kafka_error schema_log_find_range(const struct schema_log *log, struct sche
 enum kafka_error schema_log_replay(struct schema_log *log, struct schema_state *state, int64_t end,
                                    int64_t *ret_count);
 /* Appends the records if the log still ends where the state does, and waits until they are synced and
- * committed. Returns OFFSET_OUT_OF_RANGE if it has grown. After other errors the records may be in the log.
- */
+ * committed. Returns OFFSET_OUT_OF_RANGE if it has grown. After other errors the records may be in
+ * the log. */
 enum kafka_error schema_log_append(struct schema_log *log, const struct schema_state *state,
                                    struct schema_records *records);
 /* The leader's side: partition_append_blocking for a batch that may have a condition. It leaves the batch

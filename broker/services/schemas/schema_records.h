@@ -35,8 +35,8 @@ void schema_records_remove_setting(struct schema_records *records, enum schema_s
                                    const struct schema_setting *setting);
 void schema_records_put_last_id(struct schema_records *records, int32_t id);
 
-/* Replaces the content of `to` by a key. `subject` may be empty, and `number` is 0 unless the type is SCHEMA.
- */
+/* Replaces the content of `to` by a key. `subject` may be empty, and `number` is 0 unless the type
+ * is SCHEMA. */
 void schema_key_write(struct buf *to, struct str type, struct str subject, int32_t number);
 /* `key` is a schema_context_key. */
 void schema_records_put_context_id(struct schema_records *records, struct str key);

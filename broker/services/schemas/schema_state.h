@@ -88,8 +88,8 @@ const struct schema_setting *schema_state_setting(const struct schema_state *sta
                                                   enum schema_setting_kind kind, struct str subject);
 size_t size_of_schema_setting(const struct schema_setting *setting); /* in bytes */
 
-/* The changes copy their arguments. They return false if out of memory; the state can then only be released.
- */
+/* The changes copy their arguments. They return false if out of memory; the state can then only
+ * be released. */
 MUST_CHECK bool schema_state_put(struct schema_state *state, const struct schema_version *version);
 MUST_CHECK bool schema_state_remove(struct schema_state *state, struct str subject, int32_t number);
 /* A setting whose JSON is null is removed. */

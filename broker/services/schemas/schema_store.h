@@ -11,7 +11,7 @@
 
 #define SCHEMA_RECENT_US                                                                                     \
     1000000 /* an id keeps its schema, so a state of this age will do if it has the id                       \
-             */
+             * \ */
 
 struct schema_store {
     struct schema_log log;

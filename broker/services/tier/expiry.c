@@ -86,8 +86,8 @@ static int64_t first_retained_offset(struct tier_round *round)
         if (excess_bytes < walk.bytes && !is_past_retention(round, object))
             break;
         excess_bytes = max_i64(excess_bytes, 0) - max_i64(walk.bytes, 1);
-        /* Unless more objects follow, a gap that stayed in the store would keep the local segments for ever.
-         */
+        /* Unless more objects follow, a gap that stayed in the store would keep the local segments
+         * for ever. */
         if (!round->config.is_tiered || round->config.copy_disabled ||
             !log_is_bare_gap(object->first_offset, object->next_offset, object->log_bytes))
             start = walk.offset;

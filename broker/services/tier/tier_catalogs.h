@@ -1,7 +1,7 @@
 /* How the catalogs get into the bucket's manifests, and back. The tier itself reads and writes no manifest.
  *
- * Threads: one at a time, except for tier_take_wishes and tier_may_expire. No function waits for the store.
- */
+ * Threads: one at a time, except for tier_take_wishes and tier_may_expire. No function waits for
+ * the store. */
 #ifndef PENSTOCK_BROKER_SERVICES_TIER_TIER_CATALOGS_H
 #define PENSTOCK_BROKER_SERVICES_TIER_TIER_CATALOGS_H
 
@@ -45,8 +45,8 @@ MUST_CHECK enum pst_status tier_view_catalog(struct partition *partition, struct
  * spares new objects, so uploads may begin. If the manifest has the objects of `view`, which may be NULL,
  * their segments may leave the disk. */
 void tier_note_published(struct partition *partition, const struct catalog_view *view, bool claims_offsets);
-/* Begins the uploads of a large backlog before the next tick. After a failure it does so only with `retries`.
- */
+/* Begins the uploads of a large backlog before the next tick. After a failure it does so only
+ * with `retries`. */
 void tier_hasten_uploads(struct partition *partition, bool retries);
 /* Whether a segment of a deleted topic is still on its way. A round without that topic permits its erasure,
  * so the round must wait. After false, no topic that an earlier image lacks gets another upload. */

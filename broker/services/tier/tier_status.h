@@ -17,8 +17,8 @@ struct tier_status {
 
 void tier_status(struct tier *tier, struct tier_status *ret);
 
-/* A follower learns of objects from its leader's manifests, so its first four values may be old or unknown.
- */
+/* A follower learns of objects from its leader's manifests, so its first four values may be old
+ * or unknown. */
 struct tier_partition_status {
     int64_t remote_bytes; /* of the objects that count, from the log start on; -1: not listed yet */
     int64_t objects;      /* their number; -1: not listed yet */

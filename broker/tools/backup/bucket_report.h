@@ -7,8 +7,8 @@
 /* These return false after printing an error. The second prints the rounds of the chosen history. */
 bool bucket_report_heads(const struct bucket_contents *bucket);
 bool bucket_report_rounds(const struct bucket_contents *bucket);
-/* Tells the user of each broker whose chosen round has no backup although an earlier one has. Fails likewise.
- */
+/* Tells the user of each broker whose chosen round has no backup although an earlier one has.
+ * Fails likewise. */
 bool bucket_report_ended_backups(const struct bucket_contents *bucket, bool *ret_is_found);
 /* Prints only the partitions with problems. */
 void bucket_report_problems(const struct bucket_histories *histories);

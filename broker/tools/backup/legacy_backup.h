@@ -1,7 +1,7 @@
 /* Reads the metadata and the reports of the layout that backup_format.h describes.
  *
- * Functions that return false after printing an error are for the main thread. The others are for any thread.
- */
+ * Functions that return false after printing an error are for the main thread. The others are for
+ * any thread. */
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_LEGACY_BACKUP_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_LEGACY_BACKUP_H
 

@@ -306,8 +306,8 @@ static enum restore_stage stage_of_history(const struct restore_writer *writer,
                                                                                              : STAGE_OTHERS;
 }
 
-/* An object is uploaded only when all its transactions are decided. For a copy, only the coordinator knows.
- */
+/* An object is uploaded only when all its transactions are decided. For a copy, only the
+ * coordinator knows. */
 static bool was_committed_later(const struct restore_files *files, const struct partition_history *history,
                                 const struct log_producer *producer)
 {

@@ -351,8 +351,8 @@ drop_stateless_partitions(struct group_fitting *fitting, struct str group_id,
     return topic->partitions_count < count;
 }
 
-/* A partition that a share group lists as initialized, but that has no state, would never deliver a record.
- */
+/* A partition that a share group lists as initialized, but that has no state, would never deliver
+ * a record. */
 static enum pst_status fit_initialized_partitions(struct group_fitting *fitting,
                                                   const struct live_record *record)
 {

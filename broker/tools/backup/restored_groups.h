@@ -22,8 +22,8 @@ struct restored_groups {
 };
 
 /* Both append corrections to one partition of a coordinator's topic. All partitions of __share_group_state
- * must come before those of __consumer_offsets. They fail with PST_CORRUPT, or as restored_log_append does.
- */
+ * must come before those of __consumer_offsets. They fail with PST_CORRUPT, or as
+ * restored_log_append does. */
 MUST_CHECK enum pst_status restored_groups_fit_shares(struct restored_groups *groups,
                                                       const struct restored_log *log);
 MUST_CHECK enum pst_status restored_groups_fit_offsets(struct restored_groups *groups,

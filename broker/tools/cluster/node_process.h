@@ -21,8 +21,8 @@ bool node_service_run(const struct cli *cli, const char *verb);
 /* Prints the command with which the operator starts a node that is no service. */
 void node_print_start_command(const struct cli *cli, const char *file);
 
-/* Returns false after printing an error if the settings need a controller, and Java or its jars are missing.
- */
+/* Returns false after printing an error if the settings need a controller, and Java or its jars
+ * are missing. */
 bool node_check_controller(const struct cli *cli, const struct buf *text);
 /* Does the same, and runs penstockd --check-config on the text if that program is
  * installed beside this one.  `path` is where the text will be installed.  Returns false after printing an

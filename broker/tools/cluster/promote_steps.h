@@ -11,9 +11,9 @@ struct promote_steps {
     struct node_list nodes;  /* the promoted node is the first */
     const char *controllers; /* the addresses of external controllers; NULL: the nodes run them */
     const char *certs;       /* the directory of penstock certs; NULL if it is unknown */
-    char *settings_files; /* the paths that the node last ran with, one on each line; NULL if they are unknown
-                           */
-    bool is_secured;      /* a listener has TLS or SASL */
+    char *settings_files;    /* the paths that the node last ran with, one on each line; NULL if they
+                              * are unknown */
+    bool is_secured;         /* a listener has TLS or SASL */
     bool has_topic[PROMOTE_OWN_MINIMUM_COUNT]; /* for each of promote_own_minimum_topics */
 };
 

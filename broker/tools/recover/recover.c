@@ -22,9 +22,8 @@ static const char usage[] =
     "would lose.  Name all of log.dirs, and metadata.log.dir if it is set, or else the folders of single\n"
     "partitions.  Without an option the command changes nothing.  It exits with 1 while a problem remains.\n"
     "\n"
-    "BACKUP is a copy of a data directory, or the broker's penstock.tier.url.  A bucket supplies the "
-    "records\n"
-    "of this broker's last round, which pass through TMPDIR, but no metadata.\n" STORE_KEYS_HELP "\n"
+    "BACKUP is a copy of a data directory, or the broker's penstock.tier.url.  A bucket supplies the\n"
+    "records of this broker's last round, which pass through TMPDIR, but no metadata.\n" STORE_KEYS_HELP "\n"
     "A repair keeps each file that it replaces, as OFFSET.log.damaged or *-stray.  You can interrupt it and\n"
     "run it again.  Only --discard deletes anything.\n"
     "\n"
@@ -224,8 +223,8 @@ static bool run_recover_action(struct recover *recover)
     return examine_or_repair(recover);
 }
 
-/* All files of a broker have the same owner. The top of a volume may belong to root, with access for a group.
- */
+/* All files of a broker have the same owner. The top of a volume may belong to root, with access for
+ * a group. */
 static bool act_as_broker_user(struct recover *recover)
 {
     for (int i = 0; i < recover->cli.argc && !recover->ownership.switched; i++) {

@@ -146,8 +146,8 @@ int recover_predict_start(struct recover *recover);
 
 struct folder_ends {
     int64_t kept_end; /* the folder is truncated there; INT64_MAX: it stays whole */
-    /* The start leaves a gap if the folder ends below this. -1: the partition may give out its offsets again.
-     */
+    /* The start leaves a gap if the folder ends below this. -1: the partition may give out its
+     * offsets again. */
     int64_t reached_offset;
     bool drops_planned_gap; /* that a restore has asked for */
 };

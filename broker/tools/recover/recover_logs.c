@@ -30,8 +30,8 @@ struct partition_check {
     int64_t end_offset; /* of the log, with what the backup adds */
 };
 
-/* Without a single node's metadata, the log is opened as a replica, whose end never moves past its records.
- */
+/* Without a single node's metadata, the log is opened as a replica, whose end never moves past
+ * its records. */
 static bool opens_as_replica(const struct recover *recover)
 {
     return recover->metadata.image == NULL;
@@ -495,8 +495,8 @@ static bool has_unknown_end(const struct partition_check *check)
 }
 
 /* Two of a restore's additions protect a lost folder too. Its one record in the registry's topic skips the
- * ids of lost schemas, and its gap covers the offsets of later rounds if the directory does not know the end.
- */
+ * ids of lost schemas, and its gap covers the offsets of later rounds if the directory does not know
+ * the end. */
 static struct folder_ends ends_of_restored_folder(const struct partition_check *check)
 {
     bool is_download = check->original_end != INT64_MAX;

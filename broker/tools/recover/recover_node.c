@@ -259,8 +259,8 @@ static void report_metadata(struct recover *recover, enum pst_status status)
                                           : "The broker makes this repair when it starts.");
 }
 
-/* New metadata beside the real one could take its place, so the operator has to confirm that there is none.
- */
+/* New metadata beside the real one could take its place, so the operator has to confirm that there
+ * is none. */
 static bool report_absent_metadata(struct recover *recover)
 {
     for (unsigned i = 0; i < recover->dirs.count; i++)

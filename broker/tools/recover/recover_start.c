@@ -116,8 +116,8 @@ static void forecast_partition(struct start_forecast *forecast, const struct dat
                       forecast->total);
 }
 
-/* The metadata of Kafka before 3.7 names no directories, so there only a checkpoint shows where a folder was.
- */
+/* The metadata of Kafka before 3.7 names no directories, so there only a checkpoint shows where a
+ * folder was. */
 static bool was_in_named_dir(const struct recover_dirs *dirs, const struct metadata_topic *topic,
                              int32_t index, const struct uuid *dir_id)
 {

@@ -424,8 +424,8 @@ static enum pst_status add_epochs_of(struct epoch_cache *to, const struct epoch_
     return status;
 }
 
-/* The log has forgotten the leader epochs of the lost records, and a repair accepts no others than the log's.
- */
+/* The log has forgotten the leader epochs of the lost records, and a repair accepts no others than
+ * the log's. */
 static enum pst_status adopt_backup_epochs(struct salvaging *run, struct log_gap gap)
 {
     struct epoch_cache *epochs = epoch_cache_new(), *own = run->log->epochs;
@@ -557,8 +557,8 @@ static enum pst_status follow_backup(struct salvaging *run, bool appends, int64_
     return status == PST_NOT_FOUND ? PST_OK : status;
 }
 
-/* Appends what only the backup has. *end_offset falls to the offset from which the records are the backup's.
- */
+/* Appends what only the backup has. *end_offset falls to the offset from which the records are
+ * the backup's. */
 static enum pst_status restore_end(struct salvaging *run, int64_t *end_offset)
 {
     struct log_gap gap = {.first = end_of_records(run->log)};

@@ -1,6 +1,6 @@
 /* Compares a topic's partitions with the free space of the directories that their replicas are in. The plan
- * can only take the sum of all disks, because the brokers choose the directories when they create the topic.
- */
+ * can only take the sum of all disks, because the brokers choose the directories when they create
+ * the topic. */
 #include "broker/tools/undelete/topic_import.h"
 
 #include "client/cli/ops/cli_sender.h"

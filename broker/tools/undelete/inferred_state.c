@@ -71,8 +71,8 @@ static bool admit_position_record(struct position_replay *replay, const struct r
     return true;
 }
 
-/* A share group lists a topic as being deleted only if a user deletes its offsets there, or the whole group.
- */
+/* A share group lists a topic as being deleted only if a user deletes its offsets there, or the
+ * whole group. */
 static enum pst_status read_share_partitions(const struct position_reading *reading,
                                              const struct record *record, struct str group)
 {

@@ -68,8 +68,8 @@ static bool copy_fact_text(const struct topic_import *import, struct str value, 
     return *ret != NULL || str_is_null(value);
 }
 
-/* The broker lists the mark only if the request names it. For a missing topic, both arrays stay as they are.
- */
+/* The broker lists the mark only if the request names it. For a missing topic, both arrays stay as
+ * they are. */
 static bool describe_live_settings(const struct topic_import *import, const char *name, const char **own,
                                    const char **defaults)
 {

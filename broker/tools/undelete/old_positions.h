@@ -40,8 +40,8 @@ MUST_CHECK enum pst_status old_position_set(struct deleted_topic *deleted, struc
 struct position_replay {
     struct deleted_topic *deleted;
     const struct partition_history *history;
-    /* May be NULL. Otherwise it gets each record of a position in the topic, and returns whether it counts.
-     */
+    /* May be NULL. Otherwise it gets each record of a position in the topic, and returns whether
+     * it counts. */
     bool (*admits)(struct position_replay *replay, const struct record *record, struct position_key key,
                    bool has_topic_id);
 };

@@ -226,8 +226,8 @@ static enum pst_status add_built_batch(struct partition_sender *sender, struct s
     return status == PST_OK ? add_imported_batch(sender, bytes, error) : status;
 }
 
-/* Returns the first range of finished jobs that ends at or after the offset, or NULL. The offsets must rise.
- */
+/* Returns the first range of finished jobs that ends at or after the offset, or NULL. The offsets
+ * must rise. */
 static const struct state_batch *next_finished_jobs(struct partition_sender *sender, int64_t offset)
 {
     for (; sender->jobs != NULL && sender->next_state < sender->jobs->batches.count; sender->next_state++) {

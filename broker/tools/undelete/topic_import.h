@@ -21,8 +21,8 @@ struct topic_import {
     struct live_topic live;
     int64_t *live_ends; /* of its partitions once it is closed */
     struct import_mark mark;
-    /* For each id of the mark. The records of the first keep their offsets, and those of the others follow.
-     */
+    /* For each id of the mark. The records of the first keep their offsets, and those of the
+     * others follow. */
     struct deleted_topic sources[IMPORT_SOURCES_MAX];
 };
 

@@ -157,8 +157,8 @@ static int64_t pending_until_ms(const struct unfinished_txns *txns)
     return until_ms;
 }
 
-/* Reads the first round after this time, or else the last one. Compaction removes an outcome sooner or later.
- */
+/* Reads the first round after this time, or else the last one. Compaction removes an outcome sooner
+ * or later. */
 static bool read_later_outcomes(struct deleted_topic *deleted, int64_t after_ms)
 {
     const struct cli *cli = deleted->bucket.cli;

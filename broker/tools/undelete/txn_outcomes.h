@@ -6,8 +6,8 @@
 
 #include "broker/tools/undelete/deleted_topic.h"
 
-/* Finds the transactions, and fails if an outcome is lost. If `waits` is set, it waits until they have ended.
- */
+/* Finds the transactions, and fails if an outcome is lost. If `waits` is set, it waits until they
+ * have ended. */
 bool txn_outcomes_find(struct deleted_topic *deleted, bool waits);
 /* Waits for the round with the remaining outcomes. Closing the topic brings that round forward. Then updates
  * the positions. */

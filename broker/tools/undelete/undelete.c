@@ -238,8 +238,8 @@ static bool await_saved_topic(const struct undelete *command, const struct topic
     return is_saved && fits;
 }
 
-/* Clients may have written to the topic, or created it, since the plan was made. So this decides once more.
- */
+/* Clients may have written to the topic, or created it, since the plan was made. So this decides
+ * once more. */
 static bool close_live_topic(struct topic_import *import)
 {
     if (import->mark.state >= IMPORT_FILLING)
@@ -424,8 +424,8 @@ static bool has_waiting_input(void)
     return poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0;
 }
 
-/* No broker can see an idle producer, or a consumer without a group, so this finds only some of the clients.
- */
+/* No broker can see an idle producer, or a consumer without a group, so this finds only some of
+ * the clients. */
 static bool confirm_running_groups(const struct undelete *command)
 {
     bool has_members = false;

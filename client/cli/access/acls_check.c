@@ -34,8 +34,8 @@ struct judgement {
 
 /* ---- the built-in registry's topic, which an ACL for * does not always cover ---- */
 
-/* Returns true only if the broker says that the setting lacks this value; a user may not be allowed to ask.
- */
+/* Returns true only if the broker says that the setting lacks this value; a user may not be allowed
+ * to ask. */
 static bool lacks_setting(const struct cli *cli, struct pst_resource resource, const char *name,
                           const char *wanted)
 {
@@ -55,8 +55,8 @@ static bool lacks_setting(const struct cli *cli, struct pst_resource resource, c
     return lacks;
 }
 
-/* Asks what is_owned_schemas_topic does in the broker. In doubt the registry owns the topic, as by default.
- */
+/* Asks what is_owned_schemas_topic does in the broker. In doubt the registry owns the topic, as
+ * by default. */
 static bool has_built_in_registry(const struct cli *cli)
 {
     const struct pst_cluster *cluster;

@@ -188,8 +188,8 @@ static bool move_listed_nodes(struct certs *certs, const struct node_list *nodes
     return broker_file_read(&certs->dir, node_files_name(nodes->at, name), &certs->old) && is_moved;
 }
 
-/* Writes what each node lacks, and with --replace new certificates.  Returns false after printing an error.
- */
+/* Writes what each node lacks, and with --replace new certificates.  Returns false after printing
+ * an error. */
 static bool make_nodes(struct certs *certs, const struct node_files *files)
 {
     bool is_made = true;

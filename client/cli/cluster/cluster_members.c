@@ -46,8 +46,8 @@ static size_t find_voter(const struct pst_quorum *quorum, int32_t id)
     return i;
 }
 
-/* Returns the time since the node's last fetch, by the active controller's clock; -1 if it has not fetched.
- */
+/* Returns the time since the node's last fetch, by the active controller's clock; -1 if it has
+ * not fetched. */
 static int64_t node_silence_ms(const struct pst_quorum *quorum, const struct pst_quorum_node *node)
 {
     size_t leader = find_voter(quorum, quorum->leader);

@@ -86,8 +86,8 @@ static bool alter_cordon(const struct cli *cli, int32_t id, const struct pst_con
     return resource.outcome.code == 0;
 }
 
-/* A broker tells the controllers when it applies the setting.  Returns false if it has not done so in time.
- */
+/* A broker tells the controllers when it applies the setting.  Returns false if it has not done so
+ * in time. */
 static bool await_cordon(const struct cli *cli, int32_t id, bool is_wanted)
 {
     int64_t deadline_us = cli_now_us() + CORDON_WAIT_US;

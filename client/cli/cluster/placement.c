@@ -19,8 +19,8 @@ struct planner {
     uint32_t *in_rack;    /* by rack: replicas of the partition that is being looked at; otherwise zeros */
     uint32_t *counts;     /* by partition: its replicas so far */
     bool *is_settled;     /* by broker: nothing more can move to it in this round */
-    /* For one round of moves: the partitions of broker B are offers[first_offer[B] ... first_offer[B + 1]).
-     */
+    /* For one round of moves: the partitions of broker B are offers[first_offer[B] ... first_offer[B
+     * + 1]). */
     uint32_t *offers;
     size_t *first_offer;
     size_t *cursors; /* by source and target: how far the source's passes have got */

@@ -6,10 +6,11 @@
 
 #include <string.h>
 
-#define WRITE_BYTES      (64u << 10) /* it collects this much output only while more records are ready */
-#define LAST_WAIT_MS     1000        /* then the command says that it waits for its reader */
-#define MARK_INTERVAL_MS 1000 /* or auto.commit.interval.ms if that is less; each mark costs a file a sync   \
-                               */
+#define WRITE_BYTES  (64u << 10) /* it collects this much output only while more records are ready */
+#define LAST_WAIT_MS 1000        /* then the command says that it waits for its reader */
+#define MARK_INTERVAL_MS                                                                                     \
+    1000 /* or auto.commit.interval.ms if that is less; each mark costs a file a sync                        \
+          * \ */
 
 /* An open transaction holds back all later records, so the partition may look shorter than it is.  Only a
  * command that commits gets those records in its next run, so only there does -q hide the message. */

@@ -114,8 +114,8 @@ bool cli_set_acks(void *cli, const char *acks);
  * an error. */
 bool cli_set_pair(struct cli *cli, const char *pair);
 bool cli_load_settings(struct cli *cli, const char *path);
-/* Call before reading standard input.  Returns false after printing an error if the settings have used it up.
- */
+/* Call before reading standard input.  Returns false after printing an error if the settings have used
+ * it up. */
 bool cli_has_input(const struct cli *cli);
 /* Applies a saved profile like a file.  Returns false after printing an error. */
 bool cli_load_profile(struct cli *cli, const char *name);

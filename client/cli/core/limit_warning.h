@@ -1,5 +1,5 @@
-/* Shows on standard error what a disk limit would delete on one broker.  Main thread; cli must be connected.
- */
+/* Shows on standard error what a disk limit would delete on one broker.  Main thread; cli must
+ * be connected. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_LIMIT_WARNING_H
 #define PENSTOCK_CLIENT_CLI_CORE_LIMIT_WARNING_H
 

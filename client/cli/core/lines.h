@@ -25,8 +25,8 @@ struct lines {
     /* The caller may skip any amount of a line.  The first line beyond record_bytes_max then only causes a
      * warning, and that limit is lifted. */
     bool may_skip_text;
-    /* Called before each wait for input; may be NULL.  Returns true to be called again in a few milliseconds.
-     */
+    /* Called before each wait for input; may be NULL.  Returns true to be called again in a
+     * few milliseconds. */
     bool (*before_wait)(void *arg);
     void *arg;
     uint64_t number; /* of the last line, from 1 */

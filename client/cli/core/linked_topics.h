@@ -8,8 +8,8 @@
 
 #define LINKED_TOPICS_PER_REQUEST 500u
 
-/* Takes at most LINKED_TOPICS_PER_REQUEST topics. Returns whether there is a reply, which the caller frees.
- */
+/* Takes at most LINKED_TOPICS_PER_REQUEST topics. Returns whether there is a reply, which the
+ * caller frees. */
 bool ask_for_topic_links(const struct cli *cli, const char *const *topics, size_t count, struct reply *ret);
 /* Returns 0 if the broker does not tell. */
 size_t topics_partition_count(const struct cli *cli, const char *name);

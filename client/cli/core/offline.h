@@ -91,8 +91,7 @@ struct join_request {
 };
 
 /* Installs a file of promote_node or replace_node on this machine.  `source` is its path, or "-".  Returns
- * the exit status.
- */
+ * the exit status. */
 int join_cluster(const struct cli *cli, const char *source, const struct join_request *request);
 
 /* Prepares the directories of a stopped node to found a new quorum. The directories are the arguments after

@@ -21,8 +21,8 @@ struct out_dir {
  * false after printing an error. */
 bool out_dir_open(struct out_dir *dir, const struct cli *cli, const char *path, bool replace);
 void out_dir_close(struct out_dir *dir);
-/* Returns whether the process is root and another user owns the directory.  Its files are then not trusted.
- */
+/* Returns whether the process is root and another user owns the directory.  Its files are then
+ * not trusted. */
 bool out_dir_is_foreign(const struct out_dir *dir);
 /* Returns whether the directory inherits its group from a directory that only this group can read, like
  * the packages' /etc/penstock (mode 2750). */

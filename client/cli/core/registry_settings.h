@@ -1,5 +1,5 @@
-/* Collects the schema registry's settings from -X and -F. The library does not know them. Main thread only.
- */
+/* Collects the schema registry's settings from -X and -F. The library does not know them. Main
+ * thread only. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_REGISTRY_SETTINGS_H
 #define PENSTOCK_CLIENT_CLI_CORE_REGISTRY_SETTINGS_H
 

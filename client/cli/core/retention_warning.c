@@ -94,8 +94,8 @@ static void find_inherited_value(const struct cli *cli, const struct pst_config_
         read_file_retention(cli, ret);
 }
 
-/* Returns the value that a topic's setting has after all of the resource's changes.  It is stored in `ret`.
- */
+/* Returns the value that a topic's setting has after all of the resource's changes.  It is stored
+ * in `ret`. */
 static struct str value_after_changes(const struct setting_loss *loss,
                                       const struct pst_resource_configs *topic, const char *name,
                                       char ret[SETTING_VALUE_BYTES])

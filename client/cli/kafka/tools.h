@@ -26,8 +26,8 @@ bool tool_add_word(const struct cli *cli, struct tool_words *words, const char *
 int tool_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg);
 /* The same for a tool that takes such arguments. */
 int tool_read_with_words(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg);
-/* Runs the verb whose flag was given.  The table of flags begins with one row for each verb, in their order.
- */
+/* Runs the verb whose flag was given.  The table of flags begins with one row for each verb, in
+ * their order. */
 int tool_run_action(struct cli *cli, void *arg);
 /* Connects.  The caller frees the result with pst_result_free.  Returns NULL after printing an error. */
 const struct pst_cluster *tool_describe_cluster(struct cli *cli);

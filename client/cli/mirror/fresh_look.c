@@ -66,8 +66,8 @@ static struct freshness ask_for_freshness(const struct cli *cli, const struct ps
     return found;
 }
 
-/* A round of the groups takes the copies that exist, and limits the offsets by their ends. So it comes last.
- */
+/* A round of the groups takes the copies that exist, and limits the offsets by their ends. So it
+ * comes last. */
 static const char *await_fresh_facts(const struct cli *cli, const struct pst_cluster *cluster,
                                      struct arena *arena)
 {

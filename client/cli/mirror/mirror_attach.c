@@ -11,8 +11,8 @@
 
 typedef struct describe_log_dirs_response_mirror_attachable attach_offer;
 
-/* Iterates, from *cursor = 0, over the offers of the named topics that were promoted and then deleted here.
- */
+/* Iterates, from *cursor = 0, over the offers of the named topics that were promoted and then
+ * deleted here. */
 static const attach_offer *next_missing_topic(const struct cli *cli, const struct mirror_view *view,
                                               int32_t *cursor)
 {

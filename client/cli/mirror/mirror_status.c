@@ -101,8 +101,8 @@ static struct unprotected_replica find_unprotected_replica(const struct status_r
     return NO_UNPROTECTED_REPLICA;
 }
 
-/* If the user may not read a topic's settings, only the leaders of its partitions can tell that it is a copy.
- */
+/* If the user may not read a topic's settings, only the leaders of its partitions can tell that it is
+ * a copy. */
 static void add_topic_to_status(struct status_run *run, const struct topic_stage *topic)
 {
     if (topic->code != 0 && has_leaderless_partition(topic->info)) {

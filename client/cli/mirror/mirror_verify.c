@@ -1,5 +1,5 @@
-/* penstock mirror verify. It reads both clusters as a client, so it relies on nothing that the mirror says.
- */
+/* penstock mirror verify. It reads both clusters as a client, so it relies on nothing that the
+ * mirror says. */
 #include "client/cli/mirror/mirror_command.h"
 
 #include "client/cli/core/json_line.h"
@@ -54,8 +54,8 @@ static void show_verify_progress(struct verification *run, double done)
                       run->partition_count * PROGRESS_PER_PARTITION);
 }
 
-/* A running mirror is always a little behind, so the copy gets some time to reach the source's present end.
- */
+/* A running mirror is always a little behind, so the copy gets some time to reach the source's
+ * present end. */
 static bool await_source_end(struct verification *run, struct partition_check *check, bool is_promoted)
 {
     int64_t deadline_us = is_promoted || run->has_waited_in_vain ? 0 : cli_now_us() + COPY_WAIT_US;

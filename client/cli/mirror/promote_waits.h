@@ -37,8 +37,7 @@ const char *wait_cause_name(enum wait_cause cause);
 bool find_copy_waits(const struct mirror_view *view, const struct mirror_view *before,
                      struct promote_waits *waits);
 /* Adds a wait unless all that the view says of the source's topics, ends and groups was true at `since_us` or
- * later.
- */
+ * later. */
 void find_stale_facts(const struct mirror_view *view, int64_t since_us, struct promote_waits *waits);
 /* Whether a fact that had this age in the response to a request of `asked_us` is from `since_us` or later. */
 bool is_fact_as_new(int64_t asked_us, int64_t age_ms, int64_t since_us);

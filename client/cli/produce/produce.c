@@ -42,9 +42,8 @@ static const char usage[] =
     "standard input).  Lines may end with CR LF.\n"
     "\n"
     "With -J each line is a JSON object as consume -J prints it, with the fields key, payload, headers, ts,\n"
-    "topic and partition.  -t and -p override the last two.  A key or payload that is not a string is sent "
-    "as\n"
-    "its JSON text, and headers may be an object.  Blank lines are skipped.\n"
+    "topic and partition.  -t and -p override the last two.  A key or payload that is not a string is\n"
+    "sent as its JSON text, and headers may be an object.  Blank lines are skipped.\n"
     "\n"
     "With -s, keys or values are JSON as consume -s prints it, and are encoded with a registered schema.\n"
     "The first record that does not match its schema ends the command.  To choose the branch of an Avro\n"
@@ -434,8 +433,8 @@ static bool check_topic_name(const struct produce *produce, const char *topic)
 }
 
 /* Checks each topic once, and says so if the broker is going to create it.  Without this check the first
- * record for a topic that stays missing would wait for max.block.ms.  Returns false after printing an error.
- */
+ * record for a topic that stays missing would wait for max.block.ms.  Returns false after printing
+ * an error. */
 static bool topic_is_there(struct produce *produce, const char *topic)
 {
     const struct pst_topics *found;

@@ -62,8 +62,8 @@ PST_PUBLIC const char *pst_err_text(pst_err_t code);
 /* Returns true if the same call may succeed when it is retried unchanged. */
 PST_PUBLIC bool pst_err_is_retriable(pst_err_t code);
 /* Returns true if a producer or consumer that returned this error has stopped: it was fenced or closed, or
- * one of its settings is wrong.  After any other error the object keeps working, and you can go on using it.
- */
+ * one of its settings is wrong.  After any other error the object keeps working, and you can go on
+ * using it. */
 PST_PUBLIC bool pst_err_is_fatal(pst_err_t code);
 
 /* The errors that brokers return, with Kafka's names and numbers.  pst_err_text describes them. */

@@ -37,8 +37,8 @@ enum pst_acknowledgement {
 /* Returns PST_ERR_INVALID_CONFIG if group.id is not set. */
 PST_PUBLIC pst_err_t pst_share_consumer_new(struct pst_client *client, struct pst_share_consumer **ret,
                                             struct pst_error *error);
-/* Closes a consumer that is still open, which blocks for at most a few seconds, and frees it.  Accepts NULL.
- */
+/* Closes a consumer that is still open, which blocks for at most a few seconds, and frees it.  Accepts
+ * NULL. */
 PST_PUBLIC void pst_share_consumer_free(struct pst_share_consumer *consumer);
 
 /* Joins the group and subscribes to one or more topics, replacing any earlier subscription.  The topics need

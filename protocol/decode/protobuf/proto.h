@@ -35,8 +35,8 @@ enum proto_positions proto_compare_positions(const struct proto_schema *reader,
                                              const struct proto_schema *writer, bool skips_entries);
 
 /* Reads a comma-separated list of .proto files, directories with such files, and descriptor sets. `read_file`
- * reads the sets. Blocks. The schema lives in the arena. Returns NULL, and appends to `reason`, on failure.
- */
+ * reads the sets. Blocks. The schema lives in the arena. Returns NULL, and appends to `reason`,
+ * on failure. */
 const struct proto_schema *proto_load_files(struct str paths, file_read_fn *read_file, struct arena *arena,
                                             struct buf *reason);
 

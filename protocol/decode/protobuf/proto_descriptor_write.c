@@ -1,5 +1,5 @@
-/* Writes a file as a FileDescriptorProto. As in generated code, a field has a json_name only if it sets one.
- */
+/* Writes a file as a FileDescriptorProto. As in generated code, a field has a json_name only if it
+ * sets one. */
 #include "protocol/decode/protobuf/proto_internal.h"
 
 #include "common/hashmap.h"

@@ -55,8 +55,8 @@ static void add_file_at_path(struct proto_builder *builder, const char *path, fi
     free(content);
 }
 
-/* `path` is extended and restored. Hidden entries are skipped, since Kubernetes keeps second copies in them.
- */
+/* `path` is extended and restored. Hidden entries are skipped, since Kubernetes keeps second copies
+ * in them. */
 static void add_proto_directory(struct proto_builder *builder, char path[PATH_MAX], size_t root_length,
                                 unsigned depth)
 {

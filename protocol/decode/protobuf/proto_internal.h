@@ -64,8 +64,8 @@ enum proto_role {
     PROTO_IS_EXTENSION_RANGE,
 };
 
-/* The keyword before a declaration in text. The first three have the numbers of FieldDescriptorProto.Label.
- */
+/* The keyword before a declaration in text. The first three have the numbers
+ * of FieldDescriptorProto.Label. */
 enum proto_modifier {
     PROTO_PLAIN,
     PROTO_OPTIONAL,
@@ -297,8 +297,8 @@ bool proto_unescape(struct str text, struct buf *to);
 void proto_escape(struct str bytes, bool keeps_utf8, struct buf *to);
 /* Sets the option's value and field. Returns false if the literal is no value of that field. */
 bool proto_read_literal(struct proto_option *option, const struct proto_node *field);
-/* protoc writes the exponent of 1e+06 with its plus sign, which Confluent's Java client cannot parse in text.
- */
+/* protoc writes the exponent of 1e+06 with its plus sign, which Confluent's Java client cannot parse
+ * in text. */
 void proto_print_literal(const struct proto_option *option, bool has_plus_sign, struct buf *to);
 void proto_print_string(struct str text, struct buf *to);
 

@@ -524,8 +524,8 @@ static void parse_proto_extend(struct proto_lexer *lexer, struct proto_node *par
 
 /* ---- declarations ---- */
 
-/* "max" is INT32_MAX until the options of the message are known. Each range gets its own copy of the options.
- */
+/* "max" is INT32_MAX until the options of the message are known. Each range gets its own copy of
+ * the options. */
 static void parse_proto_ranges(struct proto_lexer *lexer, struct proto_node *type, enum proto_role role)
 {
     struct proto_node *first = NULL;

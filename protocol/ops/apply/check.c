@@ -23,8 +23,8 @@ static bool is_in_declared_cycle(const struct apply_items *items, struct str top
     return false;
 }
 
-/* A broker validates one new topic at a time, so it cannot see that two of them clash.  `seen` may be NULL.
- */
+/* A broker validates one new topic at a time, so it cannot see that two of them clash.  `seen` may
+ * be NULL. */
 static const char *declared_topic_flaw(const struct apply_items *items, struct str name, struct hashmap *seen)
 {
     char room[TOPIC_NAME_LENGTH_MAX];

@@ -117,8 +117,8 @@ static bool merge_fields(struct file_reader *reader, int into, const yaml_node_t
     return true;
 }
 
-/* Replaces each "<<" with the fields that it names.  An anchor precedes its aliases, so one pass is enough.
- */
+/* Replaces each "<<" with the fields that it names.  An anchor precedes its aliases, so one pass
+ * is enough. */
 static bool expand_merges(struct file_reader *reader)
 {
     yaml_node_t *map;

@@ -237,8 +237,8 @@ static bool list_unstarted_partitions(struct queue_attempt *attempt,
     return true;
 }
 
-/* With a start offset of 0, the broker counts the jobs that retention removes before the first worker comes.
- */
+/* With a start offset of 0, the broker counts the jobs that retention removes before the first
+ * worker comes. */
 static bool pin_group_start(struct queue_attempt *attempt)
 {
     struct queue_client *client = attempt->client;

@@ -13,8 +13,8 @@ struct queue_client {
     struct arena *arena;           /* for responses and results; only the caller clears it */
     int32_t timeout_ms;            /* that a request gives the controller, and for queue_wait_for_retry */
 
-    /* UNKNOWN_TOPIC_OR_PARTITION: there is no such queue. TOPIC_ALREADY_EXISTS: something else has its name.
-     */
+    /* UNKNOWN_TOPIC_OR_PARTITION: there is no such queue. TOPIC_ALREADY_EXISTS: something else has
+     * its name. */
     enum kafka_error error;
     char problem[768];
 };

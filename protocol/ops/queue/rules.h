@@ -1,5 +1,5 @@
-/* A queue's rules. They have the same names in the JSON API and in the file of `penstock apply`. Thread: any.
- */
+/* A queue's rules. They have the same names in the JSON API and in the file of `penstock apply`.
+ * Thread: any. */
 #ifndef PENSTOCK_PROTOCOL_OPS_QUEUE_RULES_H
 #define PENSTOCK_PROTOCOL_OPS_QUEUE_RULES_H
 

@@ -7,8 +7,8 @@
 #include <stdio.h>
 
 /* The metadata is this prefix and decimal numbers with commas between them: the format, the offset, the
- * topic's key, the fields of the pending batch, and a key and an offset for each group or run that is ahead.
- */
+ * topic's key, the fields of the pending batch, and a key and an offset for each group or run that
+ * is ahead. */
 #define PREFIX           "penstock-redrive"
 #define FORMAT           1
 #define FORMAT_WITH_RUNS 2

@@ -24,8 +24,8 @@ struct redrive_target {
 /* The caller frees target->cursor in any case. */
 bool target_open(struct redrive_target *target, struct redrive_client *client, struct str name);
 
-/* Puts target->cursor at the item's original. Returns PST_EOF if that is gone, and otherwise as the cursor.
- */
+/* Puts target->cursor at the item's original. Returns PST_EOF if that is gone, and otherwise as
+ * the cursor. */
 MUST_CHECK enum pst_status target_read_original(struct redrive_target *target,
                                                 const struct redrive_item *item);
 

@@ -1,5 +1,5 @@
-/* Times Penstock's assignor of Streams groups for assign_tasks.py, which describes the input and the output.
- */
+/* Times Penstock's assignor of Streams groups for assign_tasks.py, which describes the input and
+ * the output. */
 #include "common/bug.h"
 #include "tests/harness/c/topologies.h"
 

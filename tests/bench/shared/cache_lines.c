@@ -143,8 +143,8 @@ static void instrument_statement(IRSB *block, const IRStmt *statement)
     } else if (statement->tag == Ist_CAS) {
         add_store_call(block, statement->Ist.CAS.details->addr, statement->Ist.CAS.details->dataLo, NULL);
     } else if (statement->tag == Ist_LLSC && !statement->Ist.LLSC.storedata) {
-        /* A call between a load-linked and its store could make the store fail, so the load stands for both.
-         */
+        /* A call between a load-linked and its store could make the store fail, so the load stands
+         * for both. */
         add_call(block, statement->Ist.LLSC.addr, Ity_I8, True, NULL);
     }
 }

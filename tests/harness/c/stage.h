@@ -37,13 +37,13 @@ void stage_needs_own(const struct stage *stage);
 /* Restarts the daemon after a stop or kill. Clients keep using the proxy's address. */
 void stage_restart(struct stage *stage);
 
-/* For a proxy's hook: decodes the request or response into `message`, applies `change`, and encodes it again.
- */
+/* For a proxy's hook: decodes the request or response into `message`, applies `change`, and encodes
+ * it again. */
 void rewrite_frame(struct proxy_frame *frame, const struct message_schema *schema, void *message,
                    void (*change)(void *message, struct arena *arena, void *arg), void *arg);
 
-/* The events of all clients from client_open since the last stage_reset, by type, with the last one's fields.
- */
+/* The events of all clients from client_open since the last stage_reset, by type, with the last
+ * one's fields. */
 struct stage_event {
     _Atomic unsigned count;
     _Atomic pst_err_t code;

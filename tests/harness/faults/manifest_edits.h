@@ -11,8 +11,8 @@
  *   object EARLIER TOPIC_ID  keeps only the first object
  *   nothing EARLIER TOPIC_ID drops the copy, as before the first backup has finished
  *   unreadable EARLIER TOPIC_ID  also drops the end, as for a log that the broker has never read
- *   batch EARLIER TOPIC_ID   drops the last batch, which has one record; the round is still from one moment
- */
+ *   batch EARLIER TOPIC_ID   drops the last batch, which has one record; the round is still from
+ * one moment */
 enum pst_status edit_manifest(struct store *store, char **fields, struct store_error *error);
 
 #endif

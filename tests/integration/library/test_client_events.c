@@ -188,8 +188,8 @@ static void a_throttle_time_holds_back_the_next_request(void **state)
     assert_int_equal(seen[PST_EVENT_REQUEST], 0);
 }
 
-/* The first record exceeds the quota by more than request.timeout.ms, while the second is in flight or waits.
- */
+/* The first record exceeds the quota by more than request.timeout.ms, while the second is in flight
+ * or waits. */
 static void a_quota_causes_no_timeout_and_no_duplicate(void **state)
 {
     struct stage *stage = *state;

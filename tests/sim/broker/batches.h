@@ -1,5 +1,5 @@
-/* Produces and fetches records whose bytes follow from a few numbers. All results are in the client's arena.
- */
+/* Produces and fetches records whose bytes follow from a few numbers. All results are in the
+ * client's arena. */
 #ifndef PENSTOCK_TESTS_SIM_BROKER_BATCHES_H
 #define PENSTOCK_TESTS_SIM_BROKER_BATCHES_H
 

@@ -1,5 +1,5 @@
-/* The senders, the workers and the operator of one queue. Workers lock jobs by receipt, as HTTP workers do.
- */
+/* The senders, the workers and the operator of one queue. Workers lock jobs by receipt, as HTTP
+ * workers do. */
 #ifndef PENSTOCK_TESTS_SIM_BROKER_QUEUE_CLIENTS_H
 #define PENSTOCK_TESTS_SIM_BROKER_QUEUE_CLIENTS_H
 

@@ -6,8 +6,8 @@
 
 #define HISTORY_STEPS 200
 
-/* Each actor is a thread, which does one step at a time. ACTOR_MACHINE is the one that hands out the steps.
- */
+/* Each actor is a thread, which does one step at a time. ACTOR_MACHINE is the one that hands out
+ * the steps. */
 enum actor {
     ACTOR_PRODUCER,
     ACTOR_APPLICATION = 2,

@@ -65,8 +65,8 @@ char *node_take_events(void);
 /* `partitions` has each partition's replicas, as in "12 21". They are in sync, and the first leads. */
 void node_add_topic(const char *topic, const char *partitions);
 void node_delete_topic(const char *topic); /* if node.disk.env has a trash, the folders go there */
-/* The first of `isr` leads, or no broker if it is empty. A new leader gets a new epoch. May add a partition.
- */
+/* The first of `isr` leads, or no broker if it is empty. A new leader gets a new epoch. May add
+ * a partition. */
 void node_assign(const char *topic, int32_t index, const char *replicas, const char *isr);
 /* These accept extra settings too. A NULL value removes the setting. */
 void node_set_topic(const char *topic, const char *name, const char *value);
@@ -78,8 +78,8 @@ void node_set_feature(const char *name, int16_t level);
 void node_set_acl(uint8_t id, const struct acl *acl);
 void node_unsubscribe_all(void); /* so that the test can free and restart a part */
 struct uuid node_topic_id(const char *topic);
-/* Ends the broker's request to create a topic, without creating it. Returns the name, or "" if there is none.
- */
+/* Ends the broker's request to create a topic, without creating it. Returns the name, or "" if there
+ * is none. */
 const char *node_end_topic_creation(void);
 
 /* ---- replicas ---- */

@@ -655,8 +655,8 @@ static void run_read(void)
     say(script_read(&offsets));
 }
 
-/* Says where a consumer finds the batch with this offset, or so many `bytes` of the batches `below` another.
- */
+/* Says where a consumer finds the batch with this offset, or so many `bytes` of the batches
+ * `below` another. */
 static void run_find(void)
 {
     struct log_slice slice;

@@ -1,5 +1,5 @@
-/* The arguments of the commands in log_scripts/. Results are in node.arena, and no injected fault hits them.
- */
+/* The arguments of the commands in log_scripts/. Results are in node.arena, and no injected fault
+ * hits them. */
 #ifndef PENSTOCK_TESTS_SIM_NODE_SCRIPT_WORDS_H
 #define PENSTOCK_TESTS_SIM_NODE_SCRIPT_WORDS_H
 

@@ -30,8 +30,8 @@ REDIRECTED(closedir);
 
 struct traced_disk traced_disk;
 
-/* Leaves out the temporary directory, the random parts of folders' names, and the leading zeros of offsets.
- */
+/* Leaves out the temporary directory, the random parts of folders' names, and the leading zeros
+ * of offsets. */
 static const char *short_name(const char *path, char to[NAME_BYTES])
 {
     static const char *const folders[] = {"obsolete", "uncertain", "committed", "delete"};

@@ -70,8 +70,8 @@ static const void *incremental_body(struct arena *arena, const struct metadata_i
     return body;
 }
 
-/* Edits the client's request, which has the same resources in the same order. Returns NULL if out of memory.
- */
+/* Edits the client's request, which has the same resources in the same order. Returns NULL if out
+ * of memory. */
 static const void *replacing_body(struct arena *arena, struct alter_configs_request *body,
                                   const struct metadata_altered_resource *resources, size_t count)
 {

@@ -150,8 +150,8 @@ static int8_t own_source(const struct config_row *row)
     return row->resource == METADATA_RESOURCE_GROUP ? SOURCE_GROUP : SOURCE_CLIENT_METRICS;
 }
 
-/* If a setting has no broker option, Kafka lists its default as a synonym for a group, but not for a topic.
- */
+/* If a setting has no broker option, Kafka lists its default as a synonym for a group, but not for
+ * a topic. */
 static bool lists_own_default(const struct config_row *row)
 {
     return (row->storage == STORAGE_EXTRA && !row->is_in_kafka) ||

@@ -28,8 +28,8 @@ enum kafka_error derived_growth_error(const char *fault)
     return fault == growth_of_copy ? KAFKA_POLICY_VIOLATION : KAFKA_INVALID_PARTITIONS;
 }
 
-/* A source partition that moves to an added partition goes on at the position that its former one has noted.
- */
+/* A source partition that moves to an added partition goes on at the position that its former one
+ * has noted. */
 static bool lacks_stop_positions(const struct metadata_image *image, const struct metadata_topic *topic)
 {
     struct copy_pair pair;

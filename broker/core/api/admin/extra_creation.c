@@ -184,8 +184,8 @@ static bool lacks_delivery_link(const struct metadata_image *image, const struct
            extra_config_stored(image, EXTRA_TOPIC_DELIVER_TO, topic->resource.name).length == 0;
 }
 
-/* In a cluster, another client may have created the same topic a moment ago, so that its link is on its way.
- */
+/* In a cluster, another client may have created the same topic a moment ago, so that its link is on
+ * its way. */
 static bool have_links_arrived(struct image_wait *wait, const struct metadata_image *image)
 {
     struct extra_creation *creation = CONTAINER_OF(wait, struct extra_creation, links);

@@ -44,7 +44,7 @@ static void end_extra_store(struct metadata_op *op)
 
 #define WRITES_PER_SETTING                                                                                   \
     ((size_t)EXTRA_NOTE_COUNT + 3) /* with its value, and two notes of copy_notes.h                          \
-                                    */
+                                    * \ */
 
 struct extra_writes {
     struct metadata_config *at;

@@ -84,8 +84,8 @@ static bool is_named_partition(struct replica_query *query, const struct metadat
 
 /* ---- forwarding ---- */
 
-/* The response for all partitions leaves out those that have a leader by now. Without memory they stay out.
- */
+/* The response for all partitions leaves out those that have a leader by now. Without memory they
+ * stay out. */
 static void add_elected_partitions(const struct forced_election *election,
                                    struct elect_leaders_response_replica_election_result *listed)
 {

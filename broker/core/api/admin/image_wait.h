@@ -11,8 +11,8 @@
 /* It lives in the call's arena. The callbacks run on the caller's thread or on a user worker. */
 struct image_wait {
     bool (*is_met)(struct image_wait *wait, const struct metadata_image *image);
-    /* Runs once, when the condition is met, after IMAGE_WAIT_MS, or when the broker stops. It ends the call.
-     */
+    /* Runs once, when the condition is met, after IMAGE_WAIT_MS, or when the broker stops. It ends
+     * the call. */
     void (*end)(struct image_wait *wait, const struct metadata_image *image);
 
     /* private */

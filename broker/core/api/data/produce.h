@@ -15,8 +15,8 @@ typedef struct produce_response_partition_produce_response partition_produce_res
 /* A Produce request and its response, which may still be incomplete after the request has been processed. */
 struct produce {
     struct call *call;
-    /* the next request of the burst; or the next delayed request, which starts after the appends of this one
-     */
+    /* the next request of the burst; or the next delayed request, which starts after the appends of
+     * this one */
     struct produce *next;
     struct produce_response response;
     /* pending acks, plus 1 while the request is being processed; the thread that reaches 0 responds */
@@ -56,8 +56,8 @@ void produce_take_outcome(struct produce *produce, struct partition *partition,
 void produce_end_all(struct produce *first);
 void produce_set_error(partition_produce_response *response, enum kafka_error error);
 /* Appends delayed batches in order and fills their responses, until the budget is used up. May
- * block: any thread but a loop, with exclusive use of the call. `end` is the first batch to leave, or NULL.
- */
+ * block: any thread but a loop, with exclusive use of the call. `end` is the first batch to leave,
+ * or NULL. */
 void produce_append_delayed(struct produce *produce, const struct produce_delayed *end);
 /* Starts the request's next outstanding step, or responds if there is none. Any thread; the caller must
  * not touch the call afterwards. */

@@ -15,8 +15,8 @@
 
 #include "msg/produce.h"
 
-/* A filtered topic cannot store a higher position (copy_position.c), and sums of offsets must not overflow.
- */
+/* A filtered topic cannot store a higher position (copy_position.c), and sums of offsets must
+ * not overflow. */
 #define INSTALLED_OFFSET_MAX ((INT64_C(1) << 46) - 1)
 /* Each batch may begin a segment, and the log closes files and waits for seals only between two appends. */
 #define BATCHES_PER_APPEND   16

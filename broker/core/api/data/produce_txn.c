@@ -128,8 +128,8 @@ static void unref_delayed_partitions(struct produce_delayed *first)
     }
 }
 
-/* Sets the errors of the rejected batches and puts the others in front of the delayed ones, in their order.
- */
+/* Sets the errors of the rejected batches and puts the others in front of the delayed ones, in
+ * their order. */
 static void take_verified(struct produce *produce, const struct txn_partitions_wanted *wanted,
                           enum kafka_error error)
 {

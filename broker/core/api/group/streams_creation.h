@@ -12,8 +12,8 @@
 #define STREAMS_CREATION_VERSION 7 /* of CreateTopics */
 
 /* Starts an attempt, unless this user's last attempt at these topics is still running or has just ended.
- * Returns why the topics are not created, as a sentence in the call's arena, or NULL if nothing has failed.
- */
+ * Returns why the topics are not created, as a sentence in the call's arena, or NULL if nothing
+ * has failed. */
 const char *streams_create_topics(struct call *call, const struct create_topics_request *topics);
 
 #endif

@@ -87,8 +87,8 @@ static struct unready_heartbeat *copy_unready_heartbeat(struct call *call,
     return copy;
 }
 
-/* A member with a stale topology has not asked for the group's topics, so they are not created in its name.
- */
+/* A member with a stale topology has not asked for the group's topics, so they are not created in
+ * its name. */
 static void on_streams_heartbeat_result(struct call *call, const void *shard_response)
 {
     const struct streams_heartbeat_result *result = shard_response;

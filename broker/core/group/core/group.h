@@ -59,8 +59,8 @@ struct group_protocol {
      * group has state for, in any order. They need not exist. */
     void (*list_assigned)(const struct group *group, const struct metadata_image *image, struct arena *arena,
                           struct buf *to);
-    /* Fills the group's DescribeGroups entry, allocating in the arena. NULL: the group is reported as dead.
-     */
+    /* Fills the group's DescribeGroups entry, allocating in the arena. NULL: the group is reported
+     * as dead. */
     void (*describe)(const struct group *group, struct arena *arena,
                      struct describe_groups_response_described_group *ret);
 

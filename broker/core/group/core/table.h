@@ -18,8 +18,8 @@ struct group_table {
     int64_t commits;                               /* commits so far; the `order` of the next one */
     struct shard_timer expiry;                     /* of committed offsets */
     bool knows_topics;                             /* the first metadata image has arrived */
-    /* A bit for each hash of a group id that was created since unused_settings last looked and cleared them.
-     */
+    /* A bit for each hash of a group id that was created since unused_settings last looked and
+     * cleared them. */
     uint8_t recent_ids[256];
 };
 

@@ -11,8 +11,8 @@
 
 /* ---- the group epoch ---- */
 
-/* Returns how many subscribed topics exist, some of them more than once, and lists them unless `to` is NULL.
- */
+/* Returns how many subscribed topics exist, some of them more than once, and lists them unless `to`
+ * is NULL. */
 static size_t list_share_subscriptions(const struct metadata_image *image, const struct share_group *share,
                                        const struct metadata_topic **to)
 {

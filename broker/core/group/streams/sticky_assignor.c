@@ -304,8 +304,8 @@ static void keep_tasks_with_their_state(struct sticky_plan *plan)
 /* ---- placing the rest ---- */
 
 /* Among equals, active tasks go round in a fixed order, which spreads each subtopology evenly. Standbys go
- * round in changing orders, so that a member's standbys are on many members, whose quotas allow a takeover.
- */
+ * round in changing orders, so that a member's standbys are on many members, whose quotas allow
+ * a takeover. */
 static uint32_t break_load_tie(const struct sticky_plan *plan, ptrdiff_t index, uint32_t load, size_t count)
 {
     return ((uint32_t)index + (plan->places_standbys ? load : 0)) % (uint32_t)count % (1u << TIE_BITS);

@@ -2,8 +2,8 @@
 #include "broker/core/group/streams/sticky_assignor.h"
 #include "broker/core/group/streams/streams_internal.h"
 
-/* Returns true if the tags have changed. They are kept in the form that Kafka writes to the group's record.
- */
+/* Returns true if the tags have changed. They are kept in the form that Kafka writes to the
+ * group's record. */
 static bool update_required_tags(struct shard *shard, struct streams_group *streams)
 {
     struct str own =

@@ -1,6 +1,6 @@
 /* The offsets that a member reports for the tasks whose state it has on its disk. Each is the sum over the
- * task's changelogs. They are hints for the assignor, and are not written to the log. Thread: the owner only.
- */
+ * task's changelogs. They are hints for the assignor, and are not written to the log. Thread: the
+ * owner only. */
 #ifndef PENSTOCK_BROKER_CORE_GROUP_STREAMS_TASK_OFFSETS_H
 #define PENSTOCK_BROKER_CORE_GROUP_STREAMS_TASK_OFFSETS_H
 

@@ -5,8 +5,8 @@
  *            ranges, zeros up to the end of a block
  *     range: ticket (16), position (4), length (4), the segment's bytes
  *
- * A round's length covers its header and its ranges. Threads: any; the functions only touch their arguments.
- */
+ * A round's length covers its header and its ranges. Threads: any; the functions only touch
+ * their arguments. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_JOURNAL_FORMAT_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_JOURNAL_FORMAT_H
 

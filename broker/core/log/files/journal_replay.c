@@ -326,8 +326,8 @@ struct replay_target {
     int64_t now_ms;
 };
 
-/* If the sync of the whole file system fails, the error may be another file's. Each segment then finds out.
- */
+/* If the sync of the whole file system fails, the error may be another file's. Each segment then
+ * finds out. */
 static enum pst_status restore_segments(const struct found_journal *found, const struct replay_target *target,
                                         struct journal_findings *findings)
 {

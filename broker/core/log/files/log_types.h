@@ -80,8 +80,8 @@ void segment_ref(struct segment *segment);
 void segment_unref(struct segment *segment);
 
 /* Call this before you read `length` bytes of an open segment, so that clients do not get unverified what the
- * read loads from the disk (intact_ranges.h). Returns how many of the bytes need no verification. Any thread.
- */
+ * read loads from the disk (intact_ranges.h). Returns how many of the bytes need no verification.
+ * Any thread. */
 int64_t segment_note_read(const struct segment *segment, int64_t position, int64_t length);
 /* The same for bytes that the caller has found not to be cached. */
 void segment_note_cold(const struct segment *segment, int64_t position);

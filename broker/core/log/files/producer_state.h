@@ -63,8 +63,8 @@ void producer_state_reset(struct producer_state *state);
 enum log_txn_state producer_state_txn(const struct producer_state *state, int64_t producer_id, int16_t epoch);
 /* Returns a value that grows with each marker of the producer; 1 if it has none or is unknown. */
 uint32_t producer_state_guard(const struct producer_state *state, int64_t producer_id);
-/* Takes over the guards and doubts of the same log before it was opened again. A snapshot does not hold them.
- */
+/* Takes over the guards and doubts of the same log before it was opened again. A snapshot does not
+ * hold them. */
 void producer_state_inherit_guards(struct producer_state *state, const struct producer_state *before);
 /* Checks a data batch that has a producer id; the offsets in `batch` are ignored. Only APPEND_FROM_CLIENT
  * batches have their sequences checked, and need txn_verified to open a transaction, which from
@@ -86,8 +86,8 @@ MUST_CHECK enum pst_status producer_state_update(struct producer_state *state,
 /* Whether a state that was just decoded may lack batches before its producers' newest. That is so if Kafka
  * or an older release wrote the snapshot. */
 bool producer_state_lacks_earlier(const struct producer_state *state);
-/* Adds a batch of the log if it is one of the last five of a known producer. Batches may come in any order.
- */
+/* Adds a batch of the log if it is one of the last five of a known producer. Batches may come in
+ * any order. */
 void producer_state_add_earlier(struct producer_state *state, const struct record_batch_info *batch);
 
 /* The same check and update for transaction markers. */

@@ -198,8 +198,8 @@ struct indexed_batch {
     int64_t position; /* 0: there is no such batch */
     int64_t last_offset;
 };
-/* Like segment_find. Also returns the next entry, if the offset lies between the two and the index is whole.
- */
+/* Like segment_find. Also returns the next entry, if the offset lies between the two and the index
+ * is whole. */
 int64_t segment_find_with_next(const struct segment *segment, int64_t offset, struct indexed_batch *ret_next);
 /* Returns the largest indexed position in (from, limit], or -1. */
 int64_t segment_find_boundary(const struct segment *segment, int64_t from, int64_t limit);

@@ -63,8 +63,8 @@ MUST_CHECK enum pst_status txn_index_copy(const struct txn_index *from, int64_t 
                                           struct txn_index **ret);
 
 /* Creates the file, and allocates disk space for `count` more entries if the file system can. A marker cannot
- * be taken back, so this comes before it is written. Fails with PST_NOSPACE, or if the file cannot be opened.
- */
+ * be taken back, so this comes before it is written. Fails with PST_NOSPACE, or if the file cannot
+ * be opened. */
 MUST_CHECK enum pst_status txn_index_reserve(struct txn_index *index, unsigned count);
 /* Returns PST_INVALID if the transaction does not come after the last entry. After PST_IO or PST_NOSPACE
  * nothing was added. */

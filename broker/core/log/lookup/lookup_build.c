@@ -111,8 +111,8 @@ static enum pst_status fill_run(const struct indexed_segment *indexed, struct st
     return status;
 }
 
-/* A move waits only for jobs, so each change of a file counts as one. Returns false if the state forbids it.
- */
+/* A move waits only for jobs, so each change of a file counts as one. Returns false if the state
+ * forbids it. */
 static bool begin_key_index_change(struct log *log)
 {
     log_job_started(log);

@@ -1,5 +1,5 @@
-/* One pass of the disk limit over a directory: makes a plan, carries it out, and reports. Runs on a syncer.
- */
+/* One pass of the disk limit over a directory: makes a plan, carries it out, and reports. Runs on
+ * a syncer. */
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"

@@ -46,8 +46,8 @@ static void add_limit_choice(struct limit_plan *plan, struct manager_log *entry)
     plan->spared_bytes += choice->spared_bytes;
 }
 
-/* Retention runs only every few minutes. What it is about to delete must not cost another topic its records.
- */
+/* Retention runs only every few minutes. What it is about to delete must not cost another topic
+ * its records. */
 static int64_t rank_next_segment(const struct limit_choice *choice)
 {
     const struct limit_segment *next = &choice->next;

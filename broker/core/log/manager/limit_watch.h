@@ -17,8 +17,8 @@ bool log_manager_limit_awaits_store(const struct log_manager *manager);
 /* Returns true, and writes what holds the space, if the directory has been unable to meet its limit for some
  * seconds. */
 bool log_manager_limit_is_exceeded(struct log_manager *manager, unsigned dir, char to[LIMIT_TEXT_BYTES]);
-/* Whether the directory stays within its limit if it gets this log, and those that are already moving there.
- */
+/* Whether the directory stays within its limit if it gets this log, and those that are already
+ * moving there. */
 bool log_manager_limit_has_room(struct log_manager *manager, unsigned dir, const struct log *log);
 
 #endif

@@ -942,8 +942,8 @@ static struct load_job *create_unless_hanging(struct log_manager *manager, struc
         job->identity.topic = str_of(creation->topic);
     completion_init(&creation->finished);
     workers_submit(manager->env.syncers, &creation->job);
-    /* The caller must not poll, because the disk watch takes a thread that runs for one that does not hang.
-     */
+    /* The caller must not poll, because the disk watch takes a thread that runs for one that does
+     * not hang. */
     while (!completion_wait_for(&creation->finished, 0)) {
         if (should_leave_dir(manager, dir) && abandon_creation(creation))
             return NULL;

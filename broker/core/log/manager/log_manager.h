@@ -186,8 +186,8 @@ bool log_manager_deletion_would_hang(const struct log_manager *manager, const st
  * and before it creates a log of such a name, so a deletion need not wait for it. Blocks. */
 void log_manager_forget_deleted(struct log_manager *manager);
 /* Call this before the metadata records a new topic. After a crash, its partitions would otherwise count as
- * lost logs that had reached the offsets of a deleted topic of that name. Blocks if there was such a topic.
- */
+ * lost logs that had reached the offsets of a deleted topic of that name. Blocks if there was such
+ * a topic. */
 void log_manager_prepare_topic(struct log_manager *manager, struct str topic);
 
 /* Notes whether the directory is stalled, or its disk has completed nothing for a few seconds, which is known

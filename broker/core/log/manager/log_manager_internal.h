@@ -122,8 +122,8 @@ struct manager_dir {
     struct offset_checkpoint *start_offsets;
     struct offset_checkpoint *cleaned_offsets;
     struct offset_checkpoint *high_watermarks;
-    /* Serializes the writes of its checkpoints. Taken before any other lock, and in the directories' order.
-     */
+    /* Serializes the writes of its checkpoints. Taken before any other lock, and in the
+     * directories' order. */
     pthread_mutex_t checkpoint_lock;
     struct written_checkpoint written[CHECKPOINT_KIND_COUNT]; /* checkpoint_lock */
     /* The checkpoints may list any log that has left the directory while these two counts differ. */
@@ -226,8 +226,8 @@ struct log_manager {
     /* The names of the folders whose deletion this start has finished. A new topic of the same name has
      * waited for that, so it has not lost a folder. May be NULL; only for the thread that opens logs. */
     struct hashmap *late_deletions;
-    /* "topic-N" -> its topic's tag, for checkpointed logs without other replicas that failed to open; mutex
-     */
+    /* "topic-N" -> its topic's tag, for checkpointed logs without other replicas that failed to
+     * open; mutex */
     struct hashmap *unopened;
     _Atomic unsigned table_version; /* changes when a log is added, hidden or removed */
     struct busy_logs busy_logs;
@@ -259,8 +259,8 @@ MUST_CHECK enum pst_status log_manager_open_dirs(struct log_manager *manager, ch
 /* Call this before the first log is opened. It removes the clean-shutdown files, which only
  * log_manager_shut_down writes again. */
 void log_manager_begin(struct log_manager *manager);
-/* Writes the lists of losses whose files are missing or out of date, as after a write to a full disk. Blocks.
- */
+/* Writes the lists of losses whose files are missing or out of date, as after a write to a full
+ * disk. Blocks. */
 void log_manager_save_losses(const struct log_manager *manager);
 
 /* Formats "topic-0". */

@@ -32,8 +32,8 @@ struct log_capture {
 
 #define LOG_NO_CUT 0
 
-/* A cut is one moment for all logs of a single node. It lasts until the next one begins. Neither call blocks.
- */
+/* A cut is one moment for all logs of a single node. It lasts until the next one begins. Neither
+ * call blocks. */
 uint64_t log_begin_cut(void);
 int64_t log_end_at_cut(struct log *log, uint64_t cut); /* the high watermark for LOG_NO_CUT */
 

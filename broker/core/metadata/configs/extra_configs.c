@@ -120,8 +120,8 @@ bool extra_config_next(const struct metadata_image *image, unsigned *cursor, str
     return false;
 }
 
-/* Returns the index of the first setting from `from` on whose name may end like a wanted one, or the count.
- */
+/* Returns the index of the first setting from `from` on whose name may end like a wanted one, or
+ * the count. */
 static unsigned find_wanted_ending(const struct metadata_configs *all,
                                    bool (*is_wanted)(enum extra_config which), unsigned from)
 {

@@ -2,8 +2,8 @@
 
 #include "broker/core/metadata/configs/topic_links.h"
 
-/* Adds a changed topic to `names`. Returns false if the topic has a link of its own, or if memory runs out.
- */
+/* Adds a changed topic to `names`. Returns false if the topic has a link of its own, or if memory
+ * runs out. */
 static bool add_topic_without_link(const struct metadata_image *image, struct hashmap *names, struct str name)
 {
     return str_is_null(extra_config_stored(image, EXTRA_TOPIC_DELIVER_TO, name)) &&

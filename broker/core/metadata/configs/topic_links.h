@@ -75,8 +75,8 @@ struct link_description {
     struct extra_user room;
 };
 
-/* Lists both ends of all links, in the arena. The names point into the image. Returns false if out of memory.
- */
+/* Lists both ends of all links, in the arena. The names point into the image. Returns false if out
+ * of memory. */
 MUST_CHECK bool link_ends_read(const struct metadata_image *image, struct arena *arena,
                                struct link_ends *ret);
 /* Returns the part of `all` that belongs to one topic. */

@@ -284,8 +284,8 @@ static struct disks_state probe_disks(struct disk_watch *watch)
         bool is_stalled = false;
 
         if (threshold_ms > 0) {
-            /* A cluster must move its leaderships at once, and a late control thread may hang on this disk.
-             */
+            /* A cluster must move its leaderships at once, and a late control thread may hang on
+             * this disk. */
             probe->is_urgent = in_cluster(watch->settings.api->peers) || watch->control_silent_ms > 0;
             disk_probe_tick(probe, watch->is_stopping ? NULL : watch->probers, WATCH_TICK_MS);
             is_stalled = disk_probe_is_stalled(probe, threshold_ms);

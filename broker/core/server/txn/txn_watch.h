@@ -1,6 +1,6 @@
 /* Aborts the transactions that are open in a partition although their coordinator has forgotten them, and
- * sets partition.has_hanging_txn for those that it cannot end. broker/core/txn/README.md explains the rules.
- */
+ * sets partition.has_hanging_txn for those that it cannot end. broker/core/txn/README.md explains
+ * the rules. */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_TXN_TXN_WATCH_H
 #define PENSTOCK_BROKER_CORE_SERVER_TXN_TXN_WATCH_H
 
@@ -24,8 +24,8 @@ struct txn_watch {
         full_pass_ms; /* the monotonic time of the next pass that includes transactions that are merely old */
 };
 
-/* Puts all open transactions in doubt. Call it before a coordinator can write a marker. Fails with PST_NOMEM.
- */
+/* Puts all open transactions in doubt. Call it before a coordinator can write a marker. Fails
+ * with PST_NOMEM. */
 MUST_CHECK enum pst_status txn_watch_doubt_all(struct partition_table *partition_table);
 /* The coordinators must run from the start to the stop. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status txn_watch_start(struct txn_watch *watch, const struct api_env *api);

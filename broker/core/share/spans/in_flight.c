@@ -198,8 +198,8 @@ struct span *in_flight_find(struct in_flight *flight, int64_t offset)
     return span_tree_find(&flight->spans, offset);
 }
 
-/* Returns a span that begins at `first` and ends at `last` or earlier. If memory runs out, it may be larger.
- */
+/* Returns a span that begins at `first` and ends at `last` or earlier. If memory runs out, it may
+ * be larger. */
 static struct span *cut_span(struct in_flight *flight, int64_t first, int64_t last)
 {
     struct span *span = in_flight_find(flight, first);

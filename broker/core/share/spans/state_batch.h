@@ -1,5 +1,5 @@
-/* The stored state of a share partition's records: ranges of offsets, as in Kafka's StateBatch. Thread: any.
- */
+/* The stored state of a share partition's records: ranges of offsets, as in Kafka's StateBatch.
+ * Thread: any. */
 #ifndef PENSTOCK_BROKER_CORE_SHARE_SPANS_STATE_BATCH_H
 #define PENSTOCK_BROKER_CORE_SHARE_SPANS_STATE_BATCH_H
 

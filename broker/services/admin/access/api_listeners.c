@@ -54,8 +54,8 @@ static void put_listener(struct buf *to, const char *name, bool needs_login, boo
 }
 
 /* A broker without a controller knows the protocol of the controllers' listener, but neither the
- * address that they bind nor their other settings. Only PLAINTEXT proves that the listener asks for no login.
- */
+ * address that they bind nor their other settings. Only PLAINTEXT proves that the listener asks for
+ * no login. */
 static void put_open_listener_of_controllers(const struct broker_options *options, struct buf *to)
 {
     struct listener_addresses all;

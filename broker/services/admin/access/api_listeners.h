@@ -8,8 +8,8 @@ struct http_call;
 /* Returns a bit for each entry of `listeners` that asks for no login. Call it at the start, because a reload
  * replaces the listeners' settings while the workers run. Only a restart can change the result. */
 unsigned find_anonymous_listeners(const struct broker_options *options);
-/* Writes "listeners" and "http_is_open" into an open JSON object. The user must have DESCRIBE on the cluster.
- */
+/* Writes "listeners" and "http_is_open" into an open JSON object. The user must have DESCRIBE on
+ * the cluster. */
 void api_put_listeners(struct http_call *call);
 
 #endif

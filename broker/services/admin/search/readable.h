@@ -1,7 +1,7 @@
 /* What consumers can read of a partition: according to the local replica, or else to its leader.
  *
- * The caller has checked the permissions of `user`, for whom leaders are asked. Thread: any that may block.
- */
+ * The caller has checked the permissions of `user`, for whom leaders are asked. Thread: any that
+ * may block. */
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_READABLE_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_SEARCH_READABLE_H
 

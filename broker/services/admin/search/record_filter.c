@@ -101,8 +101,8 @@ static bool contains_bytes(struct str bytes, struct str wanted)
     return false;
 }
 
-/* The tests below return PST_OK for a match, PST_NOT_FOUND for none, and anything else if they cannot tell.
- */
+/* The tests below return PST_OK for a match, PST_NOT_FOUND for none, and anything else if they
+ * cannot tell. */
 
 static enum pst_status find_in_bytes(struct record_filter *filter, struct str bytes, struct str wanted,
                                      struct regex *regex)

@@ -12,8 +12,8 @@ struct api_env;
 struct metadata_image;
 
 /* Returns whether one of these brokers would delete or expose records that another protects. Returns false if
- * that cannot be found out. Each broker must describe every topic, so the result false is kept for a while.
- */
+ * that cannot be found out. Each broker must describe every topic, so the result false is kept for
+ * a while. */
 bool do_settings_differ(const struct api_env *api, const struct metadata_image *image, const int32_t *brokers,
                         size_t count);
 

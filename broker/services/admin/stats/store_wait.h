@@ -8,8 +8,8 @@
 
 #define STORE_WAIT_US 5000000 /* suitable for a whole request */
 
-/* Sleeps until the next attempt, and takes that time from *left_us. Returns false if the caller must give up.
- */
+/* Sleeps until the next attempt, and takes that time from *left_us. Returns false if the caller must
+ * give up. */
 bool store_wait(int64_t *left_us);
 
 #endif

@@ -35,8 +35,8 @@ static bool borrow_latest_schema(const struct schema_call *call, struct candidat
     return true;
 }
 
-/* Only Java's serializer sends the entries of maps as text. With normalize.schemas, it does not count them.
- */
+/* Only Java's serializer sends the entries of maps as text. With normalize.schemas, it does not
+ * count them. */
 static bool skips_map_entries(const struct schema_call *call, const struct candidate *candidate)
 {
     struct str text = candidate->sent.text;

@@ -45,8 +45,8 @@ static bool subject_has_needed_version(struct schema_call *call, int32_t id)
     return false;
 }
 
-/* A user without access to the subject gets a version that it needs, and the same refusal in all other cases.
- */
+/* A user without access to the subject gets a version that it needs, and the same refusal in all
+ * other cases. */
 static bool run_if_permitted(struct schema_call *call, const struct schema_operation *operation)
 {
     int32_t number, id;

@@ -2,8 +2,8 @@
  *
  * On a broker with a store, every partition has a struct remote_log, which lives as long as the partition.
  * The lookups see only the objects that count, which are those that fit the log's history. Two of them may
- * overlap. Threads: any that holds a reference to the partition. No function waits for the store or a disk.
- */
+ * overlap. Threads: any that holds a reference to the partition. No function waits for the store or
+ * a disk. */
 #ifndef PENSTOCK_BROKER_SERVICES_TIER_REMOTE_CATALOG_H
 #define PENSTOCK_BROKER_SERVICES_TIER_REMOTE_CATALOG_H
 

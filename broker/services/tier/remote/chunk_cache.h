@@ -20,8 +20,8 @@ struct broker_options;
 MUST_CHECK enum pst_status chunk_cache_new(const struct broker_options *options, const struct file_ops *files,
                                            struct store *store, const char *default_dir,
                                            struct chunk_cache **ret);
-/* Runs under the cache's lock when a download for this partition has ended, but not after chunk_cache_stop.
- */
+/* Runs under the cache's lock when a download for this partition has ended, but not
+ * after chunk_cache_stop. */
 typedef void (*chunk_waker)(void *context, const struct uuid *topic_id, int32_t partition);
 void chunk_cache_set_waker(struct chunk_cache *cache, chunk_waker wake, void *context);
 /* Lets old parts go, such as those of deleted topics. Call it from time to time. */

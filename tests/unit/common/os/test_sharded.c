@@ -1,5 +1,5 @@
-/* The sharded counter and lock, with loops that have a shard to themselves and loops that have the same one.
- */
+/* The sharded counter and lock, with loops that have a shard to themselves and loops that have the
+ * same one. */
 #include "common/os/sharded.h"
 
 #include <sched.h>

@@ -86,8 +86,8 @@ static struct acl_rules *rules_of(const json_t *set)
     return rules;
 }
 
-/* The decisions were recorded from Kafka 4.3, which compares a subnet as text.  One request depends on that.
- */
+/* The decisions were recorded from Kafka 4.3, which compares a subnet as text.  One request depends
+ * on that. */
 static bool is_allowed_by_subnet(const json_t *set, const json_t *request)
 {
     return strcmp(json_string_value(json_object_get(set, "why")), "hosts are compared as text") == 0 &&

@@ -45,8 +45,8 @@ static uint32_t three_segments(struct log_fixture *fixture)
     return size;
 }
 
-/* A log with other replicas goes on where it ends, whatever it has lost. test_lost_end.c has the other case.
- */
+/* A log with other replicas goes on where it ends, whatever it has lost. test_lost_end.c has the
+ * other case. */
 static void open_as_replica(struct log_fixture *fixture, int64_t recovery_point)
 {
     fixture->env.replicated = true;

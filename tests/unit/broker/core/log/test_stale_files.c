@@ -28,8 +28,8 @@ static void remove_file(const struct log_fixture *fixture, int64_t offset, const
     assert_int_equal(unlink(file_of(fixture, offset, suffix)), 0);
 }
 
-/* Two batches of three records, then one in the next segment; stopped cleanly.  Returns the size of a batch.
- */
+/* Two batches of three records, then one in the next segment; stopped cleanly.  Returns the size of
+ * a batch. */
 static uint32_t two_segments(struct log_fixture *fixture)
 {
     uint32_t size;

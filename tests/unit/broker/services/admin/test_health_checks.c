@@ -177,8 +177,8 @@ static void the_warning_names_the_disk_and_its_hours_despite_missed_samples(void
     assert_true(disk.hours_left > 4.99 && disk.hours_left < 5.01);
 }
 
-/* Twelve partitions get 50 GB a day together, keep it for a day, and delete their segments of 1 GB at once.
- */
+/* Twelve partitions get 50 GB a day together, keep it for a day, and delete their segments of 1 GB
+ * at once. */
 static void a_disk_that_retention_holds_is_never_reported(void **state)
 {
     struct series *series = give_series(new_series(100e9));

@@ -1,5 +1,5 @@
-/* Which entries of manifests show that a segment is abandoned (rule 12 of broker/services/backup/README.md).
- */
+/* Which entries of manifests show that a segment is abandoned (rule 12
+ * of broker/services/backup/README.md). */
 #include "broker/services/backup/bucket_needs.h"
 
 #include <setjmp.h>

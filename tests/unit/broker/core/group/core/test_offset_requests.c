@@ -69,8 +69,8 @@ static enum kafka_error commit(struct group_fixture *fixture, struct commit want
 
 static bool fixture_is_strict; /* fetches require stable offsets */
 
-/* Returns "offset/metadata", "unstable" or another error's name, in a buffer that the next call overwrites.
- */
+/* Returns "offset/metadata", "unstable" or another error's name, in a buffer that the next
+ * call overwrites. */
 static const char *committed_by_id(struct group_fixture *fixture, const char *group, const char *topic,
                                    struct uuid id, int32_t partition)
 {

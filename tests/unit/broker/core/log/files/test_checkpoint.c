@@ -125,8 +125,8 @@ static void no_changed_bit_changes_an_offset(void **state)
     temp_dir_remove(dir);
 }
 
-/* Kafka keeps the entry when a truncation lowers a cleaner's offset, and so does an earlier penstock recover.
- */
+/* Kafka keeps the entry when a truncation lowers a cleaner's offset, and so does an earlier
+ * penstock recover. */
 static void a_crc_that_another_program_has_kept_does_not_count(void **state)
 {
     static const char *const rewritten[] = {"0\n2\n#crc32c 0 1\na 0 12\n", "0\n2\n#crc32c 1 1\na 0 12\n",

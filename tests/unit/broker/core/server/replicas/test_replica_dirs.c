@@ -11,8 +11,8 @@
 static const struct metadata_provider *real;
 static unsigned requests;
 
-/* The first request fails.  The second succeeds without effect, as when the controllers refuse one partition.
- */
+/* The first request fails.  The second succeeds without effect, as when the controllers refuse
+ * one partition. */
 static void assign_reluctantly(struct metadata *md, const struct metadata_directory_assignment *assignments,
                                unsigned count, struct metadata_op *op)
 {
