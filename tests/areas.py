@@ -50,7 +50,8 @@ AREAS = {
                     */test_transactions.py */test_shared_disk.py */test_log_dirs.py */test_schema_validation.py */test_permissions.py
                     */test_oracle.py */test_quotas.py */test_data_path.py"""),
     "log": Area("broker/core/log protocol/record_check.h",
-                STORAGE + "unit/broker/core/log fuzz/fuzz_journal.c fuzz/fuzz_loss_list.c fuzz/fuzz_key_index.c integration/tier */test_offline.py */test_moved_records.py"),
+                STORAGE + "unit/broker/core/log fuzz/fuzz_journal.c fuzz/fuzz_loss_list.c fuzz/fuzz_key_index.c "
+                "integration/tier */test_offline.py */test_moved_records.py"),
     "partition": Area("broker/core/partition", STORAGE + "integration/protocol unit/broker/core/api fuzz/fuzz_absences.c fuzz/fuzz_install.c"),
     "replication": Area("broker/core/replication", "sim unit/broker/core/partition */test_bucket_repairs.py fuzz/fuzz_leader.c"),
     "metadata": Area("broker/core/metadata broker/core/peers",

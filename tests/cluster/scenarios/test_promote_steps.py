@@ -175,7 +175,8 @@ def a_secured_node_becomes_a_cluster() -> None:
         steps = fill_and_promote(site, new.name, "--certs", site.folder)
         offline(*shlex.split(printed_lines(steps, 1)[0][0])[1:])
         site.start({node_id: shlex.split(line)[2] for node_id, line in enumerate(printed_lines(steps, 2)[0], 1)})
-        eventually(lambda: site.objects("configs", "describe", "-t", "orders", "retention.ms")[0]["value"] == "7776000000", SECONDS, "the node's retention")
+        eventually(lambda: site.objects("configs", "describe", "-t", "orders", "retention.ms")[0]["value"] == "7776000000",
+                   SECONDS, "the node's retention")
         finish_and_lose_the_first_node(site, steps)
 
 
@@ -278,7 +279,8 @@ def two_secured_nodes_are_replaced_in_turn() -> None:
             def has_caught_up() -> bool:
                 identity = re.search("directory.id=(.*)", Path(new.dir, "controller/meta.properties").read_text())[1]
                 return bool(re.search("(voter|leader) +" + identity, site.ask("cluster", "quorum")) and
-                            address.split("@")[1] in ["%(host)s:%(port)d" % row for row in site.objects("cluster", "describe")] and site.ask("cluster", "status"))
+                            address.split("@")[1] in ["%(host)s:%(port)d" % row for row in site.objects("cluster", "describe")] and
+                            site.ask("cluster", "status"))
             eventually(has_caught_up, SECONDS)
             return new
         replace(2, second, replace(3, third, second))

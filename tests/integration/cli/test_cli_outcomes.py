@@ -83,7 +83,8 @@ def a_script_keeps_the_output_that_its_group_has_committed():
 
 def a_signal_spoils_neither_an_endless_command_nor_finished_work():
     fill("short", 1)
-    for line in "consume short -o beginning", "consume -G short short -o beginning --commit-unread", share_group("short-endless", "short") + " --ack accept":
+    for line in ("consume short -o beginning", "consume -G short short -o beginning --commit-unread",
+                 share_group("short-endless", "short") + " --ack accept"):
         assert stopped(line)[0] == 0
     for line in "consume -G short-jobs short -o beginning", share_group("short-shared", "short"):
         assert penstock(line + " -c 1" + executing("kill $PPID; cat")) == b"0\n"

@@ -235,7 +235,8 @@ def a_slow_disk_gets_a_hint_and_no_warning():
     broker.stop()
 
 
-run(a_slow_disk_gets_a_hint_and_no_warning, a_certificate_warns_only_when_its_renewal_is_overdue, a_running_broker_notices_the_age_a_refusal_and_the_renewal,
+run(a_slow_disk_gets_a_hint_and_no_warning, a_certificate_warns_only_when_its_renewal_is_overdue,
+    a_running_broker_notices_the_age_a_refusal_and_the_renewal,
     the_certificate_of_the_console_counts, a_certificate_that_no_service_renews_gets_two_days, a_stored_setting_that_is_not_in_force_warns,
     a_reload_that_is_not_in_force_warns, unreadable_token_keys_warn, open_files_near_their_limit_warn,
     a_first_backup_of_several_rounds_counts_only_when_it_is_whole,

@@ -73,7 +73,8 @@ def a_commit_survives_the_loss_of_its_completion():
 
 def synced_topics_alone_can_commit_a_record_without_its_offsets():
     """This shows that the cut takes something. Another program's sync can save the offsets, so there are several attempts."""
-    assert any(commit_across_a_cut("topics-%d" % attempt, False, True, [NOT_DURABLE], {"flush.messages": "1"}) == (True, [b"debit"], 0) for attempt in range(5))
+    assert any(commit_across_a_cut("topics-%d" % attempt, False, True, [NOT_DURABLE], {"flush.messages": "1"}) == (True, [b"debit"], 0)
+               for attempt in range(5))
 
 
 try:

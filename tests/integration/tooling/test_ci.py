@@ -44,7 +44,8 @@ class ToyProject:
 
     def commit(self, path, text):
         self.write(path, text)
-        subprocess.run("git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit --allow-empty -qm edit", shell=True, cwd=self.root,
+        subprocess.run("git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit --allow-empty -qm edit",
+                       shell=True, cwd=self.root,
                        env={"PATH": os.environ["PATH"]}, check=True)
 
     def has_finished(self, part):
