@@ -17,16 +17,15 @@ from pathlib import Path
 
 from tests import ROOT
 from tests.bench.http_queue import VALUE, Worker
-from tests.bench.shared.brokers import BENCH, Conditions, Penstock
+from tests.bench.shared.brokers import BENCH, Conditions, Penstock, Valkey
 from tests.bench.shared.method import Failed, Meter, Series, add_arguments
 from tests.bench.shared.tables import median, record, table
-from tests.clients.kafka import free_ports
 from tests.harness import manual
-from tests.harness.penstock import wait_for
+from tests.harness.penstock import NOT_DURABLE, wait_for
 from tests.harness.queue_client import create_queue
 
 # What has happened to a change when the server confirms it: Penstock's settings, and Redis's appendfsync
-DURABILITIES: dict[str, tuple[list[str], str]] = {"written": ([], "no"), "synced": (["log.flush.interval.messages=1"], "always")}
+DURABILITIES: dict[str, tuple[list[str], str]] = {"written": ([NOT_DURABLE], "no"), "synced": ([], "always")}
 # The durability, the senders, the jobs in a list, all jobs, and whether the manual's worker takes the place of one worker for each sender
 LOADS = [("written", 16, 10, 20000, False), ("written", 1, 10, 10000, False), ("written", 16, 1, 4000, False), ("written", 16, 1, 6000, True),
          ("synced", 16, 10, 8000, False)]
@@ -97,36 +96,25 @@ class QueueServer:
             return time.monotonic() - began
 
 
-class Redis:
+class Redis(Valkey):
     name = "bullmq"
 
-    def __init__(self, program: str, conditions: Conditions, appendfsync: str) -> None:
-        folder, self.port = Path(conditions.folder, "redis-" + appendfsync), str(free_ports(1)[0])
-        folder.mkdir()
-        self.load, self.log = Path(conditions.folder, "bullmq/load.mjs"), folder / "log"
-        self.process = subprocess.Popen(
-            [program, "--bind", "127.0.0.1", "--port", self.port, "--dir", folder, "--logfile", self.log, "--save", "", "--appendonly", "yes",
-             "--appendfsync", appendfsync, "--auto-aof-rewrite-percentage", "0"], preexec_fn=conditions.on_broker_cpu)
-
     def run(self, clients: int, list_jobs: int, jobs: int, is_manual: bool) -> float:
-        places = MANUAL_PLACES if is_manual else clients * list_jobs
-        wait_for(lambda: self.log.exists() and "Ready to accept" in self.log.read_text(), "the start of Redis")
-        return float(subprocess.check_output(["node", self.load, self.port, *map(str, (clients, list_jobs, jobs, places))], timeout=120))
+        places, load = MANUAL_PLACES if is_manual else clients * list_jobs, Path(self.conditions.folder, "bullmq/load.mjs")
+        return float(subprocess.check_output(["node", load, *map(str, (self.port, clients, list_jobs, jobs, places))], timeout=120))
 
 
 @contextlib.contextmanager
 def servers(durability: str, build: str, redis_program: str, conditions: Conditions) -> Iterator[list[QueueServer | Redis]]:
     settings, appendfsync = DURABILITIES[durability]
     broker = Penstock(durability, os.path.join(build, "penstockd"), conditions, ["penstock.http.listener=127.0.0.1:0", *settings])
-    redis = Redis(redis_program, conditions, appendfsync)
     try:
         broker.start()
         broker.server.wait_until_ready()
-        yield [QueueServer(broker, conditions.folder), redis]
+        with Redis(redis_program, conditions, appendfsync) as redis:
+            yield [QueueServer(broker, conditions.folder), redis]
     finally:
         broker.kill()
-        redis.process.kill()
-        redis.process.wait()
 
 
 def install_bullmq(conditions: Conditions) -> str:
@@ -158,9 +146,8 @@ def main() -> int:
     series = Series(options.quick, options.passes, options.minutes)
     gc.disable()
     with Conditions(tune=not options.quick) as conditions, contextlib.ExitStack() as stack:
-        version = subprocess.check_output([redis, "--version"], text=True).split(" sha=")[0].replace("server v=", "")
-        series.notes.append("BullMQ %s on %s." % (install_bullmq(conditions), version))
         pairs = {name: stack.enter_context(servers(name, options.build, redis, conditions)) for name in DURABILITIES}
+        series.notes.append("BullMQ %s on %s." % (install_bullmq(conditions), pairs["synced"][1].version()))
         conditions.on_client_cpu()
         for _ in series.turns():
             for durability, clients, list_jobs, jobs, is_manual in LOADS:

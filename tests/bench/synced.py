@@ -16,7 +16,7 @@ import subprocess
 import sys
 
 from tests import ROOT
-from tests.bench.shared.brokers import BENCH, Conditions, build
+from tests.bench.shared.brokers import BENCH, Conditions, slow_syncs
 from tests.bench.shared.method import Series, add_arguments
 from tests.bench.shared.tables import estimate, median, other_builds, record_comparison, table
 from tests.clients import install
@@ -89,11 +89,9 @@ def compare(options, conditions, stack):
     if options.part == "transactions":
         programs[UNSYNCED] = programs[OURS]
     if options.part == "slow-disks":
-        library, errors = build.compiled(conditions.folder, "slow_sync.so", ["-shared", "-fPIC", os.path.join(BENCH, "shared/slow_sync.c")])
-        assert library, errors
-        os.environ["LD_PRELOAD"] = library
+        os.environ.update(slow_syncs(conditions.folder, 1000))
     start = start_node if options.part == "transactions" else start_cluster
-    servers = {name: start("bench%d" % number, os.path.abspath(program), [] if name == UNSYNCED else [SYNCED], stack)
+    servers = {name: start("bench%d" % number, os.path.abspath(program), [penstock.NOT_DURABLE if name == UNSYNCED else SYNCED], stack)
                for number, (name, program) in enumerate(programs.items())}
     clients = {name: start_client(name, options.python, stack) for name in {load[0] for load in loads.values()}}
     for row, load in loads.items():

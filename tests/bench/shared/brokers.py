@@ -1,5 +1,6 @@
 """Starts the brokers under test, tunes the machine for a run, and builds the helper programs."""
-import functools, glob, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
+import atexit, functools, glob, os, platform, re, resource, shutil, signal, socket, subprocess, sys, tempfile, time
+from pathlib import Path
 
 from tests import ROOT
 from tests.bench.shared import warm_memory
@@ -165,13 +166,13 @@ class Broker:
 
 
 class Penstock(Broker):
-    def __init__(self, name, program, conditions, settings=()):
+    def __init__(self, name, program, conditions, settings=(), environment=None):
         super().__init__(name, conditions, settings)
-        self.program = program
+        self.program, self.environment = program, environment
 
     def prepare(self):
         self.port = self.port or kafka.free_ports(1)[0]
-        server = penstock.Broker(os.path.abspath(self.folder), self.settings)
+        server = penstock.Broker(os.path.abspath(self.folder), self.settings, self.environment)
         server.program, server.fixed_port = os.path.abspath(self.program), self.port
         return server
 
@@ -189,6 +190,47 @@ class Kafka(Broker):
         made.format()
         self.port = made.port
         return made
+
+
+class Valkey:
+    """Valkey or Redis, with an append-only file that is never rewritten. It runs during a `with` block."""
+
+    def __init__(self, program: str, conditions: Conditions, appendfsync: str) -> None:
+        self.program, self.conditions, self.appendfsync, self.port = program, conditions, appendfsync, kafka.free_ports(1)[0]
+
+    def __enter__(self) -> "Valkey":
+        folder = tempfile.mkdtemp(dir=self.conditions.folder)
+        log = Path(folder, "log")
+        self.process = subprocess.Popen(
+            [self.program, "--bind", "127.0.0.1", "--port", str(self.port), "--dir", folder, "--logfile", log, "--save", "", "--appendonly", "yes",
+             "--appendfsync", self.appendfsync, "--auto-aof-rewrite-percentage", "0"], preexec_fn=self.conditions.on_broker_cpu)
+        atexit.register(self.process.kill)
+        penstock.wait_for(lambda: log.exists() and "Ready to accept" in log.read_text(), "the start of " + self.program)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def version(self) -> str:
+        return subprocess.check_output([self.program, "--version"], text=True).split(" sha=")[0].replace("server v=", "")
+
+    @staticmethod
+    def request(*words: bytes) -> bytes:
+        return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+
+    def call(self, *words: bytes) -> bytes:
+        """Returns a response of one line, without the sign of its type."""
+        with socket.create_connection(("127.0.0.1", self.port)) as connection, connection.makefile("rb") as responses:
+            connection.sendall(self.request(*words))
+            return responses.readline()[1:]
+
+
+def slow_syncs(folder: str, microseconds: int) -> dict[str, str]:
+    """Returns the environment in which each fdatasync of a program is a pause instead."""
+    library, errors = build.compiled(folder, "slow_sync.so", ["-shared", "-fPIC", os.path.join(BENCH, "shared/slow_sync.c")])
+    assert library, errors
+    return {"LD_PRELOAD": library, "SYNC_US": str(microseconds)}
 
 
 def floor_seconds(conditions, kind, size, requests, **variables):
