@@ -169,8 +169,8 @@ static int configs_describe(void *arg)
 }
 
 /* Turns KEY=VALUE words (KEY alone for DELETE) into changes; the '=' in argv becomes a NUL. */
-static int read_changes(struct configs *configs, int op, struct pst_config_change *changes,
-                        char numbers[][UNITS_TEXT_BYTES])
+static int read_config_changes(struct configs *configs, int op, struct pst_config_change *changes,
+                               char numbers[][UNITS_TEXT_BYTES])
 {
     if (configs->cli.argc - 1 > CHANGES_MAX)
         return cli_usage(&configs->cli, "at most %d settings at once", CHANGES_MAX);
@@ -200,7 +200,7 @@ static int alter(struct configs *configs, int op)
     struct pst_error error;
     char numbers[CHANGES_MAX][UNITS_TEXT_BYTES];
     const char *kind = configs->topic != NULL ? "topic" : configs->group != NULL ? "group" : "broker";
-    int code = read_changes(configs, op, changes, numbers);
+    int code = read_config_changes(configs, op, changes, numbers);
 
     if (code == CLI_OK)
         code = find_resource(configs);

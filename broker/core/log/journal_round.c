@@ -209,7 +209,7 @@ bool journal_takes(const struct log *log)
 }
 
 /* Adds the log's bytes that are not durable yet. Returns false if it has to sync itself. */
-static bool add_range(struct journal *journal, struct log *log)
+static bool add_log_range(struct journal *journal, struct log *log)
 {
     int64_t position, size_bytes;
     struct segment *segment;
@@ -279,7 +279,7 @@ static void run_round(struct journal *journal, struct list *logs, bool is_stoppe
 
     buf_reset(&journal->round);
     LIST_FOR_EACH (link, logs) {
-        if (is_stopped || !add_range(journal, log_of_member(link))) {
+        if (is_stopped || !add_log_range(journal, log_of_member(link))) {
             list_remove(link);
             flusher_sync_alone(log_of_member(link));
         }

@@ -61,7 +61,7 @@ def fill(topic, count=0, partitions=1):
 
 def content(topic, flags=""):
     """The caller takes all of the output, so a group may commit it."""
-    commits_output = "-G " in flags and "--exec" not in flags
+    commits_output = "-G " in flags and "--exec" not in flags and "--commit-unread" not in flags
     return penstock("consume %s -o beginning -e %s" % (topic, "--commit-unread " * commits_output + flags))
 
 

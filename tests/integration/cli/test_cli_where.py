@@ -69,8 +69,7 @@ def a_record_that_cannot_be_tested_is_reported_and_not_committed():
     for group, flags in ("printing", " --commit-unread"), ("running", " -D '' --exec cat"):
         assert penstock(line + "-G " + group + flags, status=1, says="not (partition = 0 and offset = 1) and (EXPRESSION)") == b"0\n"
         assert committed(group) == [1]
-        assert content("mixed", OFFSETS + "--where 'not (partition = 0 and offset = 1) and (id = 1)' -G " + group +
-                       flags.removesuffix(" --commit-unread")) == b"2\n"
+        assert content("mixed", OFFSETS + "--where 'not (partition = 0 and offset = 1) and (id = 1)' -G " + group + flags) == b"2\n"
 
 
 def it_reads_decoded_records():

@@ -94,7 +94,7 @@ def a_power_cut_excuses_only_the_last_seconds():
 
 def a_damaged_marker_excuses_only_the_reported_records_after_it():
     where = "changed_byte node=1 topic=payments after=kill operator=starts (single node)"
-    for served, report, is_known in ("12..5", "  offsets 1 to 4", True), ("1...5", "  offsets 1 to 4", False), ("12..5", "", False):
+    for served, report, is_known in ("12..5", "  1  4" + FOUND, True), ("1...5", "  1  4" + FOUND, False), ("12..5", "", False):
         assert (Story("payments").leave("12345", damaged_marker=4).findings(served, report=report, where=where) != ["missing"]) == is_known
 
 
