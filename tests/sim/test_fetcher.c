@@ -2,6 +2,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/metadata/metadata.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_restart.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/peers.h"
@@ -41,11 +42,14 @@ static int64_t received_start, received_end;
 
 bool partition_follow_position(struct partition *partition, struct follow_position *ret)
 {
+    struct log_offsets offsets;
+
     *ret = position;
     ret->owner = owners[partition->index];
     if (partition->index == 1)
         ret->catches_up = second_catches_up;
-    ret->is_syncing = partition->index == 1 && second_is_syncing;
+    ret->is_syncing = (partition->index == 1 && second_is_syncing) ||
+                      (partition_offsets(partition, &offsets) && offsets.readable_end < offsets.end);
     return !position.deferred;
 }
 
@@ -639,6 +643,47 @@ static void expect_one_producers_share(struct stage *stage, struct log *log)
     assert_in_range(lag_made_up(stage, log, &high_watermark, 5), 30, 40);
 }
 
+/* Appends a record that needs a sync, as partition_follow would, and responds with it. */
+static void send_unsynced_record(struct stage *stage, struct log *log)
+{
+    struct log_config config = log_config_of(log);
+    struct log_replicated append = {.leader_epoch = EPOCH, .leaves_sync = true};
+    uint32_t size_bytes;
+    uint8_t *batch = batch_make(&(struct batch_spec){.count = 1}, &size_bytes);
+
+    config.flush_messages = 1;
+    log_set_config(log, &config);
+    record_batch_set_offsets(batch, log_offsets(log).end, EPOCH);
+    append.bytes = batch;
+    append.size_bytes = size_bytes;
+    log_append_replicated(log, &append);
+    free(batch);
+    assert_int_equal(append.outcome, APPEND_OK);
+    send_records(stage, 40, 0);
+}
+
+static void expect_request_after_sync(struct stage *stage, struct log *log)
+{
+    send_unsynced_record(stage, log);
+    wait_ms(stage, 900);
+    assert_null(connections[0].pending);
+    workers_drain(log->env.syncers);
+    run_jobs(stage);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].fetch_offset, OUR_END + 1);
+}
+
+static void expect_request_without_hanging_sync(struct stage *stage, struct log *log)
+{
+    send_unsynced_record(stage, log);
+    wait_ms(stage, 1000);
+    assert_int_equal(pending_fetch()->topics_count, 0);
+    workers_drain(log->env.syncers);
+    run_jobs(stage);
+    manual_clock_advance_ms(&clock_of_test, PAUSE_MAX_MS);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].fetch_offset, OUR_END + 1);
+}
+
 static void run_with_log(struct stage *stage, void (*check)(struct stage *stage, struct log *log))
 {
     struct log_fixture fixture;
@@ -667,6 +712,16 @@ static void a_follower_pauses_while_its_disk_is_far_behind(void **state)
 static void the_lag_shrinks_at_a_producers_rate_however_the_topic_grows(void **state)
 {
     run_with_log(*state, expect_one_producers_share);
+}
+
+static void the_next_request_waits_for_the_sync(void **state)
+{
+    run_with_log(*state, expect_request_after_sync);
+}
+
+static void a_sync_that_hangs_delays_the_next_request_for_a_second(void **state)
+{
+    run_with_log(*state, expect_request_without_hanging_sync);
 }
 
 static void partitions_take_turns_without_a_session(void **state)
@@ -731,6 +786,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_partition_that_catches_up_has_a_connection_of_its_own, open_stage,
                                         close_stage),
         cmocka_unit_test_setup_teardown(no_request_reports_an_end_that_is_not_synced, open_stage,
+                                        close_stage),
+        cmocka_unit_test_setup_teardown(the_next_request_waits_for_the_sync, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(a_sync_that_hangs_delays_the_next_request_for_a_second, open_stage,
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_deferred_role_is_checked_again, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(only_a_lagging_replica_is_throttled, open_stage, close_stage),

@@ -274,7 +274,7 @@ void log_append_replicated(struct log *log, struct log_replicated *append)
         if (status != PST_OK)
             append->outcome = append_fail(log, status, &append->text);
     }
-    if (flush && log_flush(log) != PST_OK) {
+    if (flush && !append->leaves_sync && log_flush(log) != PST_OK) {
         log_fail(log, "append", PST_OFFLINE);
         append->outcome = append_fail(log, PST_OFFLINE, &append->text);
     }

@@ -308,6 +308,7 @@ struct log_replicated {
      * APPEND_STALE_LEADER. */
     bool is_own;
     enum log_writer writer; /* with is_own: it must be the log's */
+    bool leaves_sync;       /* batches that need a sync stay hidden, and the caller calls log_flush_wait */
     /* out */
     /* Batches before the first problem stay appended.
      * - APPEND_OK: also if there was nothing to append
@@ -321,8 +322,8 @@ struct log_replicated {
     int64_t end_offset; /* the log end offset afterwards */
 };
 /* Appends the batches byte for byte, with their offsets and epochs, in as few writes as possible. If the
- * log is empty and begins inside the first batch, the log start moves back. Flushes if flush.messages
- * requires it. Runs on a worker, one call at a time. */
+ * log is empty and begins inside the first batch, the log start moves back. Flushes if the batches
+ * need it, unless leaves_sync is set. Runs on a worker, one call at a time. */
 void log_append_replicated(struct log *log, struct log_replicated *append);
 
 /* Returns PST_OK, PST_AGAIN, PST_NOSPACE, PST_NOMEM, PST_OFFLINE, or PST_INVALID for batches that do
@@ -374,7 +375,7 @@ struct log_offsets {
     int64_t start;
     int64_t last_stable; /* first remaining offset of the earliest open transaction, or high_watermark */
     int64_t high_watermark;
-    int64_t readable_end;   /* the batch here waits for a sync, so not even a follower may read on */
+    int64_t readable_end;   /* the batch here waits for a sync, so only a follower may read on */
     int64_t end;            /* offset of the next record */
     int64_t recovery_point; /* recovery begins here: everything below is synced and sealed */
     int64_t local_start;    /* the records from `start` up to here are only in the object store */

@@ -163,7 +163,6 @@ static enum pst_status find_local_slice(struct batch_reader *reader, uint32_t le
                                                          .length_max = length_max,
                                                          .first_whole = true,
                                                          .checks_in_steps = reader->reads_headers}};
-        reader->read.shows_unsynced = true;
         status = partition_read(reader->partition, &reader->read);
         *ret_was_cold = warmings > 0;
         if (status == PST_AGAIN && reader->read.fetch.is_remote)

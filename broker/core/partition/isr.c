@@ -176,7 +176,7 @@ bool isr_is_under_min(const struct replication *replication)
 static bool is_caught_up(const struct follower *follower, const struct isr_env *env, int64_t end_offset,
                          int64_t now_ms)
 {
-    return follower->end_offset == end_offset ||
+    return follower->end_offset >= end_offset ||
            (follower->caught_up_ms != NEVER_MS && now_ms - follower->caught_up_ms <= env->lag_max_ms);
 }
 
@@ -326,7 +326,7 @@ void isr_drop_lagging(struct replication *replication, const struct isr_env *env
     for (int32_t i = 0; i < replication->follower_count; i++) {
         struct follower *follower = &replication->followers[i];
 
-        if (follower->in_sync && follower->end_offset == end_offset)
+        if (follower->in_sync && follower->end_offset >= end_offset)
             follower->caught_up_ms = now_ms;
     }
     if (replication->isr_state != ISR_COMMITTED)

@@ -154,14 +154,16 @@ enum kafka_error isr_handle_fetch(struct replication *replication, const struct 
                                   const struct follower_fetch *fetch, const struct leader_log *log,
                                   int64_t now_ms, struct epoch_end *ret_diverging);
 /* Advances the high watermark as far as possible, and returns true if it moved. Call it after follower
- * fetches, controller responses and ticks, and after appends if no follower is in the ISR. */
+ * fetches, controller responses and ticks, after the leader's syncs, and after appends if no follower is in
+ * the ISR. `end_offset` is the leader's readable end, which followers may have passed. */
 bool isr_advance_high_watermark(struct replication *replication, const struct isr_env *env,
                                 int64_t end_offset, int64_t now_ms);
 /* Returns true if the leader waits for no follower, so that an append by itself advances the high
  * watermark. */
 bool isr_is_leader_only(const struct replication *replication);
-/* Proposes an ISR without the lagging followers. Call it about once a second. An ISR member that has the
- * whole log counts as caught up, so it need not name the partition in every fetch. */
+/* Proposes an ISR without the lagging followers. Call it about once a second. An ISR member that has all
+ * below `end_offset`, the leader's readable end, counts as caught up, so it need not name the partition in
+ * every fetch. */
 void isr_drop_lagging(struct replication *replication, const struct isr_env *env, int64_t end_offset,
                       int64_t now_ms);
 /* Returns the lowest log start offset among the live replicas, including the leader. */

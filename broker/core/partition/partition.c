@@ -157,7 +157,10 @@ static bool announce_synced_appends(struct partition *partition)
 {
     unsigned count = partition->syncing_appends;
 
-    announce_readable_records(partition);
+    if (atomic_load_explicit(&partition->has_followers, memory_order_relaxed))
+        partition_advance_high_watermark(partition); /* the followers may have been faster */
+    else
+        partition_notify(partition);
     if (atomic_fetch_sub(&partition->hidden_appends, count) != count)
         return true;
     partition_unref(partition);
@@ -198,6 +201,24 @@ static void sync_hidden_appends(struct partition *partition)
     } while (announce_synced_appends(partition));
 }
 
+static void note_hidden_append(struct partition *partition)
+{
+    if (atomic_fetch_add(&partition->hidden_appends, 1) == 0)
+        sync_hidden_appends(partition_ref(partition));
+}
+
+bool partition_sync_followed(struct partition *partition, int64_t *ret_end)
+{
+    struct log_offsets offsets;
+
+    if (!partition_offsets(partition, &offsets) || offsets.readable_end == offsets.end)
+        return false;
+    note_hidden_append(partition);
+    *ret_end = offsets.end;
+    return true;
+}
+
+/* Followers get hidden records at once, so that their syncs overlap with the leader's. */
 static void announce_appends(struct partition *partition, const struct log_append *appends, unsigned count)
 {
     bool has_hidden = false, has_readable = false;
@@ -208,10 +229,12 @@ static void announce_appends(struct partition *partition, const struct log_appen
         has_hidden |= appends[i].wait_for_flush;
         has_readable |= !appends[i].wait_for_flush && appends[i].outcome == APPEND_OK;
     }
-    if (has_hidden && atomic_fetch_add(&partition->hidden_appends, 1) == 0)
-        sync_hidden_appends(partition_ref(partition));
+    if (has_hidden)
+        note_hidden_append(partition);
     if (has_readable)
         announce_readable_records(partition);
+    else if (has_hidden && atomic_load_explicit(&partition->has_followers, memory_order_relaxed))
+        partition_wake(partition, EVENT_FOR_FOLLOWERS);
 }
 
 static void append_to_log(struct partition *partition, struct log_append *appends, unsigned count,
@@ -383,8 +406,6 @@ static enum pst_status read_pinned_log(struct partition *partition, struct log *
     read->kept_from = read->view == VIEW_END ? log_kept_from(log) : 0;
     read->offsets = log_offsets(log);
     fetch->end_offset = partition_view_end(&read->offsets, read->view);
-    if (read->view == VIEW_END && !read->shows_unsynced)
-        fetch->end_offset = read->offsets.readable_end;
     fetch->names_aborted = read->view == VIEW_LAST_STABLE;
     fetch->is_remote = fetch->offset < read->offsets.local_start && fetch->offset >= read->offsets.start;
     /* A consumer may have read further at the source, or here before a power loss. The mirror will bring the

@@ -62,7 +62,6 @@ struct partition {
     _Atomic uint8_t faults;           /* enum partition_fault */
     _Atomic bool is_withdrawn;        /* the controller will not elect it; written by the control thread */
     _Atomic bool lacks_room;          /* the last records from the leader did not fit on the disk */
-    _Atomic bool syncs_appends;       /* as in struct follow_position */
     _Atomic bool
         takes_dead_letters; /* which may use the margin of a full disk; written by the control thread */
     bool has_left_isr;      /* as in struct replica_condition; control thread only */
@@ -272,15 +271,14 @@ void partition_cancel_all_acks(struct partition *partition);
 enum partition_view {
     VIEW_HIGH_WATERMARK, /* records that the whole ISR has */
     VIEW_LAST_STABLE,    /* isolation.level=read_committed: no open transactions */
-    VIEW_END,            /* the whole log, for followers */
+    VIEW_END,            /* also what is not durable yet: only for followers and the broker's own state */
     VIEW_WITH_EXPIRED,   /* like VIEW_HIGH_WATERMARK, but penstock.ttl.ms hides nothing */
 };
 
 struct partition_read {
     /* in */
     enum partition_view view;
-    bool shows_expired;  /* penstock.ttl.ms hides nothing, whatever the view */
-    bool shows_unsynced; /* VIEW_END passes log_offsets.readable_end; only for the broker's own state */
+    bool shows_expired; /* penstock.ttl.ms hides nothing, whatever the view */
     /* out */
     struct log_offsets offsets;
     int64_t kept_from; /* log_kept_from, as it was before `offsets`; only with VIEW_END */
@@ -373,7 +371,6 @@ struct follow_position {
     int64_t log_start_offset; /* as stored on the disk */
     bool is_storing_start;    /* a higher log_start_offset follows soon */
     bool catches_up;          /* far behind, so not in the ISR and not delaying any producer */
-    bool syncs_appends;       /* the last append of fetched records ended with a sync */
     bool is_syncing; /* records below `offset` wait for their sync, so the leader must not count them yet */
     /* The fetcher whose responses are accepted; NULL until one has fetched from this leader. */
     const void *owner;
@@ -388,8 +385,12 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
 void partition_follow_by(struct partition *partition, const void *owner);
 /* Appends the fetched records, or truncates the log where it has diverged from the leader's. Apply each
  * response once, and never after sending the next request: a stale divergence would truncate records that
- * have arrived since. Blocks; call it on a worker. */
+ * have arrived since. Call partition_sync_followed after a response with records. Blocks; call it on a
+ * worker. */
 enum follow_outcome partition_follow(struct partition *partition, const struct follow_response *response);
+/* Begins the sync that records at the end of the log wait for, and gets that end. Returns false if none wait.
+ * Any thread; never blocks. */
+bool partition_sync_followed(struct partition *partition, int64_t *ret_end);
 /* Continues after FOLLOW_OUT_OF_RANGE with the leader's start and end offsets (ListOffsets -2 and -1). The
  * rules of partition_follow apply. */
 enum follow_outcome partition_follow_out_of_range(struct partition *partition, const void *owner,

@@ -51,7 +51,6 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
                                     .offset = offsets.end,
                                     .last_epoch = log_latest_epoch(log),
                                     .catches_up = partition->catches_up,
-                                    .syncs_appends = partition->syncs_appends,
                                     .is_syncing = offsets.readable_end < offsets.end,
                                     .owner = partition->owner};
     pthread_mutex_unlock(&partition->lock);
@@ -270,14 +269,13 @@ static enum follow_outcome append_leader_records(struct partition *partition, st
     struct log_replicated append = {.bytes = response->records,
                                     .size_bytes = response->records_length,
                                     .leader_epoch = response->leader_epoch,
-                                    .is_internal = partition->internal || partition->takes_dead_letters};
+                                    .is_internal = partition->internal || partition->takes_dead_letters,
+                                    .leaves_sync = true};
 
     if (response->records_length == 0)
         return FOLLOW_CONTINUE;
     log_append_replicated(log, &append);
     atomic_store_explicit(&partition->lacks_room, append.outcome == APPEND_NO_SPACE, memory_order_relaxed);
-    atomic_store_explicit(&partition->syncs_appends, log_offsets(log).recovery_point >= append.end_offset,
-                          memory_order_relaxed);
     if (append.outcome == APPEND_OK) /* without progress the leader would resend the same bytes at once */
         return append.end_offset == response->offset ? FOLLOW_BACK_OFF : FOLLOW_CONTINUE;
     if (append.outcome == APPEND_SUSPENDED)

@@ -460,8 +460,7 @@ static enum kafka_error handle_follower_fetch_locked(struct partition *partition
 {
     struct replication *replication = &partition->replication;
     struct log_offsets offsets = log_offsets(log);
-    struct leader_log ours = {
-        .start_offset = offsets.start, .end_offset = offsets.readable_end, .last = {-1, -1}};
+    struct leader_log ours = {.start_offset = offsets.start, .end_offset = offsets.end, .last = {-1, -1}};
     uint32_t change = replication->isr_change;
     enum kafka_error error;
 

@@ -1,8 +1,10 @@
-/* A fetcher is in one of three states:
+/* A fetcher is in one of four states:
  *
  *   idle       `busy` is false. The timer or a partition to recheck starts the work.
  *   working    A worker runs run_fetcher. Afterwards the fetcher sends the new request, or becomes idle if it
  *              has to pause or has nothing to ask for.
+ *   syncing    The records of a response are appended, and wait for their syncs. The end of that wait starts
+ *              the work again, which then builds the request.
  *   in flight  The response or the failure of the request starts the work again.
  *
  * Requests ask for RECORDS. If a partition's offset is out of range, one for ENDS and one for BEGINNINGS
@@ -18,9 +20,9 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/peers/peers.h"
-#include "broker/core/replication/fan_out.h"
 #include "broker/core/replication/followed.h"
 #include "broker/core/replication/limits.h"
+#include "broker/core/replication/sync_wait.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
@@ -39,6 +41,9 @@
 #define VERSION_OF_REPLICA_STATE 15
 #define VERSION_OF_LATEST_TIERED 9
 #define TRANSIENT_FAILURES_MAX   10 /* about five seconds with the default backoff */
+/* After this time a fetcher goes on without the partitions whose syncs have not ended, so that a disk that
+ * hangs does not stop the replicas on the other disks. */
+#define SYNC_WAIT_US             1000000
 
 /* The kind of the current or next request. */
 enum fetcher_request_kind {
@@ -56,8 +61,6 @@ struct fetched {
     int32_t index;
     int32_t offset_epoch; /* from ListOffsets */
     struct follow_response response;
-    bool is_applied; /* by apply_synced_records, which has set the outcome */
-    enum follow_outcome outcome;
 };
 
 struct fetcher {
@@ -74,11 +77,13 @@ struct fetcher {
     struct mail wake;
     struct mail worked;
     struct timer timer;
+    struct timer sync_timer; /* armed while working or syncing */
     struct peer_connection *connection;
-    _Atomic bool busy; /* a request is in flight or a worker is running; read by other threads */
+    _Atomic bool busy; /* it is not idle; read by other threads */
 
     /* owned by a worker, or by the peers' thread while it sends and receives */
     struct worker_job job;
+    struct worker_job after_syncs;
     struct followed_set set;
     struct arena *arena; /* holds the request, then its response */
     struct peer_request request;
@@ -96,10 +101,9 @@ struct fetcher {
     struct frame_ref *frame;
     struct fetched *fetched;
     unsigned fetched_count;
-    struct fetched **synced; /* those whose appends will wait for a sync */
-    struct fan_out appends;  /* of `synced` */
-    bool asks_tiered_end;    /* in the ListOffsets request */
-    bool is_storing_start;   /* true of some partition in the last Fetch request */
+    struct sync_wait syncs;
+    bool asks_tiered_end;  /* in the ListOffsets request */
+    bool is_storing_start; /* true of some partition in the last Fetch request */
     bool has_failed;
     bool has_lost_session; /* the leader has dropped the session, which needs no backoff */
 };
@@ -160,8 +164,8 @@ static bool find_position(const struct fetcher *fetcher, const struct followed *
         return false;
     follows = partition_follow_position(partition, ret) && ret->leader == fetcher->leader &&
               may_fetch_partition(fetcher, ret);
-    /* The other fetcher may be in the middle of an append. A fetch offset acknowledges all records
-     * below it. */
+    /* A fetch offset acknowledges all records below it. Their sync may have failed or outlasted the wait,
+     * or the other fetcher may have appended them. */
     if (follows && ret->is_syncing) {
         ret->deferred = true;
         follows = false;
@@ -191,6 +195,18 @@ static void drop_or_pause(struct fetcher *fetcher, struct followed *followed)
         fetcher->resume_us = followed->resume_us;
 }
 
+static void await_sync_of(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index)
+{
+    struct partition *partition;
+
+    if (partition_table_find_by_id(fetcher->fetching->partition_table, topic_id, index, &partition) != PST_OK)
+        return;
+    sync_wait_add(&fetcher->syncs, partition);
+    partition_unref(partition);
+}
+
+/* A partition that comes from the other fetcher, or that this broker has just led, may be in a sync. Without
+ * a wait for that, it would miss the request and pause. */
 static void take_rechecks(struct fetcher *fetcher)
 {
     struct list rechecks;
@@ -205,6 +221,7 @@ static void take_rechecks(struct fetcher *fetcher)
         list_remove(&recheck->link);
         if (followed_add(&fetcher->set, &recheck->topic_id, recheck->index) != PST_OK)
             LOG_ERROR("replication.partition", "partition=%d reason=\"out of memory\"", recheck->index);
+        await_sync_of(fetcher, &recheck->topic_id, recheck->index);
         free(recheck);
     }
 }
@@ -588,61 +605,15 @@ static void log_fetch_error(const struct fetcher *fetcher, struct followed *foll
                  fetch_error_help(error));
 }
 
-static void match_with_request(const struct fetcher *fetcher, const struct followed *followed,
-                               struct fetched *fetched)
-{
-    fetched->response.leader_epoch = followed->requested.leader_epoch;
-    fetched->response.offset = followed->requested.offset;
-    fetched->response.owner = fetcher;
-}
-
-/* Runs on the fetcher's worker or on a syncer. */
-static void apply_synced_partition(void *arg, unsigned index)
-{
-    const struct fetcher *fetcher = arg;
-    struct fetched *fetched = fetcher->synced[index];
-    struct partition *partition;
-
-    if (partition_table_find_by_id(fetcher->fetching->partition_table, &fetched->topic_id, fetched->index,
-                                   &partition) != PST_OK)
-        return;
-    fetched->outcome = partition_follow(partition, &fetched->response);
-    fetched->is_applied = true;
-    partition_unref(partition);
-}
-
-/* Appends to the partitions that sync, all at the same time. If memory is short, take_fetched_records appends
- * to one after the other. */
-static void apply_synced_records(struct fetcher *fetcher)
-{
-    unsigned count = 0;
-
-    for (unsigned i = 0; i < fetcher->fetched_count; i++) {
-        struct fetched *fetched = &fetcher->fetched[i];
-        const struct followed *followed =
-            fetched->response.records_length == 0
-                ? NULL
-                : followed_find(&fetcher->set, &fetched->topic_id, fetched->index);
-
-        if (followed == NULL || !followed->in_session || !followed->requested.syncs_appends)
-            continue;
-        if (count == 0)
-            fetcher->synced = arena_array(fetcher->arena, fetcher->fetched_count, sizeof(struct fetched *));
-        if (fetcher->synced == NULL)
-            return;
-        match_with_request(fetcher, followed, fetched);
-        fetcher->synced[count++] = fetched;
-    }
-    fan_out_run(&fetcher->appends, count);
-}
-
 static void take_fetched_records(struct fetcher *fetcher, struct followed *followed,
                                  struct partition *partition, struct fetched *fetched)
 {
     enum follow_outcome outcome;
 
-    match_with_request(fetcher, followed, fetched);
-    outcome = fetched->is_applied ? fetched->outcome : partition_follow(partition, &fetched->response);
+    fetched->response.leader_epoch = followed->requested.leader_epoch;
+    fetched->response.offset = followed->requested.offset;
+    fetched->response.owner = fetcher;
+    outcome = partition_follow(partition, &fetched->response);
     followed->is_moved = fetched->response.error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE &&
                          outcome == FOLLOW_BACK_OFF && partition->remote != NULL &&
                          !tiered_restart_is_running(followed->restart);
@@ -721,15 +692,22 @@ static void apply_fetcher_response(struct fetcher *fetcher)
     }
     if (fetcher->request_kind == RECORDS)
         fetcher->set.forgotten_count = 0; /* the leader has applied the removals */
-    if (fetcher->fetched_count > 1)
-        apply_synced_records(fetcher);
     for (unsigned i = 0; i < fetcher->fetched_count; i++)
         take_fetched(fetcher, &fetcher->fetched[i]);
     if (fetcher->request_kind == ENDS || fetcher->request_kind == BEGINNINGS)
         fetcher->set.has_ends = fetcher->request_kind == ENDS;
-    fetcher->fetched_count = 0;
     frame_ref_drop(fetcher->frame);
     fetcher->frame = NULL;
+}
+
+static void prepare_next_request(struct worker_job *job)
+{
+    struct fetcher *fetcher = CONTAINER_OF(job, struct fetcher, after_syncs);
+
+    if (atomic_load(&fetcher->fetching->stopping))
+        return;
+    make_fetcher_request(fetcher);
+    peers_post(fetcher->fetching->peers, &fetcher->worked);
 }
 
 static void run_fetcher(struct worker_job *job)
@@ -737,18 +715,45 @@ static void run_fetcher(struct worker_job *job)
     struct fetcher *fetcher = CONTAINER_OF(job, struct fetcher, job);
 
     apply_fetcher_response(fetcher);
+    sync_wait_begin(&fetcher->syncs);
+    for (unsigned i = 0; i < fetcher->fetched_count; i++)
+        if (fetcher->fetched[i].response.records_length > 0)
+            await_sync_of(fetcher, &fetcher->fetched[i].topic_id, fetcher->fetched[i].index);
+    fetcher->fetched_count = 0;
     take_rechecks(fetcher);
-    if (atomic_load(&fetcher->fetching->stopping))
-        return;
-    make_fetcher_request(fetcher);
-    peers_post(fetcher->fetching->peers, &fetcher->worked);
+    if (!sync_wait_start(&fetcher->syncs))
+        prepare_next_request(&fetcher->after_syncs);
+}
+
+static void fetched_records_synced(struct sync_wait *wait)
+{
+    struct fetcher *fetcher = CONTAINER_OF(wait, struct fetcher, syncs);
+
+    workers_submit(fetcher->fetching->workers, &fetcher->after_syncs);
 }
 
 /* ---- the peers' thread ---- */
 
+static void arm_sync_timer(struct fetcher *fetcher)
+{
+    reactor_arm(peers_reactor(fetcher->fetching->peers), &fetcher->sync_timer,
+                fetcher_now_us(fetcher) + SYNC_WAIT_US);
+}
+
+static void syncs_overdue(struct timer *timer)
+{
+    struct fetcher *fetcher = CONTAINER_OF(timer, struct fetcher, sync_timer);
+
+    if (sync_wait_give_up(&fetcher->syncs))
+        workers_submit(fetcher->fetching->workers, &fetcher->after_syncs);
+    else
+        arm_sync_timer(fetcher); /* the wait may be still to come */
+}
+
 static void start_work(struct fetcher *fetcher)
 {
     fetcher->busy = true;
+    arm_sync_timer(fetcher);
     workers_submit(fetcher->fetching->workers, &fetcher->job);
 }
 
@@ -759,6 +764,7 @@ static void work_done(struct mail *mail)
     bool is_fetch = fetcher->request_kind == RECORDS;
     int16_t version = atomic_load(is_fetch ? &fetching->fetch_version : &fetching->ends_version);
 
+    reactor_disarm(peers_reactor(fetching->peers), &fetcher->sync_timer);
     if (fetcher->request_kind != NOTHING && fetcher->connection == NULL)
         fetcher->connection = peer_connection_to(fetching->peers, fetcher->leader);
     if (fetcher->request_kind != NOTHING && fetcher->connection == NULL) { /* the broker is unknown */
@@ -923,11 +929,13 @@ static struct fetcher *make_fetcher(struct fetcher_env *fetching, int32_t leader
     fetcher->leader = leader;
     pthread_mutex_init(&fetcher->lock, NULL);
     list_init(&fetcher->rechecks);
-    fan_out_init(&fetcher->appends, fetching->syncers, apply_synced_partition, fetcher);
+    sync_wait_init(&fetcher->syncs, fetched_records_synced);
+    timer_init(&fetcher->sync_timer, syncs_overdue);
     timer_init(&fetcher->timer, fetcher_due);
     fetcher->wake.deliver = fetcher_woken;
     fetcher->worked.deliver = work_done;
     fetcher->job.run = run_fetcher;
+    fetcher->after_syncs.run = prepare_next_request;
     fetcher->request.on_response = on_fetcher_response;
     fetcher->resume_us = INT64_MAX;
     fetcher->arena = arena_new(REQUEST_BYTES_MAX);
@@ -961,6 +969,7 @@ void fetcher_free(struct fetcher *fetcher)
     if (!fetcher->catches_up)
         fetcher_free(fetcher->other);
     reactor_disarm(peers_reactor(fetcher->fetching->peers), &fetcher->timer);
+    reactor_disarm(peers_reactor(fetcher->fetching->peers), &fetcher->sync_timer);
     peer_connection_free(fetcher->connection);
     while (!list_is_empty(&fetcher->rechecks)) {
         struct recheck *recheck = CONTAINER_OF(fetcher->rechecks.next, struct recheck, link);
@@ -968,7 +977,7 @@ void fetcher_free(struct fetcher *fetcher)
         list_remove(&recheck->link);
         free(recheck);
     }
-    fan_out_destroy(&fetcher->appends);
+    sync_wait_destroy(&fetcher->syncs);
     followed_set_free(&fetcher->set);
     frame_ref_drop(fetcher->frame);
     arena_free(fetcher->arena);

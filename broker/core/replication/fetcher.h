@@ -5,8 +5,8 @@
  * fetched on whichever connection is free, because on the other one the leader may be waiting for records.
  *
  * Each connection has one request in flight. Responses arrive on the peers' thread. A worker appends the
- * records, since that may block, and builds the next request. A fetch session (KIP-227) leaves unchanged
- * partitions out of the request. */
+ * records, since that may block, and builds the next request once they are durable. A fetch session (KIP-227)
+ * leaves unchanged partitions out of the request. */
 #ifndef PENSTOCK_BROKER_CORE_REPLICATION_FETCHER_H
 #define PENSTOCK_BROKER_CORE_REPLICATION_FETCHER_H
 
@@ -30,7 +30,6 @@ struct fetcher_env {
     struct copy_limits *limits;
     struct partition_table *partition_table;
     struct workers *workers;
-    struct workers *syncers;
     struct metadata *metadata;
     const struct clock *clock;
     const struct broker_options *options;

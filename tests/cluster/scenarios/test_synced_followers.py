@@ -1,17 +1,19 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""A follower syncs the partitions of one response together, and acknowledges none of them before its sync."""
+"""All replicas sync a record at the same time, a follower syncs the partitions of one response together, and a record waits for each sync."""
 import os
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.cluster import disks
 from tests.cluster.nodes import Broker, Cluster, eventually
 from tests.cluster.routes import Routes, await_committed
 from tests.harness.batches import batch
-from tests.harness.penstock import run
+from tests.harness.penstock import durable_files, run
+from tests.harness.skips import left_out
 from tests.harness.transactions import fetch
 
 PARTITIONS = range(6)
-CONNECTIONS = 2  # of a fetcher, each of which can append by itself
+NODES = (1, 2, 3)
 PATIENCE_SECONDS = 90
 
 
@@ -21,8 +23,48 @@ def produce(topic: str, value: bytes, acks: int, partitions: range = PARTITIONS)
     return not any(part["errorCode"] for part in response["responses"][0]["partitionResponses"])
 
 
-def segments(topic: str) -> list[Path]:
-    return [Path(disks.segments(os.path.join(follower.dir, "%s-%d" % (topic, index)))[0]) for index in PARTITIONS]
+def segments(topic: str, node_id: int = 2, partitions: range = PARTITIONS) -> list[Path]:
+    return [Path(disks.segments(os.path.join(cluster.brokers[node_id].dir, "%s-%d" % (topic, index)))[0]) for index in partitions]
+
+
+def create_on_three_nodes(topic: str, partitions: range) -> None:
+    """A log syncs itself for its first record, and uses the journal from then on."""
+    routes.create(topic, [list(NODES) for _ in partitions], {"min.insync.replicas": "3"})
+    eventually(lambda: all(fetch(routes.to(1), topic, 0, index)["errorCode"] == 0 for index in partitions))
+    for _ in range(3):
+        assert produce(topic, b"first", -1, partitions)
+
+
+def a_record_waits_for_three_syncs_that_overlap() -> None:
+    topic, reader = "overlap", Routes(cluster)
+    create_on_three_nodes(topic, range(1))
+    for last in NODES:
+        value, end = b"waits for %d" % last, fetch(reader.to(1), topic, 0)["highWatermark"]
+        for broker in cluster.brokers.values():
+            broker.fail("fdatasync", durable_files(topic + "-*"), "HOLD")
+        with ThreadPoolExecutor() as pool:
+            answer = pool.submit(produce, topic, value, -1, range(1))
+            eventually(lambda value=value: all(value in segments(topic, node_id, range(1))[0].read_bytes() for node_id in NODES))
+            for node_id in set(NODES) - {last}:
+                cluster.brokers[node_id].work()
+            early = reader.to(1).fetch(topic, end, max_wait=1500)  # longer than a fetcher waits for a sync
+            is_early = answer.done()
+            cluster.brokers[last].work()
+            assert answer.result() and not is_early and not early[-1], (last, early)
+
+
+def ninety_partitions_share_their_syncs() -> None:
+    """The followers may get the records in several responses, and the journal may have to grow."""
+    topic, partitions = "many", range(90)
+    create_on_three_nodes(topic, partitions)
+    if not list(Path(follower.dir).glob(".journal.0")):
+        left_out("the folder is in memory, and so has no journal")
+        return
+    for broker in cluster.brokers.values():
+        broker.fail("fdatasync", durable_files(topic + "-*"), "HOLD", after=10)
+    assert produce(topic, b"second", -1, partitions)
+    for broker in cluster.brokers.values():
+        broker.work()
 
 
 def await_isr(topic: str) -> None:
@@ -30,20 +72,14 @@ def await_isr(topic: str) -> None:
                PATIENCE_SECONDS)
 
 
-def send_one_response(topic: str, fault: str) -> None:
-    """The record of the unsynced topic answers the Fetch request that is waiting, so the next response has all partitions."""
-    gate = "gate-of-%s." % topic
-    routes.create(gate, [[1, 2]], {"min.insync.replicas": "2"})
-    routes.create(topic, [[1, 2] for _ in PARTITIONS], {"flush.messages": "1", "min.insync.replicas": "2"})
+def send_without_sync(topic: str, fault: str) -> None:
+    routes.create(topic, [[1, 2] for _ in PARTITIONS], {"min.insync.replicas": "2"})
     eventually(lambda: all(fetch(routes.to(1), topic, 0, index)["errorCode"] == 0 for index in PARTITIONS))
     assert produce(topic, b"first", -1)
-    for _ in range(3):  # the first connection takes the new partitions over
-        assert produce(gate, b"x", -1, range(1))
-    with follower.suspended():
-        follower.fail("fdatasync", "/%s-*/*.log" % topic, fault)
-        assert produce(gate, b"x", 1, range(1)) and produce(topic, b"second", 1)
+    follower.fail("fdatasync", durable_files(topic + "-*"), fault)
+    assert produce(topic, b"second", 1)
     if fault == "HOLD":
-        eventually(lambda: sum(b"second" in path.read_bytes() for path in segments(topic)) > CONNECTIONS)
+        eventually(lambda: all(b"second" in path.read_bytes() for path in segments(topic)), PATIENCE_SECONDS)
     else:
         follower.process.wait(PATIENCE_SECONDS)  # a broker stops when its only disk has failed
     assert [fetch(routes.to(1), topic, 0, index)["highWatermark"] for index in PARTITIONS] == [1] * len(PARTITIONS)
@@ -62,7 +98,7 @@ def await_both_records(topic: str) -> None:
 
 
 def a_follower_is_elected_during_its_syncs() -> None:
-    send_one_response("elected", "HOLD")
+    send_without_sync("elected", "HOLD")
     move_leaders_to_follower("elected")
     follower.work()
     await_both_records("elected")
@@ -70,8 +106,9 @@ def a_follower_is_elected_during_its_syncs() -> None:
 
 def a_follower_loses_the_records_of_some_syncs() -> None:
     for topic, fault in ("power", "HOLD"), ("failed", "EIO"):
-        send_one_response(topic, fault)
+        send_without_sync(topic, fault)
         follower.lose_power()
+        follower.lose_journal()
         for path in segments(topic)[::2]:
             os.truncate(path, len(batch([b"first"])))
         follower.work()
@@ -83,8 +120,9 @@ def a_follower_loses_the_records_of_some_syncs() -> None:
 
 
 with Cluster(session_ms=9000) as cluster:
-    cluster.add(1).start()
-    follower = cluster.brokers[2] = Broker(cluster, 2, ["penstock.log.dirs.stall.ms=600000"], faults=True)
-    follower.start()
+    for node in NODES:
+        cluster.brokers[node] = Broker(cluster, node, ["penstock.log.dirs.stall.ms=600000"], faults=True).start()
+    follower = cluster.brokers[2]
     routes = Routes(cluster)
-    run(a_follower_is_elected_during_its_syncs, a_follower_loses_the_records_of_some_syncs)
+    run(a_record_waits_for_three_syncs_that_overlap, ninety_partitions_share_their_syncs,
+        a_follower_is_elected_during_its_syncs, a_follower_loses_the_records_of_some_syncs)

@@ -605,10 +605,12 @@ static void run_response(void)
                                        .owner = option("other_fetcher", false) ? (void *)&node : &script,
                                        .kept_from = option("floor", 0)};
     struct wire_records batches = batches_of_leader();
+    int64_t end_offset;
 
     response.records = batches.at;
     response.records_length = batches.length;
     say_following(partition_follow(script.partition, &response));
+    partition_sync_followed(script.partition, &end_offset);
 }
 
 static void run_out_of_range(void)
@@ -640,10 +642,9 @@ static void run_position(void)
     log_dir_set_stalled(node.dir, option("stalled", false));
     script.partition->deleted = option("deleted", false);
     say(partition_follow_position(script.partition, &at) ? "fetches" : "waits");
-    say(script_text("%" PRId64 "..%" PRId64 " of %" PRId64 "%s%s%s%s", at.log_start_offset, at.offset,
+    say(script_text("%" PRId64 "..%" PRId64 " of %" PRId64 "%s%s%s", at.log_start_offset, at.offset,
                     (int64_t)script.partition->leader_high_watermark, at.is_storing_start ? " storing" : "",
-                    at.catches_up ? " far behind" : "", at.syncs_appends ? " syncs" : "",
-                    at.is_syncing ? " syncing" : ""));
+                    at.catches_up ? " far behind" : "", at.is_syncing ? " syncing" : ""));
 }
 
 /* ---- questions ---- */

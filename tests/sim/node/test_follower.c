@@ -39,7 +39,6 @@ static int set_up(void **state)
     node.options.num_replica_fetchers = 2;
     fetching = node_fetcher_env();
     fetching.limits = &limits;
-    fetching.syncers = node.disk.workers;
     copy_limits_init(&limits, node.env.clock, &node.options);
     node_set_feature("metadata.version", 21);
     node_add_topic("own", "12");

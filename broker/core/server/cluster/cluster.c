@@ -122,7 +122,6 @@ enum pst_status cluster_begin(struct cluster *cluster, const struct api_env *api
                                              .limits = &cluster->limits,
                                              .partition_table = api->partition_table,
                                              .workers = api->workers,
-                                             .syncers = api->syncers,
                                              .metadata = api->metadata,
                                              .clock = api->clock,
                                              .options = cluster->options,

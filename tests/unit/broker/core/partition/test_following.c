@@ -1246,40 +1246,83 @@ static void a_follower_reports_no_start_that_met_an_io_error(void **state)
 #define PLAIN(test)     cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 #define COMPACTED(test) cmocka_unit_test_setup_teardown(test, set_up_compacted, tear_down)
 
-static uint32_t bytes_for_follower(int64_t offset)
+static void sync_every_record(int node)
 {
-    struct partition_read read = {.view = VIEW_END, .fetch = {.offset = offset, .length_max = BYTES_MAX}};
-    enum pst_status status;
-
-    while ((status = partition_read(partitions[A], &read)) == PST_AGAIN)
-        partition_warm(partitions[A], offset, VIEW_END);
-    assert_int_equal(status, PST_OK);
-    segment_unref(read.fetch.slice.segment);
-    return read.fetch.slice.length_bytes;
+    logs[node].config.flush_messages = 1;
+    log_set_config(logs[node].log, &logs[node].config);
 }
 
-/* The follower is outside the ISR, so only the sync holds the high watermark back. */
-static void a_follower_waits_for_the_sync_of_its_leader(void **state)
+static _Atomic int wakeups;
+
+static void count_wakeup(struct partition_waiter *waiter)
 {
-    struct log *log = logs[A].log;
+    (void)waiter;
+    wakeups++;
+}
+
+/* The second fetch tells the leader that the follower has the record. */
+static void a_follower_overtakes_the_sync_of_its_leader_and_the_high_watermark_does_not(void **state)
+{
+    struct partition_waiter follower = {.view = VIEW_END, .wake = count_wakeup};
     int64_t early_high_watermark;
-    uint32_t early_bytes;
+    int early_wakeups;
 
     (void)state;
-    logs[A].config.flush_messages = 1;
-    log_set_config(log, &logs[A].config);
-    assign(A, false);
-    pthread_mutex_lock(&log->sync_lock);
+    sync_every_record(A);
+    assign(A, true);
+    partition_wait(partitions[A], &follower);
+    wakeups = 0;
+    pthread_mutex_lock(&logs[A].log->sync_lock);
     put("key", "value");
-    partition_tick(partitions[A]);
-    early_bytes = bytes_for_follower(0);
+    early_wakeups = wakeups;
+    fetch();
+    fetch();
     early_high_watermark = partitions[A]->replication.high_watermark;
-    pthread_mutex_unlock(&log->sync_lock);
+    pthread_mutex_unlock(&logs[A].log->sync_lock);
     workers_drain(logs[A].env.syncers);
-    assert_int_equal(early_bytes, 0);
+    partition_wait_end(partitions[A], &follower);
+    assert_int_equal(early_wakeups, 1);
+    assert_int_equal(log_offsets(logs[B].log).end, 1);
     assert_int_equal(early_high_watermark, 0);
-    assert_true(bytes_for_follower(0) > 0);
-    assert_int_equal(log_offsets(log).high_watermark, 1);
+    assert_int_equal(log_offsets(logs[A].log).high_watermark, 1);
+}
+
+static void a_follower_reports_no_record_before_its_sync(void **state)
+{
+    struct follow_position position;
+    int64_t end_offset;
+
+    (void)state;
+    sync_every_record(B);
+    assign(A, true);
+    put("key", "value");
+    assert_int_equal(fetch(), FOLLOW_CONTINUE);
+    assert_true(partition_follow_position(partitions[B], &position) && position.is_syncing);
+    assert_true(partition_sync_followed(partitions[B], &end_offset));
+    assert_int_equal(end_offset, 1);
+    workers_drain(logs[B].env.syncers);
+    assert_true(partition_follow_position(partitions[B], &position) && !position.is_syncing);
+    assert_false(partition_sync_followed(partitions[B], &end_offset));
+}
+
+/* It is alone in the ISR, so only the end of its sync can move the high watermark. */
+static void a_follower_that_is_elected_during_its_sync_commits_afterwards(void **state)
+{
+    int64_t early_high_watermark, end_offset;
+
+    (void)state;
+    sync_every_record(B);
+    assign(A, true);
+    put("key", "value");
+    fetch();
+    pthread_mutex_lock(&logs[B].log->sync_lock);
+    partition_sync_followed(partitions[B], &end_offset);
+    assign(B, false);
+    early_high_watermark = partitions[B]->replication.high_watermark;
+    pthread_mutex_unlock(&logs[B].log->sync_lock);
+    workers_drain(logs[B].env.syncers);
+    assert_int_equal(early_high_watermark, 0);
+    assert_int_equal(log_offsets(logs[B].log).high_watermark, 1);
 }
 
 static void the_position_of_a_deposed_leader_shows_its_sync(void **state)
@@ -1287,8 +1330,7 @@ static void the_position_of_a_deposed_leader_shows_its_sync(void **state)
     struct follow_position during, after;
 
     (void)state;
-    logs[A].config.flush_messages = 1;
-    log_set_config(logs[A].log, &logs[A].config);
+    sync_every_record(A);
     pthread_mutex_lock(&logs[A].log->sync_lock);
     put("key", "value");
     assign(B, true);
@@ -1315,8 +1357,7 @@ static void a_deposed_leader_repeats_a_sync_that_lacked_a_descriptor(void **stat
     struct follow_position position;
 
     (void)state;
-    logs[A].config.flush_messages = 1;
-    log_set_config(log, &logs[A].config);
+    sync_every_record(A);
     workers_drain(logs[A].env.syncers);
     files.open = open_no_folder;
     log->env.files = &files;
@@ -1374,7 +1415,9 @@ int main(void)
         COMPACTED(a_recent_commit_bound_spares_the_copy),
         COMPACTED(an_old_commit_bound_does_not),
         COMPACTED(a_commit_bound_beyond_the_log_does_not),
-        cmocka_unit_test_setup_teardown(a_follower_waits_for_the_sync_of_its_leader, set_up, tear_down),
+        PLAIN(a_follower_overtakes_the_sync_of_its_leader_and_the_high_watermark_does_not),
+        PLAIN(a_follower_reports_no_record_before_its_sync),
+        PLAIN(a_follower_that_is_elected_during_its_sync_commits_afterwards),
         PLAIN(a_follower_reports_a_start_once_it_is_stored),
         PLAIN(a_follower_without_room_holds_up_no_deletion),
         PLAIN(a_follower_with_a_slow_disk_holds_up_a_deletion_for_two_seconds),
