@@ -311,6 +311,18 @@ void environment_free(struct environment *environment)
         arena_free(environment->arena);
 }
 
+/* In a rule for users' names, \$1 is the text $1, and not the first group. */
+static bool rule_escapes_its_group(const char *key, const char *rules)
+{
+    if (!text_ends_with(key, "principal.mapping.rules") && !text_ends_with(key, "principal.to.local.rules"))
+        return false;
+    for (const char *at = rules; (at = strchr(at, '\\')) != NULL && at[1] != '\0'; at += 2) {
+        if (at[1] == '$' && isdigit((unsigned char)at[2]))
+            return true;
+    }
+    return false;
+}
+
 /* Kafka's images paste each variable into a properties file, so its value has that format's escapes. A
  * backslash that Java would drop is refused: \w could mean a class or a letter, and a wrong mapping rule lets
  * a user escape a deny. */
@@ -337,6 +349,12 @@ static void set_from_variable(struct environment *environment, const char *key,
             "the backslash at byte %td of the value begins no escape of Java's properties. "
             "Remove it, as Kafka's images do, or double it if the setting needs a backslash there",
             stray - variable->value + 1);
+        return;
+    }
+    if (rule_escapes_its_group(key, value)) {
+        environment_refuse(environment, variable->name,
+                           "\\\\$1 would put the text $1 into each user's name, so that all have the same. "
+                           "Write $1 for the group, or \\\\\\\\$1 for a backslash and the group");
         return;
     }
     buf_printf(environment->messages,

@@ -342,6 +342,10 @@ def a_mapping_rule_for_kafkas_image_keeps_a_denied_user_out():
 
 def a_rule_may_give_a_name_with_a_backslash():
     check_that_bob_is_denied(r"RULE:^CN=(b.*)$/CORP\\\\$1/,DEFAULT", str, r"CORP\bob")
+    # The escapes would leave \$1, and so give all users the same name.
+    for name, rule in (("KAFKA_SSL_PRINCIPAL_MAPPING_RULES", r"RULE:^CN=(b.*)$/CORP\\$1/,DEFAULT"),
+                       ("KAFKA_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES", r"RULE:[1:$1](.*)s/(.*)/CORP\\$1/")):
+        Container(**{name: rule}).is_refused(name + r": \\$1 would put the text $1 into each user's name")
 
 
 def a_backslash_that_java_would_drop_stops_the_start():
