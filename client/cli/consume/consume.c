@@ -199,7 +199,7 @@ static const struct cli_flag flags[] = {
     {'K', "key-delimiter", "S", CLI_TEXT(struct consume, printer.key_delimiter), NULL,
      "print the key and S before the value"},
     {'D', "delimiter", "S", CLI_TEXT(struct consume, printer.delimiter), NULL,
-     "print S after each record (default: newline, except with --exec; \\0 for NUL)"},
+     "print S after each record (default: newline; \\0 for NUL); --exec has no default"},
     {'Z', "null", NULL, CLI_SWITCH(struct consume, printer.show_null), NULL,
      "print NULL for a null key or value"},
     {'s', "decode", "FORMAT", CLI_CALL(take_deserializer), NULL,

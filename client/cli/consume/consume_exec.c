@@ -7,7 +7,7 @@
 #define EXEC_POLL_INTERVAL_MS "604800000"
 
 /* A loop with `read` skips a value that lacks a newline, and a newline damages a binary value, so neither
- * form can be the default.  A format ignores the delimiter, so -D '\n' would give no line there. */
+ * form can be the default.  A format without a final newline may be a mistake, so -D '' must confirm it. */
 static int check_input_form(const struct consume *consume)
 {
     const struct printer *printer = &consume->printer;
@@ -20,10 +20,10 @@ static int check_input_form(const struct consume *consume)
         return cli_usage(&consume->cli,
                          "--exec needs the form of its command's input: add -D '\\n' for a line, "
                          "or -D '' for the exact bytes; -J and -f also give a form");
-    if (printer->format != NULL && str_of(printer->delimiter).length > 0)
+    if (printer->format != NULL && (printer->delimiter == NULL || printer->delimiter[0] != '\0'))
         return cli_usage(&consume->cli,
-                         "--exec takes its input's form from -f; remove -D, and end the format "
-                         "with \\n if the command reads a line");
+                         "-f gives the command of --exec no line, so `while read` would skip each record; "
+                         "end the format with \\n, or give -D '' for exactly these bytes");
     return CLI_OK;
 }
 

@@ -300,7 +300,8 @@ def the_form_of_the_input_must_be_chosen():
     for line in workers("formless", 1):
         for form in "", "-q", "-K :", "-s value=B", "--dry-run":
             assert penstock(line + " -e" + executing(PRINT, form), status=2, says=r"-D '\n' for a line, or -D '' for the exact bytes") == b""
-        assert penstock(line + " -e" + executing(PRINT, r"-f %s -D '\n'"), status=2, says=r"end the format with \n") == b""
+        for form in "-f %s", r"-f '%k\n%s'", r"-f %s -D '\n'":
+            assert penstock(line + " -e" + executing(PRINT, form), status=2, says=r"end the format with \n") == b""
         assert penstock(line + " -e" + executing('echo "$(cat):${PENSTOCK_RECORD_ATTEMPT-1}"')) == b"0:1\n"
 
 
@@ -401,7 +402,7 @@ def the_command_gets_the_chosen_form():
     line = "queues receive habits -c 1"
     assert penstock(line + executing("wc -c | " + loop)) == b"1\n"
     assert penstock(line + executing("cat", "-K = -D .")) == b"=1."
-    assert penstock(line + executing("cat; " + loop, "-f '%o:%s'")) == b"2:2"
+    assert penstock(line + executing("cat; " + loop, "-f '%o:%s' -D ''")) == b"2:2"
     assert penstock(line + executing(loop, r"-f '%s\n'")) == b"3\n"
     assert json.loads(penstock(line + executing(loop, "-J")))["payload"] == "4"
     assert penstock(line + " -s value=B") == b"53\n"
@@ -476,8 +477,8 @@ def only_the_parts_of_the_input_are_decoded():
     assert broker.client().produce("parts", batch([good] * 5 + unknown + [good]))[0] == 0
     line = "queues receive parts -s avro -X %s --registry %s" % (PATIENT, registry.url)
     assert penstock(line + " -c 1" + executing("cat")) == b'"good"'
-    assert penstock(line + " -c 1" + executing("cat", "-f '%k{hex}%s'")) == b'6b"good"'
-    for form in "-K : -D .", "-f %k", "-J":
+    assert penstock(line + " -c 1" + executing("cat", "-f '%k{hex}%s' -D ''")) == b'6b"good"'
+    for form in "-K : -D .", "-f %k -D ''", "-J":
         assert penstock(line + " -c 1" + executing("cat", form), status=1, says="cannot be decoded: its key") == b""
     assert penstock(line + " -e" + executing("cat"), status=1, says="does not have it") == b'"good"'
     registry.stop()

@@ -24,7 +24,7 @@ def handled(output):
 GROUPS = [
     ("text", b"a", "-D '' --exec cat", handled(b"a")),
     ("no form of the input", b"a", "--exec cat", {"status": 2, "output": b"", "committed": []}),
-    ("a loop and -f", b"a", "-f %s --exec ./lines", handled(b"")),
+    ("a loop and -f", b"a", "-f %s --exec ./lines", {"status": 2, "output": b"", "committed": []}),
     ("a loop and -f with a newline", b"a", r"-f '%s\n' --exec ./lines", handled(b"<a>")),
     ("binary", BINARY, "-D '' --exec cat", handled(BINARY)),
     ("binary beside a loop", BINARY, "-D '' --exec ./store", handled(BINARY)),
@@ -40,7 +40,7 @@ GROUPS = [
     ("a text key beside Avro", AVRO, "-s avro -r $REGISTRY -D '' --exec cat", handled(b'{"id":7}')),
     ("a decoded key", b"a", "-s key=int32 -K : -D '' --exec cat", None),
     ("the variable of a decoded key", b"a", "-s key=int32 -D '' --exec 'echo $PENSTOCK_RECORD_KEY'", None),
-    ("the sizes of decoded parts", AVRO, "-s key=int32 -s value=avro -r $REGISTRY -f '%K %S %R %s{hex}' --exec cat", None),
+    ("the sizes of decoded parts", AVRO, "-s key=int32 -s value=avro -r $REGISTRY -f '%K %S %R %s{hex}' -D '' --exec cat", None),
     ("a wrong URL", AVRO, "-s value=avro -r ${REGISTRY%/*} --commit-unread", {"status": 1, "output": b"", "committed": [0]}),
     ("a fallback", b"a", "-D '' --exec 'missing || cat'", handled(b"a")),
     ("a builtin", b"a", "-D '' --exec 'cd / && cat'", handled(b"a")),
