@@ -11,7 +11,8 @@
 #
 # A result belongs to the commit's files, and not to its name, so an amended or reverted commit keeps its failures.
 
-RESULTS=${XDG_STATE_HOME:-~/.local/state}/penstock/release-check-$(sed -n 's/^VERSION := //p' Makefile).txt
+CHECKED_VERSION=$(sed -n 's/^VERSION := //p' Makefile)
+RESULTS=${XDG_STATE_HOME:-~/.local/state}/penstock/release-check-$CHECKED_VERSION.txt
 SUMMARY=.ci/release-check.txt
 SKIPS=tests/expected-skips.txt
 PART_SECONDS=1200
@@ -120,6 +121,14 @@ print_rows() {
     done
 }
 
+# This machine may lack the results from which the committed summary was written, so that summary's failures of this version stay.
+print_failures() {
+    local heading="# Each failure of $CHECKED_VERSION, with its commit."
+    printf '\n%s\n' "$heading"
+    { git show "HEAD:$SUMMARY" | sed -n "/^$heading\$/,\$p" | sed 1d && runs | awk '$9 != "passed"' | cut -d' ' -f1,3,9-; } |
+        awk '!($1 in lines) { ids[count++] = $1 } { lines[$1] = $0 } END { for (i = 0; i < count; i++) print lines[ids[i]] }'
+}
+
 # Fails unless the gate has passed, but writes the summary in any case.
 write_summary() {
     {
@@ -128,8 +137,7 @@ write_summary() {
         parts_of --release | print_rows "$tree"
         printf '\n# The search, with the latest run of each part.\n'
         parts_of --search | print_rows
-        printf '\n# Each failure of this version, with its commit.\n'
-        runs | awk '$9 != "passed"' | cut -d' ' -f1,3,9-
+        print_failures
     } >"$SUMMARY" || return
     echo "Wrote $SUMMARY." && print_progress
     [ "$(parts_in_state passed | wc -l)" = ${#scope_parts[@]} ]

@@ -113,6 +113,13 @@ def the_summary_has_every_failure_and_skip():
     assert "3 of 3 parts" in summary and re.search(r"(?m)^long-1 +passed .* 2 +0 +1\n    skipped: test_toy: no xfs here$", summary)
     assert re.search(r"(?m)^%s \w+ FAILED FAIL unit test_toy \(1\)$" % fixed, summary)
     assert re.search(r"(?m)^%s \w+ excused FAIL unit test_toy \(1\); the excuse: The disk was full.$" % excused, summary)
+    toy.commit(SUMMARY, summary)
+    assert toy.summary(0) == summary
+    toy.results.unlink()  # as on another machine
+    toy.write("build/tests", PASS)
+    assert toy.ci("--release")[0] == 0 and toy.summary(0).partition("# Each failure")[2] == summary.partition("# Each failure")[2]
+    toy.commit("Makefile", "VERSION := 9.0.1\n")
+    assert fixed not in toy.summary(1)
 
 
 def a_failed_part_stays_unfinished_and_does_not_hold_up_the_others():
