@@ -35,7 +35,7 @@ uint32_t utf8_decode(struct str *text)
     return length == 0 ? 0xfffd : code;
 }
 
-size_t utf8_encode(uint32_t code, char *to)
+size_t utf8_write(uint32_t code, char *to)
 {
     static const unsigned char first_bytes[] = {0, 0xc0, 0xe0, 0xf0};
     size_t more = (size_t)(code >= 0x80) + (code >= 0x800) + (code >= 0x10000);

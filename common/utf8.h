@@ -66,7 +66,7 @@ size_t utf8_cut_length(struct str text, size_t bytes_max);
 uint32_t utf8_decode(struct str *text);
 
 /* Writes a code point up to U+10FFFF, and returns the number of bytes. A surrogate gives invalid UTF-8. */
-size_t utf8_encode(uint32_t code, char *to);
+size_t utf8_write(uint32_t code, char *to);
 
 /* Returns the code point of two UTF-16 units, or 0 if they are not a surrogate pair. */
 uint32_t utf16_join(uint32_t high, uint32_t low);

@@ -92,7 +92,7 @@ static void read_escape_sequence(struct jaas_reader *reader)
     const char *found = c == '\0' ? NULL : strchr(names, c);
 
     if (c >= '0' && c <= '7') {
-        size_t length = utf8_encode(read_octal(reader), reader->to);
+        size_t length = utf8_write(read_octal(reader), reader->to);
 
         reader->to += length;
     } else if (reader->left.length > 0) {

@@ -145,7 +145,7 @@ static const char *unescape_json_character(const char *at, const char *end, bool
         else
             return NULL;
     }
-    *to += utf8_encode(code, *to);
+    *to += utf8_write(code, *to);
     return at + 6;
 }
 

@@ -63,7 +63,7 @@ static size_t unescape(struct cursor *c, char *to)
         uint32_t joined = utf16_join(unit, unit_escape_at(backslash + UNIT_ESCAPE_BYTES, c->end));
 
         c->at = backslash + (joined != 0 ? 2 : 1) * UNIT_ESCAPE_BYTES;
-        return utf8_encode(joined != 0 ? joined : unit, to);
+        return utf8_write(joined != 0 ? joined : unit, to);
     }
     if (c->at < c->end && (*c->at == '\n' || *c->at == '\r')) { /* the line is continued */
         c->at += *c->at == '\r' && c->at + 1 < c->end && c->at[1] == '\n' ? 2 : 1;

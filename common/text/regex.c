@@ -508,7 +508,7 @@ static struct str as_valid_utf8(struct str bytes, struct buf *copy)
         if (length > 0)
             continue;
         buf_append(copy, at + copied, i - copied);
-        buf_append(copy, character, utf8_encode(at[i], character));
+        buf_append(copy, character, utf8_write(at[i], character));
         length = 1;
         copied = i + 1;
     }

@@ -89,7 +89,7 @@ static bool take_unicode_escape(struct str *text, size_t digits, struct buf *to)
         code = utf16_join((uint32_t)code, (uint32_t)low);
         *text = ahead;
     }
-    buf_append(to, character, utf8_encode((uint32_t)code, character));
+    buf_append(to, character, utf8_write((uint32_t)code, character));
     return true;
 }
 

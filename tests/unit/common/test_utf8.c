@@ -27,7 +27,7 @@ static void every_code_point_is_encoded_and_decoded(void **state)
     (void)state;
     for (uint32_t code = 0; code <= 0x10ffff; code++) {
         char bytes[UTF8_BYTES_MAX];
-        struct str text = str_of_bytes(bytes, utf8_encode(code, bytes));
+        struct str text = str_of_bytes(bytes, utf8_write(code, bytes));
         bool is_surrogate = code >= 0xd800 && code < 0xe000;
         uint32_t expected = 0;
 
