@@ -1,5 +1,6 @@
 #include "tests/sim/model_world.h"
 
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stddef.h>
@@ -96,9 +97,14 @@ static void invalidate_sessions(struct model_broker *leader)
         leader->watched[i].quiet = false;
 }
 
+static int64_t readable_end(const struct model_broker *broker)
+{
+    return world.is_durable ? broker->log.synced_offset : broker->log.end_offset;
+}
+
 static void move_high_watermark(struct model_broker *broker)
 {
-    if (!isr_advance_high_watermark(&broker->replication, &broker->env, broker->log.end_offset, world.now_ms))
+    if (!isr_advance_high_watermark(&broker->replication, &broker->env, readable_end(broker), world.now_ms))
         return;
     invalidate_sessions(broker);
     judge_high_watermark(broker);
@@ -200,7 +206,7 @@ void model_broker_stop(struct model_broker *broker, bool clean)
     world.crashes += !clean;
     isr_free(&broker->replication);
     broker->pending_ack_count = 0;
-    model_log_recover(&broker->log, !clean && dice_hit(&world.dice, 2), &world.dice);
+    model_log_recover(&broker->log, !clean && (world.is_durable || dice_hit(&world.dice, 2)), &world.dice);
 }
 
 /* The broker dies just after sending this message, which arrives when it has restarted with fewer records. */
@@ -361,6 +367,8 @@ static void fetch_more(struct model_broker *broker)
 
     if (replication->role != REPLICA_FOLLOWER || broker->failed || !may_send(&broker->fetching))
         return;
+    if (readable_end(broker) < broker->log.end_offset) /* the fetch offset is an acknowledgement */
+        return;
     request.serial = ++broker->fetching.serial;
     broker->fetching.sent_ms = world.now_ms;
     request.fetch = (struct follower_fetch){.replica_id = broker->id,
@@ -433,7 +441,8 @@ void model_broker_begin(struct model_broker *broker, int32_t id)
     memset(broker, 0, offsetof(struct model_broker, log));
     memset(&broker->replication, 0, sizeof *broker - offsetof(struct model_broker, replication));
     broker->log.epochs = log.epochs;
-    broker->log.start_offset = broker->log.end_offset = broker->log.synced_offset = 0;
+    broker->log.start_offset = broker->log.end_offset = broker->log.synced_offset = broker->log.syncing_end =
+        0;
     broker->id = id;
     broker->env = (struct isr_env){id, world.lag_max_ms, broker, find_broker};
     broker->epoch = id;
@@ -459,6 +468,8 @@ static void start_broker(struct model_broker *broker)
     broker->started = broker->leaving = broker->failed = false;
     broker->incarnation++;
     invalidate_sessions(broker);
+    if (world.is_durable && high_watermark > broker->log.end_offset)
+        judge_fails("a durable broker reports a loss", broker);
     model_election_begin(broker, high_watermark > broker->log.end_offset);
     if (high_watermark > broker->log.end_offset)
         high_watermark = broker->log.end_offset;
@@ -521,14 +532,24 @@ void model_broker_tick(struct model_broker *broker)
     send_heartbeat(broker);
     if (!broker->up)
         return;
-    isr_drop_lagging(&broker->replication, &broker->env, broker->log.end_offset, world.now_ms);
+    isr_drop_lagging(&broker->replication, &broker->env, readable_end(broker), world.now_ms);
     move_high_watermark(broker);
     fetch_more(broker);
     propose_isr(broker);
-    if (dice_hit(&world.dice, 20) && !broker->failed)
+    if (!world.is_durable && dice_hit(&world.dice, 20) && !broker->failed)
         broker->log.synced_offset = broker->log.end_offset;
     if (dice_hit(&world.dice, 20) && !broker->failed)
-        broker->checkpointed_high_watermark = broker->replication.high_watermark;
+        broker->checkpointed_high_watermark =
+            min_i64(broker->replication.high_watermark, readable_end(broker));
+}
+
+void model_broker_sync(struct model_broker *broker)
+{
+    int64_t before = broker->log.synced_offset;
+
+    model_log_next_round(&broker->log);
+    if (broker->log.synced_offset > before)
+        move_high_watermark(broker);
 }
 
 void model_deliver(const struct model_message *message)

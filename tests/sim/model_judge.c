@@ -104,11 +104,17 @@ void judge_unclean_election(int32_t leader)
     const struct model_log *log = &world.broker[leader].log;
 
     TRACE("unclean election of %d, epoch %d", leader, world.controller.unclean_epoch);
+    if (world.is_durable &&
+        (log->synced_offset < world.published_end ||
+         (world.published_end > log->start_offset && !has_published(log, world.published_end))))
+        judge_fails("an election loses records that were durable", &world.broker[leader]);
     if (world.controller.elects_uncleanly ||
         world.forced_epoch == world.controller.now.partition.leader_epoch)
         world.has_forked = true;
     if (!world.has_forked)
         judge_comparison(&world.broker[leader]);
+    if (world.is_durable)
+        return;
     world.published_since = world.controller.unclean_epoch;
     world.published_end = world.acknowledged_end = 0;
     for (int64_t offset = 0; offset <= MODEL_RECORDS_MAX; offset++)
@@ -133,6 +139,8 @@ static void judge_eligible(const struct model_ids *ids)
         const struct model_broker *broker = &world.broker[ids->at[i]];
         uint64_t history = model_log_history(&broker->log, world.published_end);
 
+        if (world.is_durable && broker->log.synced_offset < world.published_end)
+            judge_fails("an electable replica has not synced records below the high watermark", broker);
         if (!broker->up || broker->election.condition.loss != MARK_NONE)
             continue;
         if (broker->log.end_offset < world.published_end)

@@ -15,7 +15,7 @@ void model_log_begin(struct model_log *log)
     epoch_cache_free(log->epochs);
     log->epochs = epoch_cache_new();
     BUG_ON(log->epochs == NULL);
-    log->start_offset = log->end_offset = log->synced_offset = 0;
+    log->start_offset = log->end_offset = log->synced_offset = log->syncing_end = 0;
 }
 
 void model_log_free(struct model_log *log)
@@ -102,6 +102,8 @@ void model_log_truncate(struct model_log *log, int64_t offset)
         log->end_offset = offset;
     if (log->synced_offset > log->end_offset)
         log->synced_offset = log->end_offset;
+    if (log->syncing_end > log->end_offset)
+        log->syncing_end = log->end_offset;
     epoch_cache_truncate_from_end(log->epochs, log->end_offset);
 }
 
@@ -117,6 +119,13 @@ void model_log_raise_start(struct model_log *log, int64_t offset)
 {
     log->start_offset = offset;
     epoch_cache_truncate_from_start(log->epochs, offset);
+}
+
+void model_log_next_round(struct model_log *log)
+{
+    if (log->synced_offset < log->syncing_end)
+        log->synced_offset = log->syncing_end;
+    log->syncing_end = log->end_offset;
 }
 
 void model_log_recover(struct model_log *log, bool power_lost, struct dice *dice)

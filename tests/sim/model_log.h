@@ -19,6 +19,7 @@ struct model_log {
     int64_t start_offset;
     int64_t end_offset;
     int64_t synced_offset; /* durable below this offset */
+    int64_t syncing_end;   /* what the running round of a durable broker covers */
     struct model_record at[MODEL_RECORDS_MAX];
     struct epoch_cache *epochs;
 };
@@ -40,6 +41,8 @@ void model_log_truncate(struct model_log *log, int64_t offset);
 /* empties the log, which then begins at `offset` */
 void model_log_restart(struct model_log *log, int64_t offset);
 void model_log_raise_start(struct model_log *log, int64_t offset);
+/* Ends the running round, and begins one for what has been appended since. */
+void model_log_next_round(struct model_log *log);
 /* Recovers the log at a start. With power_lost, some unsynced records may be missing. */
 void model_log_recover(struct model_log *log, bool power_lost, struct dice *dice);
 

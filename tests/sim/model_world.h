@@ -121,6 +121,8 @@ extern struct world {
     uint64_t seed;
     int64_t now_ms;
     bool peace;
+    /* penstock.log.durable. No disk is replaced and no election is forced, so nothing excuses a loss. */
+    bool is_durable;
     int brokers;
     int64_t session_ms; /* broker.session.timeout.ms */
     int64_t lag_max_ms; /* replica.lag.time.max.ms */
@@ -167,6 +169,7 @@ extern struct world {
 void model_broker_begin(struct model_broker *broker, int32_t id); /* with an empty log, and registered */
 void model_broker_tick(struct model_broker *broker);              /* call at tick_ms */
 void model_broker_produce(struct model_broker *broker);           /* a client produces to this broker */
+void model_broker_sync(struct model_broker *broker);              /* a round of a durable broker ends */
 void model_broker_stop(struct model_broker *broker, bool clean);
 /* Delivers a message to the controller or to a broker that is not paused. */
 void model_deliver(const struct model_message *message);
@@ -189,7 +192,7 @@ void model_force_election(void); /* as an operator does */
 void judge_fails(const char *what, const struct model_broker *broker);
 /* Checks that the new leader has every published record that any replica has, unless the election was forced.
  * If it did not wait for a replica, that one may have fetched further records while it was fenced. Only the
- * records that the leader has stay published. */
+ * records that the leader has stay published. In a durable world it must have them all. */
 void judge_unclean_election(int32_t leader);
 void judge_candidates(void); /* every electable replica has all published records */
 void judge_high_watermark(struct model_broker *broker); /* call when the high watermark has moved */

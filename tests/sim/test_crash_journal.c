@@ -11,6 +11,7 @@
 #include "broker/core/log/lost_end.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
+#include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/quiet_manager.h"
 #include "tests/harness/c/temp_dir.h"
 #include "tests/sim/crash_disk.h"

@@ -16,6 +16,7 @@
 
 #define RUNS_DEFAULT 1000
 #define ABSENCE_RUNS 200
+#define OUTAGE_RUNS  100
 #define CHAOS_MS     150000
 #define PEACE_MS     120000 /* by then every replica must have all records */
 /* Model followers fetch once per tick. With a smaller limit, a healthy one would sometimes leave the ISR. */
@@ -137,13 +138,15 @@ static void break_something(void)
         cut_power();
         break;
     case 9:
-        if (dice_hit(&world.dice, 2))
+        if (world.is_durable)
+            cut_power();
+        else if (dice_hit(&world.dice, 2))
             take_backup(broker);
         else
             replace_disk(broker);
         break;
     case 10:
-        if (dice_hit(&world.dice, 10))
+        if (!world.is_durable && dice_hit(&world.dice, 10))
             model_force_election();
         break;
     default:
@@ -195,6 +198,19 @@ static void deliver_due(void)
     }
 }
 
+/* Some disks are so slow that the followers overtake their leader. */
+static void end_some_rounds(void)
+{
+    for (int i = 0; i < world.brokers; i++) {
+        struct model_broker *broker = &world.broker[i];
+        bool is_slow = (world.seed >> i & 1) != 0;
+
+        if (broker->up && !broker->failed && broker->paused_ms <= world.now_ms &&
+            dice_hit(&world.dice, is_slow ? 20 : 2))
+            model_broker_sync(broker);
+    }
+}
+
 static void run_until(int64_t end_ms)
 {
     for (; world.now_ms < end_ms; world.now_ms += 5) {
@@ -208,6 +224,8 @@ static void run_until(int64_t end_ms)
             if (broker->up && broker->paused_ms <= world.now_ms)
                 model_broker_produce(broker);
         }
+        if (world.is_durable)
+            end_some_rounds();
         if (dice_hit(&world.dice, 100))
             fence_the_silent();
         if (!world.peace && dice_hit(&world.dice, 600))
@@ -216,7 +234,7 @@ static void run_until(int64_t end_ms)
 }
 
 /* With `is_typical` there are three brokers with a replica each. */
-static void begin_run(uint64_t seed, bool is_typical)
+static void begin_run(uint64_t seed, bool is_typical, bool is_durable)
 {
     int replicas;
 
@@ -224,13 +242,14 @@ static void begin_run(uint64_t seed, bool is_typical)
     world.dice = dice_of(seed);
     world.now_ms = 0;
     world.peace = false;
+    world.is_durable = is_durable;
     world.brokers = 2 + (int)dice_roll(&world.dice, MODEL_BROKERS_MAX - 1);
     /* Timeouts shorter than Kafka's 9 s and 30 s make more events overlap. */
     world.session_ms = 500 + dice_roll(&world.dice, dice_hit(&world.dice, 3) ? 9000 : 2000);
     world.lag_max_ms = 500 + dice_roll(&world.dice, dice_hit(&world.dice, 3) ? 30000 : 3000);
     replicas = 1 + (int)dice_roll(&world.dice, (uint32_t)(world.brokers < 4 ? world.brokers : 4));
     model_begin(&world.controller, world.brokers, replicas, 1 + (int32_t)dice_roll(&world.dice, 3));
-    world.controller.elects_uncleanly = dice_hit(&world.dice, 10);
+    world.controller.elects_uncleanly = dice_hit(&world.dice, 10) && !is_durable;
     if (is_typical) {
         world.brokers = 3;
         world.lag_max_ms += PEACE_LAG_MS;
@@ -286,10 +305,10 @@ static void judge_laggard(void)
         judge_fails("a lagging follower stays in the ISR", &world.broker[laggard]);
 }
 
-static void run_seed(uint64_t seed)
+static void run_seed(uint64_t seed, bool is_durable)
 {
     fprintf(stderr, "PENSTOCK_SEED=%" PRIu64 "\n", seed);
-    begin_run(seed, false);
+    begin_run(seed, false, is_durable);
     run_until(CHAOS_MS);
     world.peace = true;
     if (world.lag_max_ms < PEACE_LAG_MS)
@@ -321,8 +340,11 @@ static void what_was_acknowledged_stays(void **state)
 
     (void)state;
     world.verbose = first != NULL && wanted == NULL;
-    for (; runs > 0; runs--)
-        run_seed(seed++);
+    for (; runs > 0; runs--, seed++) {
+        run_seed(seed, false);
+        if (seed % 3 == 0)
+            run_seed(seed, true);
+    }
     world.verbose = false;
     printf("%u records acknowledged, %u crashes, %u elections by comparison, %u of them without a replica\n",
            world.acknowledged, world.crashes, world.compared, world.covered);
@@ -362,7 +384,7 @@ static struct model_broker *begin_absence(uint64_t seed, int32_t min_in_sync)
 {
     struct model_broker *away = &world.broker[seed % 3];
 
-    begin_run(seed, true);
+    begin_run(seed, true, false);
     world.controller.min_in_sync = min_in_sync;
     world.peace = true;
     run_for(3000);
@@ -454,6 +476,33 @@ static void a_backup_from_an_earlier_absence_proves_nothing(void **state)
     }
 }
 
+/* ---- a power cut of a durable cluster ---- */
+
+/* Before some cuts a broker is away, or the leader has just changed. */
+static void a_power_cut_of_all_durable_brokers_loses_nothing(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= OUTAGE_RUNS; seed++) {
+        struct model_broker *away = &world.broker[seed % 3];
+
+        begin_run(seed, true, true);
+        world.peace = true;
+        run_for(10000);
+        if (world.acknowledged_end == 0)
+            judge_fails("nothing is acknowledged", away);
+        if (dice_hit(&world.dice, 3))
+            send_away(away);
+        else if (dice_hit(&world.dice, 2))
+            away->leaving = true;
+        run_for(dice_roll(&world.dice, 2 * (uint32_t)world.session_ms));
+        for (int i = 0; i < world.brokers; i++)
+            if (world.broker[i].up)
+                model_broker_stop(&world.broker[i], false);
+        run_for(35000);
+        end_absence(away);
+    }
+}
+
 static int free_logs(void **state)
 {
     (void)state;
@@ -471,6 +520,7 @@ int main(void)
         cmocka_unit_test(an_election_waits_for_a_broker_that_has_just_left),
         cmocka_unit_test(the_shortest_log_that_is_accepted_has_the_committed_records),
         cmocka_unit_test(a_backup_from_an_earlier_absence_proves_nothing),
+        cmocka_unit_test(a_power_cut_of_all_durable_brokers_loses_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, free_logs);
