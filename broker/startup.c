@@ -394,7 +394,7 @@ static enum pst_status load_logs(struct broker *broker)
 
     if (status != PST_OK)
         return status;
-    log_manager_set_last_run(broker->api.logs, loss->is_same_boot,
+    log_manager_set_last_run(broker->api.logs, loss->is_same_boot, loss->is_copy,
                              log_ends_begin_start(&broker->api, broker->log_env.files, home));
     status = replica_manager_load(&broker->replicas);
     broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;

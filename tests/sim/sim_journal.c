@@ -39,9 +39,10 @@ void sim_journal_close(struct log_dir *dir)
     log_dir_close(dir);
 }
 
-static enum pst_status count_difference(void *count, const char *folder, int64_t base_offset)
+static enum pst_status count_difference(void *count, const char *folder, int64_t base_offset,
+                                        int64_t position)
 {
-    (void)folder, (void)base_offset;
+    (void)folder, (void)base_offset, (void)position;
     ++*(unsigned *)count;
     return PST_OK;
 }

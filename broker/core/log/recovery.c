@@ -58,13 +58,13 @@ struct scan {
 /* A power cut can leave three signs of batches that were never synced: the batches after a torn page, the
  * name of the last segment, and the start of the last leader epoch. A durable log has shown those batches to
  * nobody, so it has lost nothing with them. The other offsets on record never pass a sync, and still count.
- * The hole that a damaged journal leaves would look like a torn page. */
+ * A damaged journal leaves the same signs of synced batches, and so does the copy of a running broker. */
 static bool ignores_unsynced_signs(const struct scan *scan)
 {
     const struct log_opening *opening = scan->opening;
 
     return log_flush_messages(&scan->log->config) == 1 && !opening->clean && !opening->has_exact_end &&
-           !opening->has_all_writes && !opening->has_damaged_journal;
+           !opening->has_all_writes && !opening->is_copy && !opening->has_damaged_journal;
 }
 
 static enum pst_status replay_producer(struct scan *scan, const struct record_batch_info *info)

@@ -165,13 +165,17 @@ static bool is_interesting(const struct dump *dump, const char *directory, const
 static bool dump_directory(struct dump *dump, const char *path, unsigned depth)
 {
     struct dirent **names;
-    int64_t unreplayed = dump->verify || dump->export.is_on ? dump_unreplayed_offset(dump, path) : -1;
+    const struct unreplayed_segment *found =
+        dump->verify || dump->export.is_on ? dump_unreplayed(dump, path) : NULL;
+    const struct unreplayed_segment unreplayed = found != NULL ? *found : (struct unreplayed_segment){0};
     bool shown = true;
     int count;
 
-    if (unreplayed >= 0) {
-        cli_error(&dump->cli, "%s: " DATA_UNREPLAYED_TEXT "%s; run `penstock recover --replay %s` first",
-                  path, dump->export.is_on ? "" : ", so its last segment is not verified",
+    if (found != NULL) {
+        cli_error(&dump->cli, "%s: " DATA_UNREPLAYED_TEXT "%s `penstock recover --replay %s`", path,
+                  dump->export.is_on
+                      ? "; first run"
+                      : ", and only the older ones are verified. A start writes them back, and so does",
                   dump->data_dir.path);
         if (dump->export.is_on)
             return false;
@@ -185,17 +189,22 @@ static bool dump_directory(struct dump *dump, const char *path, unsigned depth)
     for (int i = 0; i < count; i++) {
         int64_t base_offset = -1;
         char inner[4096];
+        bool is_unreplayed;
 
         segment_name_parse(names[i]->d_name, &base_offset);
+        is_unreplayed =
+            found != NULL && base_offset == unreplayed.base_offset && is_segment_name(names[i]->d_name);
         if (is_interesting(dump, path, names[i]->d_name, depth) &&
-            (unreplayed < 0 || base_offset < unreplayed)) {
+            (found == NULL || base_offset < unreplayed.base_offset || is_unreplayed)) {
             snprintf(inner, sizeof inner, "%s/%s", path, names[i]->d_name);
+            dump->end_position = is_unreplayed ? unreplayed.position : -1;
             shown = dump_path(dump, inner, depth) && shown;
+            dump->end_position = -1;
         }
         free(names[i]);
     }
     free(names);
-    if (dump->verify && unreplayed < 0)
+    if (dump->verify && found == NULL)
         verify_partition(dump, path);
     return shown;
 }
@@ -327,7 +336,7 @@ static const struct cli_syntax syntax = {
 
 int cli_dump(int argc, char **argv)
 {
-    struct dump dump = {.from_offset = -1, .count_max = -1};
+    struct dump dump = {.from_offset = -1, .count_max = -1, .end_position = -1};
     int code = cli_read(&dump.cli, &syntax, argc, argv, &dump);
 
     if (code == CLI_OK)

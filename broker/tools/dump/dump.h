@@ -29,8 +29,9 @@ struct dump {
     int64_t count_max; /* batches or entries per file; -1: all */
     struct dump_export export;
 
-    const char *path;    /* the current file */
-    int64_t next_offset; /* the offset after the current partition's segments so far */
+    const char *path;     /* the current file */
+    int64_t next_offset;  /* the offset after the current partition's segments so far */
+    int64_t end_position; /* the journal has the current segment from here on; -1: it does not */
     uint64_t file_count;
     uint64_t problem_count;
     uint64_t bytes;       /* bytes of batches read */
@@ -68,8 +69,8 @@ bool verify_text(struct dump *dump, FILE *file);
 
 /* If `path` is a partition's folder, reports the segments that a start would find missing, short or stale. */
 void verify_partition(struct dump *dump, const char *path);
-/* Returns data_dir_unreplayed_offset if `path` is a folder in a data directory, and -1 otherwise. */
-int64_t dump_unreplayed_offset(struct dump *dump, const char *path);
+/* Returns data_dir_unreplayed if `path` is a folder in a data directory, and NULL otherwise. */
+const struct unreplayed_segment *dump_unreplayed(struct dump *dump, const char *path);
 
 /* Prints one record. Metadata, group and transaction records are decoded; the file's directory gives the
  * topic. */

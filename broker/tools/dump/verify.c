@@ -152,15 +152,15 @@ static bool open_verified_dir(struct dump *dump, const char *path, bool reloads)
     return true;
 }
 
-int64_t dump_unreplayed_offset(struct dump *dump, const char *path)
+const struct unreplayed_segment *dump_unreplayed(struct dump *dump, const char *path)
 {
     char real[PATH_MAX], parent[PATH_MAX];
 
     if (realpath(path, real) == NULL ||
         text_file_find(tree_parent(real, parent), META_PROPERTIES_FILE) != PST_OK ||
         !open_verified_dir(dump, parent, false))
-        return -1;
-    return data_dir_unreplayed_offset(&dump->data_dir, tree_name(real));
+        return NULL;
+    return data_dir_unreplayed(&dump->data_dir, tree_name(real));
 }
 
 void verify_partition(struct dump *dump, const char *path)

@@ -648,7 +648,7 @@ void recover_partition(struct recover *recover, struct data_dir *dir, const char
                        "the metadata does not know this folder, so a start renames it to *-stray");
         return;
     }
-    if (data_dir_unreplayed_offset(dir, name) >= 0) {
+    if (data_dir_unreplayed(dir, name) != NULL) {
         recover_report(recover, RECOVER_NOTE, name, NULL,
                        "not examined, because " DATA_UNREPLAYED_TEXT
                        ". A start writes them back, and so does "

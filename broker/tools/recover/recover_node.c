@@ -14,24 +14,25 @@
 
 /* ---- directories ---- */
 
-static bool has_kept_power(const char *home_path, const char *dir_path)
+static void judge_last_boot(const struct data_dir *home, struct data_dir *dir)
 {
     struct last_boot last;
     struct buf line;
 
     buf_init(&line, LAST_BOOT_BYTES_MAX);
-    last_boot_append_dir(&line, dir_path);
-    last_boot_judge(home_path, &line, NULL, &last);
+    last_boot_append_dir(&line, dir->path);
+    last_boot_judge(home->path, &line, NULL, &last);
     buf_free(&line);
-    return last.match == BOOT_SAME;
+    dir->has_all_writes |= last.match == BOOT_SAME;
+    dir->is_copy |= last.dir_count > 0 && last.copy_count == last.dir_count;
 }
 
 /* Only the directory with the metadata has the file that tells, and it may come first or last. */
 static void note_same_boot(struct recover_dirs *dirs, struct data_dir *added)
 {
     for (struct data_dir *dir = dirs->at; dir <= added; dir++) {
-        dir->has_all_writes |= has_kept_power(added->path, dir->path);
-        added->has_all_writes |= has_kept_power(dir->path, added->path);
+        judge_last_boot(added, dir);
+        judge_last_boot(dir, added);
     }
 }
 

@@ -94,7 +94,7 @@ static void forecast_partition(struct start_forecast *forecast, const struct dat
     if (recover_is_stray(recover, dir, name)) {
         print_forecast(forecast, name, str_null(),
                        str_of("not in the metadata: it would be renamed to …-stray and ignored"), 0);
-    } else if (data_dir_unreplayed_offset(dir, name) >= 0) {
+    } else if (data_dir_unreplayed(dir, name) != NULL) {
         print_forecast(forecast, name, STR_LITERAL("write its newest records back from the journal\n"),
                        str_null(), 0);
     } else if (!scratch_log_open(&scratch, dir, name)) {

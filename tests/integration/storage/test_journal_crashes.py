@@ -4,14 +4,18 @@ import os
 import shutil
 from pathlib import Path
 
+from tests.harness.admin import TOPIC, alter
 from tests.harness.append_methods import appended_bytes, can_map
 from tests.harness.batches import batch, parse_batches
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.journal import HEADER, Journaled, rounds_of, skip_in_memory
 from tests.harness.penstock import TMP, left_out, run, wait_for
 from tests.harness.releases import PREVIOUS_RELEASE, PROGRAMS, build_commit, has_commit, needs_earlier_release
+from tests.harness.transactions import Producer, patient, read_committed
 
 STORAGE_ERROR = 56
+GAP_END = 2000000
+NO_SAVED_END = "replica.high.watermark.checkpoint.interval.ms=3600000"
 
 
 def losses(broker):
@@ -27,6 +31,11 @@ def change_bit(path, position):
     data = bytearray(path.read_bytes())
     data[position] ^= 4
     path.write_bytes(data)
+
+
+def damage_round_with(broker, value):
+    path = broker.journal_files()[0]
+    change_bit(path, path.read_bytes().index(value))
 
 
 def a_start_replays_what_the_segments_have_lost():
@@ -92,6 +101,71 @@ def a_changed_bit_in_a_round_is_reported_and_later_rounds_count():
         assert "journal_damaged" in losses(broker.restart())
         assert "records_lost" in broker.offline("cluster", "status", "-J", "-b", "127.0.0.1:%d" % broker.port, status=1)
         broker.stop()
+
+
+def damage_leaves_a_gap_also_if_another_process_has_replayed_it():
+    for replayer in "start", "recover", "killed start":
+        broker = Journaled("hole-" + replayer[:4], [NO_SAVED_END], faults=True).begin().append_numbers(10).cut_power()
+        damage_round_with(broker, b"record 4")
+        if replayer == "recover":
+            broker.offline("recover", "--replay", broker.dir)
+        if replayer == "killed start":
+            broker.fail("unlink", "/.journal-", "KILL")
+            broker.launch().process.wait(broker.patience)
+            broker.work()
+        assert broker.start().client().list_offset("t", -1)[2] == GAP_END, replayer
+        broker.stop()
+
+
+def damage_aborts_the_open_transactions():
+    """The lost record is the last of its partition, so no log looks short."""
+    broker = Journaled("half", [NO_SAVED_END, "transaction.state.log.num.partitions=1"], partitions=2).begin()
+    producer = Producer(broker.client(), "app")
+    assert patient(lambda: producer.send("t", [b"debit"], 0), "the coordinator")[0] == 0
+    broker.append(b"later", 1)
+    damage_round_with(broker.cut_power(), b"debit")
+    producer.client = broker.start().client()
+    assert patient(lambda: producer.send("t", [b"credit"], 1), "the coordinator")[0] != 0
+    assert read_committed(broker.client(), "t", 1) == broker.sent[1]
+    broker.stop()
+
+
+def copy_with_later_journal(name):
+    """Like cp, when it comes to the journal some time after the segment. The large batch is only in the original's segment."""
+    broker = Journaled(name, [NO_SAVED_END]).begin().append_numbers(5)
+    with broker.suspended():
+        copy = shutil.copytree(broker.dir, broker.dir + ".copy")
+    broker.append(bytes(200000))
+    broker.append_numbers(5).kill()
+    for path in broker.journal_files():
+        shutil.copy(path, copy)
+    broker.dir = copy
+    return broker
+
+
+def a_copy_of_a_running_broker_gives_out_no_offset_that_it_has_a_sign_of():
+    broker = copy_with_later_journal("copied")
+    assert values_before_gap(broker.start()) == broker.sent[0][:6] and broker.client().list_offset("t", -1)[2] == GAP_END
+    broker.stop()
+
+    broker = Journaled("rolled", [NO_SAVED_END]).begin()
+    assert alter(broker.connection, TOPIC, "t", {"segment.bytes": 1 << 20})[0] == 0
+    with broker.suspended():
+        copy = shutil.copytree(broker.dir, broker.dir + ".copy")
+    for _ in range(2):
+        broker.append(bytes(600000))
+    broker.kill()
+    shutil.copy(broker.segment().with_name("%020d.log" % 2), copy + "/t-0")
+    broker.dir = copy
+    assert broker.start().client().list_offset("t", -1)[2] == GAP_END
+    broker.stop()
+
+
+def the_check_of_such_a_copy_reads_its_last_segment():
+    broker = copy_with_later_journal("checked")
+    assert "all is well" in broker.offline("dump", "--verify", broker.dir)
+    change_bit(broker.segment(), broker.segment().read_bytes().index(b"first"))
+    assert broker.segment().name in broker.offline("dump", "--verify", broker.dir, status=1)
 
 
 def a_changed_bit_elsewhere_does_no_harm():
@@ -198,14 +272,14 @@ def tools_that_only_read_say_that_records_wait_in_the_journal():
     wait_for(lambda: checkpoint.exists() and "t 0 6" in checkpoint.read_text(), "the checkpoint")
     assert "journal" not in broker.offline("dump", "--verify", broker.dir + "/t-0")
     broker.cut_power()
-    os.truncate(broker.segment(), broker.synced_bytes - 3)  # a torn page
+    os.truncate(broker.segment(), broker.synced_bytes + 3)  # a torn batch
     assert "t-0: write its newest records back from the journal" in broker.offline("recover", "--dry-run", broker.dir)
     for command in ("recover",), ("dump", "--verify"):
         said = broker.offline(*command, broker.dir)
         assert "still in the journal" in said and "recover --replay " + broker.dir in said and "gone" not in said
     assert "still in the journal" in broker.offline("dump", "--export", broker.dir + "/t-0", status=1)
     assert "would write" in broker.offline("recover", "--dry-run", "--replay", broker.dir)
-    assert len(broker.journal_files()) == 2 and broker.segment().stat().st_size < broker.synced_bytes
+    assert len(broker.journal_files()) == 2 and broker.segment().stat().st_size == broker.synced_bytes + 3
 
 
 def a_repair_replays_first_and_takes_no_copy_that_needs_a_replay():
@@ -227,7 +301,7 @@ def an_earlier_release_opens_the_directory_and_cancels_the_journal():
         return
     earlier = os.path.abspath(os.path.join(build_commit(PREVIOUS_RELEASE, PROGRAMS), "penstockd"))
     for ending in "stop", "kill", "replay", "cut":
-        broker = Journaled("back-" + ending, ["replica.high.watermark.checkpoint.interval.ms=3600000"]).begin().append_numbers(5)
+        broker = Journaled("back-" + ending, [NO_SAVED_END]).begin().append_numbers(5)
         {"stop": broker.stop, "kill": broker.kill}.get(ending, broker.cut_power)()
         if ending == "replay":
             broker.offline("recover", "--replay", broker.dir)
@@ -246,6 +320,8 @@ def an_earlier_release_opens_the_directory_and_cancels_the_journal():
 skip_in_memory()
 run(a_start_replays_what_the_segments_have_lost, a_clean_stop_leaves_no_journal_and_no_ticket, a_topic_that_is_created_again_gets_nothing_of_the_old_one,
     small_and_medium_batches_are_mapped_at_default_settings, a_changed_bit_in_a_round_is_reported_and_later_rounds_count,
+    damage_leaves_a_gap_also_if_another_process_has_replayed_it, damage_aborts_the_open_transactions,
+    a_copy_of_a_running_broker_gives_out_no_offset_that_it_has_a_sign_of, the_check_of_such_a_copy_reads_its_last_segment,
     a_changed_bit_elsewhere_does_no_harm, a_ticket_with_another_name_gets_no_range, an_io_error_in_a_round_acknowledges_nothing_and_keeps_the_journal,
     a_failed_checkpoint_keeps_the_journal, a_failed_replay_refuses_the_start_and_loses_nothing, logs_sync_themselves_while_the_journal_has_no_room,
     a_full_disk_loses_nothing_at_a_power_cut, tools_that_only_read_say_that_records_wait_in_the_journal,

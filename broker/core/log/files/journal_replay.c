@@ -426,18 +426,19 @@ static bool segment_has_range(int fd, const struct journal_range *range)
     return true;
 }
 
-/* A segment that cannot be opened has another fault than a missing replay, which its reader reports. */
-static bool segment_lacks_ranges(const struct replayed_segment *segment)
+/* Returns -1 if the segment has all ranges. One that cannot be opened has another fault than a missing
+ * replay, which its reader reports. */
+static int64_t first_lacking_position(const struct replayed_segment *segment)
 {
     int fd = open(segment->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     size_t equal = 0;
 
     if (fd < 0)
-        return false;
+        return -1;
     while (equal < segment->count && segment_has_range(fd, &segment->ranges[equal]))
         equal++;
     close(fd);
-    return equal < segment->count;
+    return equal < segment->count ? segment->ranges[equal].position : -1;
 }
 
 enum pst_status journal_compare(const char *dir_path, journal_difference_fn *differs, void *arg,
@@ -447,9 +448,14 @@ enum pst_status journal_compare(const char *dir_path, journal_difference_fn *dif
     enum pst_status status = find_journal(&found, ret);
     struct replayed_segment segment;
 
-    for (size_t i = 0; i < found.ticket_count && status == PST_OK; i++)
-        if (find_replayed_segment(&found, &found.tickets[i], &segment, ret) && segment_lacks_ranges(&segment))
-            status = differs(arg, found.tickets[i].folder, found.tickets[i].name.base_offset);
+    for (size_t i = 0; i < found.ticket_count && status == PST_OK; i++) {
+        const struct found_ticket *ticket = &found.tickets[i];
+        int64_t position =
+            find_replayed_segment(&found, ticket, &segment, ret) ? first_lacking_position(&segment) : -1;
+
+        if (position >= 0)
+            status = differs(arg, ticket->folder, ticket->name.base_offset, position);
+    }
     free_found_journal(&found);
     return status;
 }

@@ -35,8 +35,10 @@ MUST_CHECK enum pst_status journal_replay_path(const char *dir_path, int64_t now
                                                struct journal_findings *ret, char **ret_text);
 
 /* Changes nothing, and calls `differs` for each segment that the replay would change, until it fails.
- * `folder` is the name of the segment's folder. Fails like journal_replay. */
-typedef enum pst_status journal_difference_fn(void *arg, const char *folder, int64_t base_offset);
+ * `folder` is the name of the segment's folder, and `position` that of the first range that differs. Fails
+ * like journal_replay. */
+typedef enum pst_status journal_difference_fn(void *arg, const char *folder, int64_t base_offset,
+                                              int64_t position);
 MUST_CHECK enum pst_status journal_compare(const char *dir_path, journal_difference_fn *differs, void *arg,
                                            struct journal_findings *ret, char **ret_text);
 

@@ -219,6 +219,17 @@ unsigned loss_list_count(struct loss_list *list)
     return count;
 }
 
+bool loss_list_has_cause(struct loss_list *list, enum loss_cause cause)
+{
+    bool has_cause = false;
+
+    pthread_mutex_lock(&list->mutex);
+    for (unsigned i = 0; i < list->count && !has_cause; i++)
+        has_cause = list->losses[i].cause == cause;
+    pthread_mutex_unlock(&list->mutex);
+    return has_cause;
+}
+
 bool loss_list_has_any(struct loss_list *list, const int64_t *ids, size_t id_count)
 {
     bool has_any = false;

@@ -72,6 +72,7 @@ MUST_CHECK enum pst_status loss_list_dismiss(struct loss_list *list, const int64
                                              unsigned *ret_count);
 
 unsigned loss_list_count(struct loss_list *list);
+bool loss_list_has_cause(struct loss_list *list, enum loss_cause cause);
 bool loss_list_has_any(struct loss_list *list, const int64_t *ids, size_t id_count);
 /* Copies up to count_max losses, oldest first, and returns their number. */
 unsigned loss_list_copy(struct loss_list *list, struct loss *to, unsigned count_max);

@@ -307,12 +307,15 @@ static bool lists_deleted_log(struct log_manager *manager, const struct manager_
     return is_listed;
 }
 
-void log_manager_forget_topic_in(struct log_manager *manager, unsigned dir, struct str topic)
+enum pst_status log_manager_forget_topic_in(struct log_manager *manager, unsigned dir, struct str topic)
 {
     const struct manager_dir *home = &manager->dirs[dir];
+    enum pst_status status = PST_OK;
 
     if (home->departures != home->saved_departures || lists_deleted_log(manager, home, topic))
-        log_manager_report_unwritten(manager, write_all_dir_checkpoints(manager, dir));
+        status = write_all_dir_checkpoints(manager, dir);
+    log_manager_report_unwritten(manager, status);
+    return status;
 }
 
 void log_manager_forget_deleted(struct log_manager *manager)

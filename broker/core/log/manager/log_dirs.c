@@ -116,15 +116,25 @@ static void resume_deletions(struct log_manager *manager, struct manager_dir *ho
         closedir(listing);
 }
 
-/* An earlier release leaves the journal's files, so a clean shutdown does not rule them out. */
+/* An earlier release leaves the journal's files, so a clean shutdown does not rule them out. If a tool or an
+ * interrupted start has replayed a damaged journal, only the list of losses still shows that. */
 static enum pst_status prepare_journal(struct log_manager *manager, struct manager_dir *dir, char **ret_text)
 {
     struct journal_findings found;
     enum pst_status status = journal_replay(dir->dir, manager->settings.sync_all,
                                             clock_wall_ms(manager->env.clock), &found, ret_text);
 
-    dir->has_damaged_journal = found.is_damaged;
+    dir->has_damaged_journal =
+        found.is_damaged || loss_list_has_cause(log_dir_losses(dir->dir), LOSS_JOURNAL_DAMAGED);
     return status == PST_OK ? journal_open(dir->dir, &manager->env, manager->settings.sync_all) : status;
+}
+
+bool log_manager_has_damaged_journal(const struct log_manager *manager)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (manager->dirs[i].has_damaged_journal)
+            return true;
+    return false;
 }
 
 static enum pst_status prepare_dir(struct log_manager *manager, struct manager_dir *dir, char **ret_text)

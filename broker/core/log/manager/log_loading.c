@@ -93,6 +93,7 @@ static struct log_opening describe_opening(struct load_job *job, char path[PATH_
                                 .is_only_replica = job->known.is_only_replica,
                                 .has_exact_end = job->manager->has_exact_ends,
                                 .has_damaged_journal = home->has_damaged_journal,
+                                .is_copy = job->manager->is_copy,
                                 .has_all_writes = job->manager->has_all_writes};
 }
 
@@ -142,8 +143,10 @@ static bool finish_marked_deletion(struct log_manager *manager, struct log_dir *
     return is_renamed;
 }
 
-void log_manager_set_last_run(struct log_manager *manager, bool has_all_writes, bool has_exact_ends)
+void log_manager_set_last_run(struct log_manager *manager, bool has_all_writes, bool is_copy,
+                              bool has_exact_ends)
 {
+    manager->is_copy = is_copy;
     manager->has_all_writes = has_all_writes;
     manager->has_exact_ends = has_exact_ends;
 }
@@ -826,15 +829,30 @@ static void create_directories(struct log_manager *manager, struct load_job *pla
     free(dirs);
 }
 
-/* Does all the work on the disk, for jobs of one directory. Returns the jobs. */
+static void leave_unopened(struct load_job *job, enum pst_status status)
+{
+    char path[PATH_MAX];
+    struct log_opening opening = describe_opening(job, path);
+
+    job->status = status;
+    note_unopened(job, &opening);
+}
+
+/* Does all the work on the disk, for jobs of one directory. Returns the jobs. While the checkpoints list an
+ * earlier log of that name, a crash would give its start and its end to the new one. */
 static struct load_job *open_planned(struct log_manager *manager, struct load_job *planned)
 {
     struct load load = {.manager = manager, .jobs = planned};
-    const struct load_job *job;
+    enum pst_status status = log_manager_forget_topic_in(manager, planned->dir, planned->identity.topic);
+    struct load_job *job;
 
+    if (status != PST_OK) {
+        for (job = planned; job != NULL; job = job->next)
+            leave_unopened(job, status);
+        return planned;
+    }
     for (job = planned; job != NULL; job = job->next)
         load.count++;
-    log_manager_forget_topic_in(manager, planned->dir, planned->identity.topic);
     create_directories(manager, planned, load.count);
     if (load.count == 1)
         open_step(&load, planned); /* rather than wait behind the workers' other jobs */

@@ -59,7 +59,10 @@ MUST_CHECK enum pst_status log_manager_new(const struct log_manager_settings *se
 /* Declares the broker standalone, whatever the settings say. Call it before the first log is opened. */
 void log_manager_set_standalone(struct log_manager *manager);
 /* Declares these fields of struct log_opening for all logs. Call it before the first log is opened. */
-void log_manager_set_last_run(struct log_manager *manager, bool has_all_writes, bool has_exact_ends);
+void log_manager_set_last_run(struct log_manager *manager, bool has_all_writes, bool is_copy,
+                              bool has_exact_ends);
+/* Whether that field of struct log_opening is set for any directory. */
+bool log_manager_has_damaged_journal(const struct log_manager *manager);
 /* Announces the shutdown, so that long work on all logs ends early. Any thread. */
 void log_manager_begin_shutdown(struct log_manager *manager);
 /* Closes all logs in parallel, writes the checkpoints and, in each directory without errors, the

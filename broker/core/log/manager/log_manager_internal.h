@@ -250,8 +250,8 @@ struct log_manager {
     bool awaits_disk;          /* some logs are offline because an empty directory may lack its disk */
     _Atomic bool has_begun;    /* logs have been opened */
     struct cleaner *cleaner;   /* NULL: compaction is disabled */
-    bool has_all_writes, has_exact_ends; /* as in struct log_opening */
-    _Atomic bool wants_recovery_points;  /* see log_manager_hasten_recovery_points */
+    bool has_all_writes, is_copy, has_exact_ends; /* as in struct log_opening */
+    _Atomic bool wants_recovery_points;           /* see log_manager_hasten_recovery_points */
 };
 
 /* The part of log_manager_new that opens, locks and reads the directories. */
@@ -326,8 +326,9 @@ void log_manager_rewrite_checkpoints(void *manager);
 void log_manager_note_deletion(struct log_manager *manager, unsigned dir, struct str topic);
 /* Removes the earlier logs of this topic from the checkpoints of the directories that do not hang. Blocks. */
 void log_manager_forget_topic(struct log_manager *manager, struct str topic);
-/* The same for one directory, and also for its departures. Waits even if it hangs. */
-void log_manager_forget_topic_in(struct log_manager *manager, unsigned dir, struct str topic);
+/* The same for one directory, and also for its departures. Waits even if it hangs. Reports a failure, and
+ * returns it. */
+enum pst_status log_manager_forget_topic_in(struct log_manager *manager, unsigned dir, struct str topic);
 
 /* ---- limit_watch.c and limit_pass.c ---- */
 

@@ -97,7 +97,7 @@ bool last_boot_judge(const char *home_path, const struct buf *dirs, struct buf *
         size_t line_bytes = (size_t)(end + 1 - lines.at);
         const char *mount = memmem(lines.at, line_bytes, "mount ", strlen("mount "));
 
-        ret->is_copy |=
+        ret->copy_count +=
             mount == NULL || memmem(wanted.at, wanted.length, lines.at, (size_t)(mount - lines.at)) == NULL;
         if (memmem(wanted.at, wanted.length, lines.at, line_bytes) != NULL)
             found_bytes += line_bytes;

@@ -28,8 +28,8 @@ struct last_boot {
     enum boot_match match; /* BOOT_SAME: the directories have all that the broker has written */
     unsigned dir_count;    /* the directories that "last-boot" names */
     unsigned other_count;  /* those that were not asked about */
-    bool is_copy;          /* one of those is gone or has another inode, and was not just mounted again */
-    int64_t loss_ms;       /* the time that it notes for a power loss, or 0 */
+    unsigned copy_count; /* of these, those that are gone or have another inode, and not just another mount */
+    int64_t loss_ms;     /* the time that it notes for a power loss, or 0 */
 };
 
 /* The verdict on a power loss, for the broker and for penstock recover. `dirs` has the present lines of some

@@ -82,6 +82,7 @@ enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *a
         enum boot_match boot = last.other_count > 0 ? BOOT_OTHER : last.match; /* a directory is gone */
 
         loss->is_same_boot = boot == BOOT_SAME;
+        loss->is_copy = last.copy_count > 0;
         loss->loss_ms = boot == BOOT_OTHER ? 0 : last.loss_ms;
         /* A directory that has been added since has no sign of a clean stop, and has lost nothing. */
         if (boot != BOOT_OTHER ||
@@ -91,7 +92,7 @@ enum pst_status power_loss_read(struct power_loss *loss, const struct api_env *a
             status = parse_txn_ends(loss, buf_view(&ends));
         forget_old_loss(loss, api);
         if (loss->may_have_lost_writes)
-            assume_power_loss(loss, api->clock, last.is_copy);
+            assume_power_loss(loss, api->clock, loss->is_copy || log_manager_has_damaged_journal(api->logs));
     }
     buf_free(&ends);
     buf_free(&ours);

@@ -25,11 +25,13 @@ struct file_ops;
 struct power_loss {
     bool is_same_boot;         /* the last run has lost no write */
     bool may_have_lost_writes; /* the last run has, or nothing tells */
+    bool is_copy;              /* a directory is not the one that the last run had */
     /* For each partition of the transaction coordinator's topic, its end at the latest start of this boot
      * that followed a power loss. The count is 0 without such a start. */
     int64_t *txn_ends;
     int32_t txn_end_count;
-    /* At that start a log was short, or a directory was a copy, so even synced records may be missing. */
+    /* At that start a log was short, a journal damaged or a directory a copy, so even synced records may be
+     * missing. */
     bool may_lack_synced;
     /* private */
     int64_t loss_ms; /* the wall-clock time of that start, or 0 */

@@ -169,10 +169,10 @@ static const char *first_segment(void)
     return path_in(fixture.root, "topic-0/00000000000000000000.log");
 }
 
-static enum pst_status count_difference(void *count, const char *folder, int64_t base_offset)
+static enum pst_status count_difference(void *count, const char *folder, int64_t base_offset,
+                                        int64_t position)
 {
-    (void)folder;
-    (void)base_offset;
+    (void)folder, (void)base_offset, (void)position;
     ++*(unsigned *)count;
     return PST_OK;
 }
