@@ -1,5 +1,6 @@
 #include "broker/tools/data_dir.h"
 
+#include "broker/core/log/files/loss_list.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/incarnation.h"
 #include "broker/core/metadata/metadata.h"
@@ -56,7 +57,7 @@ static bool lock_data_dir(const struct cli *cli, struct data_dir *dir)
     return false;
 }
 
-static enum pst_status note_unreplayed(void *arg, const char *folder, int64_t base_offset)
+static enum pst_status note_unreplayed(void *arg, const char *folder, int64_t base_offset, int64_t position)
 {
     struct data_dir *dir = arg;
     struct unreplayed_segment *added;
@@ -66,7 +67,17 @@ static enum pst_status note_unreplayed(void *arg, const char *folder, int64_t ba
     added = &dir->unreplayed[dir->unreplayed_count++];
     snprintf(added->folder, sizeof added->folder, "%s", folder);
     added->base_offset = base_offset;
+    added->position = position;
     return PST_OK;
+}
+
+static bool lists_damaged_journal(const struct data_dir *dir)
+{
+    struct loss_list *losses = loss_list_load(&posix_files, dir->path, 0);
+    bool is_listed = losses != NULL && loss_list_has_cause(losses, LOSS_JOURNAL_DAMAGED);
+
+    loss_list_free(losses);
+    return is_listed;
 }
 
 static bool read_journal(const struct cli *cli, struct data_dir *dir, bool replays)
@@ -81,6 +92,7 @@ static bool read_journal(const struct cli *cli, struct data_dir *dir, bool repla
     else if (status != PST_OK)
         cli_error(cli, "%s: cannot read the journal: %s", dir->path, pst_status_text(status));
     free(text);
+    dir->has_damaged_journal = dir->journal.is_damaged || lists_damaged_journal(dir);
     return status == PST_OK;
 }
 
@@ -161,12 +173,12 @@ bool data_dir_has(const struct data_dir *dir, const char *name)
     return access(tree_path(dir->path, name, path), F_OK) == 0;
 }
 
-int64_t data_dir_unreplayed_offset(const struct data_dir *dir, const char *name)
+const struct unreplayed_segment *data_dir_unreplayed(const struct data_dir *dir, const char *name)
 {
     for (size_t i = 0; i < dir->unreplayed_count; i++)
         if (strcmp(dir->unreplayed[i].folder, name) == 0)
-            return dir->unreplayed[i].base_offset;
-    return -1;
+            return &dir->unreplayed[i];
+    return NULL;
 }
 
 static int64_t checkpointed_offset(const struct data_dir *dir, enum data_checkpoint kind, const char *name)
@@ -183,7 +195,8 @@ struct log_opening data_dir_opening(const struct data_dir *dir, const char *name
 {
     return (struct log_opening){.clean = dir->clean,
                                 .has_all_writes = dir->has_all_writes,
-                                .has_damaged_journal = dir->journal.is_damaged,
+                                .is_copy = dir->is_copy,
+                                .has_damaged_journal = dir->has_damaged_journal,
                                 .recovery_point = checkpointed_offset(dir, DATA_RECOVERY_POINT, name),
                                 .log_start_checkpoint = checkpointed_offset(dir, DATA_LOG_START, name),
                                 .cleaner_checkpoint = checkpointed_offset(dir, DATA_CLEANED, name),

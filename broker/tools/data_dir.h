@@ -24,15 +24,17 @@ enum data_checkpoint {
 struct unreplayed_segment {
     char folder[NAME_MAX + 1];
     int64_t base_offset;
+    int64_t position; /* the replay changes no byte before this one */
 };
 
 struct data_dir {
     char *path; /* absolute; NULL: the directory is not open */
     int lock_fd;
     bool clean;
-    bool has_all_writes;         /* as in struct log_opening; set by penstock recover */
-    bool is_member;              /* it shows that its broker belongs to a cluster */
-    enum pst_status meta_status; /* of loading `meta` */
+    bool has_all_writes, is_copy; /* as in struct log_opening; set by penstock recover */
+    bool has_damaged_journal;     /* likewise, also after its replay */
+    bool is_member;               /* it shows that its broker belongs to a cluster */
+    enum pst_status meta_status;  /* of loading `meta` */
     struct meta_properties meta;
     struct offset_checkpoint *checkpoints[DATA_CHECKPOINT_COUNT]; /* NULL: missing or damaged */
     const char *bad_checkpoint;                                   /* the name of a damaged one, or NULL */
@@ -57,9 +59,9 @@ void data_dir_close(struct data_dir *dir);
 /* Whether `name` is that of a topic's partition, such as orders-0. */
 bool data_is_partition(const char *name);
 bool data_dir_has(const struct data_dir *dir, const char *name);
-/* Returns the base offset of that folder's segment for which records wait in the journal, or -1. Such a
- * segment, and any later one, may look damaged until the replay. */
-int64_t data_dir_unreplayed_offset(const struct data_dir *dir, const char *name);
+/* Returns that folder's segment for which records wait in the journal, or NULL. The rest of that segment,
+ * and any later one, may look damaged until the replay. */
+const struct unreplayed_segment *data_dir_unreplayed(const struct data_dir *dir, const char *name);
 #define DATA_UNREPLAYED_TEXT "its newest records are still in the journal"
 /* Returns what a start would know about that partition, without its path. */
 struct log_opening data_dir_opening(const struct data_dir *dir, const char *name);

@@ -150,6 +150,7 @@ struct log_opening {
     bool is_being_restored;          /* the caller decides where the log ends, so it is never short */
     bool has_exact_end;              /* only an interrupted start has followed the clean stop */
     bool has_all_writes;             /* the process has ended, but the machine has kept its unsynced writes */
+    bool is_copy;                    /* its files may have been copied while their broker ran */
     bool has_damaged_journal;        /* its replay may have left out acknowledged records */
     _Atomic int64_t *verified_bytes; /* recovery adds the bytes it has verified; may be NULL */
 };

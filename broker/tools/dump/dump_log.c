@@ -2,6 +2,7 @@
 #include "broker/core/log/files/tier_object.h"
 #include "broker/tools/dump/dump.h"
 #include "client/cli/core/json_line.h"
+#include "common/minmax.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -113,11 +114,12 @@ static void show_batch(struct batch_scan *scan, const struct record_batch_info *
 static bool is_preallocated_space(struct batch_scan *scan)
 {
     uint8_t block[65536];
-    size_t length;
+    size_t length, left = (size_t)(scan->file_bytes - scan->position);
 
     if (fseeko(scan->file, scan->position, SEEK_SET) != 0)
         return false;
-    while ((length = fread(block, 1, sizeof block, scan->file)) > 0) {
+    while ((length = fread(block, 1, min_size(left, sizeof block), scan->file)) > 0) {
+        left -= length;
         for (size_t i = 0; i < length; i++) {
             if (block[i] != 0)
                 return false;
@@ -194,6 +196,8 @@ bool dump_batches(struct dump *dump, FILE *file)
         return false;
     }
     leave_out_object_tail(&scan);
+    if (dump->end_position >= 0 && dump->end_position < scan.file_bytes)
+        scan.file_bytes = dump->end_position;
     if (is_segment && dump->verify) { /* the name gives the base offset, and segments must not overlap */
         int64_t base_offset = base_offset_of(dump->path);
 
