@@ -6,6 +6,7 @@ from tests import ROOT
 from tests.harness.penstock import BUILD, TMP, Broker, left_out
 
 SANITIZED = os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz")
+MAY_GROW = "pst_broker_health", "pst_log_dirs"  # results that the library allocates, one at a time
 
 
 def compile(compiler, source, output, *flags):
@@ -55,7 +56,9 @@ def programs_linked_with_the_previous_release_go_on_working():
     now = os.path.join(TMP, "now.abi")  # generated like the baseline
     subprocess.run(["abidw", "--headers-dir", os.path.join(ROOT, "client/include"), "--drop-private-types", "--no-show-locs",
                     "--out-file", now, os.path.join(BUILD, "libpenstock.so.0")], check=True)
-    done = subprocess.run(["abidiff", "--no-added-syms", "--no-architecture", baseline, now], capture_output=True, text=True)
+    harmless = pathlib.Path(TMP, "harmless")
+    harmless.write_text("".join("[suppress_type]\ntype_kind = struct\nname = %s\nhas_data_member_inserted_at = end\n" % name for name in MAY_GROW))
+    done = subprocess.run(["abidiff", "--no-added-syms", "--no-architecture", "--suppressions", harmless, baseline, now], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -69,10 +72,9 @@ def unpack_released_headers():
 def the_released_header_keeps_its_prototypes_layouts_and_constants():
     folder = unpack_released_headers()
     text = re.sub(r"/\*.*?\*/", "", "".join(header.read_text() for header in sorted(folder.glob("penstock/*.h"))), flags=re.S)
-    may_grow = {"pst_broker_health", "pst_log_dirs"}  # results that the library allocates, one at a time
     numbers = re.findall(r"^    (PST_\w+)(?: =|, *$)", text, re.M) + re.findall(r"^#define (PST_\w+) +[(\dI]", text, re.M)
     for name, body in re.findall(r"^struct (\w+) \{(.*?)\};", text, re.M | re.S):
-        numbers += [] if name in may_grow else ["sizeof(struct %s)" % name]
+        numbers += [] if name in MAY_GROW else ["sizeof(struct %s)" % name]
         for field in re.findall(r"(\w+)(?:\[\w+\])?;", body):
             numbers += ["offsetof(struct %s, %s)" % (name, field), "sizeof(((struct %s *)0)->%s)" % (name, field)]
     prototypes = re.findall(r"^(?:PST_PUBLIC|typedef) .*?;", text, re.M | re.S)
