@@ -1,5 +1,6 @@
 #include "protocol/aborted_filter.h"
 
+#include "common/bisect.h"
 #include "msg/fetch.h"
 
 #include <stdlib.h>
@@ -59,20 +60,12 @@ static struct aborted_entry *find_aborted_entry(const struct aborted_filter *fil
 {
     struct aborted_entry here = {
         .producer_id = batch->producer_id, .first_offset = batch->last_offset, .has_ended = false};
-    size_t low = 0;
-    size_t high = filter->count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (compare_aborted_entries(&filter->entries[middle], &here) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == 0 || filter->entries[low - 1].producer_id != batch->producer_id)
+    BISECT(at, filter->count, compare_aborted_entries(&filter->entries[at], &here) <= 0);
+    if (at == 0 || filter->entries[at - 1].producer_id != batch->producer_id)
         return NULL;
-    return &filter->entries[low - 1];
+    return &filter->entries[at - 1];
 }
 
 /* The next marker of a producer inside an aborted transaction is its abort, so the header is enough. */

@@ -3,6 +3,7 @@
 #include "client/core/offset_messages.h"
 #include "client/core/partition_list.h"
 #include "client/core/result.h"
+#include "common/compare.h"
 #include "msg/offset_delete.h"
 #include "protocol/api.h"
 
@@ -84,9 +85,8 @@ static void copy_offset(void *arg, const struct pst_group_offset *found, struct 
 static int compare_offsets(const void *a, const void *b)
 {
     const struct pst_group_offset *left = a, *right = b;
-    int order = strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 static struct pst_group_offsets *copy_offsets(const struct reply *reply)

@@ -5,6 +5,7 @@
 #include "client/core/coordinator_call.h"
 #include "client/core/result.h"
 #include "common/array.h"
+#include "common/compare.h"
 #include "msg/consumer_group_describe.h"
 #include "msg/delete_groups.h"
 #include "msg/describe_groups.h"
@@ -147,9 +148,8 @@ void group_info_set_members(struct pst_group_info *to, struct pst_group_member *
 static int compare_assigned(const void *a, const void *b)
 {
     const struct pst_partition_name *left = a, *right = b;
-    int order = strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 /* Appends one topic's partitions to the member's list.  The caller has allocated enough space. */

@@ -1,6 +1,7 @@
 /* Lists the partition reassignments in progress. */
 #include "client/core/call.h"
 #include "client/core/result.h"
+#include "common/compare.h"
 #include "msg/list_partition_reassignments.h"
 #include "protocol/api.h"
 
@@ -46,9 +47,8 @@ copy_topic_reassignments(struct arena *arena,
 static int compare_reassignments(const void *a, const void *b)
 {
     const struct pst_reassignment *left = a, *right = b;
-    int order = strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 static pst_err_t copy_reassignments(const struct list_partition_reassignments_response *response,

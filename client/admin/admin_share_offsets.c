@@ -1,6 +1,7 @@
 /* Reads, sets and deletes the start offsets of a share group. */
 #include "client/core/coordinator_call.h"
 #include "client/core/result.h"
+#include "common/compare.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -55,9 +56,8 @@ static pst_err_t error_of_share_offsets(const void *message, int16_t version)
 static int compare_share_offsets(const void *a, const void *b)
 {
     const struct pst_share_offset *left = a, *right = b;
-    int order = strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 /* Returns NULL if memory runs out. */
@@ -138,9 +138,8 @@ static pst_err_t error_of_share_reset(const void *message, int16_t version)
 static int compare_share_resets(const void *a, const void *b)
 {
     const struct pst_commit *left = *(struct pst_commit *const *)a, *right = *(struct pst_commit *const *)b;
-    int order = strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 /* Kafka takes each topic only once, so the request is built from `sorted`. */

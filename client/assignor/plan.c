@@ -1,6 +1,7 @@
 #include "client/assignor/plan.h"
 
 #include "client/assignor/consumer_protocol.h"
+#include "common/bisect.h"
 #include "protocol/message.h"
 
 #include <stdlib.h>
@@ -46,20 +47,11 @@ static bool collect_topics(struct plan *plan, const struct consumer_protocol_sub
 /* Returns the topic's index, or UINT32_MAX if no member subscribes to it. */
 static uint32_t find_topic(const struct plan *plan, struct str name)
 {
-    size_t low = 0, high = plan->group.topic_count;
+    size_t count = plan->group.topic_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        int order = str_compare(str_of(plan->topics[middle].name), name);
-
-        if (order == 0)
-            return (uint32_t)middle;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return UINT32_MAX;
+    BISECT(at, count, str_compare(str_of(plan->topics[at].name), name) < 0);
+    return at < count && str_equal_text(name, plan->topics[at].name) ? (uint32_t)at : UINT32_MAX;
 }
 
 static int compare_indexes(const void *a, const void *b)

@@ -1,20 +1,15 @@
 #include "client/assignor/strategy.h"
 
+#include "common/bisect.h"
+
 #include <stdlib.h>
 
 bool strategy_subscribes(const struct strategy_member *member, uint32_t topic)
 {
-    size_t low = 0, high = member->topic_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-
-        if (member->topics[middle] < topic)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < member->topic_count && member->topics[low] == topic;
+    BISECT(at, member->topic_count, member->topics[at] < topic);
+    return at < member->topic_count && member->topics[at] == topic;
 }
 
 static bool divide_in_turn(const struct strategy_group *group, struct strategy_table *table)

@@ -6,6 +6,8 @@
  * Cost: (partitions moved + topics) × (members + partitions of a topic). */
 #include "client/assignor/strategy.h"
 
+#include "common/bisect.h"
+
 #include <stdlib.h>
 
 struct division {
@@ -62,21 +64,15 @@ static void drop_unsubscribed_owners(struct division *division)
     for (size_t t = 0; t < group->topic_count; t++)
         for (uint32_t p = table->first[t]; p < table->first[t + 1]; p++) {
             uint32_t *owner = &table->owner[p];
-            size_t low = 0, high = table->subscriber_count[t];
+            size_t at;
 
-            while (*owner != NOBODY && low < high) {
-                size_t middle = (low + high) / 2;
-
-                if (table->subscribers[t][middle] < *owner)
-                    low = middle + 1;
-                else
-                    high = middle;
-            }
-            if (*owner != NOBODY &&
-                (low == table->subscriber_count[t] || table->subscribers[t][low] != *owner))
-                *owner = NOBODY;
-            if (*owner != NOBODY)
+            if (*owner == NOBODY)
+                continue;
+            BISECT(at, table->subscriber_count[t], table->subscribers[t][at] < *owner);
+            if (at < table->subscriber_count[t] && table->subscribers[t][at] == *owner)
                 division->load[*owner]++;
+            else
+                *owner = NOBODY;
         }
 }
 

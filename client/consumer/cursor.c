@@ -3,6 +3,8 @@
 
 #include "client/consumer/consumer.h"
 #include "common/array.h"
+#include "common/bisect.h"
+#include "common/compare.h"
 #include "common/minmax.h"
 
 #include <stdio.h>
@@ -43,24 +45,16 @@ void cursor_drop(struct cursor *cursor)
 static struct cursor *search_cursors(const struct pst_consumer *consumer, const char *topic,
                                      int32_t partition, size_t *ret_at)
 {
-    size_t low = 0, high = consumer->cursor_count;
+    struct cursor *const *all = consumer->sorted;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        struct cursor *cursor = consumer->sorted[middle];
-        int order = strcmp(cursor->topic->name, topic);
-
-        if (order == 0 && cursor->partition == partition) {
-            *ret_at = middle;
-            return cursor;
-        }
-        if (order < 0 || (order == 0 && cursor->partition < partition))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_at = low;
-    return NULL;
+    BISECT(at, consumer->cursor_count,
+           compare_topic_partitions(all[at]->topic->name, all[at]->partition, topic, partition) < 0);
+    *ret_at = at;
+    if (at == consumer->cursor_count || all[at]->partition != partition ||
+        strcmp(all[at]->topic->name, topic) != 0)
+        return NULL;
+    return all[at];
 }
 
 struct cursor *cursor_find(struct pst_consumer *consumer, const char *topic, int32_t partition)

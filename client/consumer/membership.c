@@ -1,6 +1,7 @@
 #include "client/consumer/membership.h"
 
 #include "client/core/error.h"
+#include "common/bisect.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 #include "protocol/link/backoff.h"
@@ -162,20 +163,10 @@ bool membership_is_out(const struct membership *membership)
 
 static bool is_subscribed_topic(const struct membership *membership, const char *topic)
 {
-    size_t low = 0, high = membership->topic_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        int order = strcmp(membership->topics[middle], topic);
-
-        if (order == 0)
-            return true;
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return false;
+    BISECT(at, membership->topic_count, strcmp(membership->topics[at], topic) < 0);
+    return at < membership->topic_count && strcmp(membership->topics[at], topic) == 0;
 }
 
 /* Called before a classic member joins.  Returns true if the application must revoke partitions first. */

@@ -1,6 +1,7 @@
 #include "client/consumer/unfinished.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -55,17 +56,10 @@ bool unfinished_add(struct unfinished *set, const struct pst_message *messages, 
 /* Returns the index of the first range that does not end before `offset`. */
 static size_t search_ranges(const struct unfinished *set, int64_t offset)
 {
-    size_t low = set->head, high = set->end;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (set->ranges[middle].last < offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, set->end - set->head, set->ranges[set->head + at].last < offset);
+    return set->head + at;
 }
 
 bool unfinished_remove(struct unfinished *set, int64_t offset, uint32_t generation)

@@ -1,6 +1,7 @@
 #include "client/core/partition_list.h"
 
 #include "common/array.h"
+#include "common/compare.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,9 +17,8 @@ bool partition_list_add(struct partition_list *list, const char *topic, int32_t 
 static int compare_partition_names(const void *a, const void *b)
 {
     const struct pst_partition_name *left = a, *right = b;
-    int order = left->topic == right->topic ? 0 : strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 void partition_list_sort(struct partition_list *list)

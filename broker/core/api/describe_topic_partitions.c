@@ -25,11 +25,6 @@ struct page {
     bool full;
 };
 
-static int by_topic_name(const void *a, const void *b)
-{
-    return str_compare(*(const struct str *)a, *(const struct str *)b);
-}
-
 static bool fill_page_partition(const struct page *page, const struct metadata_partition *partition,
                                 page_partition *ret)
 {
@@ -117,7 +112,7 @@ static bool wanted_names(struct page *page, struct str **ret, size_t *ret_count)
         for (size_t i = 0; i < *ret_count && *ret != NULL; i++)
             (*ret)[i] = request->topics[i].name;
         if (*ret != NULL)
-            qsort(*ret, *ret_count, sizeof **ret, by_topic_name);
+            qsort(*ret, *ret_count, sizeof **ret, str_compare_elements);
         return *ret != NULL;
     }
     topics = metadata_topics_sorted(page->image, &count);

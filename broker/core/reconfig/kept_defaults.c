@@ -1,6 +1,7 @@
 #include "broker/core/reconfig/kept_defaults.h"
 
 #include "broker/core/metadata/configs/extra_configs.h"
+#include "common/bisect.h"
 #include "common/os/logger.h"
 #include "common/text/properties.h"
 #include "protocol/health_report.h"
@@ -67,17 +68,10 @@ static bool parse_record_name(struct str name, struct kept_record *ret)
  * may have 20,000 of them. */
 static unsigned first_record_index(const struct metadata_configs *all)
 {
-    unsigned low = 0, high = all->count;
+    size_t at;
 
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-
-        if (str_compare(all->configs[middle].name, STR_LITERAL(RECORD_PREFIX)) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, all->count, str_compare(all->configs[at].name, STR_LITERAL(RECORD_PREFIX)) < 0);
+    return (unsigned)at;
 }
 
 bool kept_record_next(const struct metadata_image *image, unsigned *cursor, struct kept_record *ret)

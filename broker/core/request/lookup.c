@@ -2,6 +2,7 @@
 
 #include "broker/core/net/container_network.h"
 #include "broker/core/options/listeners.h"
+#include "common/bisect.h"
 #include "protocol/error_codes.h"
 
 static void release_image(void *image)
@@ -53,19 +54,10 @@ bool call_reachable_brokers(const struct call *call, const struct metadata_image
 
 bool reachable_has(const struct reachable_brokers *reachable, int32_t broker_id)
 {
-    uint32_t low = 0, high = reachable->count;
+    size_t at;
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (reachable->ids[middle] == broker_id)
-            return true;
-        if (reachable->ids[middle] < broker_id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return false;
+    BISECT(at, reachable->count, reachable->ids[at] < broker_id);
+    return at < reachable->count && reachable->ids[at] == broker_id;
 }
 
 /* The directory ids 0 and 1 are reserved: the broker has not yet reported where the replica is. The id 2

@@ -1,6 +1,7 @@
 #include "broker/core/share/batch_cache.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
 #include "protocol/record_batch_builder.h"
 
 #include <stdlib.h>
@@ -261,18 +262,10 @@ const struct cached_batch *batch_cache_get(struct share_partition *share, struct
 
 static size_t first_place_from(const struct cached_batch *batch, int64_t offset)
 {
-    size_t low = 0;
-    size_t high = batch->place_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (batch->base_offset + batch->places[middle].offset_delta < offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, batch->place_count, batch->base_offset + batch->places[at].offset_delta < offset);
+    return at;
 }
 
 static size_t position_of_place(const struct cached_batch *batch, size_t index)

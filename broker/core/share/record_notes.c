@@ -1,6 +1,7 @@
 #include "broker/core/share/record_notes.h"
 
 #include "broker/core/metadata/configs/record_selector.h"
+#include "common/bisect.h"
 #include "common/minmax.h"
 
 #include <stdlib.h>
@@ -58,18 +59,10 @@ static void close_record_note(struct record_notes *notes, struct in_flight *flig
 
 static uint32_t first_note_from(const struct record_notes *notes, int64_t offset)
 {
-    uint32_t low = 0;
-    uint32_t high = notes->count;
+    size_t at;
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (notes->at[middle].offset < offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, notes->count, notes->at[at].offset < offset);
+    return (uint32_t)at;
 }
 
 static void close_record_notes(void *arg, struct in_flight *flight, int64_t first, int64_t last)

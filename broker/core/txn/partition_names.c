@@ -1,34 +1,26 @@
 #include "broker/core/txn/partition_names.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
+#include "common/compare.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 static int compare_named_partition(const struct named_partition *item, struct str topic, int32_t index)
 {
-    int order = str_compare(item->topic, topic);
-
-    return order != 0 ? order : (item->index > index) - (item->index < index);
+    return compare_numbered_names(item->topic, item->index, topic, index);
 }
 
 /* Returns the partition's position, or its insertion point if *ret_found is false. */
 static uint32_t named_partition_position(const struct partition_names *list, struct str topic, int32_t index,
                                          bool *ret_found)
 {
-    uint32_t from = 0;
-    uint32_t to = list->count;
+    size_t at;
 
-    while (from < to) {
-        uint32_t middle = from + (to - from) / 2;
-
-        if (compare_named_partition(&list->items[middle], topic, index) < 0)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    *ret_found = from < list->count && compare_named_partition(&list->items[from], topic, index) == 0;
-    return from;
+    BISECT(at, list->count, compare_named_partition(&list->items[at], topic, index) < 0);
+    *ret_found = at < list->count && compare_named_partition(&list->items[at], topic, index) == 0;
+    return (uint32_t)at;
 }
 
 struct named_partition *partition_names_find(const struct partition_names *list, struct str topic,

@@ -3,6 +3,8 @@
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/txn/markers.h"
 #include "broker/core/txn/requests.h"
+#include "common/bisect.h"
+#include "common/minmax.h"
 #include "protocol/message_array.h"
 
 typedef struct list_transactions_request_open_txn asked_txn;
@@ -74,17 +76,11 @@ static enum txn_verdict verdict_on_txn(struct shard *shard, struct txn *txn, con
 
 static int32_t first_asked_txn(const struct list_transactions_request *request, int64_t producer_id)
 {
-    int32_t from = 0, to = request->open_txns_count;
+    size_t at;
 
-    while (from < to) {
-        int32_t middle = from + (to - from) / 2;
-
-        if (request->open_txns[middle].producer_id < producer_id)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    return from;
+    BISECT(at, (size_t)max_i64(request->open_txns_count, 0),
+           request->open_txns[at].producer_id < producer_id);
+    return (int32_t)at;
 }
 
 void txn_verdicts_add(struct shard *shard, const struct list_transactions_request *request,

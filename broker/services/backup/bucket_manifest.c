@@ -2,6 +2,7 @@
 
 #include "broker/services/tier/remote/catalog.h"
 #include "common/array.h"
+#include "common/bisect.h"
 #include "common/bytes.h"
 #include "common/minmax.h"
 
@@ -319,18 +320,11 @@ int64_t bucket_manifest_bytes(const struct bucket_manifest *manifest)
 
 bool manifest_log_names_object(const struct manifest_log *log, const struct tier_object *object)
 {
-    size_t low = 0, high = log->object_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (log->objects[middle].next_offset < object->next_offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    for (; low < log->object_count && log->objects[low].next_offset == object->next_offset; low++)
-        if (catalog_same_object(&log->objects[low], object))
+    BISECT(at, log->object_count, log->objects[at].next_offset < object->next_offset);
+    for (; at < log->object_count && log->objects[at].next_offset == object->next_offset; at++)
+        if (catalog_same_object(&log->objects[at], object))
             return true;
     return false;
 }

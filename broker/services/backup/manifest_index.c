@@ -1,6 +1,7 @@
 #include "broker/services/backup/manifest_index.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
 #include "common/minmax.h"
 
 #include <inttypes.h>
@@ -166,17 +167,10 @@ const struct listed_manifest *manifest_index_find(const struct manifest_index *i
 /* Returns the run's last series that begins at or before the id, or NULL. */
 static struct manifest_series *series_up_to(const struct manifest_index *index, struct run_id id)
 {
-    size_t low = 0, high = index->series_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (compare_run_ids(&index->series[middle].base, &id) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low > 0 && index->series[low - 1].base.run == id.run ? &index->series[low - 1] : NULL;
+    BISECT(at, index->series_count, compare_run_ids(&index->series[at].base, &id) <= 0);
+    return at > 0 && index->series[at - 1].base.run == id.run ? &index->series[at - 1] : NULL;
 }
 
 const struct manifest_series *manifest_index_series_before(const struct manifest_index *index,

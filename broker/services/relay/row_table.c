@@ -1,6 +1,7 @@
 #include "broker/services/relay/row_table.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
 #include "common/bug.h"
 
 #include <stdlib.h>
@@ -68,17 +69,10 @@ enum pst_status row_table_add(struct row_table *table, const struct waiting_row 
 
 static const struct row_block *find_row_block(const struct row_table *table, int64_t offset)
 {
-    size_t low = 0, high = table->count;
+    size_t at;
 
-    while (high - low > 1) {
-        size_t middle = low + (high - low) / 2;
-
-        if (table->blocks[middle].from <= offset)
-            low = middle;
-        else
-            high = middle;
-    }
-    return &table->blocks[low];
+    BISECT(at, table->count, table->blocks[at].from <= offset);
+    return &table->blocks[at > 0 ? at - 1 : 0];
 }
 
 static int compare_offset_with_row(const void *offset, const void *row)

@@ -1,6 +1,8 @@
 #include "broker/services/schemas/schema_state.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
+#include "common/compare.h"
 
 #include <stdlib.h>
 
@@ -92,19 +94,11 @@ static struct version_list *own_version_list(struct schema_state *state, enum sc
 /* Returns where the version is, or belongs. */
 static size_t place_in_version_list(const struct version_list *list, struct str subject, int32_t number)
 {
-    size_t low = 0;
-    size_t high = list->count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = str_compare(list->at[middle]->subject, subject);
-
-        if (order < 0 || (order == 0 && list->at[middle]->number < number))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, list->count,
+           compare_numbered_names(list->at[at]->subject, list->at[at]->number, subject, number) < 0);
+    return at;
 }
 
 static bool index_version(struct schema_state *state, enum schema_index index, struct schema_version *version)

@@ -5,6 +5,7 @@
 #include "broker/tools/dump/dump.h"
 #include "client/cli/core/json_line.h"
 #include "common/array.h"
+#include "common/bisect.h"
 #include "common/utf8.h"
 #include "protocol/txn_marker.h"
 
@@ -85,20 +86,12 @@ static const struct export_marker *marker_after(const struct dump_export *export
                                                 const struct record_batch_info *batch)
 {
     const struct export_marker key = {.producer_id = batch->producer_id, .offset = batch->last_offset};
-    size_t low = 0;
-    size_t high = export->marker_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (by_producer_and_offset(&export->markers[middle], &key) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low == export->marker_count || export->markers[low].producer_id != batch->producer_id)
+    BISECT(at, export->marker_count, by_producer_and_offset(&export->markers[at], &key) <= 0);
+    if (at == export->marker_count || export->markers[at].producer_id != batch->producer_id)
         return NULL;
-    return &export->markers[low];
+    return &export->markers[at];
 }
 
 bool export_wants_batch(struct dump *dump, const uint8_t *bytes, const struct record_batch_info *batch)

@@ -8,6 +8,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "common/compare.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
@@ -191,9 +192,8 @@ static bool find_minimums(struct cluster_state *status)
 static int compare_moved(const void *a, const void *b)
 {
     const struct pst_reassignment *left = a, *right = b;
-    int order = strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 /* Returns NULL if the partition is not being reassigned. */

@@ -1,5 +1,7 @@
 #include "client/cli/cluster/layout.h"
 #include "client/cli/core/table.h"
+#include "common/bisect.h"
+#include "common/compare.h"
 
 #include "common/json/json_writer.h"
 #include "protocol/error_codes.h"
@@ -58,18 +60,12 @@ void *layout_array(const struct layout *layout, size_t count, size_t item_bytes)
 /* Returns the index of the first row that is not before this partition. */
 static size_t layout_position(const struct layout *layout, struct str topic, int32_t partition)
 {
-    size_t low = 0, high = layout->row_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        int order = str_compare(str_of(layout->rows[middle].topic), topic);
-
-        if (order < 0 || (order == 0 && layout->rows[middle].info->partition < partition))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, layout->row_count,
+           compare_numbered_names(str_of(layout->rows[at].topic), layout->rows[at].info->partition, topic,
+                                  partition) < 0);
+    return at;
 }
 
 struct layout_row *layout_find_str(const struct layout *layout, struct str topic, int32_t partition)

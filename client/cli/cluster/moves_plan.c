@@ -6,6 +6,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/topic_settings.h"
+#include "common/bisect.h"
 #include "common/minmax.h"
 #include "common/text/disk_limit.h"
 #include "common/text/units.h"
@@ -26,17 +27,10 @@ struct broker_index {
 
 static uint32_t broker_position(const struct broker_index *index, int32_t id)
 {
-    uint32_t low = 0, high = index->count;
+    size_t at;
 
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-
-        if (index->ids[middle] < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, index->count, index->ids[at] < id);
+    return (uint32_t)at;
 }
 
 static bool index_broker(struct broker_index *index, int32_t id)

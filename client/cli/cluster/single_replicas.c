@@ -1,6 +1,7 @@
 #include "client/cli/cluster/single_replicas.h"
 
 #include "client/cli/core/topic_settings.h"
+#include "common/compare.h"
 #include "protocol/health_report.h"
 
 #include <stdlib.h>
@@ -14,9 +15,8 @@ struct single_replicas {
 static int compare_moving_partitions(const void *a, const void *b)
 {
     const struct pst_reassignment *left = a, *right = b;
-    int order = strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 static size_t count_single_replicas(const struct pst_topic_info *topic,

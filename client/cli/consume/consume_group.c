@@ -2,6 +2,8 @@
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/print.h"
+#include "common/bisect.h"
+#include "common/compare.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
@@ -47,20 +49,15 @@ void consume_pause(struct consume *consume, bool is_paused)
 static int64_t find_committed_offset(const struct pst_group_offsets *found, const char *topic,
                                      int32_t partition)
 {
-    size_t low = 0, high = found->count;
+    const struct pst_group_offset *all = found->offsets;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = strcmp(found->offsets[middle].topic, topic);
-
-        if (order == 0 && found->offsets[middle].partition == partition)
-            return found->offsets[middle].offset;
-        if (order < 0 || (order == 0 && found->offsets[middle].partition < partition))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return -1;
+    BISECT(at, found->count,
+           compare_topic_partitions(all[at].topic, all[at].partition, topic, partition) < 0);
+    if (at == found->count ||
+        compare_topic_partitions(all[at].topic, all[at].partition, topic, partition) != 0)
+        return -1;
+    return all[at].offset;
 }
 
 /* A partition without a committed offset starts at its end.  But all records of a partition that was created

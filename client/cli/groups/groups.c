@@ -6,6 +6,7 @@
 #include "client/cli/core/table.h"
 #include "client/cli/core/when.h"
 #include "common/array.h"
+#include "common/bisect.h"
 #include "common/compare.h"
 #include "protocol/access/redrive_group.h"
 #include "protocol/access/topic_name.h"
@@ -155,35 +156,25 @@ static const struct cli_flag flags[] = {
 
 static int compare_row(const struct group_row *row, const char *topic, int32_t partition)
 {
-    int order = strcmp(row->topic, topic);
-
-    return order != 0 ? order : compare_i64(row->partition, partition);
+    return compare_topic_partitions(row->topic, row->partition, topic, partition);
 }
 
 struct group_row *group_rows_get(struct group_rows *rows, const char *topic, int32_t partition)
 {
-    size_t low = 0, high = rows->count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        int order = compare_row(&rows->rows[middle], topic, partition);
-
-        if (order == 0)
-            return &rows->rows[middle];
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    BISECT(at, rows->count, compare_row(&rows->rows[at], topic, partition) < 0);
+    if (at < rows->count && compare_row(&rows->rows[at], topic, partition) == 0)
+        return &rows->rows[at];
     if (!ARRAY_RESERVE(rows->rows, rows->capacity, rows->count + 1))
         return NULL;
-    memmove(&rows->rows[low + 1], &rows->rows[low], (rows->count - low) * sizeof *rows->rows);
+    memmove(&rows->rows[at + 1], &rows->rows[at], (rows->count - at) * sizeof *rows->rows);
     rows->count++;
-    rows->rows[low] = (struct group_row){.topic = topic,
-                                         .partition = partition,
-                                         .offsets = {.committed = -1, .start = -1, .end = -1},
-                                         .leader_epoch = -1};
-    return &rows->rows[low];
+    rows->rows[at] = (struct group_row){.topic = topic,
+                                        .partition = partition,
+                                        .offsets = {.committed = -1, .start = -1, .end = -1},
+                                        .leader_epoch = -1};
+    return &rows->rows[at];
 }
 
 static bool report_out_of_memory(const struct groups *groups)

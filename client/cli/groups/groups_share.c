@@ -36,9 +36,8 @@ static int compare_member_partition(const void *offset, const void *name)
 {
     const struct pst_share_offset *left = offset;
     const struct pst_partition_name *right = name;
-    int order = strcmp(left->topic, right->topic);
 
-    return order != 0 ? order : compare_i64(left->partition, right->partition);
+    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
 }
 
 static int64_t count_sharing_members(const struct pst_group_info *group,

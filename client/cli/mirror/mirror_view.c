@@ -40,16 +40,11 @@ static enum view_outcome view_lacks_memory(const struct cli *cli)
     return VIEW_FAILED;
 }
 
-static int compare_viewed_topics(const void *a, const void *b)
-{
-    return str_compare(*(const struct str *)a, *(const struct str *)b);
-}
-
 struct viewed_topic *mirror_view_find(const struct mirror_view *view, struct str name)
 {
     return view->topic_count == 0
                ? NULL
-               : bsearch(&name, view->topics, view->topic_count, sizeof *view->topics, compare_viewed_topics);
+               : bsearch(&name, view->topics, view->topic_count, sizeof *view->topics, str_compare_elements);
 }
 
 const struct viewed_broker *mirror_view_planner(const struct mirror_view *view)
@@ -113,7 +108,7 @@ static enum view_outcome view_topics_and_brokers(const struct cli *cli, bool nee
         if (!response.topics[i].is_internal && mirror_names_topic(cli, response.topics[i].name) &&
             !add_viewed_topic(view, &response.topics[i]))
             return view_lacks_memory(cli);
-    qsort(view->topics, view->topic_count, sizeof *view->topics, compare_viewed_topics);
+    qsort(view->topics, view->topic_count, sizeof *view->topics, str_compare_elements);
     for (int i = 1; needs_named && i < cli->argc; i++) {
         if (mirror_view_find(view, str_of(cli->argv[i])) == NULL) {
             cli_error(cli, "%s: there is no such topic, or you may not describe it", cli->argv[i]);

@@ -137,11 +137,6 @@ static void print_missing_acls(const struct cli *cli, struct arena *arena,
     pst_result_free(own);
 }
 
-static int compare_source_users(const void *a, const void *b)
-{
-    return str_compare(*(const struct str *)a, *(const struct str *)b);
-}
-
 static int compare_name_with_user(const void *name, const void *user)
 {
     return str_compare(*(const struct str *)name, str_of(((const struct pst_user *)user)->name));
@@ -179,7 +174,7 @@ static void print_missing_users(const struct cli *cli, struct describe_log_dirs_
     }
     if (source->source_users_count > 0)
         qsort(source->source_users, (size_t)source->source_users_count, sizeof(struct str),
-              compare_source_users);
+              str_compare_elements);
     for (int32_t i = 0; i < source->source_users_count; i++) {
         if (own->count == 0 || bsearch(&source->source_users[i], own->users, own->count, sizeof *own->users,
                                        compare_name_with_user) == NULL)

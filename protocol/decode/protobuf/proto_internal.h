@@ -5,6 +5,7 @@
 #ifndef PENSTOCK_PROTOCOL_DECODE_PROTOBUF_PROTO_INTERNAL_H
 #define PENSTOCK_PROTOCOL_DECODE_PROTOBUF_PROTO_INTERNAL_H
 
+#include "common/bisect.h"
 #include "protocol/decode/protobuf/proto.h"
 #include "protocol/decode/protobuf/proto_numbers.h"
 #include "protocol/decode/protobuf/proto_wire.h"
@@ -222,17 +223,10 @@ struct proto_node *proto_walk(const struct proto_node *node);
 /* Returns the index in type->fields of the first one with at least this number. */
 static inline size_t proto_index_from(const struct proto_node *type, int64_t number)
 {
-    size_t low = 0, high = type->field_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-
-        if (type->fields[middle]->number < number)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, type->field_count, type->fields[at]->number < number);
+    return at;
 }
 
 /* These return NULL if there is none. The first two also find the values of an enum. */

@@ -1,5 +1,6 @@
 #include "protocol/ops/mirror/status.h"
 
+#include "common/compare.h"
 #include "common/json/json_writer.h"
 #include "common/minmax.h"
 #include "protocol/api.h"
@@ -217,9 +218,8 @@ static struct copy_status sum_up_copy(const struct copy_row *rows, size_t count)
 static int compare_copy_rows(const void *a, const void *b)
 {
     const struct copy_row *left = a, *right = b;
-    int order = str_compare(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_numbered_names(left->topic, left->partition, right->topic, right->partition);
 }
 
 static bool list_copies(struct mirror_status *status)

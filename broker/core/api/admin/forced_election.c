@@ -7,6 +7,7 @@
 #include "broker/core/request/forward.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/request/session.h"
+#include "common/compare.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -38,9 +39,8 @@ struct forced_election {
 static int compare_named_partitions(const void *a, const void *b)
 {
     const struct named_partition *left = a, *right = b;
-    int order = str_compare(left->topic, right->topic);
 
-    return order != 0 ? order : (left->index > right->index) - (left->index < right->index);
+    return compare_numbered_names(left->topic, left->index, right->topic, right->index);
 }
 
 static bool sort_named_partitions(struct forced_election *election)

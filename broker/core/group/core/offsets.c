@@ -1,6 +1,7 @@
 #include "broker/core/group/core/offsets.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -22,41 +23,20 @@ void offsets_free(struct offsets *offsets)
 /* Returns the topic's index, or the index at which to insert it if *ret_found is false. */
 static uint32_t find_topic_position(const struct offsets *offsets, struct str name, bool *ret_found)
 {
-    uint32_t from = 0;
-    uint32_t to = offsets->count;
+    size_t at;
 
-    while (from < to) {
-        uint32_t middle = from + (to - from) / 2;
-        int order = str_compare(offsets->topics[middle].name, name);
-
-        if (order == 0) {
-            *ret_found = true;
-            return middle;
-        }
-        if (order < 0)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    *ret_found = false;
-    return from;
+    BISECT(at, offsets->count, str_compare(offsets->topics[at].name, name) < 0);
+    *ret_found = at < offsets->count && str_equal(offsets->topics[at].name, name);
+    return (uint32_t)at;
 }
 
 static uint32_t find_partition_position(const struct offsets_topic *topic, int32_t partition, bool *ret_found)
 {
-    uint32_t from = 0;
-    uint32_t to = topic->count;
+    size_t at;
 
-    while (from < to) {
-        uint32_t middle = from + (to - from) / 2;
-
-        if (topic->partitions[middle].partition < partition)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    *ret_found = from < topic->count && topic->partitions[from].partition == partition;
-    return from;
+    BISECT(at, topic->count, topic->partitions[at].partition < partition);
+    *ret_found = at < topic->count && topic->partitions[at].partition == partition;
+    return (uint32_t)at;
 }
 
 struct offsets_topic *offsets_topic_find(const struct offsets *offsets, struct str name)

@@ -1,5 +1,6 @@
 #include "broker/core/group/share/simple_assignor.h"
 
+#include "common/bisect.h"
 #include "common/buf.h"
 
 #define GRANTS_BYTES_MAX (1u << 30)
@@ -56,17 +57,10 @@ static void offer_partition(struct division *division, struct sharer *sharer, si
 /* Returns the index of the first partition that does not sort before `item`. */
 static size_t partition_lower_bound(const struct partition_set *set, const struct owned_partition *item)
 {
-    size_t low = 0, high = set->count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (partition_compare(&set->items[middle], item) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, set->count, partition_compare(&set->items[at], item) < 0);
+    return at;
 }
 
 static void keep_current_partitions(struct division *division, struct sharer *sharer, bool above_quota)

@@ -1,6 +1,7 @@
 #include "broker/core/metadata/configs/topic_links.h"
 
 #include "broker/core/metadata/configs/queue_configs.h"
+#include "common/bisect.h"
 
 #include <stdlib.h>
 
@@ -182,20 +183,13 @@ bool link_ends_read(const struct metadata_image *image, struct arena *arena, str
 
 struct link_ends link_ends_of(const struct link_ends *all, struct str topic)
 {
-    size_t low = 0;
-    size_t high = all->count;
+    size_t first, end;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (str_compare(all->at[middle].topic, topic) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    while (high < all->count && str_equal(all->at[high].topic, topic))
-        high++;
-    return (struct link_ends){all->at + low, high - low};
+    BISECT(first, all->count, str_compare(all->at[first].topic, topic) < 0);
+    end = first;
+    while (end < all->count && str_equal(all->at[end].topic, topic))
+        end++;
+    return (struct link_ends){all->at + first, end - first};
 }
 
 /* Only of a queue's group is it known which topic it reads. */

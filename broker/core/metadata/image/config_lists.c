@@ -7,6 +7,7 @@
 #include "broker/core/metadata/image/image_entries.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
 
 #include <stdlib.h>
 
@@ -107,19 +108,11 @@ uint8_t metadata_config_ending(struct str name)
 
 unsigned configs_entry_index(const struct metadata_configs *configs, struct str name, bool *ret_there)
 {
-    unsigned low = 0;
-    unsigned high = configs->count;
+    size_t at;
 
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-
-        if (str_compare(configs->configs[middle].name, name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_there = low < configs->count && str_equal(configs->configs[low].name, name);
-    return low;
+    BISECT(at, configs->count, str_compare(configs->configs[at].name, name) < 0);
+    *ret_there = at < configs->count && str_equal(configs->configs[at].name, name);
+    return (unsigned)at;
 }
 
 static bool reserve_configs(struct metadata_configs *configs, size_t count)

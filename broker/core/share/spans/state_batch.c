@@ -1,5 +1,6 @@
 #include "broker/core/share/spans/state_batch.h"
 
+#include "common/bisect.h"
 #include "common/minmax.h"
 
 #include <stdlib.h>
@@ -86,17 +87,10 @@ static bool outranks(const struct state_batch *a, const struct state_batch *b)
 /* Returns how many batches of a sorted list end below `limit`. */
 static uint32_t count_state_batches_below(const struct state_batch *batches, uint32_t count, int64_t limit)
 {
-    uint32_t low = 0;
+    size_t at;
 
-    while (low < count) {
-        uint32_t middle = low + (count - low) / 2;
-
-        if (batches[middle].last_offset < limit)
-            low = middle + 1;
-        else
-            count = middle;
-    }
-    return low;
+    BISECT(at, count, batches[at].last_offset < limit);
+    return (uint32_t)at;
 }
 
 /* Sweeps over two sorted lists from the offset `at` on. The first has no equal neighbours. `to` has room for

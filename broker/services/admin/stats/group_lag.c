@@ -6,6 +6,7 @@
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
 #include "broker/services/admin/stats/record_age.h"
+#include "common/compare.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -13,9 +14,8 @@
 static int compare_partition_lags(const void *a, const void *b)
 {
     const struct partition_lag *left = a, *right = b;
-    int order = str_compare(left->topic, right->topic);
 
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+    return compare_numbered_names(left->topic, left->partition, right->topic, right->partition);
 }
 
 bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *assigned,

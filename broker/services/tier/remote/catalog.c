@@ -1,6 +1,7 @@
 #include "broker/services/tier/remote/catalog.h"
 
 #include "common/array.h"
+#include "common/bisect.h"
 #include "common/os/clock.h"
 
 #include <stdlib.h>
@@ -13,18 +14,10 @@
 
 size_t catalog_first_above(const struct catalog_entries *entries, int64_t offset)
 {
-    size_t low = 0;
-    size_t high = entries->count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (entries->at[middle].object.next_offset <= offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, entries->count, entries->at[at].object.next_offset <= offset);
+    return at;
 }
 
 bool catalog_same_object(const struct tier_object *a, const struct tier_object *b)

@@ -3,6 +3,7 @@
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_types.h"
 #include "common/array.h"
+#include "common/bisect.h"
 #include "common/minmax.h"
 #include "protocol/record_batch.h"
 
@@ -125,18 +126,10 @@ static enum pst_status list_chunk_batches(struct object_part *part)
 
 size_t object_part_find_batch(const struct object_part *part, int64_t offset)
 {
-    size_t low = 0;
-    size_t high = part->batch_count;
+    size_t at;
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (part->batches[middle].next_offset <= offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, part->batch_count, part->batches[at].next_offset <= offset);
+    return at;
 }
 
 /* ---- downloads ---- */

@@ -1,5 +1,6 @@
 #include "broker/services/tier/remote/remote_fetch.h"
 
+#include "common/bisect.h"
 #include "common/minmax.h"
 
 #include <stdlib.h>
@@ -10,18 +11,10 @@
 
 static unsigned first_abort_from(const struct tier_tail *tail, int64_t offset)
 {
-    unsigned low = 0;
-    unsigned high = tail->aborted_count;
+    size_t at;
 
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-
-        if (tail->aborted[middle].last_offset < offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    BISECT(at, tail->aborted_count, tail->aborted[at].last_offset < offset);
+    return (unsigned)at;
 }
 
 /* Counts those that overlap [offset, end_offset), and stores them unless `to` is NULL. */
