@@ -4,13 +4,39 @@
 
 static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-void base64_encode(const uint8_t *from, size_t count, char to[4])
+size_t base64_encode(struct str bytes, char *to)
 {
-    uint32_t bits =
-        (uint32_t)from[0] << 16 | (count > 1 ? (uint32_t)from[1] << 8 : 0) | (count > 2 ? from[2] : 0);
+    size_t length = 0;
 
-    for (unsigned i = 0; i < 4; i++)
-        to[i] = i <= count ? digits[bits >> (18 - 6 * i) & 63] : '=';
+    for (size_t at = 0; at < bytes.length; at += 3) {
+        const uint8_t *from = (const uint8_t *)bytes.at + at;
+        size_t left = bytes.length - at;
+        uint32_t bits =
+            (uint32_t)from[0] << 16 | (left > 1 ? (uint32_t)from[1] << 8 : 0) | (left > 2 ? from[2] : 0);
+
+        for (unsigned i = 0; i < 4; i++)
+            to[length++] = i <= left ? digits[bits >> (18 - 6 * i) & 63] : '=';
+    }
+    return length;
+}
+
+void base64_append(struct buf *to, struct str bytes)
+{
+    char *room = (char *)buf_reserve(to, (bytes.length + 2) / 3 * 4);
+
+    if (room != NULL)
+        to->length += base64_encode(bytes, room);
+}
+
+void base64_append_url(struct buf *to, struct str bytes)
+{
+    size_t start = to->length;
+
+    base64_append(to, bytes);
+    while (to->length > start && to->at[to->length - 1] == '=')
+        to->length--;
+    for (size_t i = start; i < to->length; i++)
+        to->at[i] = to->at[i] == '+' ? '-' : to->at[i] == '/' ? '_' : to->at[i];
 }
 
 bool base64_decode(char *text, size_t length, size_t *ret_bytes)
@@ -38,4 +64,16 @@ bool base64_decode(char *text, size_t length, size_t *ret_bytes)
     }
     *ret_bytes = bytes;
     return true;
+}
+
+bool base64_append_decoded(struct buf *to, struct str text)
+{
+    size_t start = to->length, length = 0;
+    bool is_decoded;
+
+    buf_append_str(to, text);
+    is_decoded = to->status == PST_OK &&
+                 (text.length == 0 || base64_decode((char *)to->at + start, text.length, &length));
+    to->length = start + length;
+    return is_decoded;
 }

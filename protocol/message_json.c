@@ -8,26 +8,6 @@
 #include <math.h>
 #include <stdio.h>
 
-static void json_base64(struct buf *out, struct str bytes)
-{
-    static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const uint8_t *at = (const uint8_t *)bytes.at;
-    size_t left = bytes.length;
-
-    buf_put_u8(out, '"');
-    for (; left > 0; at += 3) {
-        uint32_t group =
-            (uint32_t)at[0] << 16 | (left > 1 ? (uint32_t)at[1] << 8 : 0) | (left > 2 ? at[2] : 0);
-
-        buf_put_u8(out, (uint8_t)alphabet[group >> 18]);
-        buf_put_u8(out, (uint8_t)alphabet[group >> 12 & 0x3f]);
-        buf_put_u8(out, left > 1 ? (uint8_t)alphabet[group >> 6 & 0x3f] : '=');
-        buf_put_u8(out, left > 2 ? (uint8_t)alphabet[group & 0x3f] : '=');
-        left -= left < 3 ? left : 3;
-    }
-    buf_put_u8(out, '"');
-}
-
 static void json_struct(struct buf *out, const struct message_schema *schema, int16_t version,
                         const void *message);
 
@@ -81,7 +61,7 @@ static void json_value(struct buf *out, const struct message_field *field, int16
         else if (field->type == MESSAGE_STRING)
             json_append_text(out, *(const struct str *)at);
         else
-            json_base64(out, *(const struct str *)at);
+            emit_base64(out, *(const struct str *)at);
         return;
     case MESSAGE_RECORDS: /* callers print the batches separately */
         buf_append_text(out, ((const struct wire_records *)at)->at == NULL ? "null" : "\"\"");

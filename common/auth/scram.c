@@ -142,22 +142,11 @@ static bool is_extension(struct str item)
                                        item.at[letters - 1], 1, 0x7f, &value);
 }
 
-static void append_base64(struct buf *to, const void *bytes, size_t count)
-{
-    char group[4];
-
-    for (size_t i = 0; i < count; i += 3) {
-        base64_encode((const uint8_t *)bytes + i, count - i < 3 ? count - i : 3, group);
-        buf_append(to, group, sizeof group);
-    }
-}
-
 static enum pst_status decode_base64(struct str text, struct buf *ret)
 {
-    buf_append_str(ret, text);
-    if (ret->status != PST_OK)
-        return ret->status == PST_FULL ? PST_INVALID : ret->status;
-    return base64_decode((char *)ret->at, ret->length, &ret->length) ? PST_OK : PST_INVALID;
+    if (base64_append_decoded(ret, text))
+        return PST_OK;
+    return ret->status == PST_NOMEM ? PST_NOMEM : PST_INVALID;
 }
 
 /* Decodes a value that must have exactly the mechanism's key length. */
@@ -186,7 +175,7 @@ static void append_nonce(struct buf *to, struct str nonce)
         return;
     }
     fill_with_random_bytes(random_bytes, sizeof random_bytes);
-    append_base64(to, random_bytes, sizeof random_bytes);
+    base64_append(to, str_of_bytes(random_bytes, sizeof random_bytes));
 }
 
 /* Completes the string that both sides sign with the client-final message, up to its proof. */
@@ -280,7 +269,7 @@ enum pst_status scram_server_challenge(struct scram_server *server, const struct
     server->nonce_at = before + sizeof ",r=" - 1;
     server->nonce_length = response->length - start - (sizeof "r=" - 1);
     buf_append_text(response, ",s=");
-    append_base64(response, salt.at, salt.length);
+    base64_append(response, salt);
     buf_printf(response, ",i=%d", iterations);
     if (response->status != PST_OK)
         return response->status;
@@ -362,7 +351,7 @@ enum pst_status scram_server_verify(struct scram_server *server, struct str clie
     if (!sign(server->mechanism, server->keys.server, buf_view(&server->transcript), key))
         return PST_NOMEM;
     buf_append_text(response, "v=");
-    append_base64(response, key, mechanisms[server->mechanism].key_bytes);
+    base64_append(response, str_of_bytes(key, mechanisms[server->mechanism].key_bytes));
     return response->status;
 }
 
@@ -469,7 +458,7 @@ enum pst_status scram_client_prove(struct scram_client *client, const uint8_t sa
     buf_append(message, client->transcript.at + client->final_at,
                client->transcript.length - client->final_at);
     buf_append_text(message, ",p=");
-    append_base64(message, proof, key_bytes);
+    base64_append(message, str_of_bytes(proof, key_bytes));
     return message->status;
 }
 

@@ -126,7 +126,7 @@ void http_append_basic(struct buf *to, const char *header, struct str login, boo
 {
     buf_printf(to, "%s: Basic ", header);
     while (login.length > 0) {
-        char group[3], encoded[4];
+        char group[3];
         size_t count = 0;
 
         for (; count < sizeof group && login.length > 0; count++) {
@@ -135,8 +135,7 @@ void http_append_basic(struct buf *to, const char *header, struct str login, boo
             url_take_byte(&next, &group[count]);
             login = str_of_bytes(next.at, login.length - (size_t)(next.at - login.at));
         }
-        base64_encode((const uint8_t *)group, count, encoded);
-        buf_append(to, encoded, sizeof encoded);
+        base64_append(to, str_of_bytes(group, count));
     }
     buf_append_text(to, "\r\n");
 }

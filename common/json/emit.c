@@ -239,16 +239,9 @@ void emit_text(struct buf *to, struct str text)
 
 void emit_base64(struct buf *to, struct str bytes)
 {
-    char *at = emit_room(to, (bytes.length + 2) / 3 * 4 + 2);
-
-    if (at == NULL)
-        return;
-    *at++ = '"';
-    for (size_t done = 0; done < bytes.length; done += 3, at += 4)
-        base64_encode((const uint8_t *)bytes.at + done, bytes.length - done < 3 ? bytes.length - done : 3,
-                      at);
-    *at++ = '"';
-    emit_up_to(to, at);
+    buf_put_u8(to, '"');
+    base64_append(to, bytes);
+    buf_put_u8(to, '"');
 }
 
 void emit_uuid(struct buf *to, const uint8_t bytes[16])

@@ -46,16 +46,7 @@ bool json_value_integer(struct str text, int64_t *ret)
 
 bool json_value_base64(struct str text, struct buf *to)
 {
-    char *at = emit_room(to, text.length);
-    size_t length;
-
-    if (at == NULL)
-        return true; /* the buffer has the error */
-    memcpy(at, text.at, text.length);
-    if (!base64_decode(at, text.length, &length))
-        return false;
-    to->length += length;
-    return true;
+    return base64_append_decoded(to, text) || to->status != PST_OK; /* the buffer keeps its own error */
 }
 
 bool json_value_uuid(struct str text, struct buf *to)

@@ -104,19 +104,6 @@ struct unsecured {
     int64_t seconds;
 };
 
-/* Appends base64url without padding. */
-static void append_url_base64(struct buf *out, struct str bytes)
-{
-    for (size_t at = 0; at < bytes.length; at += 3) {
-        size_t count = bytes.length - at < 3 ? bytes.length - at : 3;
-        char group[4];
-
-        base64_encode((const uint8_t *)bytes.at + at, count, group);
-        for (size_t i = 0; i <= count; i++)
-            buf_put_u8(out, group[i] == '+' ? '-' : group[i] == '/' ? '_' : (uint8_t)group[i]);
-    }
-}
-
 static enum pst_status get_unsecured(struct token_source *source, bool refused, struct buf *token,
                                      struct buf *reason)
 {
@@ -133,9 +120,9 @@ static enum pst_status get_unsecured(struct token_source *source, bool refused, 
     buf_append_str(&claims, buf_view(&unsecured->claims));
     buf_put_u8(&claims, '}');
     status = claims.status;
-    append_url_base64(token, STR_LITERAL("{\"alg\":\"none\"}"));
+    base64_append_url(token, STR_LITERAL("{\"alg\":\"none\"}"));
     buf_put_u8(token, '.');
-    append_url_base64(token, buf_view(&claims));
+    base64_append_url(token, buf_view(&claims));
     buf_put_u8(token, '.');
     buf_free(&claims);
     return status == PST_OK ? token->status : status;

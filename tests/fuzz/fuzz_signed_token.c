@@ -21,17 +21,6 @@
 static EVP_PKEY *signer;
 static struct oauth_tokens *validator;
 
-static void append_base64url(struct buf *to, struct str bytes)
-{
-    for (size_t at = 0; at < bytes.length; at += 3) {
-        char group[4];
-
-        base64_encode((const uint8_t *)bytes.at + at, bytes.length - at, group);
-        for (size_t i = 0; i < sizeof group && group[i] != '='; i++)
-            buf_put_u8(to, (uint8_t)(group[i] == '+' ? '-' : group[i] == '/' ? '_' : group[i]));
-    }
-}
-
 static void free_validator(void)
 {
     validator->free(validator);
@@ -53,7 +42,7 @@ static void make_validator(void)
     BUG_ON(EVP_PKEY_get_raw_public_key(signer, public, &length) != 1);
     buf_init(&text, TEXT_BYTES);
     buf_append_text(&text, "{\"keys\":[{\"kty\":\"OKP\",\"crv\":\"Ed25519\",\"kid\":\"k\",\"x\":\"");
-    append_base64url(&text, str_of_bytes(public, length));
+    base64_append_url(&text, str_of_bytes(public, length));
     buf_append_text(&text, "\"}]}");
     BUG_ON(write(fd, text.at, text.length) != (ssize_t)text.length);
     buf_reset(&text);
@@ -86,13 +75,13 @@ static void sign_and_check(struct str header, struct str claims)
     struct buf token;
 
     buf_init(&token, TEXT_BYTES);
-    append_base64url(&token, header);
+    base64_append_url(&token, header);
     buf_put_u8(&token, '.');
-    append_base64url(&token, claims);
+    base64_append_url(&token, claims);
     BUG_ON(EVP_DigestSignInit(context, NULL, NULL, NULL, signer) != 1);
     BUG_ON(EVP_DigestSign(context, signature, &length, token.at, token.length) != 1);
     buf_put_u8(&token, '.');
-    append_base64url(&token, str_of_bytes(signature, length));
+    base64_append_url(&token, str_of_bytes(signature, length));
     check_token(buf_view(&token));
     buf_free(&token);
     EVP_MD_CTX_free(context);

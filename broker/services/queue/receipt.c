@@ -34,8 +34,7 @@ void receipt_format(const struct receipt *receipt, char text[RECEIPT_TEXT_LENGTH
     store_be64(bytes + AT_OFFSET, (uint64_t)receipt->offset);
     store_be64(bytes + AT_SECRET, receipt->secret);
     store_be32(bytes + AT_CRC, crc32c(0, bytes, AT_CRC));
-    for (size_t i = 0; i < RECEIPT_BYTES / 3; i++)
-        base64_encode(bytes + i * 3, 3, text + i * 4);
+    base64_encode(str_of_bytes(bytes, sizeof bytes), text);
 }
 
 bool receipt_parse(struct str text, struct receipt *ret)

@@ -30,16 +30,6 @@ struct join_packer {
     bool has_reported;
 };
 
-static void put_join_base64(struct str bytes, struct buf *to)
-{
-    for (size_t i = 0; i < bytes.length; i += 3) {
-        char group[4];
-
-        base64_encode((const uint8_t *)bytes.at + i, bytes.length - i < 3 ? bytes.length - i : 3, group);
-        buf_append(to, group, sizeof group);
-    }
-}
-
 static bool refuse_packed_path(struct join_packer *packer, const char *path, const char *reason)
 {
     cli_error(packer->cli, "%s names %s, which the other nodes need too: %s", packer->key, path, reason);
@@ -72,7 +62,7 @@ static bool pack_regular_file(struct join_packer *packer, const char *path)
     if (status != PST_OK)
         return refuse_packed_path(packer, path, pst_status_text(status));
     buf_append_text(packer->to, is_store ? "required=" : "file=");
-    put_join_base64(str_of_bytes(content, length), packer->to);
+    base64_append(packer->to, str_of_bytes(content, length));
     buf_put_u8(packer->to, ':');
     client_files_put_value(packer->to, str_of(path));
     is_packed = strcmp(packer->key, "penstock.jaas.file") != 0 || pack_key_tables(packer, content);
@@ -236,7 +226,7 @@ bool join_file_format(const struct cli *cli, const char *path, const struct buf 
             "penstock.join=1\n");
     client_files_put_property(to, "path", path);
     buf_append_text(to, "settings=");
-    put_join_base64(buf_view(settings), to);
+    base64_append(to, buf_view(settings));
     buf_put_u8(to, '\n');
     is_packed = properties_each(buf_view(settings), pack_files_of_setting, &packer) == PST_OK;
     buf_append_text(to, "end=true\n");
@@ -301,18 +291,6 @@ struct join_reader {
     bool has_begun, has_ended;
 };
 
-static bool decode_join_base64(struct str text, struct buf *to)
-{
-    size_t start = to->length, length = 0;
-
-    buf_append_str(to, text);
-    if (to->status != PST_OK ||
-        (text.length > 0 && !base64_decode((char *)to->at + start, text.length, &length)))
-        return false;
-    to->length = start + length;
-    return true;
-}
-
 static bool is_installable_path(const char *path)
 {
     return path[0] == '/' && strlen(path) < PATH_MAX && !text_ends_with(path, "/");
@@ -326,7 +304,7 @@ static bool read_packed_file(const struct join_reader *reader, const char *value
 
     buf_init(&content, JOIN_FILE_BYTES_MAX);
     is_read = path != NULL && is_installable_path(path + 1) &&
-              decode_join_base64(str_of_bytes(value, (size_t)(path - value)), &content) &&
+              base64_append_decoded(&content, str_of_bytes(value, (size_t)(path - value))) &&
               (reader->fn == NULL || reader->fn(reader->arg, path + 1, &content, is_required));
     buf_free(&content);
     return is_read;
@@ -343,7 +321,7 @@ static enum pst_status read_join_line(void *arg, const char *key, const char *va
     else if (strcmp(key, "path") == 0 && reader->path != NULL)
         is_read &= is_installable_path(node_path_with(value, "", reader->path));
     else if (strcmp(key, "settings") == 0 && reader->settings != NULL)
-        is_read &= decode_join_base64(str_of(value), reader->settings);
+        is_read &= base64_append_decoded(reader->settings, str_of(value));
     else if (strcmp(key, "file") == 0 || strcmp(key, "required") == 0)
         is_read = is_read && read_packed_file(reader, value, key[0] == 'r');
     else if (strcmp(key, "end") == 0)

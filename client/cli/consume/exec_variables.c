@@ -1,6 +1,7 @@
 #include "client/cli/consume/exec_variables.h"
 
 #include "common/base64.h"
+#include "common/minmax.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -43,12 +44,7 @@ static bool fits_a_variable(const void *bytes, size_t size)
 
 static void append_variable_base64(struct buf *to, const void *bytes, size_t size)
 {
-    char group[4];
-
-    for (size_t i = 0; i < size && i < VARIABLE_BYTES_MAX; i += 3) {
-        base64_encode((const uint8_t *)bytes + i, size - i, group);
-        buf_append(to, group, sizeof group);
-    }
+    base64_append(to, str_of_bytes(bytes, min_size(size, VARIABLE_BYTES_MAX)));
 }
 
 static void put_key_variables(struct variable_writer *writer, const struct pst_message *record)

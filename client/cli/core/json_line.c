@@ -43,17 +43,12 @@ void json_put_fixed(struct buf *to, const char *name, double value, int decimals
 
 void json_put_base64(struct buf *to, const char *name, struct str bytes)
 {
-    char group[4];
-
     if (str_is_null(bytes)) {
         json_put_null(to, name);
         return;
     }
     json_open(to, name, '"'); /* base64 needs no escapes */
-    for (size_t i = 0; i < bytes.length; i += 3) {
-        base64_encode((const uint8_t *)bytes.at + i, bytes.length - i, group);
-        buf_append(to, group, sizeof group);
-    }
+    base64_append(to, bytes);
     json_close(to, '"');
 }
 

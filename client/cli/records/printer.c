@@ -109,12 +109,9 @@ static void print_encoded(struct buf *out, struct str bytes, enum format_style s
 {
     static const char digits[] = "0123456789abcdef";
     const uint8_t *from = (const uint8_t *)bytes.at;
-    char group[4];
 
-    for (size_t i = 0; style == FORMAT_BASE64 && i < bytes.length; i += 3) {
-        base64_encode(from + i, bytes.length - i, group);
-        print_bytes(out, str_of_bytes(group, sizeof group));
-    }
+    if (style == FORMAT_BASE64)
+        base64_append(out, bytes);
     for (size_t i = 0; style == FORMAT_HEX && i < bytes.length; i++)
         print_bytes(out, str_of_bytes((const char[]){digits[from[i] >> 4], digits[from[i] & 15]}, 2));
 }

@@ -5,7 +5,6 @@
 #include "protocol/decode/protobuf/proto_internal.h"
 
 #include "common/base64.h"
-#include "common/minmax.h"
 
 #include <stdlib.h>
 
@@ -488,16 +487,12 @@ static void print_proto_file(struct proto_printer *printer, const struct proto_n
 static void print_serialized_file(const struct proto_node *file, struct buf *to)
 {
     struct buf bytes;
-    char letters[4];
 
     buf_init(&bytes, to->length_max);
     proto_write_descriptor(file, &bytes);
     if (bytes.status != PST_OK)
         to->status = bytes.status;
-    for (size_t done = 0; done < bytes.length; done += 3) {
-        base64_encode(bytes.at + done, min_size(bytes.length - done, 3), letters);
-        buf_append(to, letters, sizeof letters);
-    }
+    base64_append(to, buf_view(&bytes));
     buf_free(&bytes);
 }
 

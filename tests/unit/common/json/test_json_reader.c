@@ -170,10 +170,8 @@ static void base64_gives_every_byte_back(void **state)
         bytes[i] = (uint8_t)(i * 167);
     for (size_t length = 0; length <= sizeof bytes; length++) {
         char text[400];
-        size_t characters = 0, decoded;
+        size_t characters = base64_encode(str_of_bytes(bytes, length), text), decoded;
 
-        for (size_t i = 0; i < length; i += 3, characters += 4)
-            base64_encode(bytes + i, length - i, text + characters);
         assert_true(base64_decode(text, characters, &decoded));
         assert_int_equal(decoded, length);
         assert_memory_equal(text, bytes, length);
