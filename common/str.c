@@ -2,6 +2,7 @@
 
 #include <math.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/random.h>
 
 bool str_take_prefix(struct str *s, const char *prefix)
@@ -125,6 +126,22 @@ bool str_parse_double(struct str s, double *ret)
     return true;
 }
 
+bool str_equal_any_case(struct str a, struct str b)
+{
+    return a.length == b.length && (a.length == 0 || strncasecmp(a.at, b.at, a.length) == 0);
+}
+
+bool str_take_until(struct str *s, char separator, struct str *ret)
+{
+    const char *end = s->length == 0 ? NULL : memchr(s->at, separator, s->length);
+
+    if (end == NULL)
+        return false;
+    *ret = str_of_bytes(s->at, (size_t)(end - s->at));
+    *s = str_of_bytes(end + 1, s->length - ret->length - 1);
+    return true;
+}
+
 /* Whether Java's String.trim() removes the character. */
 static bool is_trimmed(char c)
 {
@@ -133,13 +150,12 @@ static bool is_trimmed(char c)
 
 bool str_next_part(struct str *list, char separator, struct str *ret)
 {
-    const char *end;
-
     if (str_is_null(*list))
         return false;
-    end = memchr(list->at, separator, list->length);
-    *ret = end == NULL ? *list : str_of_bytes(list->at, (size_t)(end - list->at));
-    *list = end == NULL ? str_null() : str_of_bytes(end + 1, list->length - (size_t)(end + 1 - list->at));
+    if (!str_take_until(list, separator, ret)) {
+        *ret = *list;
+        *list = str_null();
+    }
     while (ret->length > 0 && is_trimmed(ret->at[0]))
         *ret = str_of_bytes(ret->at + 1, ret->length - 1);
     while (ret->length > 0 && is_trimmed(ret->at[ret->length - 1]))

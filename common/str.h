@@ -58,6 +58,15 @@ static inline bool str_equal_text(struct str a, const char *text)
     return str_equal(a, str_of(text));
 }
 
+/* Ignores the case of ASCII letters. Null counts as empty. */
+bool str_equal_any_case(struct str a, struct str b);
+
+/* The same for a NUL-terminated word. */
+static inline bool str_is_word(struct str s, const char *word)
+{
+    return str_equal_any_case(s, str_of(word));
+}
+
 /* Every string, also the null string, starts and ends with the empty one. */
 static inline bool str_has_prefix(struct str s, struct str prefix)
 {
@@ -82,6 +91,9 @@ static inline bool str_ends_with(struct str s, const char *suffix)
 
 /* Removes `prefix` from the start of *s. Returns false and leaves *s unchanged if *s lacks the prefix. */
 bool str_take_prefix(struct str *s, const char *prefix);
+/* Removes everything up to and including the first `separator` from *s, and returns the part before it in
+ * *ret. Returns false and changes nothing if there is no separator. */
+bool str_take_until(struct str *s, char separator, struct str *ret);
 
 /* The same tests for NUL-terminated strings. */
 static inline bool text_starts_with(const char *text, const char *prefix)

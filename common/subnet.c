@@ -62,17 +62,14 @@ bool subnet_of_address(struct str text, struct subnet *ret)
 
 bool subnet_parse(struct str text, struct subnet *ret)
 {
-    const char *slash = text.length == 0 ? NULL : memchr(text.at, '/', text.length);
-    struct str length;
+    struct str address;
     int bits;
 
-    if (slash == NULL || !subnet_of_address(str_of_bytes(text.at, (size_t)(slash - text.at)), ret))
+    if (!str_take_until(&text, '/', &address) || !subnet_of_address(address, ret))
         return false;
-    length = str_of_bytes(slash + 1, text.length - (size_t)(slash + 1 - text.at));
-    if (length.length > 0 && length.at[0] == '+') /* Java's integer parser allows it */
-        length = str_of_bytes(length.at + 1, length.length - 1);
-    bits = take_decimal(&length, ret->prefix_bits);
-    if (bits < 0 || length.length > 0)
+    str_take_prefix(&text, "+"); /* Java's integer parser allows it */
+    bits = take_decimal(&text, ret->prefix_bits);
+    if (bits < 0 || text.length > 0)
         return false;
     ret->prefix_bits = (uint8_t)bits;
     return true;

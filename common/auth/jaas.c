@@ -2,8 +2,6 @@
 
 #include "common/utf8.h"
 
-#include <strings.h>
-
 /* The tokens are those of Java's StreamTokenizer as Kafka configures it: words, quoted strings (which may
  * also be names), numbers (which are valid nowhere) and single characters. */
 enum token_kind {
@@ -184,8 +182,7 @@ static bool is_control_flag(const struct jaas_reader *reader)
     static const char *const flags[] = {"required", "requisite", "sufficient", "optional"};
 
     for (size_t i = 0; i < sizeof flags / sizeof flags[0] && reader->kind == TOKEN_TEXT; i++) {
-        if (reader->text.length == strlen(flags[i]) &&
-            strncasecmp(reader->text.at, flags[i], reader->text.length) == 0)
+        if (str_is_word(reader->text, flags[i]))
             return true;
     }
     return false;

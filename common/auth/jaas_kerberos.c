@@ -5,9 +5,7 @@
 /* As in Java, every other value means false. */
 static bool is_jaas_option_true(const struct jaas_module *module, const char *name)
 {
-    struct str value = jaas_option(module, name);
-
-    return value.length == 4 && strncasecmp(value.at, "true", 4) == 0;
+    return str_is_word(jaas_option(module, name), "true");
 }
 
 /* Java also accepts file:PATH, in either case. */

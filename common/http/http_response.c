@@ -11,14 +11,10 @@
 /* Takes the next line, which ends with CRLF or LF. Returns false if the line is incomplete. */
 static bool take_http_line(struct str *rest, struct str *ret)
 {
-    const char *end = rest->length == 0 ? NULL : memchr(rest->at, '\n', rest->length);
-    size_t length;
-
-    if (end == NULL)
+    if (!str_take_until(rest, '\n', ret))
         return false;
-    length = (size_t)(end - rest->at);
-    *ret = str_of_bytes(rest->at, length > 0 && rest->at[length - 1] == '\r' ? length - 1 : length);
-    *rest = str_of_bytes(end + 1, rest->length - length - 1);
+    if (str_ends_with(*ret, "\r"))
+        ret->length--;
     return true;
 }
 

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <strings.h>
 
 #define FRACTION_SCALE_MAX 1000 /* three decimals, so that a fraction of any unit fits into 64 bits */
 
@@ -108,8 +107,7 @@ bool units_parse_size(struct str text, int64_t *ret_bytes)
     if (!take_quantity(&text, &quantity) || text.length > 0)
         return false;
     for (size_t i = 0; i < sizeof size_units / sizeof size_units[0]; i++) {
-        if (strlen(size_units[i].name) == quantity.unit.length &&
-            strncasecmp(size_units[i].name, quantity.unit.at, quantity.unit.length) == 0 &&
+        if (str_is_word(quantity.unit, size_units[i].name) &&
             add_quantity(&quantity, size_units[i].factor, &total)) {
             *ret_bytes = total;
             return true;

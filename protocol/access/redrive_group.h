@@ -11,13 +11,9 @@
 static inline bool redrive_group_parse(struct str group, struct str *ret_dead_letter_topic,
                                        struct str *ret_topic)
 {
-    const char *colon =
-        str_take_prefix(&group, REDRIVE_GROUP_PREFIX) ? memchr(group.at, ':', group.length) : NULL;
-
-    if (colon == NULL)
+    if (!str_take_prefix(&group, REDRIVE_GROUP_PREFIX) || !str_take_until(&group, ':', ret_dead_letter_topic))
         return false;
-    *ret_dead_letter_topic = str_of_bytes(group.at, (size_t)(colon - group.at));
-    *ret_topic = str_of_bytes(colon + 1, group.length - ret_dead_letter_topic->length - 1);
+    *ret_topic = group;
     return true;
 }
 

@@ -8,7 +8,6 @@
 #include "protocol/decode/base/schema_walk.h"
 
 #include <math.h>
-#include <strings.h>
 
 /* Attributes with other names are properties. Among the types, only an enum has a default. */
 static const char *const enum_attributes[] = {"default", "type",   "name", "namespace", "doc",     "fields",
@@ -148,8 +147,7 @@ static void print_avro_default(struct avro_printer *it, enum avro_kind kind, con
 
 static void print_avro_order(struct avro_printer *it, const struct json_node *order, struct str word)
 {
-    if (order != NULL && order->text.length == word.length &&
-        strncasecmp(order->text.at, word.at, word.length) == 0)
+    if (order != NULL && str_equal_any_case(order->text, word))
         print_avro_attribute(it, "order", word);
 }
 

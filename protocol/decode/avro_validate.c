@@ -7,7 +7,6 @@
 #include "protocol/decode/base/schema_walk.h"
 
 #include <ctype.h>
-#include <strings.h>
 
 struct avro_validator {
     struct schema_walk walk;
@@ -126,13 +125,8 @@ static bool fits_as_default(struct schema_walk *walk, const struct avro_type *ty
 
 static bool is_avro_order(struct str json)
 {
-    static const char *const orders[] = {"\"ascending\"", "\"descending\"", "\"ignore\""};
-
-    for (size_t i = 0; i < sizeof orders / sizeof orders[0]; i++) {
-        if (json.length == strlen(orders[i]) && strncasecmp(json.at, orders[i], json.length) == 0)
-            return true;
-    }
-    return false;
+    return str_is_word(json, "\"ascending\"") || str_is_word(json, "\"descending\"") ||
+           str_is_word(json, "\"ignore\"");
 }
 
 static bool check_avro_type(struct avro_validator *it, const struct field_path *at,

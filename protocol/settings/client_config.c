@@ -116,17 +116,11 @@ const char *config_nearest_key(const char *key)
 /* Returns the index of `value` in a comma-separated list, or -1.  *ret is its spelling in the list. */
 static int64_t choice_index(const char *choices, const char *value, struct str *ret)
 {
-    size_t length = strlen(value);
-    int64_t index = 0;
+    struct str rest = str_of(choices);
 
-    for (const char *at = choices; at != NULL; index++) {
-        const char *comma = strchr(at, ',');
-
-        *ret = comma == NULL ? str_of(at) : str_of_bytes(at, (size_t)(comma - at));
-        if (ret->length == length && strncasecmp(at, value, length) == 0)
+    for (int64_t index = 0; str_next_item(&rest, ret); index++)
+        if (str_is_word(*ret, value))
             return index;
-        at = comma == NULL ? NULL : comma + 1;
-    }
     return -1;
 }
 

@@ -9,7 +9,6 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define PEM_BYTES_MAX    (4u * 1024u * 1024u)
 #define REASON_BYTES_MAX 1000u
@@ -344,9 +343,7 @@ static enum pst_status check_address_protocols(const struct pst_config *config, 
 
     while (address_next(&at, &address))
         for (size_t i = 0; i < ARRAY_LENGTH(protocols); i++)
-            if (address.protocol.length == strlen(protocols[i]) &&
-                strncasecmp(address.protocol.at, protocols[i], address.protocol.length) == 0 &&
-                strcmp(protocols[i], ours) != 0)
+            if (str_is_word(address.protocol, protocols[i]) && strcmp(protocols[i], ours) != 0)
                 return config_refuse(error, "bootstrap.servers: %.*s contradicts security.protocol=%s",
                                      STR_FORMAT(address.text), ours);
     return PST_OK;

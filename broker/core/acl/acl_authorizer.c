@@ -11,7 +11,6 @@
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define SCRATCH_BYTES (1u << 20)
 
@@ -266,7 +265,7 @@ static bool image_suspends_acls(const struct acl_authorizer *authorizer, const s
                                 STR_LITERAL(ACLS_SUSPENDED_KEY));
 
         if (!str_is_null(value))
-            return value.length != strlen("false") || strncasecmp(value.at, "false", value.length) != 0;
+            return !str_is_word(value, "false");
     }
     return authorizer->is_suspended_by_file;
 }

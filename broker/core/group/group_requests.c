@@ -14,8 +14,6 @@
 #include "msg/list_groups.h"
 #include "msg/sync_group.h"
 
-#include <strings.h>
-
 /* ---- JoinGroup ---- */
 
 static enum kafka_error check_join_request(const struct shard *shard, const struct join_group_request *join)
@@ -161,7 +159,7 @@ void group_delete(struct shard *shard, struct shard_request *request)
 static bool passes_group_filter(const struct str *filter, int32_t count, const char *text)
 {
     for (int32_t i = 0; i < count; i++) {
-        if (filter[i].length == strlen(text) && strncasecmp(filter[i].at, text, filter[i].length) == 0)
+        if (str_is_word(filter[i], text))
             return true;
     }
     return count <= 0;

@@ -34,18 +34,6 @@ static bool has_character(struct str text, char character)
     return text.length > 0 && memchr(text.at, character, text.length) != NULL;
 }
 
-/* Takes the delimiter too. Without one, it changes nothing. */
-static bool take_delimited(struct str *text, char delimiter, struct str *ret)
-{
-    const char *end = memchr(text->at, delimiter, text->length);
-
-    if (end == NULL)
-        return false;
-    *ret = str_of_bytes(text->at, (size_t)(end - text->at));
-    *text = str_of_bytes(end + 1, text->length - ret->length - 1);
-    return true;
-}
-
 static bool take_part_number(struct str *text, int64_t *ret)
 {
     struct str digits = str_of_bytes(text->at, 0);
@@ -61,7 +49,7 @@ static bool has_valid_format(const struct kerberos_rule *rule)
     struct str rest = rule->format, literal;
     int64_t index;
 
-    while (take_delimited(&rest, '$', &literal)) {
+    while (str_take_until(&rest, '$', &literal)) {
         if (!take_part_number(&rest, &index) || index > rule->part_count)
             return false;
     }
@@ -76,12 +64,12 @@ struct rule_patterns {
 static bool split_kerberos_rule(struct str text, struct kerberos_rule *rule, struct rule_patterns *patterns)
 {
     if (!str_take_prefix(&text, "RULE:[") || !take_part_number(&text, &rule->part_count) ||
-        !str_take_prefix(&text, ":") || !take_delimited(&text, ']', &rule->format))
+        !str_take_prefix(&text, ":") || !str_take_until(&text, ']', &rule->format))
         return false;
-    if (str_take_prefix(&text, "(") && !take_delimited(&text, ')', &patterns->filter))
+    if (str_take_prefix(&text, "(") && !str_take_until(&text, ')', &patterns->filter))
         return false;
     if (str_take_prefix(&text, "s/")) {
-        if (!take_delimited(&text, '/', &patterns->from) || !take_delimited(&text, '/', &patterns->to))
+        if (!str_take_until(&text, '/', &patterns->from) || !str_take_until(&text, '/', &patterns->to))
             return false;
         rule->is_global = str_take_prefix(&text, "g");
     }
@@ -166,10 +154,10 @@ static bool split_kerberos_name(struct str principal, struct kerberos_name *ret)
 {
     struct str local;
 
-    if (has_character(principal, '\\') || !take_delimited(&principal, '@', &local))
+    if (has_character(principal, '\\') || !str_take_until(&principal, '@', &local))
         return false;
     ret->parts[0] = principal;
-    ret->part_count = take_delimited(&local, '/', &ret->parts[1]) ? 2 : 1;
+    ret->part_count = str_take_until(&local, '/', &ret->parts[1]) ? 2 : 1;
     ret->parts[ret->part_count] = local;
     return is_simple_name(principal) && !has_character(local, '/');
 }
@@ -179,7 +167,7 @@ static enum pst_status expand_rule_format(struct str format, const struct kerber
     struct str literal;
     int64_t index;
 
-    while (take_delimited(&format, '$', &literal) && take_part_number(&format, &index)) {
+    while (str_take_until(&format, '$', &literal) && take_part_number(&format, &index)) {
         buf_append_str(to, literal);
         buf_append_str(to, name->parts[index]);
     }

@@ -12,7 +12,6 @@
 #include <openssl/pem.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <sys/stat.h>
 
 #define SESSION_KEY "broker.session.timeout.ms"
@@ -22,8 +21,7 @@ static const struct listener_address *find_named_listener(const struct listener_
                                                           struct str name)
 {
     for (unsigned i = 0; i < listeners->count; i++) {
-        if (strlen(listeners->at[i].name) == name.length &&
-            strncasecmp(listeners->at[i].name, name.at, name.length) == 0)
+        if (str_is_word(name, listeners->at[i].name))
             return &listeners->at[i];
     }
     return NULL;

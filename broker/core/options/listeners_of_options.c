@@ -12,17 +12,12 @@
 
 /* ---- listeners ---- */
 
-static bool equal_in_any_case(struct str a, const char *b)
-{
-    return a.length == strlen(b) && strncasecmp(a.at, b, a.length) == 0;
-}
-
 bool listener_is_for_controllers(const struct broker_options *options, const char *name)
 {
     struct str one;
 
     for (struct str rest = str_of(options->controller_listener_names); str_next_item(&rest, &one);) {
-        if (equal_in_any_case(one, name))
+        if (str_is_word(one, name))
             return true;
     }
     return false;
@@ -93,7 +88,7 @@ const char *listener_protocol_name(enum listener_protocol protocol)
 static bool find_listener_protocol(struct str name, enum listener_protocol *ret)
 {
     for (size_t i = 0; i < PROTOCOL_COUNT; i++) {
-        if (equal_in_any_case(name, protocol_names[i])) {
+        if (str_is_word(name, protocol_names[i])) {
             *ret = (enum listener_protocol)i;
             return true;
         }
@@ -135,7 +130,7 @@ static enum pst_status find_mapping(const struct broker_options *options, const 
                                   "'%.*s' names no protocol; expected NAME:PROTOCOL with PLAINTEXT, SSL, "
                                   "SASL_PLAINTEXT or SASL_SSL",
                                   STR_FORMAT(shown));
-        if (!equal_in_any_case(other, name))
+        if (!str_is_word(other, name))
             continue;
         if (*ret_found && protocol != *ret)
             return options_refuse(options, MAP_KEY, reason, "%s is mapped to two different protocols", name);

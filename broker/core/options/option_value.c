@@ -5,7 +5,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <strings.h>
 
 void option_put_range(const struct option_row *row, const char *unit, struct buf *out)
 {
@@ -48,8 +47,7 @@ static enum pst_status refuse_option(const struct option_row *row, const struct 
 bool option_find_word(const struct option_row *row, struct str text, struct str *ret)
 {
     for (struct str rest = str_of(row->words); str_next_item(&rest, ret);) {
-        if (str_equal(text, *ret) || ((row->flags & ANY_CASE) != 0 && text.length == ret->length &&
-                                      strncasecmp(text.at, ret->at, text.length) == 0))
+        if (str_equal(text, *ret) || ((row->flags & ANY_CASE) != 0 && str_equal_any_case(text, *ret)))
             return true;
     }
     return false;
@@ -107,16 +105,6 @@ static enum pst_status read_text(const struct option_row *row, struct str value,
     return status;
 }
 
-static bool read_flag(struct str value, bool *ret)
-{
-    bool on = value.length == 4 && strncasecmp(value.at, "true", 4) == 0;
-
-    if (!on && (value.length != 5 || strncasecmp(value.at, "false", 5) != 0))
-        return false;
-    *ret = on;
-    return true;
-}
-
 static bool read_integer(const struct option_row *row, struct str value, int64_t *ret)
 {
     int64_t number;
@@ -154,7 +142,8 @@ enum pst_status option_value_read(const struct option_row *row, struct str text,
 
     switch (row->type) {
     case OPTION_TYPE_BOOL:
-        status = read_flag(value, &ret->flag) ? PST_OK : PST_INVALID;
+        ret->flag = str_is_word(value, "true");
+        status = ret->flag || str_is_word(value, "false") ? PST_OK : PST_INVALID;
         break;
     case OPTION_TYPE_INT:
         status = read_integer(row, value, &ret->number) ? PST_OK : PST_INVALID;

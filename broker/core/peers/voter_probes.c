@@ -11,7 +11,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define PROBE_TIMEOUT_MS     10000
 /* This pause follows a success. A failed probe is repeated with the next call. */
@@ -101,11 +100,6 @@ static struct voter_probe *probe_of_voter(struct peers *peers, int32_t id)
     return probe;
 }
 
-static bool is_same_listener_name(struct str a, struct str b)
-{
-    return a.length == b.length && strncasecmp(a.at, b.at, a.length) == 0;
-}
-
 /* Returns the voter's entry for the listener that this broker uses, or NULL. */
 static const struct describe_quorum_response_listener *
 find_voter_listener(const struct peers *peers, const struct describe_quorum_response *response, int32_t id)
@@ -116,7 +110,7 @@ find_voter_listener(const struct peers *peers, const struct describe_quorum_resp
         return NULL;
     for (int32_t i = 0; i < response->nodes_count; i++)
         for (int32_t k = 0; response->nodes[i].node_id == id && k < response->nodes[i].listeners_count; k++)
-            if (is_same_listener_name(response->nodes[i].listeners[k].name, name))
+            if (str_equal_any_case(response->nodes[i].listeners[k].name, name))
                 return &response->nodes[i].listeners[k];
     return NULL;
 }

@@ -7,16 +7,12 @@
 
 bool jwt_split(struct str token, struct jwt *ret)
 {
-    const char *first = token.length == 0 ? NULL : memchr(token.at, '.', token.length);
-    const char *last = first == NULL ? NULL : memrchr(token.at, '.', token.length);
-
-    if (last == first || memchr(first + 1, '.', (size_t)(last - first - 1)) != NULL)
+    ret->signature = token;
+    if (!str_take_until(&ret->signature, '.', &ret->header) ||
+        !str_take_until(&ret->signature, '.', &ret->claims))
         return false;
-    ret->header = str_of_bytes(token.at, (size_t)(first - token.at));
-    ret->claims = str_of_bytes(first + 1, (size_t)(last - first - 1));
-    ret->signed_text = str_of_bytes(token.at, (size_t)(last - token.at));
-    ret->signature = str_of_bytes(last + 1, token.length - ret->signed_text.length - 1);
-    return true;
+    ret->signed_text = str_of_bytes(token.at, ret->header.length + 1 + ret->claims.length);
+    return memchr(ret->signature.at, '.', ret->signature.length) == NULL;
 }
 
 uint8_t *jwt_decode(struct str text, bool lenient, size_t *ret_length)

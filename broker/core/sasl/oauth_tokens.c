@@ -2,6 +2,7 @@
 
 #include "common/list.h"
 #include "common/minmax.h"
+#include "common/text/properties.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -39,21 +40,6 @@ static struct str quote_claim(struct str text)
     return str_of_bytes(text.at, min_size(text.length, QUOTED_BYTES_MAX));
 }
 
-static bool is_claim_blank(char c)
-{
-    return (unsigned char)c <= ' ';
-}
-
-/* Trims as Java's String.trim does. */
-static struct str trim_claim(struct str text)
-{
-    while (text.length > 0 && is_claim_blank(text.at[0]))
-        text = str_of_bytes(text.at + 1, text.length - 1);
-    while (text.length > 0 && is_claim_blank(text.at[text.length - 1]))
-        text.length--;
-    return text;
-}
-
 /* Reads a time in seconds. Returns false if the claim is missing, not a number or out of range. */
 static bool read_time_claim(const json_t *claims, const char *claim, double *ret)
 {
@@ -75,7 +61,7 @@ static bool grant_user(struct str user, const char *claim, struct arena *arena, 
 {
     char *copy;
 
-    if (trim_claim(user).length == 0)
+    if (properties_trim(user).length == 0)
         return refuse_grant(grant, arena, "the token names no user in its claim %s", claim);
     copy = arena_alloc(arena, user.length);
     if (copy == NULL)
@@ -97,17 +83,17 @@ struct oauth_unsecured {
 static bool has_scope(const json_t *scope, struct str item)
 {
     for (size_t i = 0; i < json_array_size(scope); i++) {
-        if (str_equal(trim_claim(jwt_string(json_array_get(scope, i))), item))
+        if (str_equal(properties_trim(jwt_string(json_array_get(scope, i))), item))
             return true;
     }
-    return str_equal(trim_claim(jwt_string(scope)), item);
+    return str_equal(properties_trim(jwt_string(scope)), item);
 }
 
 static bool next_scope(struct str *left, struct str *ret)
 {
     size_t length = 0;
 
-    *left = trim_claim(*left);
+    *left = properties_trim(*left);
     while (length < left->length && left->at[length] != ' ')
         length++;
     *ret = str_of_bytes(left->at, length);
@@ -154,7 +140,7 @@ static bool check_unsecured_claims(const struct oauth_unsecured *tokens, const j
     if (jwt_member(claims, "iat") != NULL && (!read_time_claim(claims, "iat", &since) || expires <= since ||
                                               since * 1000 > (double)(now_ms + tokens->clock_skew_ms)))
         return refuse_grant(ret, arena, "the token's claim iat must be a past time before exp");
-    if (trim_claim(user).length == 0 || has_wanted_scope(tokens, claims))
+    if (properties_trim(user).length == 0 || has_wanted_scope(tokens, claims))
         return grant_user(user, tokens->user_claim, arena, ret);
     ret->missing_scope = name_scope(tokens, arena);
     return refuse_grant(ret, arena, "the token lacks the required scope %s", tokens->wanted_scope);
@@ -195,7 +181,7 @@ static void free_unsecured(struct oauth_tokens *base)
 /* Returns a copy of the option, or of `initial` if it is blank. The caller frees it. */
 static char *option_text(const struct jaas_module *options, const char *name, const char *initial)
 {
-    struct str value = trim_claim(jaas_option(options, name));
+    struct str value = properties_trim(jaas_option(options, name));
 
     return str_dup(value.length == 0 ? str_of(initial) : value);
 }
@@ -205,7 +191,7 @@ enum pst_status oauth_unsecured_new(const struct jaas_module *options, struct oa
 {
     static const char skew_name[] = "unsecuredValidatorAllowableClockSkewMs";
     struct oauth_unsecured *tokens = calloc(1, sizeof *tokens);
-    struct str skew = trim_claim(jaas_option(options, skew_name));
+    struct str skew = properties_trim(jaas_option(options, skew_name));
 
     if (tokens == NULL)
         return PST_NOMEM;
@@ -317,13 +303,13 @@ static bool has_valid_scope(const json_t *scope)
     bool good = true;
 
     if (json_array_size(scope) == 0)
-        return !json_is_string(scope) || trim_claim(jwt_string(scope)).length > 0;
+        return !json_is_string(scope) || properties_trim(jwt_string(scope)).length > 0;
     items = calloc(json_array_size(scope), sizeof *items);
     if (items == NULL)
         return false;
     for (size_t i = 0; i < json_array_size(scope); i++)
         if (json_is_string(json_array_get(scope, i)))
-            items[count++] = trim_claim(jwt_string(json_array_get(scope, i)));
+            items[count++] = properties_trim(jwt_string(json_array_get(scope, i)));
     qsort(items, count, sizeof *items, str_compare_elements);
     for (size_t i = 0; good && i < count; i++)
         good = items[i].length > 0 && (i == 0 || !str_equal(items[i - 1], items[i]));
@@ -362,8 +348,8 @@ static bool check_signed_claims(const struct oauth_signed *tokens, const json_t 
                             tokens->scope_claim);
     if (strcmp(tokens->user_claim, "email") == 0 && is_email_unverified(claims))
         return refuse_grant(grant, arena, "the provider has not verified the token's email address");
-    return grant_user(trim_claim(jwt_member_string(claims, tokens->user_claim)), tokens->user_claim, arena,
-                      grant);
+    return grant_user(properties_trim(jwt_member_string(claims, tokens->user_claim)), tokens->user_claim,
+                      arena, grant);
 }
 
 /* The claims are parsed only after the signature has been verified. */
@@ -414,8 +400,8 @@ enum pst_status oauth_signed_new(const struct oauth_settings *settings, struct j
     tokens->allows_any_audience = settings->allows_any_audience;
     tokens->audience = str_dup(str_of(settings->audience));
     tokens->issuer = str_dup(str_of(settings->issuer));
-    tokens->user_claim = str_dup(trim_claim(str_of(settings->user_claim)));
-    tokens->scope_claim = str_dup(trim_claim(str_of(settings->scope_claim)));
+    tokens->user_claim = str_dup(properties_trim(str_of(settings->user_claim)));
+    tokens->scope_claim = str_dup(properties_trim(str_of(settings->scope_claim)));
     tokens->clock_skew_ms = settings->clock_skew_ms;
     if (tokens->audience == NULL || tokens->issuer == NULL || tokens->user_claim == NULL ||
         tokens->scope_claim == NULL) {

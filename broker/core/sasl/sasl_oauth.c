@@ -27,17 +27,6 @@ struct oauth_message {
     struct str bearer;  /* "Bearer TOKEN" */
 };
 
-static bool take_until(struct str *left, char end, struct str *ret)
-{
-    const char *at = left->length == 0 ? NULL : memchr(left->at, end, left->length);
-
-    if (at == NULL)
-        return false;
-    *ret = str_of_bytes(left->at, (size_t)(at - left->at));
-    *left = str_of_bytes(at + 1, left->length - ret->length - 1);
-    return true;
-}
-
 static bool is_value_character(char c)
 {
     return (c >= ' ' && c <= '~') || c == '\t' || c == '\r' || c == '\n';
@@ -46,7 +35,7 @@ static bool is_value_character(char c)
 /* Parses "letters=value". */
 static bool read_pair(struct str pair, struct str *ret_name, struct str *ret_value)
 {
-    if (!take_until(&pair, '=', ret_name) || ret_name->length == 0 || pair.length == 0)
+    if (!str_take_until(&pair, '=', ret_name) || ret_name->length == 0 || pair.length == 0)
         return false;
     for (size_t i = 0; i < ret_name->length; i++) {
         char letter = (char)(ret_name->at[i] | 0x20);
@@ -67,16 +56,17 @@ static bool read_oauth_message(struct str left, struct oauth_message *ret)
     struct str item, name, value;
 
     *ret = (struct oauth_message){.as_user = str_null()};
-    if (!take_until(&left, ',', &item) || !str_equal_text(item, "n") || !take_until(&left, ',', &item))
+    if (!str_take_until(&left, ',', &item) || !str_equal_text(item, "n") ||
+        !str_take_until(&left, ',', &item))
         return false;
     if (item.length > 0) {
         if (item.length < 3 || memcmp(item.at, "a=", 2) != 0)
             return false;
         ret->as_user = str_of_bytes(item.at + 2, item.length - 2);
     }
-    if (!take_until(&left, SEPARATOR, &item) || item.length > 0)
+    if (!str_take_until(&left, SEPARATOR, &item) || item.length > 0)
         return false;
-    while (take_until(&left, SEPARATOR, &item) && item.length > 0) {
+    while (str_take_until(&left, SEPARATOR, &item) && item.length > 0) {
         if (!read_pair(item, &name, &value))
             return false;
         if (str_equal_text(name, "auth"))

@@ -43,16 +43,10 @@ static unsigned split_token(struct str token, struct str parts[PART_COUNT + 1])
 {
     unsigned count = 0;
 
-    while (count <= PART_COUNT) {
-        const char *end = token.length == 0 ? NULL : memchr(token.at, '\0', token.length);
-
-        parts[count] = str_of_bytes(token.at, end == NULL ? token.length : (size_t)(end - token.at));
+    while (count < PART_COUNT && str_take_until(&token, '\0', &parts[count]))
         count++;
-        if (end == NULL)
-            break;
-        token = str_of_bytes(end + 1, token.length - (size_t)(end + 1 - token.at));
-    }
-    return count;
+    parts[count] = token;
+    return count + 1;
 }
 
 /* The error messages are Kafka's. */

@@ -8,8 +8,7 @@
 
 static bool same_text(const struct buf *a, const struct buf *b)
 {
-    return a->status == PST_OK && b->status == PST_OK && a->length == b->length &&
-           strncasecmp((const char *)a->at, (const char *)b->at, a->length) == 0;
+    return a->status == PST_OK && b->status == PST_OK && str_equal_any_case(buf_view(a), buf_view(b));
 }
 
 static bool check_subject(const X509 *old, const X509 *fresh, struct buf *reason)

@@ -93,8 +93,7 @@ enum pst_status node_certificate_use_read(const struct broker_options *options,
     *ret = (struct node_certificate_use){0};
     if (!options_join_cluster(options))
         return PST_OK;
-    if (str_next_item(&names, &first) && first.length == strlen(listener->name) &&
-        strncasecmp(first.at, listener->name, first.length) == 0)
+    if (str_next_item(&names, &first) && str_is_word(first, listener->name))
         status = read_controller_use(options, listener->name, ret, reason);
     else if (options_run_broker(options) &&
              strcasecmp(listeners_inter_broker_name(options), listener->name) == 0)

@@ -162,15 +162,11 @@ bool api_require_cluster(struct http_call *call, enum acl_operation operation)
 /* Parses the previous page's `next`: "NAME", or "RANK NAME" in a ranked list. */
 static bool read_after(struct api_list *list, struct str text)
 {
-    const char *blank = list->ranked ? memchr(text.at, ' ', text.length) : NULL;
+    struct str rank;
 
-    if (!list->ranked) {
-        list->after.name = text;
-        return true;
-    }
-    if (blank == NULL || !str_parse_i64(str_of_bytes(text.at, (size_t)(blank - text.at)), &list->after.rank))
+    if (list->ranked && !(str_take_until(&text, ' ', &rank) && str_parse_i64(rank, &list->after.rank)))
         return false;
-    list->after.name = str_of_bytes(blank + 1, text.length - (size_t)(blank + 1 - text.at));
+    list->after.name = text;
     return true;
 }
 

@@ -4,7 +4,6 @@
 #include "common/url.h"
 
 #include <arpa/inet.h>
-#include <strings.h>
 
 #define FORBIDDEN 403
 #define BAD_TYPE  415
@@ -22,11 +21,6 @@ struct str http_host_name(struct str host)
     url_split_address(host, &name, &port);
     name.length -= str_ends_with(name, ".");
     return name;
-}
-
-static bool same_name(struct str a, struct str b)
-{
-    return a.length == b.length && strncasecmp(a.at, b.at, a.length) == 0;
 }
 
 static bool names_address(struct str name)
@@ -50,7 +44,7 @@ static bool is_private_name(struct str name)
         struct str suffix = str_of(suffixes[i]);
 
         if (name.length > suffix.length &&
-            same_name(str_of_bytes(name.at + name.length - suffix.length, suffix.length), suffix))
+            str_equal_any_case(str_of_bytes(name.at + name.length - suffix.length, suffix.length), suffix))
             return true;
     }
     return name.length == 0 || memchr(name.at, '.', name.length) == NULL;
@@ -61,10 +55,10 @@ bool http_host_is_known(const char *host, const char *hosts, const char *name)
     struct str requested = http_host_name(str_of(host));
     struct str item;
 
-    if (is_private_name(requested) || names_address(requested) || same_name(requested, str_of(name)))
+    if (is_private_name(requested) || names_address(requested) || str_equal_any_case(requested, str_of(name)))
         return true;
     for (struct str rest = str_items(str_of(hosts)); str_next_item(&rest, &item);) {
-        if (same_name(requested, http_host_name(item)))
+        if (str_equal_any_case(requested, http_host_name(item)))
             return true;
     }
     return false;
@@ -76,9 +70,9 @@ static bool is_origin_of(const struct http_head *head, struct str scheme)
     struct str origin = str_of(head->origin);
 
     return head->host != NULL && origin.length > scheme.length &&
-           same_name(str_of_bytes(origin.at, scheme.length), scheme) &&
-           same_name(str_of_bytes(origin.at + scheme.length, origin.length - scheme.length),
-                     str_of(head->host));
+           str_equal_any_case(str_of_bytes(origin.at, scheme.length), scheme) &&
+           str_equal_any_case(str_of_bytes(origin.at + scheme.length, origin.length - scheme.length),
+                              str_of(head->host));
 }
 
 /* Pages cannot set Sec-Fetch-Site, and it stays correct when a proxy rewrites Host. But browsers send it
@@ -92,7 +86,7 @@ static bool is_same_origin(const struct http_head *head, const char *hosts)
         return true;
     for (struct str rest = str_items(str_of(hosts)); str_next_item(&rest, &item);) {
         if (item.length > 0 && memchr(item.at, '/', item.length) != NULL &&
-            same_name(str_of(head->origin), item))
+            str_equal_any_case(str_of(head->origin), item))
             return true;
     }
     return false;
@@ -100,7 +94,7 @@ static bool is_same_origin(const struct http_head *head, const char *hosts)
 
 static bool is_media_type(const char *type, const char *wanted)
 {
-    return type != NULL && same_name(str_of_bytes(type, strcspn(type, "; ")), str_of(wanted));
+    return type != NULL && str_equal_any_case(str_of_bytes(type, strcspn(type, "; ")), str_of(wanted));
 }
 
 /* A page of another site can send none of these types. It can send no type, but its browser then

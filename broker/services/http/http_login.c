@@ -201,18 +201,14 @@ struct login_form {
 static enum pst_status decode_basic_login(struct str encoded, struct arena *arena, struct login_form *ret)
 {
     char *text = arena_str_dup(arena, encoded);
-    const char *colon = NULL;
     size_t length;
 
     if (text == NULL)
         return PST_NOMEM;
-    if (base64_decode(text, encoded.length, &length))
-        colon = memchr(text, ':', length);
-    if (colon == NULL)
+    if (!base64_decode(text, encoded.length, &length))
         return PST_INVALID;
-    ret->user = str_of_bytes(text, (size_t)(colon - text));
-    ret->password = str_of_bytes(colon + 1, length - ret->user.length - 1);
-    return PST_OK;
+    ret->password = str_of_bytes(text, length);
+    return str_take_until(&ret->password, ':', &ret->user) ? PST_OK : PST_INVALID;
 }
 
 static void check_basic(struct attempt *attempt, struct str encoded)

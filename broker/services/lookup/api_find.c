@@ -75,9 +75,7 @@ static bool read_find_field(struct find *find)
 
 static bool read_find_position(struct find *find)
 {
-    struct str from = http_query_find(&find->call->query, "from");
-    const char *colon = from.length == 0 ? NULL : memchr(from.at, ':', from.length);
-    size_t length = colon == NULL ? 0 : (size_t)(colon - from.at);
+    struct str from = http_query_find(&find->call->query, "from"), partition;
     int64_t only;
 
     if (!api_number(find->call, "partition", -1, 0, find->topic->partition_count - 1, &only))
@@ -85,10 +83,9 @@ static bool read_find_position(struct find *find)
     find->partition = only < 0 ? 0 : only;
     find->partition_end = only < 0 ? find->topic->partition_count : only + 1;
     if (from.length == 0 ||
-        (colon != NULL && str_parse_i64(str_of_bytes(from.at, length), &find->partition) &&
-         str_parse_i64(str_of_bytes(colon + 1, from.length - length - 1), &find->offset) &&
-         find->offset >= 0 && find->partition >= (only < 0 ? 0 : only) &&
-         find->partition < find->partition_end))
+        (str_take_until(&from, ':', &partition) && str_parse_i64(partition, &find->partition) &&
+         str_parse_i64(from, &find->offset) && find->offset >= 0 &&
+         find->partition >= (only < 0 ? 0 : only) && find->partition < find->partition_end))
         return true;
     http_problem(find->call, 400, NULL, "from",
                  "from: expected PARTITION:OFFSET, such as the \"next\" value of an earlier response");

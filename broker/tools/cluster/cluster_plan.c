@@ -5,7 +5,6 @@
 #include "broker/tools/file_tree.h"
 #include "client/cli/core/node_files.h"
 
-#include <strings.h>
 #include <unistd.h>
 
 #define DEFAULT_LISTENER "PLAINTEXT://127.0.0.1:9092"
@@ -49,8 +48,7 @@ static bool is_named_after_protocol(const struct cluster_plan *plan, const char 
                entry, key;
 
     while (str_next_item(&rest, &entry))
-        if (str_next_part(&entry, ':', &key) && key.length == strlen(name) &&
-            strncasecmp(key.at, name, key.length) == 0 && !str_equal_text(entry, name))
+        if (str_next_part(&entry, ':', &key) && str_is_word(key, name) && !str_equal_text(entry, name))
             return false;
     return str_list_has(STR_LITERAL("PLAINTEXT,SSL,SASL_SSL"), str_of(name));
 }

@@ -22,7 +22,7 @@ static struct str reported_setting(const struct pst_resource_configs *broker, co
 
 static bool is_same_setting_word(struct str one, struct str other)
 {
-    return one.length > 0 && one.length == other.length && strncasecmp(one.at, other.at, one.length) == 0;
+    return one.length > 0 && str_equal_any_case(one, other);
 }
 
 /* In a list of NAME or NAME:VALUE, finds the item with this name. *ret_value is null if it has no value. */

@@ -6,7 +6,6 @@
 
 #include <ctype.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define STATES    "Stable,Empty,Dead,PreparingRebalance,CompletingRebalance,Assigning,Reconciling"
 #define TYPES     "Classic,Consumer"
@@ -91,7 +90,7 @@ static bool passes_filter(const char *filter, struct str word)
     if (rest.length == 0)
         return true;
     while (str_next_item(&rest, &item))
-        if (item.length == word.length && strncasecmp(item.at, word.at, word.length) == 0)
+        if (str_equal_any_case(item, word))
             return true;
     return false;
 }

@@ -75,14 +75,9 @@ static struct schema_lines lines_of_schema(const struct registry_client *client,
 /* Keeps tabs, so that the output is still a valid schema. */
 static void print_schema_line(struct str line)
 {
-    const char *tab;
-
-    while ((tab = memchr(line.at, '\t', line.length)) != NULL) {
-        size_t length = (size_t)(tab - line.at);
-
-        cli_print_escaped(stdout, str_of_bytes(line.at, length), "");
+    for (struct str part; str_take_until(&line, '\t', &part);) {
+        cli_print_escaped(stdout, part, "");
         putchar('\t');
-        line = str_of_bytes(tab + 1, line.length - length - 1);
     }
     cli_print_escaped(stdout, line, "");
     putchar('\n');

@@ -4,7 +4,6 @@
 #include "protocol/ops/queue/names.h"
 
 #include <stdlib.h>
-#include <strings.h>
 
 #define LINK_DEPTH_MAX 8 /* ends a cycle, which the broker will refuse */
 
@@ -18,7 +17,7 @@ static bool is_same_word(struct str a, struct str b)
     if (str_parse_double(a, &real_a) && str_parse_double(b, &real_b))
         return real_a == real_b;
     if (str_list_has(STR_LITERAL("true,false"), b))
-        return a.length == b.length && strncasecmp(a.at, b.at, a.length) == 0;
+        return str_equal_any_case(a, b);
     return str_equal(a, b);
 }
 

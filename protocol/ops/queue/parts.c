@@ -11,7 +11,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <strings.h>
 
 #define FIRST_PAUSE_US   10000
 #define LONGEST_PAUSE_US 500000
@@ -246,9 +245,7 @@ bool queue_state_is(const struct queue_parts *parts, const char *state)
 
 bool queue_group_is_paused(const struct queue_part *group)
 {
-    struct str value = queue_part_value(group, QUEUE_PAUSED_SETTING);
-
-    return value.length == strlen("true") && strncasecmp(value.at, "true", value.length) == 0;
+    return str_is_word(queue_part_value(group, QUEUE_PAUSED_SETTING), "true");
 }
 
 /* A broker stores a topic with Kafka's settings at once, but may stop before it has stored

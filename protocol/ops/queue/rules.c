@@ -5,7 +5,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <strings.h>
 
 #define WEEK_MS      604800000
 #define BACKOFFS_MAX 25
@@ -84,7 +83,7 @@ static bool spell_rule_numbers(enum queue_rule rule, struct str list, char *to)
 static bool spell_rule_word(struct str value, const char *word, char *to)
 {
     snprintf(to, QUEUE_RULE_BYTES, "%s", word);
-    return value.length == strlen(word) && strncasecmp(value.at, word, value.length) == 0;
+    return str_is_word(value, word);
 }
 
 const char *queue_rule_set(struct queue_rules *rules, enum queue_rule rule, struct str value)

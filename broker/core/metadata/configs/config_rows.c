@@ -7,7 +7,6 @@
 
 #include <ctype.h>
 #include <inttypes.h>
-#include <strings.h>
 
 #define DURATION_BYTES_MAX 64
 
@@ -51,8 +50,8 @@ unsigned config_row_count(enum metadata_resource resource)
 
 bool config_parse_bool(struct str value, bool *ret)
 {
-    *ret = value.length == strlen("true") && strncasecmp(value.at, "true", value.length) == 0;
-    return *ret || (value.length == strlen("false") && strncasecmp(value.at, "false", value.length) == 0);
+    *ret = str_is_word(value, "true");
+    return *ret || str_is_word(value, "false");
 }
 
 /* Java's Duration ignores case and has no weeks. */

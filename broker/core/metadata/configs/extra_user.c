@@ -52,7 +52,6 @@ static struct str take_note_field(struct str *note, char *to, size_t room)
 bool extra_user_parse(struct str note, struct str value, struct extra_user *ret)
 {
     struct str host, name;
-    const char *colon;
 
     if (str_is_null(note) || !str_equal(take_note_field(&note, ret->text, sizeof ret->text), value))
         return false;
@@ -62,12 +61,8 @@ bool extra_user_parse(struct str note, struct str value, struct extra_user *ret)
     ret->full_name = name;
     ret->principal.host = host;
     atomic_init(&ret->principal.references, 0);
-    colon = name.length == 0 ? NULL : memchr(name.at, ':', name.length);
-    if (str_is_null(host) || colon == NULL)
-        return false;
-    ret->principal.type = str_of_bytes(name.at, (size_t)(colon - name.at));
-    ret->principal.name = str_of_bytes(colon + 1, name.length - ret->principal.type.length - 1);
-    return true;
+    ret->principal.name = name;
+    return !str_is_null(host) && str_take_until(&ret->principal.name, ':', &ret->principal.type);
 }
 
 struct str extra_user_encoded_name(struct str note)

@@ -146,13 +146,11 @@ static bool names_replica(struct str list, int32_t partition, int32_t broker)
     if (str_equal_text(properties_trim(list), "*"))
         return true;
     for (struct str rest = str_items(list); str_next_item(&rest, &item);) {
-        const char *colon = memchr(item.at, ':', item.length);
+        struct str first;
         int64_t numbers[2];
 
-        if (colon != NULL && str_parse_i64(str_of_bytes(item.at, (size_t)(colon - item.at)), &numbers[0]) &&
-            str_parse_i64(str_of_bytes(colon + 1, item.length - (size_t)(colon + 1 - item.at)),
-                          &numbers[1]) &&
-            numbers[0] == partition && numbers[1] == broker)
+        if (str_take_until(&item, ':', &first) && str_parse_i64(first, &numbers[0]) &&
+            str_parse_i64(item, &numbers[1]) && numbers[0] == partition && numbers[1] == broker)
             return true;
     }
     return false;

@@ -21,11 +21,10 @@ struct connection_id {
 
 static bool read_connection_id(struct str text, struct connection_id *ret)
 {
-    const char *dash = text.length == 0 ? NULL : memchr(text.at, '-', text.length);
+    struct str loop;
 
-    return dash != NULL && str_parse_i64(str_of_bytes(text.at, (size_t)(dash - text.at)), &ret->loop) &&
-           str_parse_i64(str_of_bytes(dash + 1, text.length - (size_t)(dash + 1 - text.at)), &ret->id) &&
-           ret->loop >= 0 && ret->id >= 0;
+    return str_take_until(&text, '-', &loop) && str_parse_i64(loop, &ret->loop) &&
+           str_parse_i64(text, &ret->id) && ret->loop >= 0 && ret->id >= 0;
 }
 
 /* A task that runs on an event loop's thread. The handler waits meanwhile, so the task may use the call. */

@@ -72,11 +72,10 @@ struct resume_position {
 
 static bool read_resume_position(struct str text, struct resume_position *ret)
 {
-    const char *sign = memchr(text.at, '=', text.length);
-    size_t length = sign == NULL ? 0 : (size_t)(sign - text.at);
+    struct str partition;
 
-    return sign != NULL && str_parse_i64(str_of_bytes(text.at, length), &ret->partition) &&
-           str_parse_i64(str_of_bytes(sign + 1, text.length - length - 1), &ret->offset) && ret->offset >= 0;
+    return str_take_until(&text, '=', &partition) && str_parse_i64(partition, &ret->partition) &&
+           str_parse_i64(text, &ret->offset) && ret->offset >= 0;
 }
 
 static void end_source_before(struct search_source *source, int64_t offset)

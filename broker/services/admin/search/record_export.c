@@ -163,12 +163,9 @@ static void put_csv_text(struct buf *to, struct str text)
     if (str_is_null(text))
         return;
     buf_append_text(to, looks_like_formula(text) ? "\"'" : "\"");
-    for (const char *quote; (quote = memchr(text.at, '"', text.length)) != NULL;) {
-        size_t length = (size_t)(quote + 1 - text.at);
-
-        buf_append(to, text.at, length);
-        buf_put_u8(to, '"');
-        text = str_of_bytes(quote + 1, text.length - length);
+    for (struct str part; str_take_until(&text, '"', &part);) {
+        buf_append_str(to, part);
+        buf_append_text(to, "\"\"");
     }
     buf_append_str(to, text);
     buf_put_u8(to, '"');

@@ -5,7 +5,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <strings.h>
 
 bool schema_fail(struct schema_call *call, enum schema_error error, const char *format, ...)
 {
@@ -48,9 +47,7 @@ void schema_note_change(struct schema_call *call, const char *event, const char 
 
 bool schema_flag(const struct schema_call *call, const char *name)
 {
-    struct str text = http_query_find(call->query, name);
-
-    return text.length == 4 && strncasecmp(text.at, "true", 4) == 0;
+    return str_is_word(http_query_find(call->query, name), "true");
 }
 
 struct str schema_plain_subject(struct str subject)
@@ -77,7 +74,7 @@ bool schema_path_number(struct schema_call *call, int32_t *ret)
     int64_t number;
 
     *ret = -1;
-    if ((text.length == 6 && strncasecmp(text.at, "latest", 6) == 0) || str_equal_text(text, "-1"))
+    if (str_is_word(text, "latest") || str_equal_text(text, "-1"))
         return true;
     if (!str_parse_i64(text, &number) || number < 1 || number > INT32_MAX)
         return schema_fail(call, SR_BAD_VERSION,
