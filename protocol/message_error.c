@@ -1,6 +1,6 @@
 #include "protocol/message_error.h"
 
-#include "protocol/message_schema.h"
+#include "protocol/message_field.h"
 
 #include <string.h>
 
@@ -14,7 +14,7 @@ static const struct message_field *own_field(const struct message_schema *schema
         const struct message_field *field = &schema->fields[i];
 
         if (field->type == type && !field->array && strcmp(field->name, name) == 0 &&
-            version >= field->versions.low && version <= field->versions.high)
+            has_version(&field->versions, version))
             return field;
     }
     return NULL;
@@ -40,6 +40,20 @@ enum kafka_error message_get_error(const struct message_schema *schema, int16_t 
     return error;
 }
 
+enum kafka_error message_first_error(const struct message_schema *schema, int16_t version,
+                                     const void *message)
+{
+    if (own_field(schema, version, MESSAGE_INT16, ERROR_FIELD) != NULL)
+        return message_get_error(schema, version, message);
+    for (uint16_t i = 0; i < schema->field_count; i++) {
+        const struct message_field *field = &schema->fields[i];
+
+        if (field->type == MESSAGE_STRUCT && field->array && *field_count_member(field, message) > 0)
+            return message_get_error(field->of, version, *(void **)field_member(field, message));
+    }
+    return KAFKA_NONE;
+}
+
 bool message_set_throttle_time(const struct message_schema *schema, int16_t version, void *message,
                                int32_t throttle_time_ms)
 {
@@ -48,11 +62,6 @@ bool message_set_throttle_time(const struct message_schema *schema, int16_t vers
     if (field != NULL)
         memcpy((char *)message + field->offset, &throttle_time_ms, sizeof throttle_time_ms);
     return field != NULL;
-}
-
-static bool in_version(const struct message_field *field, int16_t version)
-{
-    return version >= field->versions.low && version <= field->versions.high;
 }
 
 /* Returns whether the struct has an error code at any depth. Most of a large response has none and is
@@ -73,13 +82,11 @@ static bool may_have_errors(const struct message_schema *schema, int16_t version
 static void each_error_of_parts(const struct message_field *field, int16_t version, const void *message,
                                 void (*found)(void *arg, enum kafka_error error), void *arg)
 {
-    const uint8_t *at = (const uint8_t *)message + field->offset;
-    int32_t count = 1;
+    const uint8_t *at = field_member(field, message);
+    int32_t count = field->array ? *field_count_member(field, message) : 1;
 
-    if (field->array)
-        memcpy(&count, (const uint8_t *)message + field->count_offset, sizeof count);
     /* Arrays and nullable structs are stored as pointers, as message.h says. */
-    if (field->array || field->null_versions.low <= field->null_versions.high)
+    if (field->array || is_nullable(field))
         at = *(const void *const *)(const void *)at;
     for (int32_t i = 0; i < count && at != NULL; i++)
         message_each_error(field->of, version, at + (size_t)i * field->of->size_bytes, found, arg);
@@ -92,7 +99,7 @@ void message_each_error(const struct message_schema *schema, int16_t version, co
         const struct message_field *field = &schema->fields[i];
         enum kafka_error error;
 
-        if (!in_version(field, version))
+        if (!has_version(&field->versions, version))
             continue;
         if (field->type == MESSAGE_STRUCT && may_have_errors(field->of, version))
             each_error_of_parts(field, version, message, found, arg);

@@ -72,11 +72,6 @@ pst_err_t pst_describe_features(struct pst_client *client, int32_t broker, int64
     return code;
 }
 
-static bool features_not_controller(const void *response)
-{
-    return ((const struct update_features_response *)response)->error_code == KAFKA_NOT_CONTROLLER;
-}
-
 pst_err_t pst_upgrade_feature(struct pst_client *client, const char *name, int16_t level, bool validate_only,
                               int64_t timeout_ms, struct pst_error *error)
 {
@@ -105,7 +100,7 @@ pst_err_t pst_upgrade_feature(struct pst_client *client, const char *name, int16
     request.feature_updates = &update;
     request.feature_updates_count = 1;
     request.validate_only = validate_only;
-    code = controller_call_send(client, &call, features_not_controller, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
     response = reply.message;

@@ -52,12 +52,6 @@ static void take_move(struct pst_partition_move *move,
     }
 }
 
-static bool moves_not_controller(const void *response)
-{
-    return ((const struct alter_partition_reassignments_response *)response)->error_code ==
-           KAFKA_NOT_CONTROLLER;
-}
-
 static pst_err_t send_moves(struct pst_client *client, struct pst_partition_move *moves, size_t count,
                             int64_t deadline_us, struct pst_error *error)
 {
@@ -80,7 +74,7 @@ static pst_err_t send_moves(struct pst_client *client, struct pst_partition_move
         arena_free(arena);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
-    code = controller_call_send(client, &call, moves_not_controller, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, &reply, error);
     arena_free(arena);
     if (code != PST_ERR_NONE)
         return code;
@@ -153,11 +147,6 @@ static void take_election(struct pst_election *election, const struct elect_lead
     }
 }
 
-static bool elections_not_controller(const void *response)
-{
-    return ((const struct elect_leaders_response *)response)->error_code == KAFKA_NOT_CONTROLLER;
-}
-
 static pst_err_t send_elections(struct pst_client *client, struct pst_election *elections, size_t count,
                                 bool unclean, int64_t deadline_us, struct pst_error *error)
 {
@@ -182,7 +171,7 @@ static pst_err_t send_elections(struct pst_client *client, struct pst_election *
         arena_free(arena);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
-    code = controller_call_send(client, &call, elections_not_controller, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, &reply, error);
     arena_free(arena);
     if (code != PST_ERR_NONE)
         return code;

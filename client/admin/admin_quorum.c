@@ -126,11 +126,6 @@ pst_err_t pst_describe_quorum(struct pst_client *client, int64_t timeout_ms, con
 
 /* ---- changes ---- */
 
-static bool add_voter_not_leader(const void *response)
-{
-    return ((const struct add_raft_voter_response *)response)->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER;
-}
-
 pst_err_t pst_add_voter(struct pst_client *client, int32_t id, const struct pst_quorum_identity *identity,
                         int64_t timeout_ms, struct pst_error *error)
 {
@@ -161,7 +156,7 @@ pst_err_t pst_add_voter(struct pst_client *client, int32_t id, const struct pst_
     memcpy(request.voter_directory_id.bytes, identity->directory_id, PST_UUID_BYTES);
     request.listeners = &listener;
     request.listeners_count = 1;
-    code = controller_call_send(client, &call, add_voter_not_leader, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_LEADER_OR_FOLLOWER, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
     response = reply.message;
@@ -169,11 +164,6 @@ pst_err_t pst_add_voter(struct pst_client *client, int32_t id, const struct pst_
         code = error_set_message(error, response->error_code, response->error_message);
     reply_free(&reply);
     return code;
-}
-
-static bool remove_voter_not_leader(const void *response)
-{
-    return ((const struct remove_raft_voter_response *)response)->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
 pst_err_t pst_remove_voter(struct pst_client *client, int32_t id, const struct pst_quorum_identity *identity,
@@ -196,7 +186,7 @@ pst_err_t pst_remove_voter(struct pst_client *client, int32_t id, const struct p
     request.cluster_id = str_null();
     request.voter_id = id;
     memcpy(request.voter_directory_id.bytes, identity->directory_id, PST_UUID_BYTES);
-    code = controller_call_send(client, &call, remove_voter_not_leader, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_LEADER_OR_FOLLOWER, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
     response = reply.message;
@@ -204,11 +194,6 @@ pst_err_t pst_remove_voter(struct pst_client *client, int32_t id, const struct p
         code = error_set_message(error, response->error_code, response->error_message);
     reply_free(&reply);
     return code;
-}
-
-static bool unregister_not_controller(const void *response)
-{
-    return ((const struct unregister_broker_response *)response)->error_code == KAFKA_NOT_CONTROLLER;
 }
 
 pst_err_t pst_unregister_broker(struct pst_client *client, int32_t id, int64_t timeout_ms,
@@ -229,7 +214,7 @@ pst_err_t pst_unregister_broker(struct pst_client *client, int32_t id, int64_t t
     call.deadline_us = call_deadline_us(client, timeout_ms);
     message_init(&unregister_broker_request_schema, &request);
     request.broker_id = id;
-    code = controller_call_send(client, &call, unregister_not_controller, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
     response = reply.message;
@@ -237,11 +222,6 @@ pst_err_t pst_unregister_broker(struct pst_client *client, int32_t id, int64_t t
         code = error_set_message(error, response->error_code, response->error_message);
     reply_free(&reply);
     return code;
-}
-
-static bool unregister_controller_not_active(const void *response)
-{
-    return ((const struct unregister_controller_response *)response)->error_code == KAFKA_NOT_CONTROLLER;
 }
 
 pst_err_t pst_unregister_controller(struct pst_client *client, int32_t id, int64_t timeout_ms,
@@ -262,7 +242,7 @@ pst_err_t pst_unregister_controller(struct pst_client *client, int32_t id, int64
     call.deadline_us = call_deadline_us(client, timeout_ms);
     message_init(&unregister_controller_request_schema, &request);
     request.controller_id = id;
-    code = controller_call_send(client, &call, unregister_controller_not_active, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
     response = reply.message;

@@ -100,13 +100,6 @@ static void await_brokers(struct pst_client *client, const char *name, int32_t p
 
 /* ---- create topics ---- */
 
-static bool create_not_controller(const void *message)
-{
-    const struct create_topics_response *response = message;
-
-    return response->topics_count > 0 && response->topics[0].error_code == KAFKA_NOT_CONTROLLER;
-}
-
 static bool fill_create(struct arena *arena, struct create_topics_request *request,
                         const struct pst_new_topic *topics, size_t count)
 {
@@ -178,7 +171,7 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
     call.deadline_us = call_deadline_us(client, timeout_ms);
     request.timeout_ms = controller_call_timeout_ms(client, call.deadline_us);
     request.validate_only = validate_only;
-    code = controller_call_send(client, &call, create_not_controller, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, &reply, error);
     if (code == PST_ERR_NONE) {
         take_create(topics, count, reply.message);
         reply_free(&reply);
@@ -194,13 +187,6 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
 }
 
 /* ---- delete topics ---- */
-
-static bool delete_not_controller(const void *message)
-{
-    const struct delete_topics_response *response = message;
-
-    return response->responses_count > 0 && response->responses[0].error_code == KAFKA_NOT_CONTROLLER;
-}
 
 /* From version 6 on, the topic names are in a different field. */
 static void shape_delete(void *request, int16_t version)
@@ -267,7 +253,7 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
     request.topic_names_count = (int32_t)count;
     call.deadline_us = call_deadline_us(client, timeout_ms);
     request.timeout_ms = controller_call_timeout_ms(client, call.deadline_us);
-    code = controller_call_send(client, &call, delete_not_controller, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, &reply, error);
     if (code == PST_ERR_NONE) {
         take_delete(topics, count, reply.message);
         reply_free(&reply);
@@ -283,13 +269,6 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
 }
 
 /* ---- more partitions ---- */
-
-static bool grow_not_controller(const void *message)
-{
-    const struct create_partitions_response *response = message;
-
-    return response->results_count > 0 && response->results[0].error_code == KAFKA_NOT_CONTROLLER;
-}
 
 pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_partitions *topics, size_t count,
                                 bool validate_only, int64_t timeout_ms, struct pst_error *error)
@@ -322,7 +301,7 @@ pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_parti
     request.validate_only = validate_only;
     call.deadline_us = call_deadline_us(client, timeout_ms);
     request.timeout_ms = controller_call_timeout_ms(client, call.deadline_us);
-    code = controller_call_send(client, &call, grow_not_controller, &reply, error);
+    code = controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, &reply, error);
     free(request.topics);
     if (code != PST_ERR_NONE)
         return code;

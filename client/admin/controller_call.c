@@ -1,5 +1,7 @@
 #include "client/admin/controller_call.h"
 
+#include "protocol/message_error.h"
+
 int32_t controller_call_timeout_ms(const struct pst_client *client, int64_t deadline_us)
 {
     int64_t left_ms = (deadline_us - client_now_us(client)) / 1000;
@@ -10,13 +12,13 @@ int32_t controller_call_timeout_ms(const struct pst_client *client, int64_t dead
 }
 
 pst_err_t controller_call_send(struct pst_client *client, const struct client_call *call,
-                               bool (*is_not_controller)(const void *response), struct reply *ret,
-                               struct pst_error *error)
+                               enum kafka_error misdirected, struct reply *ret, struct pst_error *error)
 {
     for (unsigned attempt = 0;; attempt++) {
         pst_err_t code = call_send(client, call, ret, error);
 
-        if (code != PST_ERR_NONE || !is_not_controller(ret->message))
+        if (code != PST_ERR_NONE ||
+            message_first_error(call->response_schema, ret->version, ret->message) != misdirected)
             return code;
         reply_free(ret);
         cluster_refresh(&client->cluster);

@@ -5,12 +5,13 @@
 #define PENSTOCK_CLIENT_ADMIN_CONTROLLER_CALL_H
 
 #include "client/core/call.h"
+#include "protocol/error_codes.h"
 
 /* Returns the timeout to put into the request: the caller's remaining time, at most request.timeout.ms. */
 int32_t controller_call_timeout_ms(const struct pst_client *client, int64_t deadline_us);
-/* Like call_send, but also retries while the response says that the node is not the active controller. */
+/* Like call_send, but also retries while the response says that the node is not the active controller.
+ * `misdirected` is the code with which this API says so. */
 pst_err_t controller_call_send(struct pst_client *client, const struct client_call *call,
-                               bool (*is_not_controller)(const void *response), struct reply *ret,
-                               struct pst_error *error);
+                               enum kafka_error misdirected, struct reply *ret, struct pst_error *error);
 
 #endif

@@ -24,7 +24,6 @@ static const char no_response[] = "No controller has responded.";
 struct quorum_call {
     struct quorum_metadata *quorum;
     struct peer_request request;
-    bool (*is_misdirected)(const void *response);
     struct worker_job job; /* runs on the control thread when the response has arrived */
     struct quorum_wait wait;
     void (*next)(struct quorum_call *call); /* control thread: the step after a successful response */
@@ -121,7 +120,6 @@ static void send_call(struct quorum_call *call, int16_t api_key, int16_t version
                                           .version_max = version,
                                           .body = body,
                                           .timeout_ms = REQUEST_MS,
-                                          .is_misdirected = call->is_misdirected,
                                           .on_response = on_response};
     peers_send_to_controller(call->quorum->md.settings.peers, CONNECTION_OTHERS, &call->request);
 }
@@ -218,14 +216,6 @@ static void topics_created(struct peer_request *request, link_err_t error, const
                 error == LINK_ERR_NONE ? NULL : no_response);
 }
 
-/* CreateTopics has only per-topic errors. */
-static bool create_is_misdirected(const void *message)
-{
-    const struct create_topics_response *response = message;
-
-    return response->topics_count > 0 && response->topics[0].error_code == KAFKA_NOT_CONTROLLER;
-}
-
 static bool image_has_topics(struct quorum_metadata *quorum, struct quorum_wait *wait)
 {
     const struct quorum_call *call = CONTAINER_OF(wait, struct quorum_call, wait);
@@ -307,18 +297,10 @@ void quorum_create_topics(struct metadata *md, struct metadata_new_topic *topics
         end_quorum_call(call, KAFKA_NONE, NULL);
         return;
     }
-    call->is_misdirected = create_is_misdirected;
     send_call(call, API_CREATE_TOPICS, CREATE_TOPICS_SENT, body, topics_created);
 }
 
 /* ---- SCRAM credentials ---- */
-
-static bool credentials_are_misdirected(const void *message)
-{
-    const struct alter_user_scram_credentials_response *response = message;
-
-    return response->results_count > 0 && response->results[0].error_code == KAFKA_NOT_CONTROLLER;
-}
 
 static enum kafka_error credential_error(const struct alter_user_scram_credentials_response *response,
                                          struct str user)
@@ -387,18 +369,10 @@ void quorum_alter_credentials(struct metadata *md, struct metadata_altered_crede
     call->of.users.at = credentials;
     call->of.users.count = count;
     call->next = succeed_quorum_call;
-    call->is_misdirected = credentials_are_misdirected;
     send_call(call, API_ALTER_USER_SCRAM_CREDENTIALS, 0, body, quorum_credentials_altered);
 }
 
 /* ---- extra settings ---- */
-
-static bool alter_is_misdirected(const void *message)
-{
-    const struct incremental_alter_configs_response *response = message;
-
-    return response->responses_count > 0 && response->responses[0].error_code == KAFKA_NOT_CONTROLLER;
-}
 
 static void extra_configs_stored(struct peer_request *request, link_err_t error, const char *text,
                                  const void *message)
@@ -462,7 +436,6 @@ void quorum_store_configs(struct metadata *md, enum metadata_resource type, stru
     call->of.extra.body = (struct incremental_alter_configs_request){.resources = &call->of.extra.resource,
                                                                      .resources_count = 1};
     call->next = wait_for_extra_configs;
-    call->is_misdirected = alter_is_misdirected;
     send_call(call, API_INCREMENTAL_ALTER_CONFIGS, 1, &call->of.extra.body, extra_configs_stored);
 }
 

@@ -78,7 +78,7 @@ static bool is_misdirected(const struct peer_request *request, const void *respo
 {
     if (request->is_misdirected != NULL)
         return request->is_misdirected(response);
-    return message_get_error(api_find(request->api_key)->response, request->version, response) ==
+    return message_first_error(api_find(request->api_key)->response, request->version, response) ==
            KAFKA_NOT_CONTROLLER;
 }
 

@@ -72,7 +72,7 @@ struct peer_request {
     void (*on_response)(struct peer_request *request, link_err_t error, const char *text,
                         const void *response);
     /* For peers_send_to_controller: returns true if the response says that the node is not the active
-     * controller. If NULL, the response's top-level ErrorCode decides. */
+     * controller. If NULL, message_first_error decides. */
     bool (*is_misdirected)(const void *response);
 
     int16_t version;         /* out: the version of the request and the response */

@@ -410,13 +410,6 @@ static void alter_mirror_topics(struct worker_job *job)
                            call->batch->arena, &call->op);
 }
 
-static bool topic_change_is_misdirected(const void *message)
-{
-    const struct incremental_alter_configs_response *response = message;
-
-    return response->responses_count > 0 && response->responses[0].error_code == KAFKA_NOT_CONTROLLER;
-}
-
 static bool alter_at_controller(struct topic_batch *batch, struct metadata_altered_resource *topics,
                                 unsigned count, const char **ret_fault)
 {
@@ -437,11 +430,9 @@ static bool alter_at_controller(struct topic_batch *batch, struct metadata_alter
             to->configs[k] = (struct incremental_alter_configs_request_alterable_config){
                 topics[i].changes[k].name, topics[i].changes[k].op, topics[i].changes[k].value};
     }
-    call = ask_topic_peer(batch, TO_CONTROLLER,
-                          (struct peer_request){.api_key = API_INCREMENTAL_ALTER_CONFIGS,
-                                                .version_min = 1,
-                                                .body = body,
-                                                .is_misdirected = topic_change_is_misdirected});
+    call = ask_topic_peer(
+        batch, TO_CONTROLLER,
+        (struct peer_request){.api_key = API_INCREMENTAL_ALTER_CONFIGS, .version_min = 1, .body = body});
     if (call == NULL)
         return false;
     *ret_fault = call->fault;
@@ -478,13 +469,6 @@ static void grow_mirror_topics(struct worker_job *job)
                                call->batch->arena, &call->op);
 }
 
-static bool topic_growth_is_misdirected(const void *message)
-{
-    const struct create_partitions_response *response = message;
-
-    return response->results_count > 0 && response->results[0].error_code == KAFKA_NOT_CONTROLLER;
-}
-
 static bool grow_at_controller(struct topic_batch *batch, struct metadata_more_partitions *topics,
                                unsigned count, const char **ret_fault)
 {
@@ -498,11 +482,9 @@ static bool grow_at_controller(struct topic_batch *batch, struct metadata_more_p
     for (unsigned i = 0; i < count; i++)
         body->topics[i] = (struct create_partitions_request_topic){
             .name = topics[i].name, .count = topics[i].partition_count, .assignments_count = -1};
-    call = ask_topic_peer(batch, TO_CONTROLLER,
-                          (struct peer_request){.api_key = API_CREATE_PARTITIONS,
-                                                .version_min = 3,
-                                                .body = body,
-                                                .is_misdirected = topic_growth_is_misdirected});
+    call = ask_topic_peer(
+        batch, TO_CONTROLLER,
+        (struct peer_request){.api_key = API_CREATE_PARTITIONS, .version_min = 3, .body = body});
     if (call == NULL)
         return false;
     *ret_fault = call->fault;
