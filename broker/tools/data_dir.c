@@ -158,14 +158,6 @@ void data_dir_close(struct data_dir *dir)
     dir->path = NULL;
 }
 
-bool data_is_partition(const char *name)
-{
-    struct str topic;
-    int32_t partition;
-
-    return strcmp(name, METADATA_DIR_NAME) != 0 && log_dir_name_parse(str_of(name), &topic, &partition);
-}
-
 bool data_dir_has(const struct data_dir *dir, const char *name)
 {
     char path[PATH_MAX];

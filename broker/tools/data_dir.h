@@ -7,6 +7,7 @@
 #include "broker/core/log/files/journal_replay.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/log.h"
+#include "broker/core/metadata/files/names.h"
 #include "client/cli/core/cli.h"
 
 #include <dirent.h>
@@ -56,8 +57,6 @@ enum data_access {
 bool data_dir_open(const struct cli *cli, const char *path, enum data_access access, struct data_dir *ret);
 void data_dir_close(struct data_dir *dir);
 
-/* Whether `name` is that of a topic's partition, such as orders-0. */
-bool data_is_partition(const char *name);
 bool data_dir_has(const struct data_dir *dir, const char *name);
 /* Returns that folder's segment for which records wait in the journal, or NULL. The rest of that segment,
  * and any later one, may look damaged until the replay. */

@@ -37,6 +37,20 @@ enum pst_status folder_each(const char *folder, enum pst_status (*fn)(void *arg,
     return status;
 }
 
+bool folder_may_have(const char *folder, bool (*is_wanted)(const char *name))
+{
+    DIR *dir = opendir(folder);
+    const struct dirent *entry;
+    bool found = false;
+
+    if (dir == NULL)
+        return errno != ENOENT;
+    while (!found && (entry = readdir(dir)) != NULL)
+        found = is_wanted(entry->d_name);
+    closedir(dir);
+    return found;
+}
+
 enum pst_status file_unlink(const struct file_ops *files, const char *path)
 {
     return files->unlink(path) == 0 || errno == ENOENT ? PST_OK : pst_status_of_errno(errno);

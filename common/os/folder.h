@@ -21,6 +21,9 @@ const char *path_join(char to[static PATH_BYTES], const char *folder, const char
 enum pst_status folder_each(const char *folder, enum pst_status (*fn)(void *arg, const char *name),
                             void *arg);
 
+/* Returns whether `is_wanted` accepts the name of an entry, or may do so because the folder cannot be listed.
+ * A missing folder has no entries. */
+bool folder_may_have(const char *folder, bool (*is_wanted)(const char *name));
 /* Neither is durable before file_sync_dir. For file_unlink, a missing file is not an error. */
 enum pst_status file_unlink(const struct file_ops *files, const char *path);
 MUST_CHECK enum pst_status file_rename(const struct file_ops *files, const char *from, const char *to);

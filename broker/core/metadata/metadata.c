@@ -5,6 +5,7 @@
 #include "common/bug.h"
 #include "common/os/assertions.h"
 #include "common/os/delay_point.h"
+#include "common/os/folder.h"
 #include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
 
@@ -48,15 +49,10 @@ void metadata_base_free(struct metadata *md)
 
 bool metadata_was_standalone(const char *dir, int32_t node_id)
 {
-    char *path;
-    bool was_standalone;
+    char path[PATH_BYTES];
 
-    if (asprintf(&path, "%s/" METADATA_DIR_NAME, dir) < 0)
-        return false;
     /* a broker with controllers is never the leader of this log */
-    was_standalone = local_quorum_number(path, "leaderId") == node_id;
-    free(path);
-    return was_standalone;
+    return local_quorum_number(path_join(path, dir, METADATA_DIR_NAME), "leaderId") == node_id;
 }
 
 const char *metadata_cluster_id(const struct metadata *md)

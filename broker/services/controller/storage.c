@@ -1,11 +1,12 @@
 #include "broker/services/controller/storage.h"
 
 #include "broker/core/log/files/log_dir.h"
-#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/export.h"
+#include "broker/core/metadata/files/names.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
 #include "common/os/clock.h"
+#include "common/os/folder.h"
 #include "common/os/logger.h"
 #include "common/text/severity.h"
 
@@ -95,30 +96,9 @@ static bool has_had_log(const struct metadata_folder *folder)
 
 /* ---- the broker's directories ---- */
 
-static bool is_partition_folder(const char *name)
-{
-    struct str topic;
-    int32_t partition;
-
-    return strcmp(name, METADATA_DIR_NAME) != 0 && log_dir_name_parse(str_of(name), &topic, &partition);
-}
-
 static bool is_old_log_folder(const char *name)
 {
     return fnmatch(OLD_LOG_PREFIX "*", name, 0) == 0;
-}
-
-static bool has_entry(const char *dir, bool (*is_wanted)(const char *name))
-{
-    DIR *folder = opendir(dir);
-    const struct dirent *entry;
-    bool found = folder == NULL && errno != ENOENT; /* an unreadable directory may have one */
-
-    while (folder != NULL && !found && (entry = readdir(folder)) != NULL)
-        found = is_wanted(entry->d_name);
-    if (folder != NULL)
-        closedir(folder);
-    return found;
 }
 
 static enum pst_status retire_bootstrap_file(const struct controller_storage *storage, const char *path)
@@ -152,7 +132,7 @@ static enum pst_status inspect_log_dir(struct controller_storage *storage, const
     }
     if (storage->meta.cluster_id[0] == '\0' && meta_properties_load(dir, &meta, &reason) == PST_OK)
         memcpy(storage->meta.cluster_id, meta.cluster_id, sizeof meta.cluster_id);
-    if (has_entry(dir, is_partition_folder))
+    if (folder_may_have(dir, data_is_partition))
         storage->past = NODE_MEMBER;
     if (access(storage_path(dir, BOOTSTRAP_FILE, path), F_OK) == 0) {
         if (folder.has_incarnation && !folder.has_broker_epoch && !folder.has_snapshot)
@@ -326,7 +306,7 @@ static enum pst_status settle_identity(struct controller_storage *storage, struc
                    storage->dir, storage->meta.node_id, storage->meta.cluster_id);
         return PST_INVALID;
     }
-    if (storage->past == NODE_NEW && has_entry(storage->dir, is_old_log_folder))
+    if (storage->past == NODE_NEW && folder_may_have(storage->dir, is_old_log_folder))
         storage->past = NODE_MEMBER;
     if (status == PST_OK && is_ours && (has_log || folder.is_log_pending)) {
         storage->meta.directory_id = found.directory_id;

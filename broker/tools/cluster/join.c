@@ -8,8 +8,9 @@
 #include "client/cli/core/ownership.h"
 
 #include "broker/core/log/files/meta_properties.h"
-#include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/files/names.h"
 #include "broker/core/metadata/metadata.h"
+#include "common/os/folder.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -93,32 +94,13 @@ static bool each_data_dir(struct joining *joining, bool (*fn)(struct joining *jo
     return true;
 }
 
-/* A directory that cannot be listed counts as having some. */
-static bool has_partition_folders(const char *path)
-{
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
-    bool has = dir == NULL && errno != ENOENT;
-
-    while (dir != NULL && !has && (entry = readdir(dir)) != NULL) {
-        struct str topic;
-        int32_t partition;
-
-        has = strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
-              log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
-    }
-    if (dir != NULL)
-        closedir(dir);
-    return has;
-}
-
 static bool inspect_data_dir(struct joining *joining, const char *dir)
 {
     struct meta_properties meta = {0};
     char path[PATH_MAX];
     const char *reason;
     bool has_meta = meta_properties_load(dir, &meta, &reason) == PST_OK,
-         has_topics = has_partition_folders(dir);
+         has_topics = folder_may_have(dir, data_is_partition);
     bool is_in_cluster = has_meta && strcmp(meta.cluster_id, joining->cluster_id) == 0;
 
     if (!joining->has_owner && !ownership_find(joining->cli, dir, &joining->owner))

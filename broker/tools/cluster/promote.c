@@ -10,6 +10,7 @@
 
 #include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/metadata/export.h"
 #include "broker/core/metadata/files/settings_files.h"
 #include "broker/core/metadata/incarnation.h"
@@ -52,14 +53,7 @@ static char *join_text(const char *a, const char *b)
 
 static bool has_file(const char *directory, const char *name)
 {
-    char *path;
-    bool found = asprintf(&path, "%s/%s", directory, name) >= 0;
-
-    if (!found)
-        return false;
-    found = access(path, F_OK) == 0;
-    free(path);
-    return found;
+    return text_file_find(directory, name) == PST_OK;
 }
 
 static bool may_promote(const struct cli *cli, const char *directory)

@@ -2,6 +2,7 @@
 #include "broker/core/log/files/tier_object.h"
 #include "broker/tools/dump/dump.h"
 #include "client/cli/core/json_line.h"
+#include "common/array.h"
 #include "common/minmax.h"
 
 #include <stdlib.h>
@@ -157,14 +158,8 @@ static const char *read_dump_batch(struct batch_scan *scan, struct record_batch_
         return pst_status_text(status);
     if (ret->size_bytes > scan->file_bytes - scan->position)
         return "the batch is longer than the rest of the file";
-    if (ret->size_bytes > scan->capacity) {
-        uint8_t *grown = realloc(scan->bytes, ret->size_bytes);
-
-        if (grown == NULL)
-            return "out of memory";
-        scan->bytes = grown;
-        scan->capacity = ret->size_bytes;
-    }
+    if (!ARRAY_RESERVE(scan->bytes, scan->capacity, ret->size_bytes))
+        return "out of memory";
     memcpy(scan->bytes, header, sizeof header);
     if (fread(scan->bytes + sizeof header, 1, ret->size_bytes - sizeof header, scan->file) <
         ret->size_bytes - sizeof header)

@@ -1,6 +1,7 @@
 #include "broker/tools/users/offline_credentials.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/text_file.h"
 #include "broker/core/metadata/image/image.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
@@ -14,16 +15,7 @@
 /* Prevents a second metadata log from being created while another of log.dirs has one. */
 static bool can_hold_metadata(const struct log_dir *dir)
 {
-    char *path;
-    bool can;
-
-    if (log_dir_meta(dir) == NULL)
-        return true;
-    if (asprintf(&path, "%s/" METADATA_DIR_NAME, log_dir_path(dir)) < 0)
-        return false;
-    can = access(path, F_OK) == 0;
-    free(path);
-    return can;
+    return log_dir_meta(dir) == NULL || text_file_find(log_dir_path(dir), METADATA_DIR_NAME) == PST_OK;
 }
 
 /* A new directory gets a new cluster id, as at a daemon's first start. */

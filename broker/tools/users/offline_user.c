@@ -6,15 +6,14 @@
 #include "broker/core/log/files/loss_list.h"
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/log/files/text_file.h"
-#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/files/last_boot.h"
 #include "broker/core/metadata/files/names.h"
 #include "broker/tools/data_dir.h"
 #include "broker/tools/users/offline_credentials.h"
 #include "common/auth/scram.h"
+#include "common/os/folder.h"
 #include "protocol/error_codes.h"
 
-#include <dirent.h>
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
@@ -93,23 +92,6 @@ void offline_find_metadata(const char *log_dirs, char ret[PATH_MAX])
         ret[0] = '\0';
 }
 
-static bool has_partition_folder(const char *dir)
-{
-    DIR *folder = opendir(dir);
-    const struct dirent *entry;
-    bool found = false;
-    struct str topic;
-    int32_t partition;
-
-    if (folder == NULL)
-        return false;
-    while (!found && (entry = readdir(folder)) != NULL)
-        found = strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
-                log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
-    closedir(folder);
-    return found;
-}
-
 /* A broker writes LAST_BOOT_FILE beside its metadata, and LOSS_LIST_FILE into each of log.dirs. Releases up
  * to 0.5.0 wrote no such list, so only a checkpoint or a partition shows that they had a directory in
  * log.dirs. */
@@ -118,7 +100,8 @@ bool offline_has_only_metadata(const char *dir)
     return text_file_find(dir, METADATA_DIR_NAME) == PST_OK &&
            text_file_find(dir, LAST_BOOT_FILE) == PST_OK &&
            text_file_find(dir, LOSS_LIST_FILE) == PST_NOT_FOUND &&
-           text_file_find(dir, CHECKPOINT_RECOVERY_POINT_FILE) == PST_NOT_FOUND && !has_partition_folder(dir);
+           text_file_find(dir, CHECKPOINT_RECOVERY_POINT_FILE) == PST_NOT_FOUND &&
+           !folder_may_have(dir, data_is_partition);
 }
 
 static bool is_new_or_unused(const struct cli *cli, const char *path)

@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/meta_properties.h"
 #include "broker/core/metadata/files/names.h"
+#include "common/array.h"
 #include "common/minmax.h"
 
 #include <dirent.h>
@@ -104,15 +105,8 @@ static size_t skip_bad_metadata(struct str file, size_t at)
 static bool add_source_batch(struct local_source *source, const char *at,
                              const struct record_batch_info *info)
 {
-    if (source->count == source->capacity) {
-        size_t capacity = 2 * source->capacity + 64;
-        struct local_batch *more = realloc(source->batches, capacity * sizeof *more);
-
-        if (more == NULL)
-            return false;
-        source->batches = more;
-        source->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(source->batches, source->capacity, source->count + 1))
+        return false;
     source->batches[source->count++] = (struct local_batch){.bytes = str_of_bytes(at, info->size_bytes),
                                                             .offset = info->base_offset,
                                                             .end_offset = info->last_offset + 1,

@@ -5,6 +5,7 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/server/replicas/absence_file.h"
+#include "common/array.h"
 #include "common/compare.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -65,18 +66,10 @@ static const struct absence_entry *find_absence(const struct absence_list *list,
 
 static void add_absence(struct absence_pass *pass, const struct absence_entry *entry)
 {
-    if (pass->list.count == pass->capacity) {
-        size_t capacity = 2 * pass->capacity + 16;
-        struct absence_entry *more = realloc(pass->list.at, capacity * sizeof *more);
-
-        if (more == NULL) {
-            pass->has_failed = true;
-            return;
-        }
-        pass->list.at = more;
-        pass->capacity = capacity;
-    }
-    pass->list.at[pass->list.count++] = *entry;
+    if (ARRAY_RESERVE(pass->list.at, pass->capacity, pass->list.count + 1))
+        pass->list.at[pass->list.count++] = *entry;
+    else
+        pass->has_failed = true;
 }
 
 /* ---- taking notes ---- */

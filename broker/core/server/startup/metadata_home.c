@@ -62,14 +62,7 @@ const char *metadata_home_cluster_id(struct metadata_home *home, const struct br
 
 static bool has_metadata(const char *dir)
 {
-    char *path;
-    bool found;
-
-    if (dir[0] == '\0' || asprintf(&path, "%s/%s", dir, METADATA_DIR_NAME) < 0)
-        return false;
-    found = access(path, F_OK) == 0;
-    free(path);
-    return found;
+    return dir[0] != '\0' && text_file_find(dir, METADATA_DIR_NAME) == PST_OK;
 }
 
 /* The folder of a cluster's member may be empty, and has its own message. */
@@ -98,15 +91,11 @@ bool metadata_home_find_partition(const char *dir, char ret[NAME_MAX + 1])
     DIR *folder = opendir(dir);
     const struct dirent *entry;
     bool found = false;
-    struct str topic;
-    int32_t partition;
 
     if (folder == NULL)
         return false;
     while (!found && (entry = readdir(folder)) != NULL)
-        found = (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN) &&
-                strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
-                log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
+        found = (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN) && data_is_partition(entry->d_name);
     if (found)
         snprintf(ret, NAME_MAX + 1, "%s", entry->d_name);
     closedir(folder);
