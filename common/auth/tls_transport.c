@@ -4,8 +4,8 @@
 #include "common/auth/tls_internal.h"
 #include "common/auth/tls_name.h"
 #include "common/minmax.h"
+#include "common/os/peer_address.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -538,13 +538,12 @@ static bool expect_host(struct tls_stream *stream, const char *host)
 {
     X509_VERIFY_PARAM *wanted = SSL_get0_param(stream->ssl);
     size_t length = strcspn(host, "%"); /* fe80::1%eth0 */
-    struct in6_addr address;
 
     stream->host = str_dup(str_of_bytes(host, length));
     if (stream->host == NULL)
         return false;
     stream->side.host = stream->host;
-    if (inet_pton(AF_INET, stream->host, &address) == 1 || inet_pton(AF_INET6, stream->host, &address) == 1)
+    if (peer_host_is_address(str_of(stream->host)))
         return stream->context->any_host || X509_VERIFY_PARAM_set1_ip_asc(wanted, stream->host) == 1;
     if (length > 1 && stream->host[length - 1] == '.')
         stream->host[length - 1] = 0;

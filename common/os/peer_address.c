@@ -57,3 +57,13 @@ bool peer_host_normalize(const char *text, char ret[PEER_HOST_BYTES])
     peer_host(&address, ret);
     return true;
 }
+
+bool peer_host_is_address(struct str text)
+{
+    char copy[INET6_ADDRSTRLEN], normal[PEER_HOST_BYTES];
+
+    if (text.length == 0 || text.length >= sizeof copy)
+        return false;
+    snprintf(copy, sizeof copy, "%.*s", STR_FORMAT(text));
+    return peer_host_normalize(copy, normal);
+}

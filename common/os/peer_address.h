@@ -2,6 +2,8 @@
 #ifndef PENSTOCK_COMMON_OS_PEER_ADDRESS_H
 #define PENSTOCK_COMMON_OS_PEER_ADDRESS_H
 
+#include "common/str.h"
+
 #include <stdbool.h>
 #include <sys/socket.h>
 
@@ -16,5 +18,7 @@ void peer_text(const struct sockaddr_storage *peer, char ret[PEER_TEXT_BYTES]);
 void peer_host(const struct sockaddr_storage *peer, char ret[PEER_HOST_BYTES]);
 /* The same for an address that a user has written. Returns false if the text is no IP address. */
 bool peer_host_normalize(const char *text, char ret[PEER_HOST_BYTES]);
+/* Whether the text is an IPv4 or IPv6 address, without brackets or a scope. */
+bool peer_host_is_address(struct str text);
 
 #endif

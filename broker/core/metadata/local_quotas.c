@@ -3,11 +3,11 @@
 
 #include "broker/core/metadata/image/image_entries.h"
 #include "broker/core/metadata/local.h"
+#include "common/os/peer_address.h"
 #include "protocol/error_codes.h"
 
 #include "msg/client_quota_record.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 
 #define QUOTA_KEY_BYTES_MAX (64u << 10)
@@ -113,18 +113,6 @@ static void sort_parts(struct metadata_altered_quota *quota)
         qsort(quota->parts, (size_t)left, sizeof *quota->parts, str_compare_elements);
 }
 
-static bool is_address(struct str name)
-{
-    struct in6_addr address;
-    char text[INET6_ADDRSTRLEN];
-
-    if (name.length >= sizeof text)
-        return false;
-    memcpy(text, name.at, name.length);
-    text[name.length] = '\0';
-    return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
-}
-
 /* Returns why the entity is invalid, or NULL if it is valid. */
 static const char *entity_fault(const struct metadata_altered_quota *quota, struct arena *arena)
 {
@@ -145,7 +133,7 @@ static const char *entity_fault(const struct metadata_altered_quota *quota, stru
     if (of_ip && quota->part_count > 1)
         return "Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId";
     /* Kafka also accepts host names that it can resolve. A DNS query here could block every other change. */
-    if (of_ip && !str_is_null(quota->parts[0].name) && !is_address(quota->parts[0].name))
+    if (of_ip && !str_is_null(quota->parts[0].name) && !peer_host_is_address(quota->parts[0].name))
         return arena_printf(arena, "%.*s is not a valid IP or resolvable host.",
                             STR_FORMAT(quota->parts[0].name));
     return NULL;

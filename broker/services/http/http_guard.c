@@ -1,9 +1,8 @@
 #include "broker/services/http/http_guard.h"
 
 #include "broker/core/options/environment.h"
+#include "common/os/peer_address.h"
 #include "common/url.h"
-
-#include <arpa/inet.h>
 
 #define FORBIDDEN 403
 #define BAD_TYPE  415
@@ -21,18 +20,6 @@ struct str http_host_name(struct str host)
     url_split_address(host, &name, &port);
     name.length -= str_ends_with(name, ".");
     return name;
-}
-
-static bool names_address(struct str name)
-{
-    char text[INET6_ADDRSTRLEN + 1];
-    struct in6_addr address;
-
-    if (name.length == 0 || name.length >= sizeof text)
-        return false;
-    memcpy(text, name.at, name.length);
-    text[name.length] = '\0';
-    return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
 }
 
 /* Returns true for names that public DNS does not resolve, so that no site can point them at the broker. */
@@ -55,7 +42,8 @@ bool http_host_is_known(const char *host, const char *hosts, const char *name)
     struct str requested = http_host_name(str_of(host));
     struct str item;
 
-    if (is_private_name(requested) || names_address(requested) || str_equal_any_case(requested, str_of(name)))
+    if (is_private_name(requested) || peer_host_is_address(requested) ||
+        str_equal_any_case(requested, str_of(name)))
         return true;
     for (struct str rest = str_items(str_of(hosts)); str_next_item(&rest, &item);) {
         if (str_equal_any_case(requested, http_host_name(item)))

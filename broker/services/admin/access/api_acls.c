@@ -17,8 +17,6 @@
 #include "msg/delete_acls.h"
 #include "msg/describe_acls.h"
 
-#include <arpa/inet.h>
-
 #define ACLS_PER_REQUEST_MAX 100
 #define ACLS_VERSION         3
 
@@ -307,19 +305,8 @@ void handle_delete_acls(struct http_call *call)
 /* Spells the address as the broker spells those of its clients. An empty text stays empty. */
 static bool read_checked_host(struct str text, char ret[PEER_HOST_BYTES])
 {
-    struct sockaddr_storage address = {0};
-
     ret[0] = '\0';
-    if (text.length == 0)
-        return true;
-    if (inet_pton(AF_INET, text.at, &((struct sockaddr_in *)&address)->sin_addr) == 1)
-        address.ss_family = AF_INET;
-    else if (inet_pton(AF_INET6, text.at, &((struct sockaddr_in6 *)&address)->sin6_addr) == 1)
-        address.ss_family = AF_INET6;
-    else
-        return false;
-    peer_host(&address, ret);
-    return true;
+    return text.length == 0 || peer_host_normalize(text.at, ret);
 }
 
 /* Reads the question into a filter for the ACLs that cover its resource. */
