@@ -9,13 +9,6 @@
 #include "msg/consumer_group_describe.h"
 #include "msg/consumer_group_heartbeat.h"
 
-static void refuse_consumer_heartbeat(struct call *call, enum kafka_error error)
-{
-    CALL_RESPONSE(consumer_group_heartbeat_response, response);
-    response.error_code = error;
-    call_respond(call, &response);
-}
-
 /* Authorizes the topic names that a member subscribes to. Topics that match a pattern are filtered where
  * the pattern is resolved. */
 static enum kafka_error authorize_subscription(const struct call *call)
@@ -34,9 +27,9 @@ void api_handle_consumer_group_heartbeat(struct call *call)
     enum kafka_error error = authorize_subscription(call);
 
     if (error == KAFKA_NONE)
-        group_call(call, request->group_id, consumer_heartbeat, refuse_consumer_heartbeat);
+        group_call(call, request->group_id, consumer_heartbeat, call_refuse);
     else
-        refuse_consumer_heartbeat(call, call_first_error(call, request->group_id, error));
+        call_refuse(call, call_first_error(call, request->group_id, error));
 }
 
 /* ---- ConsumerGroupDescribe ---- */

@@ -48,18 +48,11 @@ void api_handle_join_group(struct call *call)
     group_call(call, request->group_id, group_join, refuse_join);
 }
 
-static void refuse_sync(struct call *call, enum kafka_error error)
-{
-    CALL_RESPONSE(sync_group_response, response);
-    response.error_code = error;
-    call_respond(call, &response);
-}
-
 void api_handle_sync_group(struct call *call)
 {
     const struct sync_group_request *request = call->request;
 
-    group_call(call, request->group_id, group_sync, refuse_sync);
+    group_call(call, request->group_id, group_sync, call_refuse);
 }
 
 /* While the group is being loaded the member may well exist, so its heartbeat succeeds. */
@@ -77,16 +70,9 @@ void api_handle_heartbeat(struct call *call)
     group_call(call, request->group_id, group_heartbeat, refuse_classic_heartbeat);
 }
 
-static void refuse_leave(struct call *call, enum kafka_error error)
-{
-    CALL_RESPONSE(leave_group_response, response);
-    response.error_code = error;
-    call_respond(call, &response);
-}
-
 void api_handle_leave_group(struct call *call)
 {
     const struct leave_group_request *request = call->request;
 
-    group_call(call, request->group_id, group_leave, refuse_leave);
+    group_call(call, request->group_id, group_leave, call_refuse);
 }

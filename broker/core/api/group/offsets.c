@@ -154,13 +154,6 @@ void api_handle_offset_commit(struct call *call)
 
 /* ---- OffsetDelete ---- */
 
-static void refuse_delete(struct call *call, enum kafka_error error)
-{
-    CALL_RESPONSE(offset_delete_response, response);
-    response.error_code = error;
-    call_respond(call, &response);
-}
-
 static void log_deleted_offsets(const struct call *call, struct str group_id,
                                 const struct offset_delete_response_topic *topic)
 {
@@ -215,7 +208,7 @@ void api_handle_offset_delete(struct call *call)
     *part = *request;
     part->topics_count =
         call_sort_topics(call, ACL_READ, request->topics, request->topics_count, sizeof *request->topics);
-    group_call_in_part(call, request->group_id, offset_delete, part, prepare_delete_response, refuse_delete);
+    group_call_in_part(call, request->group_id, offset_delete, part, prepare_delete_response, call_refuse);
 }
 
 /* ---- OffsetFetch: one group before version 8, then several; the coordinator uses the newer form ---- */

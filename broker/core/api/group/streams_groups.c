@@ -157,22 +157,15 @@ void api_handle_streams_group_heartbeat(struct call *call)
 
 /* ---- StreamsGroupTopologyDescriptionUpdate ---- */
 
-static void refuse_topology_description(struct call *call, enum kafka_error error)
-{
-    CALL_RESPONSE(streams_group_topology_description_update_response, response);
-    response.error_code = error;
-    call_respond(call, &response);
-}
-
 void api_handle_streams_group_topology_description_update(struct call *call)
 {
     const struct streams_group_topology_description_update_request *request = call->request;
     enum kafka_error error = call_check_feature(call, STREAMS_FEATURE);
 
     if (error == KAFKA_NONE)
-        group_call(call, request->group_id, streams_update_description, refuse_topology_description);
+        group_call(call, request->group_id, streams_update_description, call_refuse);
     else
-        refuse_topology_description(call, error);
+        call_refuse(call, error);
 }
 
 /* ---- StreamsGroupDescribe ---- */
