@@ -261,10 +261,6 @@ static const struct cli_syntax syntax = {
 int cli_configs(int argc, char **argv)
 {
     struct configs configs = {.topic = NULL};
-    int code = cli_read(&configs.cli, &syntax, argc, argv, &configs);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&configs.cli, &configs);
-    cli_end(&configs.cli);
-    return code;
+    return cli_run_command(&configs.cli, &syntax, argc, argv, &configs);
 }

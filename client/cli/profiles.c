@@ -244,10 +244,6 @@ static const struct cli_syntax syntax = {.command = "profiles",
 int cli_profiles(int argc, char **argv)
 {
     struct profiles profiles = {0};
-    int code = cli_read(&profiles.cli, &syntax, argc, argv, &profiles);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&profiles.cli, &profiles);
-    cli_end(&profiles.cli);
-    return code;
+    return cli_run_command(&profiles.cli, &syntax, argc, argv, &profiles);
 }

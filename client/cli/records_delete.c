@@ -265,10 +265,6 @@ int cli_records(int argc, char **argv)
                                              CLI_FLAGS(records_flags),
                                              .verbs = verbs};
     struct records_command command = {.count = 1, .before_offset = -1, .before_ms = -1};
-    int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&command.cli, &command);
-    cli_end(&command.cli);
-    return code;
+    return cli_run_command(&command.cli, &syntax, argc, argv, &command);
 }

@@ -369,10 +369,6 @@ static const struct cli_syntax syntax = {.command = "transactions",
 int cli_transactions(int argc, char **argv)
 {
     struct transactions command = {.older_than_ms = HANGING_AFTER_MS};
-    int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&command.cli, &command);
-    cli_end(&command.cli);
-    return code;
+    return cli_run_command(&command.cli, &syntax, argc, argv, &command);
 }

@@ -87,3 +87,11 @@ void json_put_bool(struct buf *to, const char *name, bool value)
     begin_value(to, name);
     buf_append_text(to, value ? "true" : "false");
 }
+
+void json_put_ids(struct buf *to, const char *name, const int32_t *ids, size_t count)
+{
+    json_open(to, name, '[');
+    for (size_t i = 0; i < count; i++)
+        json_put_number(to, NULL, ids[i]);
+    json_close(to, ']');
+}

@@ -25,6 +25,8 @@ void json_put_number(struct buf *to, const char *name, int64_t value);
 void json_put_real(struct buf *to, const char *name, double value); /* NaN and infinity write null */
 void json_put_bool(struct buf *to, const char *name, bool value);
 void json_put_null(struct buf *to, const char *name);
+/* Writes an array of numbers. */
+void json_put_ids(struct buf *to, const char *name, const int32_t *ids, size_t count);
 /* Writes null for -1, which means "unknown" in Kafka. */
 void json_put_known(struct buf *to, const char *name, int64_t value);
 

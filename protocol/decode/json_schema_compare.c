@@ -474,13 +474,6 @@ static bool some_branch_reads(const struct json_pair *it, const struct json_node
     return false;
 }
 
-static const struct json_node *referenced_or_own(const struct json_node *schema)
-{
-    const struct json_node *reference = json_schema_reference(schema);
-
-    return reference == NULL ? schema : reference->link;
-}
-
 /* Returns NULL unless the schema allows exactly one value. */
 static const struct json_node *only_allowed_value(const struct json_node *schema)
 {

@@ -47,6 +47,14 @@ static inline bool accepts_everything(const struct json_node *schema)
 
 /* Returns the keyword whose `link` is the schema that this one refers to, or NULL. */
 const struct json_node *json_schema_reference(const struct json_node *schema);
+
+static inline const struct json_node *referenced_or_own(const struct json_node *schema)
+{
+    const struct json_node *reference = json_schema_reference(schema);
+
+    return reference == NULL ? schema : reference->link;
+}
+
 unsigned json_schema_types(const struct json_node *schema);
 unsigned json_type_of(const struct json_node *value);
 /* Names one of the types. */

@@ -204,13 +204,6 @@ static void put_proto_type_example(struct example *it, const struct proto_node *
 
 static void put_json_example(struct example *it, const struct json_node *schema);
 
-static const struct json_node *follow_example_reference(const struct json_node *schema)
-{
-    const struct json_node *reference = json_schema_reference(schema);
-
-    return reference == NULL ? schema : reference->link;
-}
-
 static void put_property_example(struct example *it, struct str name, const struct json_node *schema)
 {
     json_put_name(it->to, name);
@@ -229,16 +222,16 @@ static bool is_property_required(const struct json_node *schema, struct str name
 static void put_property_examples(struct example *it, const struct json_node *schema)
 {
     FOR_EACH_JSON (part, keyword_of(schema, "allOf")) {
-        if (!enter_example_type(it, follow_example_reference(part)))
+        if (!enter_example_type(it, referenced_or_own(part)))
             return;
-        put_property_examples(it, follow_example_reference(part));
+        put_property_examples(it, referenced_or_own(part));
         it->depth--;
     }
     FOR_EACH_JSON (property, keyword_of(schema, "properties")) {
         if (it->values >= EXAMPLE_VALUES_MAX)
             return;
         if ((property->kind != 'f' && shows_optional(it, property) &&
-             shows_optional(it, follow_example_reference(property))) ||
+             shows_optional(it, referenced_or_own(property))) ||
             is_property_required(schema, property->name))
             put_property_example(it, property->name, property);
         else
@@ -251,7 +244,7 @@ static void put_json_array_example(struct example *it, const struct json_node *s
     const struct json_node *rest;
     const struct json_node *position = json_schema_positions(schema, &rest);
     bool shows_one = rest != NULL && rest->kind != 'f' && json_schema_count(schema, "maxItems", 1) > 0 &&
-                     shows_optional(it, rest) && shows_optional(it, follow_example_reference(rest));
+                     shows_optional(it, rest) && shows_optional(it, referenced_or_own(rest));
     int64_t count = json_schema_count(schema, "minItems", shows_one);
 
     buf_put_u8(it->to, '[');
@@ -341,7 +334,7 @@ static const struct json_node *find_given_example(const struct json_node *schema
 static const struct json_node *choose_example_schema(struct example *it, const struct json_node *schema)
 {
     const struct json_node *all = keyword_of(schema, "allOf"), *one = keyword_of(schema, "oneOf");
-    const struct json_node *chosen = follow_example_reference(schema);
+    const struct json_node *chosen = referenced_or_own(schema);
 
     if (keyword_of(schema, "properties") != NULL)
         return schema;
@@ -350,8 +343,7 @@ static const struct json_node *choose_example_schema(struct example *it, const s
     FOR_EACH_JSON (branch, one != NULL ? one : keyword_of(schema, "anyOf")) {
         bool is_null = json_schema_types(branch) == JSON_TYPE_NULL;
 
-        if (it->values++ >= EXAMPLE_VALUES_MAX ||
-            (!is_null && shows_optional(it, follow_example_reference(branch))))
+        if (it->values++ >= EXAMPLE_VALUES_MAX || (!is_null && shows_optional(it, referenced_or_own(branch))))
             return branch;
         if (is_null || chosen == schema)
             chosen = branch;

@@ -383,10 +383,6 @@ static const struct cli_syntax syntax = {
 int cli_acls(int argc, char **argv)
 {
     struct acls acls = {.hosts = NULL};
-    int code = cli_read(&acls.cli, &syntax, argc, argv, &acls);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&acls.cli, &acls);
-    cli_end(&acls.cli);
-    return code;
+    return cli_run_command(&acls.cli, &syntax, argc, argv, &acls);
 }

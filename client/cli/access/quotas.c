@@ -333,10 +333,6 @@ static const struct cli_syntax syntax = {.command = "quotas",
 int cli_quotas(int argc, char **argv)
 {
     struct quotas quotas = {.entity = {.user = NULL, .client_id = NULL, .ip = NULL}};
-    int code = cli_read(&quotas.cli, &syntax, argc, argv, &quotas);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&quotas.cli, &quotas);
-    cli_end(&quotas.cli);
-    return code;
+    return cli_run_command(&quotas.cli, &syntax, argc, argv, &quotas);
 }

@@ -423,10 +423,6 @@ static const struct cli_syntax syntax = {.command = "users",
 int cli_users(int argc, char **argv)
 {
     struct users users = {.iterations = PST_SCRAM_ITERATIONS, .node = 1};
-    int code = cli_read(&users.cli, &syntax, argc, argv, &users);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&users.cli, &users);
-    cli_end(&users.cli);
-    return code;
+    return cli_run_command(&users.cli, &syntax, argc, argv, &users);
 }

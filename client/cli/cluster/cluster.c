@@ -337,10 +337,6 @@ static const struct cli_syntax syntax = {.command = "cluster",
 int cli_cluster(int argc, char **argv)
 {
     struct cluster_command command = {0}; /* begins with the struct cli that the other verbs expect */
-    int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&command.cli, &command);
-    cli_end(&command.cli);
-    return code;
+    return cli_run_command(&command.cli, &syntax, argc, argv, &command);
 }

@@ -4,11 +4,11 @@
 #include "client/cli/cluster/cli_comparison.h"
 #include "client/cli/cluster/cluster_losses.h"
 #include "client/cli/cluster/largest_topics.h"
+#include "client/cli/cluster/layout.h"
 #include "client/cli/cluster/single_replicas.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
-#include "common/compare.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
@@ -189,31 +189,12 @@ static bool find_minimums(struct cluster_state *status)
     return count == 0 || fetch_min_isr(status, resources, topics, count);
 }
 
-static int compare_moved(const void *a, const void *b)
-{
-    const struct pst_reassignment *left = a, *right = b;
-
-    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
-}
-
-/* Returns NULL if the partition is not being reassigned. */
-static const struct pst_reassignment *find_reassignment(const struct cluster_state *status, const char *topic,
-                                                        int32_t partition)
-{
-    const struct pst_reassignment wanted = {.topic = topic, .partition = partition};
-
-    if (status->reassignments == NULL || status->reassignments->count == 0)
-        return NULL;
-    return bsearch(&wanted, status->reassignments->items, status->reassignments->count, sizeof wanted,
-                   compare_moved);
-}
-
 /* Returns the partition's worst problem, or PROBLEM_COUNT if it has none. */
 static enum problem problem_of(const struct cluster_state *status, size_t topic,
                                const struct pst_partition_info *partition)
 {
     const struct pst_reassignment *moved =
-        find_reassignment(status, status->topics->topics[topic].name, partition->partition);
+        find_reassignment(status->reassignments, status->topics->topics[topic].name, partition->partition);
     const struct isr_facts facts = {.has_leader = brokers_health_has_leader(
                                         &status->health, status->topics->topics[topic].name, partition),
                                     .replicas = (int64_t)partition->replica_count,
@@ -278,14 +259,6 @@ static void print_ids(const int32_t *ids, size_t count)
         printf("%s%" PRId32, i > 0 ? "," : "", ids[i]);
 }
 
-static void put_node_ids(struct buf *json, const char *name, const int32_t *ids, size_t count)
-{
-    json_open(json, name, '[');
-    for (size_t i = 0; i < count; i++)
-        json_put_number(json, NULL, ids[i]);
-    json_close(json, ']');
-}
-
 static void print_what_is_awaited(const struct health_report *waiting)
 {
     if (waiting->awaited_count > 0) {
@@ -299,7 +272,8 @@ static void print_what_is_awaited(const struct health_report *waiting)
 static void print_problem_partition(struct cluster_state *status, const struct pst_topic_info *topic,
                                     const struct pst_partition_info *partition, enum problem problem)
 {
-    const struct pst_reassignment *moved = find_reassignment(status, topic->name, partition->partition);
+    const struct pst_reassignment *moved =
+        find_reassignment(status->reassignments, topic->name, partition->partition);
     struct health_report waiting = {0}; /* of this partition alone */
 
     note_leaderless(&waiting, status->cluster, partition);
@@ -312,13 +286,13 @@ static void print_problem_partition(struct cluster_state *status, const struct p
             json, "problem",
             str_of(problem == REASSIGNED ? "reassigned" : health_check_name(problems[problem].check)));
         json_put_number(json, "leader", partition->leader);
-        put_node_ids(json, "replicas", partition->replicas, partition->replica_count);
-        put_node_ids(json, "in_sync", partition->in_sync, partition->in_sync_count);
-        put_node_ids(json, "adding", moved == NULL ? NULL : moved->adding,
+        json_put_ids(json, "replicas", partition->replicas, partition->replica_count);
+        json_put_ids(json, "in_sync", partition->in_sync, partition->in_sync_count);
+        json_put_ids(json, "adding", moved == NULL ? NULL : moved->adding,
                      moved == NULL ? 0 : moved->adding_count);
-        put_node_ids(json, "removing", moved == NULL ? NULL : moved->removing,
+        json_put_ids(json, "removing", moved == NULL ? NULL : moved->removing,
                      moved == NULL ? 0 : moved->removing_count);
-        put_node_ids(json, "waits_for", waiting.awaited, waiting.awaited_count);
+        json_put_ids(json, "waits_for", waiting.awaited, waiting.awaited_count);
         json_line_end(stdout);
         return;
     }

@@ -10,6 +10,22 @@
 
 #define SIZES_MS 5000 /* a broker that hangs costs only the sizes */
 
+const struct pst_reassignment *find_reassignment(const struct pst_reassignments *moving, const char *topic,
+                                                 int32_t partition)
+{
+    size_t at;
+
+    if (moving == NULL)
+        return NULL;
+    BISECT(at, moving->count,
+           compare_topic_partitions(moving->items[at].topic, moving->items[at].partition, topic, partition) <
+               0);
+    if (at == moving->count || moving->items[at].partition != partition ||
+        strcmp(moving->items[at].topic, topic) != 0)
+        return NULL;
+    return &moving->items[at];
+}
+
 bool broker_ids_has(struct broker_ids ids, int32_t id)
 {
     for (size_t i = 0; i < ids.count; i++)
@@ -40,10 +56,7 @@ void broker_ids_add_cell(struct broker_ids ids)
 
 void broker_ids_put(struct buf *json, const char *name, struct broker_ids ids)
 {
-    json_open(json, name, '[');
-    for (size_t i = 0; i < ids.count; i++)
-        json_put_number(json, NULL, ids.at[i]);
-    json_close(json, ']');
+    json_put_ids(json, name, ids.at, ids.count);
 }
 
 void *layout_array(const struct layout *layout, size_t count, size_t item_bytes)

@@ -68,6 +68,10 @@ static inline struct broker_ids layout_in_sync(const struct layout_row *row)
     return (struct broker_ids){row->info->in_sync, row->info->in_sync_count};
 }
 
+/* Returns NULL if the partition is not being reassigned, or if `moving` is NULL. */
+const struct pst_reassignment *find_reassignment(const struct pst_reassignments *moving, const char *topic,
+                                                 int32_t partition);
+
 bool broker_ids_has(struct broker_ids ids, int32_t id);
 /* Compares the order too. */
 bool broker_ids_equal(struct broker_ids a, struct broker_ids b);

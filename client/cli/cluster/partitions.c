@@ -170,10 +170,6 @@ static const struct cli_syntax syntax = {
 int cli_partitions(int argc, char **argv)
 {
     struct partitions_command command = {0};
-    int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&command.cli, &command);
-    cli_end(&command.cli);
-    return code;
+    return cli_run_command(&command.cli, &syntax, argc, argv, &command);
 }

@@ -1,7 +1,7 @@
 #include "client/cli/cluster/single_replicas.h"
 
+#include "client/cli/cluster/layout.h"
 #include "client/cli/core/topic_settings.h"
-#include "common/compare.h"
 #include "protocol/health_report.h"
 
 #include <stdlib.h>
@@ -12,25 +12,14 @@ struct single_replicas {
     size_t count;
 };
 
-static int compare_moving_partitions(const void *a, const void *b)
-{
-    const struct pst_reassignment *left = a, *right = b;
-
-    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
-}
-
 static size_t count_single_replicas(const struct pst_topic_info *topic,
                                     const struct pst_reassignments *moving)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < topic->partition_count; i++) {
-        const struct pst_reassignment wanted = {.topic = topic->name,
-                                                .partition = topic->partitions[i].partition};
         const struct pst_reassignment *move =
-            moving == NULL || moving->count == 0
-                ? NULL
-                : bsearch(&wanted, moving->items, moving->count, sizeof wanted, compare_moving_partitions);
+            find_reassignment(moving, topic->name, topic->partitions[i].partition);
 
         count += topic->partitions[i].replica_count == 1 + (move == NULL ? 0 : move->adding_count);
     }

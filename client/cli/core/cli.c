@@ -4,6 +4,7 @@
 #include "client/cli/core/table.h"
 
 #include "common/array_length.h"
+#include "common/os/clock.h"
 #include "common/str.h"
 #include "common/text/setting_mistakes.h"
 #include "protocol/error_codes.h"
@@ -11,7 +12,6 @@
 #include <poll.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 void cli_error(const struct cli *cli, const char *format, ...)
@@ -250,10 +250,7 @@ void cli_end(struct cli *cli)
 
 int64_t cli_now_us(void)
 {
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+    return clock_monotonic_us(&real_clock);
 }
 
 #define PROGRESS_STEP_US 200000

@@ -97,6 +97,8 @@ int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **
 int cli_move_command_first(int argc, char **argv);
 /* Runs the verb that the first argument names, after checking its arguments and flags. */
 int cli_run_verb(struct cli *cli, void *arg);
+/* cli_read, cli_run_verb and cli_end, for a command that has nothing else to free. */
+int cli_run_command(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg);
 /* Returns the name that the user probably meant, or NULL if none is similar. */
 const char *cli_guess(const char *word, const char *const *names, size_t count);
 /* Prints the help for the flags that all commands share. */

@@ -601,3 +601,13 @@ int cli_run_verb(struct cli *cli, void *arg)
                          verb->words[0] == '\0' ? " without arguments" : " ", verb->words);
     return check_preview_flags(cli, verb->name) == CLI_OK ? verb->run(arg) : CLI_USAGE;
 }
+
+int cli_run_command(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg)
+{
+    int code = cli_read(cli, syntax, argc, argv, arg);
+
+    if (code == CLI_OK)
+        code = cli_run_verb(cli, arg);
+    cli_end(cli);
+    return code;
+}

@@ -61,10 +61,6 @@ static const struct cli_syntax syntax = {
 int cli_mirror(int argc, char **argv)
 {
     struct mirror_command command = {.max_lag_ms = -1, .idle_ms = -1};
-    int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
-    if (code == CLI_OK)
-        code = cli_run_verb(&command.cli, &command);
-    cli_end(&command.cli);
-    return code;
+    return cli_run_command(&command.cli, &syntax, argc, argv, &command);
 }

@@ -55,14 +55,6 @@ static const struct replica_progress *find_progress(const struct partition_progr
     return NULL;
 }
 
-static void put_ids(struct buf *to, const char *name, const int32_t *ids, int32_t count)
-{
-    json_open(to, name, '[');
-    for (int32_t i = 0; i < count; i++)
-        json_put_number(to, NULL, ids[i]);
-    json_close(to, ']');
-}
-
 void put_replicas(struct http_call *call, const struct metadata_image *image,
                   const struct metadata_topic *topic, int32_t index)
 {
@@ -92,9 +84,9 @@ void put_replicas(struct http_call *call, const struct metadata_image *image,
         json_close(to, '}');
     }
     json_close(to, ']');
-    put_ids(to, "isr", partition->isr, partition->isr_count);
-    put_ids(to, "adding", partition->adding, partition->adding_count);
-    put_ids(to, "removing", partition->removing, partition->removing_count);
+    json_put_ids(to, "isr", partition->isr, (size_t)partition->isr_count);
+    json_put_ids(to, "adding", partition->adding, (size_t)partition->adding_count);
+    json_put_ids(to, "removing", partition->removing, (size_t)partition->removing_count);
 }
 
 /* ---- partitions with a problem ---- */

@@ -151,10 +151,7 @@ void handle_get_transactions(struct http_call *call)
     api_list_select_page(&list);
     api_list_open(call, &list);
     json_put_bool(to, "complete", all_led && missed_count == 0);
-    json_open(to, "brokers_left_out", '[');
-    for (int32_t i = 0; i < missed_count; i++)
-        json_put_number(to, NULL, missed[i]);
-    json_close(to, ']');
+    json_put_ids(to, "brokers_left_out", missed, (size_t)missed_count);
     json_open(to, "transactions", '[');
     for (size_t i = 0; i < list.page_count; i++)
         put_open_txn(call, list.page[i].item, clock_wall_ms(call->admin->api->clock));
