@@ -82,7 +82,6 @@ static void describe_task(struct mirror_task *task, struct mirror_progress *to)
         .high_watermark = offsets.high_watermark,
         .source_start_offset = task->source_start_offset,
         .source_high_watermark = task->latest.offset,
-        .source_last_stable_offset = task->source_stable_offset,
         .contact_age_ms = task->latest.offset < 0 ? -1 : (now_us - task->latest.sent_us + 999) / 1000,
         .lag_records = -1,
         .lag_ms = -1,

@@ -32,10 +32,9 @@ struct mirror_progress {
     int64_t end_offset;
     int64_t high_watermark;
 
-    /* The next three are from the source's last response, however old it is. */
+    /* The next two are from the source's last response, however old it is. */
     int64_t source_start_offset;
     int64_t source_high_watermark;
-    int64_t source_last_stable_offset;
     int64_t contact_age_ms; /* since the request for that response was sent */
 
     /* Both are unknown unless the position is checked, and the source responds. */

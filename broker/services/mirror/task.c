@@ -53,7 +53,6 @@ struct mirror_task *mirror_task_new(struct mirror *mirror, const struct metadata
         .source_epoch_max = -1,
         .latest.offset = -1,
         .source_start_offset = -1,
-        .source_stable_offset = -1,
         .reached_us = MIRROR_NEVER_US,
         .complete_us = MIRROR_NEVER_US,
     };
@@ -418,7 +417,6 @@ bool mirror_task_take_fetched(struct mirror_task *task, const struct fetch_respo
     task->source_epoch_max = (int32_t)max_i64(task->source_epoch_max, task->source_epoch);
     if (data != NULL) {
         task->source_start_offset = data->log_start_offset;
-        task->source_stable_offset = data->last_stable_offset;
         if (task->asked_kind != MIRROR_FETCH_POLL &&
             mirror_records_are_usable(data->records.at, data->records.length))
             records = data->records;

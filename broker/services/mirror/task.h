@@ -111,7 +111,6 @@ struct mirror_task {
     int32_t source_epoch_max;    /* of all leaders that have responded */
     struct mirror_sample latest; /* its offset is -1 before the first response */
     int64_t source_start_offset;
-    int64_t source_stable_offset;
     struct mirror_sample samples[MIRROR_SAMPLES_MAX]; /* those that the copy has not reached, oldest first */
     unsigned sample_count;
     int64_t reached_us; /* when the last sample arrived that the copy has reached; or MIRROR_NEVER_US */

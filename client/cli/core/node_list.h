@@ -10,7 +10,6 @@
 
 #define NODE_LIST_CONTROLLERS 3u
 #define NODE_LIST_MAX         64u
-#define NODE_LIST_FORM        "[ID@]HOST[:PORT],..."
 /* The lines that give new topics three replicas, the internal ones included. */
 #define NODE_LIST_REPLICATION                                                                                \
     "default.replication.factor=3\nmin.insync.replicas=2\noffsets.topic.replication.factor=3\n"              \
@@ -29,8 +28,8 @@ struct node_list {
     unsigned count;
 };
 
-/* Parses NODE_LIST_FORM.  A missing id is one above the previous node's, or `first_id`.  Returns false after
- * printing an error. */
+/* Parses [ID@]HOST[:PORT],...  A missing id is one above the previous node's, or `first_id`.  Returns false
+ * after printing an error. */
 bool node_list_parse(const struct cli *cli, const char *text, int32_t first_id, int default_port,
                      struct node_list *ret);
 /* Parses one [ID@]HOST[:PORT].  *node has the defaults; with an id of -1, the text must have one. */

@@ -429,7 +429,7 @@ struct pst_store_problem {
 };
 
 struct pst_broker_health {
-    /* false for Apache Kafka and earlier releases, which report only the paths, codes and sizes */
+    /* false for Apache Kafka, which reports only the paths, codes and sizes */
     bool complete;
     const struct pst_dir_health *dirs;
     size_t dir_count;

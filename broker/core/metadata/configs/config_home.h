@@ -1,9 +1,9 @@
 /* The settings of dead letters, which Kafka stores with their topic or group since 4.4. That place is the
- * setting's home. Older controllers refuse the names there, and so do earlier releases of Penstock.
+ * setting's home. Older controllers refuse the names there.
  *
  * A request therefore writes the extra setting (extra_configs.h), in one step with the note about its user.
  * From share.version 2 on, which older controllers and brokers cannot have, one broker then copies the value
- * to its home (reconfig/home_copier.h). The extra setting stays, for its notes and for earlier releases.
+ * to its home (reconfig/home_copier.h). The extra setting stays, for its notes.
  * Nothing is copied the other way, so a value in the extra setting has passed Penstock's checks.
  *
  * The home decides, except while a change is on its way there. EXTRA_NOTE_COPIED tells the two apart: it has

@@ -25,8 +25,8 @@ int64_t mirror_noted_offset(const struct metadata_image *image, const char *pref
 
 bool image_has_mirror_copy(const struct metadata_image *image);
 
-/* Returns the id of a registered broker that would let clients write to a copy, because it runs Apache Kafka
- * or an older release, or -1. Call it only in a cluster. */
+/* Returns the id of a registered broker that would let clients write to a copy, because it runs Apache
+ * Kafka, or -1. Call it only in a cluster. */
 int32_t broker_without_mirroring(const struct metadata_image *image);
 
 /* Returns the id of such a broker that has a replica of the topic, and sets *ret_partition. Returns -1 if

@@ -472,7 +472,6 @@ static void note_part_wanted(struct cached_part *cached, int64_t now_us)
         (void)queue_part_download(cached);
     if (cached->state != PART_READY)
         return;
-    cached->cache->status.hits += is_cached_chunk(cached);
     cached->kept_until_us = min_i64(now_us + BETWEEN_READS_US, cached->ended_us + UNREAD_US);
 }
 

@@ -37,7 +37,6 @@ struct broker_options;
 struct chunk_cache_status {
     int64_t used_bytes;
     int64_t limit_bytes;
-    uint64_t hits;      /* reads of a cached chunk */
     uint64_t downloads; /* of chunks and tails, including the failures */
     uint64_t failures;
     int64_t failing_ms;       /* how long the downloads of a wanted part have failed; 0: none does */
