@@ -155,12 +155,8 @@ pst_err_t pst_describe_acls(struct pst_client *client, const struct pst_acl *fil
                             const struct pst_acls **ret, struct pst_error *error)
 {
     struct describe_acls_request request;
-    struct client_call call = {.api_key = API_DESCRIBE_ACLS,
-                               .version_min = 1,
-                               .version_max = 3,
-                               .request_schema = &describe_acls_request_schema,
-                               .request = &request,
-                               .response_schema = &describe_acls_response_schema};
+    struct client_call call = {
+        .api_key = API_DESCRIBE_ACLS, .version_min = 1, .version_max = 3, .request = &request};
     struct reply reply;
     pst_err_t code;
 
@@ -207,9 +203,7 @@ pst_err_t pst_create_acls(struct pst_client *client, struct pst_new_acl *acls, s
                                .api_key = API_CREATE_ACLS,
                                .version_min = 1,
                                .version_max = 3,
-                               .request_schema = &create_acls_request_schema,
-                               .request = &request,
-                               .response_schema = &create_acls_response_schema};
+                               .request = &request};
     const struct create_acls_response *response;
     struct reply reply;
     pst_err_t code;
@@ -329,9 +323,7 @@ pst_err_t pst_delete_acls(struct pst_client *client, const struct pst_acl *filte
                                .api_key = API_DELETE_ACLS,
                                .version_min = 1,
                                .version_max = 3,
-                               .request_schema = &delete_acls_request_schema,
-                               .request = &request,
-                               .response_schema = &delete_acls_response_schema};
+                               .request = &request};
     struct reply reply;
     pst_err_t code;
 

@@ -119,9 +119,7 @@ struct client_call describe_configs_call(struct describe_configs_request *reques
                                 .api_key = API_DESCRIBE_CONFIGS,
                                 .version_min = 1,
                                 .version_max = 4,
-                                .request_schema = &describe_configs_request_schema,
                                 .request = request,
-                                .response_schema = &describe_configs_response_schema,
                                 .deadline_us = deadline_us};
 }
 
@@ -288,9 +286,7 @@ static pst_err_t alter_resource_configs(struct pst_client *client, struct pst_re
     struct reply reply;
     struct client_call call = {.api_key = API_INCREMENTAL_ALTER_CONFIGS,
                                .version_max = 1,
-                               .request_schema = &incremental_alter_configs_request_schema,
                                .request = &request,
-                               .response_schema = &incremental_alter_configs_response_schema,
                                .deadline_us = deadline_us};
     pst_err_t code = PST_ERR_NO_MEMORY;
     int32_t broker_id = -1;

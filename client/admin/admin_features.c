@@ -50,9 +50,7 @@ pst_err_t pst_describe_features(struct pst_client *client, int32_t broker, int64
                                .api_key = API_API_VERSIONS,
                                .version_min = 3,
                                .version_max = 4,
-                               .request_schema = &api_versions_request_schema,
-                               .request = &request,
-                               .response_schema = &api_versions_response_schema};
+                               .request = &request};
     struct reply reply;
     pst_err_t code;
 
@@ -82,9 +80,7 @@ pst_err_t pst_upgrade_feature(struct pst_client *client, const char *name, int16
                                .api_key = API_UPDATE_FEATURES,
                                .version_min = 1,
                                .version_max = 2,
-                               .request_schema = &update_features_request_schema,
-                               .request = &request,
-                               .response_schema = &update_features_response_schema};
+                               .request = &request};
     struct reply reply;
     pst_err_t code;
 

@@ -120,10 +120,8 @@ pst_err_t pst_group_offsets(struct pst_client *client, const char *group_id,
     struct coordinator_call call = {.call = {.api_key = API_OFFSET_FETCH,
                                              .version_min = partitions == NULL ? 2 : 1,
                                              .version_max = OFFSET_FETCH_VERSION_MAX,
-                                             .request_schema = &offset_fetch_request_schema,
                                              .request = &fetching,
-                                             .shape = shape_fetch,
-                                             .response_schema = &offset_fetch_response_schema},
+                                             .shape = shape_fetch},
                                     .key = group_id,
                                     .error_of = fetch_error};
     struct reply reply;
@@ -167,9 +165,7 @@ pst_err_t pst_alter_group_offsets(struct pst_client *client, const char *group_i
     struct coordinator_call call = {.call = {.api_key = API_OFFSET_COMMIT,
                                              .version_min = 2,
                                              .version_max = OFFSET_COMMIT_VERSION_MAX,
-                                             .request_schema = &offset_commit_request_schema,
-                                             .request = &request,
-                                             .response_schema = &offset_commit_response_schema},
+                                             .request = &request},
                                     .key = group_id,
                                     .error_of = commit_error};
     struct arena *arena;
@@ -256,10 +252,7 @@ pst_err_t pst_delete_group_offsets(struct pst_client *client, const char *group_
                                    struct pst_error *error)
 {
     struct offset_delete_request request;
-    struct coordinator_call call = {.call = {.api_key = API_OFFSET_DELETE,
-                                             .request_schema = &offset_delete_request_schema,
-                                             .request = &request,
-                                             .response_schema = &offset_delete_response_schema},
+    struct coordinator_call call = {.call = {.api_key = API_OFFSET_DELETE, .request = &request},
                                     .key = group_id,
                                     .error_of = removal_error};
     struct partition_list list = {0};

@@ -64,9 +64,7 @@ static pst_err_t list_of(struct pst_client *client, int32_t broker, int64_t dead
                                .broker = broker,
                                .api_key = API_LIST_GROUPS,
                                .version_max = 5,
-                               .request_schema = &list_groups_request_schema,
                                .request = &request,
-                               .response_schema = &list_groups_response_schema,
                                .deadline_us = deadline_us};
 
     message_init(&list_groups_request_schema, &request);
@@ -275,13 +273,10 @@ static bool describe_848(struct pst_client *client, const char *group_id, int64_
 {
     struct str name = str_of(group_id);
     struct consumer_group_describe_request request;
-    struct coordinator_call call = {.call = {.api_key = API_CONSUMER_GROUP_DESCRIBE,
-                                             .version_max = 1,
-                                             .request_schema = &consumer_group_describe_request_schema,
-                                             .request = &request,
-                                             .response_schema = &consumer_group_describe_response_schema},
-                                    .key = group_id,
-                                    .error_of = error_of_848};
+    struct coordinator_call call = {
+        .call = {.api_key = API_CONSUMER_GROUP_DESCRIBE, .version_max = 1, .request = &request},
+        .key = group_id,
+        .error_of = error_of_848};
     struct reply reply;
     bool found;
 
@@ -348,9 +343,7 @@ static void describe_if_share_group(struct pst_client *client, const char *group
     struct coordinator_call call = {.call = {.api_key = API_SHARE_GROUP_DESCRIBE,
                                              .version_min = 1,
                                              .version_max = 1,
-                                             .request_schema = &share_group_describe_request_schema,
-                                             .request = &request,
-                                             .response_schema = &share_group_describe_response_schema},
+                                             .request = &request},
                                     .key = group_id,
                                     .error_of = error_of_share_group};
     struct reply reply;
@@ -369,13 +362,10 @@ static pst_err_t describe_any_group(struct pst_client *client, const char *group
 {
     struct str name = str_of(group_id);
     struct describe_groups_request request;
-    struct coordinator_call call = {.call = {.api_key = API_DESCRIBE_GROUPS,
-                                             .version_max = 6,
-                                             .request_schema = &describe_groups_request_schema,
-                                             .request = &request,
-                                             .response_schema = &describe_groups_response_schema},
-                                    .key = group_id,
-                                    .error_of = error_of_classic};
+    struct coordinator_call call = {
+        .call = {.api_key = API_DESCRIBE_GROUPS, .version_max = 6, .request = &request},
+        .key = group_id,
+        .error_of = error_of_classic};
     struct reply reply;
     pst_err_t code;
 
@@ -459,13 +449,10 @@ pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal 
     for (size_t i = 0; i < count; i++) {
         struct str name = str_of(groups[i].group_id);
         struct delete_groups_request request;
-        struct coordinator_call call = {.call = {.api_key = API_DELETE_GROUPS,
-                                                 .version_max = 3,
-                                                 .request_schema = &delete_groups_request_schema,
-                                                 .request = &request,
-                                                 .response_schema = &delete_groups_response_schema},
-                                        .key = groups[i].group_id,
-                                        .error_of = error_of_deletion};
+        struct coordinator_call call = {
+            .call = {.api_key = API_DELETE_GROUPS, .version_max = 3, .request = &request},
+            .key = groups[i].group_id,
+            .error_of = error_of_deletion};
         struct reply reply;
         pst_err_t code;
 
@@ -496,14 +483,10 @@ pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_
 {
     struct leave_group_request request;
     const struct leave_group_response *response;
-    struct coordinator_call call = {.call = {.api_key = API_LEAVE_GROUP,
-                                             .version_min = 3,
-                                             .version_max = 5,
-                                             .request_schema = &leave_group_request_schema,
-                                             .request = &request,
-                                             .response_schema = &leave_group_response_schema},
-                                    .key = group_id,
-                                    .error_of = error_of_leave};
+    struct coordinator_call call = {
+        .call = {.api_key = API_LEAVE_GROUP, .version_min = 3, .version_max = 5, .request = &request},
+        .key = group_id,
+        .error_of = error_of_leave};
     struct reply reply;
     pst_err_t code;
 

@@ -61,9 +61,7 @@ static pst_err_t send_moves(struct pst_client *client, struct pst_partition_move
     struct client_call call = {.target = CALL_ANY,
                                .api_key = API_ALTER_PARTITION_REASSIGNMENTS,
                                .version_max = 1,
-                               .request_schema = &alter_partition_reassignments_request_schema,
                                .request = &request,
-                               .response_schema = &alter_partition_reassignments_response_schema,
                                .deadline_us = deadline_us};
     struct reply reply;
     pst_err_t code;
@@ -157,9 +155,7 @@ static pst_err_t send_elections(struct pst_client *client, struct pst_election *
                                .api_key = API_ELECT_LEADERS,
                                .version_min = 1,
                                .version_max = 2,
-                               .request_schema = &elect_leaders_request_schema,
                                .request = &request,
-                               .response_schema = &elect_leaders_response_schema,
                                .deadline_us = deadline_us};
     struct reply reply;
     pst_err_t code;

@@ -101,15 +101,11 @@ static pst_err_t list_round(struct pst_client *client, bool ignores_isolation,
 {
     struct leader_item *items = calloc(count + 1, sizeof *items);
     struct offsets_arg arg = {client, queries, ret_gaps, ignores_isolation};
-    struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
-                                        .version_min = 1,
-                                        .version_max = 10,
-                                        .request_schema = &list_offsets_request_schema,
-                                        .shape = shape_offsets,
-                                        .response_schema = &list_offsets_response_schema},
-                               .build = build_offsets,
-                               .take = take_listed_offsets,
-                               .arg = &arg};
+    struct leader_work work = {
+        .call = {.api_key = API_LIST_OFFSETS, .version_min = 1, .version_max = 10, .shape = shape_offsets},
+        .build = build_offsets,
+        .take = take_listed_offsets,
+        .arg = &arg};
     pst_err_t code;
 
     if (items == NULL)
@@ -259,10 +255,7 @@ pst_err_t pst_delete_records(struct pst_client *client, struct pst_record_deleti
                              int64_t timeout_ms, struct pst_error *error)
 {
     struct leader_item *items;
-    struct leader_work work = {.call = {.api_key = API_DELETE_RECORDS,
-                                        .version_max = 2,
-                                        .request_schema = &delete_records_request_schema,
-                                        .response_schema = &delete_records_response_schema},
+    struct leader_work work = {.call = {.api_key = API_DELETE_RECORDS, .version_max = 2},
                                .build = build_deletion,
                                .take = take_deletion,
                                .arg = deletions};
@@ -366,9 +359,7 @@ static pst_err_t request_producers(struct pst_client *client, struct pst_partiti
     struct leader_item *items = arena_array(arena, count, sizeof *items);
     struct pst_outcome *outcomes = arena_array(arena, count, sizeof *outcomes);
     struct producers_arg arg = {arena, partitions};
-    struct leader_work work = {.call = {.api_key = API_DESCRIBE_PRODUCERS,
-                                        .request_schema = &describe_producers_request_schema,
-                                        .response_schema = &describe_producers_response_schema},
+    struct leader_work work = {.call = {.api_key = API_DESCRIBE_PRODUCERS},
                                .build = build_producers,
                                .take = take_producers,
                                .arg = &arg};
@@ -507,9 +498,7 @@ static pst_err_t request_log_dirs(struct pst_client *client, int32_t broker, boo
                                .api_key = API_DESCRIBE_LOG_DIRS,
                                .version_min = 1,
                                .version_max = 5,
-                               .request_schema = &describe_log_dirs_request_schema,
                                .request = &request,
-                               .response_schema = &describe_log_dirs_response_schema,
                                .deadline_us = deadline_us};
 
     message_init(&describe_log_dirs_request_schema, &request);

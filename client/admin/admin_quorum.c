@@ -104,9 +104,7 @@ pst_err_t pst_describe_quorum(struct pst_client *client, int64_t timeout_ms, con
                                .api_key = API_DESCRIBE_QUORUM,
                                .version_min = message_version_min(&describe_quorum_request_schema),
                                .version_max = message_version_max(&describe_quorum_request_schema),
-                               .request_schema = &describe_quorum_request_schema,
-                               .request = &request,
-                               .response_schema = &describe_quorum_response_schema};
+                               .request = &request};
     struct reply reply;
     pst_err_t code;
 
@@ -132,12 +130,8 @@ pst_err_t pst_add_voter(struct pst_client *client, int32_t id, const struct pst_
     const struct add_raft_voter_response *response;
     struct add_raft_voter_request_listener listener;
     struct add_raft_voter_request request;
-    struct client_call call = {.target = CALL_ANY,
-                               .api_key = API_ADD_RAFT_VOTER,
-                               .version_max = 1,
-                               .request_schema = &add_raft_voter_request_schema,
-                               .request = &request,
-                               .response_schema = &add_raft_voter_response_schema};
+    struct client_call call = {
+        .target = CALL_ANY, .api_key = API_ADD_RAFT_VOTER, .version_max = 1, .request = &request};
     struct reply reply;
     pst_err_t code;
 
@@ -171,11 +165,7 @@ pst_err_t pst_remove_voter(struct pst_client *client, int32_t id, const struct p
 {
     const struct remove_raft_voter_response *response;
     struct remove_raft_voter_request request;
-    struct client_call call = {.target = CALL_ANY,
-                               .api_key = API_REMOVE_RAFT_VOTER,
-                               .request_schema = &remove_raft_voter_request_schema,
-                               .request = &request,
-                               .response_schema = &remove_raft_voter_response_schema};
+    struct client_call call = {.target = CALL_ANY, .api_key = API_REMOVE_RAFT_VOTER, .request = &request};
     struct reply reply;
     pst_err_t code;
 
@@ -201,11 +191,7 @@ pst_err_t pst_unregister_broker(struct pst_client *client, int32_t id, int64_t t
 {
     const struct unregister_broker_response *response;
     struct unregister_broker_request request;
-    struct client_call call = {.target = CALL_ANY,
-                               .api_key = API_UNREGISTER_BROKER,
-                               .request_schema = &unregister_broker_request_schema,
-                               .request = &request,
-                               .response_schema = &unregister_broker_response_schema};
+    struct client_call call = {.target = CALL_ANY, .api_key = API_UNREGISTER_BROKER, .request = &request};
     struct reply reply;
     pst_err_t code;
 
@@ -229,11 +215,7 @@ pst_err_t pst_unregister_controller(struct pst_client *client, int32_t id, int64
 {
     const struct unregister_controller_response *response;
     struct unregister_controller_request request;
-    struct client_call call = {.target = CALL_ANY,
-                               .api_key = API_UNREGISTER_CONTROLLER,
-                               .request_schema = &unregister_controller_request_schema,
-                               .request = &request,
-                               .response_schema = &unregister_controller_response_schema};
+    struct client_call call = {.target = CALL_ANY, .api_key = API_UNREGISTER_CONTROLLER, .request = &request};
     struct reply reply;
     pst_err_t code;
 

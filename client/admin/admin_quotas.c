@@ -128,11 +128,7 @@ pst_err_t pst_describe_quotas(struct pst_client *client, const struct pst_quota_
 {
     struct describe_client_quotas_request_component_data components[ENTITY_TYPES];
     struct describe_client_quotas_request request;
-    struct client_call call = {.api_key = API_DESCRIBE_CLIENT_QUOTAS,
-                               .version_max = 1,
-                               .request_schema = &describe_client_quotas_request_schema,
-                               .request = &request,
-                               .response_schema = &describe_client_quotas_response_schema};
+    struct client_call call = {.api_key = API_DESCRIBE_CLIENT_QUOTAS, .version_max = 1, .request = &request};
     struct reply reply;
     pst_err_t code;
 
@@ -242,12 +238,8 @@ pst_err_t pst_alter_quotas(struct pst_client *client, struct pst_quota_changes *
                            bool validate_only, int64_t timeout_ms, struct pst_error *error)
 {
     struct alter_client_quotas_request request;
-    struct client_call call = {.target = CALL_CONTROLLER,
-                               .api_key = API_ALTER_CLIENT_QUOTAS,
-                               .version_max = 1,
-                               .request_schema = &alter_client_quotas_request_schema,
-                               .request = &request,
-                               .response_schema = &alter_client_quotas_response_schema};
+    struct client_call call = {
+        .target = CALL_CONTROLLER, .api_key = API_ALTER_CLIENT_QUOTAS, .version_max = 1, .request = &request};
     bool filled = true;
     struct arena *arena;
     struct reply reply;

@@ -94,9 +94,7 @@ pst_err_t pst_list_reassignments(struct pst_client *client, int64_t timeout_ms,
         .api_key = API_LIST_PARTITION_REASSIGNMENTS,
         .version_min = message_version_min(&list_partition_reassignments_request_schema),
         .version_max = message_version_max(&list_partition_reassignments_request_schema),
-        .request_schema = &list_partition_reassignments_request_schema,
-        .request = &request,
-        .response_schema = &list_partition_reassignments_response_schema};
+        .request = &request};
     struct reply reply;
     pst_err_t code;
 

@@ -102,11 +102,7 @@ pst_err_t pst_share_group_offsets(struct pst_client *client, const char *group_i
                                                                .topics_count = -1};
     struct describe_share_group_offsets_request request = {.groups = &group, .groups_count = 1};
     struct coordinator_call call = {
-        .call = {.api_key = API_DESCRIBE_SHARE_GROUP_OFFSETS,
-                 .version_max = 1,
-                 .request_schema = &describe_share_group_offsets_request_schema,
-                 .request = &request,
-                 .response_schema = &describe_share_group_offsets_response_schema},
+        .call = {.api_key = API_DESCRIBE_SHARE_GROUP_OFFSETS, .version_max = 1, .request = &request},
         .key = group_id,
         .error_of = error_of_share_offsets};
     const struct pst_share_offsets *result;
@@ -188,10 +184,7 @@ static pst_err_t reset_share_offsets(struct pst_client *client, const char *grou
                                      struct arena *arena, struct pst_error *error)
 {
     struct alter_share_group_offsets_request request = {.group_id = str_of(group_id)};
-    struct coordinator_call call = {.call = {.api_key = API_ALTER_SHARE_GROUP_OFFSETS,
-                                             .request_schema = &alter_share_group_offsets_request_schema,
-                                             .request = &request,
-                                             .response_schema = &alter_share_group_offsets_response_schema},
+    struct coordinator_call call = {.call = {.api_key = API_ALTER_SHARE_GROUP_OFFSETS, .request = &request},
                                     .key = group_id,
                                     .error_of = error_of_share_reset};
     struct pst_commit **sorted = arena_array(arena, count, sizeof(struct pst_commit *));
@@ -254,10 +247,7 @@ pst_err_t pst_delete_share_group_offsets(struct pst_client *client, const char *
 {
     struct delete_share_group_offsets_request_topic wanted = {str_of(topic)};
     struct delete_share_group_offsets_request request = {str_of(group_id), &wanted, 1};
-    struct coordinator_call call = {.call = {.api_key = API_DELETE_SHARE_GROUP_OFFSETS,
-                                             .request_schema = &delete_share_group_offsets_request_schema,
-                                             .request = &request,
-                                             .response_schema = &delete_share_group_offsets_response_schema},
+    struct coordinator_call call = {.call = {.api_key = API_DELETE_SHARE_GROUP_OFFSETS, .request = &request},
                                     .key = group_id,
                                     .error_of = error_of_share_removal};
     struct reply reply;

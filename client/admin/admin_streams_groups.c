@@ -71,10 +71,7 @@ static pst_err_t read_streams_description(struct pst_client *client, const char 
 {
     struct str name = str_of(group_id);
     struct streams_group_describe_request request = {.group_ids = &name, .group_ids_count = 1};
-    struct coordinator_call call = {.call = {.api_key = API_STREAMS_GROUP_DESCRIBE,
-                                             .request_schema = &streams_group_describe_request_schema,
-                                             .request = &request,
-                                             .response_schema = &streams_group_describe_response_schema},
+    struct coordinator_call call = {.call = {.api_key = API_STREAMS_GROUP_DESCRIBE, .request = &request},
                                     .key = group_id,
                                     .error_of = error_of_streams_group};
     pst_err_t code = coordinator_call_send(client, &call, deadline_us, &to->reply, NULL, error);

@@ -32,9 +32,7 @@ static struct client_call metadata_call(struct metadata_request *request, int64_
                                 .api_key = API_METADATA,
                                 .version_min = 4, /* older versions auto-create the topic */
                                 .version_max = 12,
-                                .request_schema = &metadata_request_schema,
                                 .request = request,
-                                .response_schema = &metadata_response_schema,
                                 .deadline_us = deadline_us};
 }
 
@@ -155,9 +153,7 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
                                .api_key = API_CREATE_TOPICS,
                                .version_min = 1,
                                .version_max = 7,
-                               .request_schema = &create_topics_request_schema,
-                               .request = &request,
-                               .response_schema = &create_topics_response_schema};
+                               .request = &request};
     pst_err_t code = check_items(client, topics, count, error);
 
     if (code != PST_ERR_NONE)
@@ -225,10 +221,8 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
                                .api_key = API_DELETE_TOPICS,
                                .version_min = 1,
                                .version_max = 6,
-                               .request_schema = &delete_topics_request_schema,
                                .request = &request,
-                               .shape = shape_delete,
-                               .response_schema = &delete_topics_response_schema};
+                               .shape = shape_delete};
     pst_err_t code = check_items(client, topics, count, error);
 
     if (code != PST_ERR_NONE)
@@ -276,12 +270,8 @@ pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_parti
     struct create_partitions_request request;
     const struct create_partitions_response *response;
     struct reply reply;
-    struct client_call call = {.target = CALL_CONTROLLER,
-                               .api_key = API_CREATE_PARTITIONS,
-                               .version_max = 3,
-                               .request_schema = &create_partitions_request_schema,
-                               .request = &request,
-                               .response_schema = &create_partitions_response_schema};
+    struct client_call call = {
+        .target = CALL_CONTROLLER, .api_key = API_CREATE_PARTITIONS, .version_max = 3, .request = &request};
     pst_err_t code = check_items(client, topics, count, error);
 
     if (code != PST_ERR_NONE)
@@ -549,9 +539,7 @@ pst_err_t pst_api_versions(struct pst_client *client, int32_t broker, int64_t ti
                                .broker = broker,
                                .api_key = API_API_VERSIONS,
                                .version_max = 4,
-                               .request_schema = &api_versions_request_schema,
-                               .request = &request,
-                               .response_schema = &api_versions_response_schema};
+                               .request = &request};
     pst_err_t code = check_items(client, NULL, 0, error);
 
     if (code != PST_ERR_NONE)

@@ -45,9 +45,7 @@ static pst_err_t list_broker_transactions(struct pst_client *client, int32_t bro
                                      .broker = broker,
                                      .api_key = API_LIST_TRANSACTIONS,
                                      .version_max = 2,
-                                     .request_schema = &list_transactions_request_schema,
                                      .request = &request,
-                                     .response_schema = &list_transactions_response_schema,
                                      .deadline_us = deadline_us};
 
     message_init(&list_transactions_request_schema, &request);
@@ -181,10 +179,7 @@ pst_err_t pst_describe_transaction(struct pst_client *client, const char *transa
 {
     struct describe_transactions_request request;
     struct str id = str_of(transactional_id);
-    struct coordinator_call it = {.call = {.api_key = API_DESCRIBE_TRANSACTIONS,
-                                           .request_schema = &describe_transactions_request_schema,
-                                           .request = &request,
-                                           .response_schema = &describe_transactions_response_schema},
+    struct coordinator_call it = {.call = {.api_key = API_DESCRIBE_TRANSACTIONS, .request = &request},
                                   .kind = COORDINATES_TRANSACTIONS,
                                   .key = transactional_id,
                                   .error_of = described_transaction_error};
@@ -216,14 +211,11 @@ pst_err_t pst_fence_producer(struct pst_client *client, const char *transactiona
                              struct pst_error *error)
 {
     struct init_producer_id_request request;
-    struct coordinator_call it = {.call = {.api_key = API_INIT_PRODUCER_ID,
-                                           .version_max = 5,
-                                           .request_schema = &init_producer_id_request_schema,
-                                           .request = &request,
-                                           .response_schema = &init_producer_id_response_schema},
-                                  .kind = COORDINATES_TRANSACTIONS,
-                                  .key = transactional_id,
-                                  .error_of = fencing_error};
+    struct coordinator_call it = {
+        .call = {.api_key = API_INIT_PRODUCER_ID, .version_max = 5, .request = &request},
+        .kind = COORDINATES_TRANSACTIONS,
+        .key = transactional_id,
+        .error_of = fencing_error};
     struct reply reply;
     pst_err_t code;
 
@@ -269,11 +261,7 @@ pst_err_t pst_abort_hanging_transaction(struct pst_client *client, const char *t
     struct write_txn_markers_request request = {.markers = &marker, .markers_count = 1};
     struct pst_outcome outcome = {0};
     struct leader_item item = {.topic = topic, .partition = partition, .outcome = &outcome};
-    struct leader_work work = {.call = {.api_key = API_WRITE_TXN_MARKERS,
-                                        .version_min = 1,
-                                        .version_max = 2,
-                                        .request_schema = &write_txn_markers_request_schema,
-                                        .response_schema = &write_txn_markers_response_schema},
+    struct leader_work work = {.call = {.api_key = API_WRITE_TXN_MARKERS, .version_min = 1, .version_max = 2},
                                .build = build_abort_marker,
                                .take = take_abort_marker,
                                .arg = &request};

@@ -84,10 +84,7 @@ pst_err_t pst_describe_users(struct pst_client *client, const char *const *names
                              int64_t timeout_ms, const struct pst_users **ret, struct pst_error *error)
 {
     struct describe_user_scram_credentials_request request;
-    struct client_call call = {.api_key = API_DESCRIBE_USER_SCRAM_CREDENTIALS,
-                               .request_schema = &describe_user_scram_credentials_request_schema,
-                               .request = &request,
-                               .response_schema = &describe_user_scram_credentials_response_schema};
+    struct client_call call = {.api_key = API_DESCRIBE_USER_SCRAM_CREDENTIALS, .request = &request};
     struct reply reply;
     pst_err_t code;
 
@@ -214,9 +211,7 @@ static pst_err_t send_changes(struct pst_client *client, struct pst_password_cha
     struct alter_user_scram_credentials_request request = {0};
     struct client_call call = {.target = CALL_CONTROLLER,
                                .api_key = API_ALTER_USER_SCRAM_CREDENTIALS,
-                               .request_schema = &alter_user_scram_credentials_request_schema,
                                .request = &request,
-                               .response_schema = &alter_user_scram_credentials_response_schema,
                                .deadline_us = deadline_us};
     struct arena *arena = arena_new(SIZE_MAX / 2);
     bool *chosen = arena == NULL ? NULL : arena_array(arena, count, sizeof *chosen);

@@ -1,5 +1,6 @@
 #include "client/admin/controller_call.h"
 
+#include "protocol/api.h"
 #include "protocol/message_error.h"
 
 int32_t controller_call_timeout_ms(const struct pst_client *client, int64_t deadline_us)
@@ -18,7 +19,7 @@ pst_err_t controller_call_send(struct pst_client *client, const struct client_ca
         pst_err_t code = call_send(client, call, ret, error);
 
         if (code != PST_ERR_NONE ||
-            message_first_error(call->response_schema, ret->version, ret->message) != misdirected)
+            message_first_error(api_find(call->api_key)->response, ret->version, ret->message) != misdirected)
             return code;
         reply_free(ret);
         cluster_refresh(&client->cluster);

@@ -137,14 +137,11 @@ static bool look_up_offsets(struct find_command *find, int32_t partition)
 {
     struct pst_outcome outcome = {0};
     struct leader_item item = {find->topic, partition, &outcome, true, -1};
-    struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
-                                        .version_min = FIND_VERSION,
-                                        .version_max = FIND_VERSION,
-                                        .request_schema = &list_offsets_request_schema,
-                                        .response_schema = &list_offsets_response_schema},
-                               .build = build_find,
-                               .take = take_found,
-                               .arg = find};
+    struct leader_work work = {
+        .call = {.api_key = API_LIST_OFFSETS, .version_min = FIND_VERSION, .version_max = FIND_VERSION},
+        .build = build_find,
+        .take = take_found,
+        .arg = find};
     struct pst_error error;
 
     if (leaders_do(find->cli.client, &work, &item, 1, CLI_TIMEOUT_MS, &error) != 0) {

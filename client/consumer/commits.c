@@ -232,8 +232,6 @@ static void send_commit(struct group_client *group, struct pending_commit *pendi
     request->request = (struct request){.api_key = API_OFFSET_COMMIT,
                                         .version_min = 2,
                                         .version_max = OFFSET_COMMIT_VERSION_MAX,
-                                        .schema = &offset_commit_request_schema,
-                                        .response_schema = &offset_commit_response_schema,
                                         .fill = fill_commit,
                                         .on_response = on_commit_response,
                                         .free_request = free_commit};
@@ -479,8 +477,6 @@ int64_t group_client_fetch_offsets(struct group_client *group, int64_t now_us)
     offset_fetch->request = (struct request){.api_key = API_OFFSET_FETCH,
                                              .version_min = 1,
                                              .version_max = OFFSET_FETCH_VERSION_MAX,
-                                             .schema = &offset_fetch_request_schema,
-                                             .response_schema = &offset_fetch_response_schema,
                                              .fill = fill_committed_fetch,
                                              .on_response = on_committed_offsets,
                                              .free_request = free_committed_fetch};

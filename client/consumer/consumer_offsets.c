@@ -288,17 +288,11 @@ static void send_offset_lookups(struct pst_consumer *consumer, enum cursor_state
 
 void consumer_request_offsets(struct pst_consumer *consumer)
 {
-    static const struct request list_offsets = {.api_key = API_LIST_OFFSETS,
-                                                .version_min = 1,
-                                                .version_max = 10,
-                                                .schema = &list_offsets_request_schema,
-                                                .response_schema = &list_offsets_response_schema,
-                                                .fill = fill_timestamps};
+    static const struct request list_offsets = {
+        .api_key = API_LIST_OFFSETS, .version_min = 1, .version_max = 10, .fill = fill_timestamps};
     static const struct request epochs = {.api_key = API_OFFSET_FOR_LEADER_EPOCH,
                                           .version_min = 3, /* older versions are only for brokers */
                                           .version_max = 4,
-                                          .schema = &offset_for_leader_epoch_request_schema,
-                                          .response_schema = &offset_for_leader_epoch_response_schema,
                                           .fill = fill_epochs};
 
     send_offset_lookups(consumer, CURSOR_RESOLVE, &list_offsets);

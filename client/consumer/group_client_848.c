@@ -130,11 +130,8 @@ static void take_consumer_heartbeat(struct member_request *request, const void *
 
 void group_client_heartbeat_848(struct group_client *group, enum membership_step step)
 {
-    struct request request = {.api_key = API_CONSUMER_GROUP_HEARTBEAT,
-                              .version_max = 1,
-                              .schema = &consumer_group_heartbeat_request_schema,
-                              .response_schema = &consumer_group_heartbeat_response_schema,
-                              .fill = fill_consumer_heartbeat};
+    struct request request = {
+        .api_key = API_CONSUMER_GROUP_HEARTBEAT, .version_max = 1, .fill = fill_consumer_heartbeat};
 
     if (group->pattern != NULL)
         request.version_min = 1;

@@ -104,11 +104,7 @@ static void take_join(struct member_request *request, const void *response)
 /* The coordinator responds when all members have joined or the rebalance timeout has expired. */
 void group_client_join(struct group_client *group)
 {
-    struct request request = {.api_key = API_JOIN_GROUP,
-                              .version_max = 9,
-                              .schema = &join_group_request_schema,
-                              .response_schema = &join_group_response_schema,
-                              .fill = fill_join};
+    struct request request = {.api_key = API_JOIN_GROUP, .version_max = 9, .fill = fill_join};
 
     group_client_send(group, MEMBERSHIP_JOIN, &request, take_join,
                       client_option(group->client, OPTION_POLL_INTERVAL) + timeout_of(group));
@@ -173,11 +169,7 @@ static void take_sync(struct member_request *request, const void *response)
 
 bool group_client_sync(struct group_client *group)
 {
-    struct request request = {.api_key = API_SYNC_GROUP,
-                              .version_max = 5,
-                              .schema = &sync_group_request_schema,
-                              .response_schema = &sync_group_response_schema,
-                              .fill = fill_sync};
+    struct request request = {.api_key = API_SYNC_GROUP, .version_max = 5, .fill = fill_sync};
 
     if (group->plan != NULL && !group_client_complete_plan(group))
         return false;
@@ -214,11 +206,7 @@ static void take_heartbeat(struct member_request *request, const void *message)
 
 void group_client_heartbeat(struct group_client *group)
 {
-    struct request request = {.api_key = API_HEARTBEAT,
-                              .version_max = 4,
-                              .schema = &heartbeat_request_schema,
-                              .response_schema = &heartbeat_response_schema,
-                              .fill = fill_heartbeat};
+    struct request request = {.api_key = API_HEARTBEAT, .version_max = 4, .fill = fill_heartbeat};
 
     group_client_send(group, MEMBERSHIP_HEARTBEAT, &request, take_heartbeat, timeout_of(group));
 }
@@ -250,11 +238,7 @@ static void take_leave(struct member_request *request, const void *response)
 
 void group_client_leave(struct group_client *group)
 {
-    struct request request = {.api_key = API_LEAVE_GROUP,
-                              .version_max = 5,
-                              .schema = &leave_group_request_schema,
-                              .response_schema = &leave_group_response_schema,
-                              .fill = fill_leave};
+    struct request request = {.api_key = API_LEAVE_GROUP, .version_max = 5, .fill = fill_leave};
 
     if (group->instance_id == NULL) {
         group_client_send(group, MEMBERSHIP_LEAVE, &request, take_leave, timeout_of(group));

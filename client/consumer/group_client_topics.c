@@ -218,8 +218,6 @@ static void list_wanted_topics(struct group_client *group)
     listing->request = (struct request){.api_key = API_METADATA,
                                         .version_min = 1,
                                         .version_max = 12,
-                                        .schema = &metadata_request_schema,
-                                        .response_schema = &metadata_response_schema,
                                         .fill = fill_listing,
                                         .on_response = on_topic_list_response,
                                         .free_request = free_listing};

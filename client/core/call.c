@@ -60,7 +60,7 @@ static enum pst_status encode_sync(struct exchange *exchange, int16_t version, s
     sync->started_us = client_now_us(sync->client);
     if (call->shape != NULL)
         call->shape(call->request, version);
-    return message_encode(call->request_schema, version, call->request, out);
+    return message_encode(api_find(call->api_key)->request, version, call->request, out);
 }
 
 static void sync_done(struct exchange *exchange, const struct exchange_result *result)
@@ -140,6 +140,7 @@ static struct sync_call *new_sync(struct pst_client *client, const struct client
 static pst_err_t decode_reply(struct sync_call *sync, const struct client_call *call, struct reply *ret,
                               struct pst_error *error)
 {
+    const struct api *api = api_find(call->api_key);
     struct wire_reader reader =
         wire_reader_of(sync->frame->bytes + sync->body_at, sync->frame->length - sync->body_at);
     struct reply reply = {.version = sync->version,
@@ -150,15 +151,15 @@ static pst_err_t decode_reply(struct sync_call *sync, const struct client_call *
     memcpy(reply.address, sync->address, sizeof reply.address);
     reply.arena = arena_new(REPLY_ARENA_BYTES);
     if (reply.arena != NULL)
-        reply.message = arena_alloc_zero(reply.arena, message_struct_size(call->response_schema));
+        reply.message = arena_alloc_zero(reply.arena, message_struct_size(api->response));
     if (reply.message == NULL) {
         reply_free(&reply);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
-    if (!request_decode_response(call->response_schema, reply.version, reader, reply.arena, reply.message)) {
+    if (!request_decode_response(api->response, reply.version, reader, reply.arena, reply.message)) {
         reply_free(&reply);
         return error_set(error, PST_ERR_BAD_RESPONSE, "%s: the %s response cannot be decoded", sync->address,
-                         api_find(call->api_key)->name);
+                         api->name);
     }
     *ret = reply;
     return PST_ERR_NONE;

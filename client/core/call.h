@@ -18,12 +18,10 @@ struct client_call {
     int16_t api_key;
     int16_t version_min;
     int16_t version_max;
-    const struct message_schema *request_schema;
-    void *request; /* borrowed until the call returns */
+    void *request; /* the API's request; borrowed until the call returns */
     /* Adapts the request to the negotiated version; may be NULL.  Runs on the reactor's thread while the
      * caller waits. */
     void (*shape)(void *request, int16_t version);
-    const struct message_schema *response_schema;
     int64_t deadline_us;
     bool is_sent_once; /* the caller retries after PST_ERR_TRANSPORT, because it must know of every attempt */
 };
@@ -35,7 +33,7 @@ struct reply {
     int64_t round_trip_us; /* from encoding the request to receiving the response */
     struct frame_ref *frame;
     struct arena *arena;
-    void *message; /* a struct of response_schema, with views into the frame */
+    void *message; /* the API's response, with views into the frame */
 };
 
 int64_t call_deadline_us(const struct pst_client *client, int64_t timeout_ms);

@@ -102,8 +102,6 @@ void coordinator_seek(struct coordinator *coordinator)
     seek->request = (struct request){.api_key = API_FIND_COORDINATOR,
                                      .version_min = coordinator->kind == COORDINATES_GROUP ? 0 : 1,
                                      .version_max = 6,
-                                     .schema = &find_coordinator_request_schema,
-                                     .response_schema = &find_coordinator_response_schema,
                                      .fill = fill_find_coordinator,
                                      .on_response = on_find_coordinator_response,
                                      .free_request = free_seek};

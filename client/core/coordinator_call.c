@@ -32,10 +32,8 @@ static pst_err_t lookup_coordinator(struct pst_client *client, const struct coor
                                .api_key = API_FIND_COORDINATOR,
                                .version_min = it->kind == COORDINATES_GROUP ? 0 : 1,
                                .version_max = 6,
-                               .request_schema = &find_coordinator_request_schema,
                                .request = &lookup,
                                .shape = shape_coordinator_lookup,
-                               .response_schema = &find_coordinator_response_schema,
                                .deadline_us = deadline_us};
     const struct find_coordinator_response *response;
     struct str broker_message = str_null();

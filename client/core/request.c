@@ -1,5 +1,6 @@
 #include "client/core/request.h"
 
+#include "protocol/api.h"
 #include "protocol/message_error.h"
 
 #define REQUEST_ARENA_BYTES ((size_t)256 * 1024 * 1024)
@@ -12,14 +13,15 @@ static struct request *request_of_exchange(struct exchange *exchange)
 static enum pst_status encode(struct exchange *exchange, int16_t version, struct buf *out)
 {
     struct request *request = request_of_exchange(exchange);
+    const struct message_schema *schema = api_find(request->api_key)->request;
     struct arena *arena = arena_new(REQUEST_ARENA_BYTES);
-    void *message = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(request->schema));
+    void *message = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(schema));
     enum pst_status status = PST_NOMEM;
 
     if (message != NULL) {
-        message_init(request->schema, message);
+        message_init(schema, message);
         if (request->fill(request, version, arena, message))
-            status = message_encode(request->schema, version, message, out);
+            status = message_encode(schema, version, message, out);
     }
     arena_free(arena);
     return status;
@@ -41,6 +43,7 @@ bool request_decode_response(const struct message_schema *schema, int16_t versio
 static void request_done(struct exchange *exchange, const struct exchange_result *result)
 {
     struct request *request = request_of_exchange(exchange);
+    const struct message_schema *schema = api_find(request->api_key)->response;
     struct arena *arena;
     void *response;
 
@@ -52,11 +55,10 @@ static void request_done(struct exchange *exchange, const struct exchange_result
     }
     request->frame = result->frame;
     arena = arena_new(REQUEST_ARENA_BYTES);
-    response = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(request->response_schema));
+    response = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(schema));
     if (response == NULL)
         request->on_response(request, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY), NULL);
-    else if (!request_decode_response(request->response_schema, result->version, result->reader, arena,
-                                      response))
+    else if (!request_decode_response(schema, result->version, result->reader, arena, response))
         request->on_response(request, PST_ERR_BAD_RESPONSE, pst_err_text(PST_ERR_BAD_RESPONSE), NULL);
     else
         request->on_response(request, PST_ERR_NONE, "", response);

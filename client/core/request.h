@@ -16,13 +16,11 @@ struct request {
     int16_t api_key;
     int16_t version_min;
     int16_t version_max;
-    const struct message_schema *schema;
-    const struct message_schema *response_schema;
 
-    /* Sets the fields that this version has.  `message` is a struct of `schema` with default values.
+    /* Sets the fields that this version has.  `message` is the API's request, with default values.
      * Allocates from the arena, and returns false if memory runs out. */
     bool (*fill)(struct request *request, int16_t version, struct arena *arena, void *message);
-    /* If `code` is 0, `response` is a struct of response_schema that is valid during the call.  Otherwise
+    /* If `code` is 0, `response` is the API's response, and is valid during the call.  Otherwise
      * `text` describes the error. */
     void (*on_response)(struct request *request, pst_err_t code, const char *text, const void *response);
     void (*free_request)(struct request *request);

@@ -90,8 +90,6 @@ void producer_request_identity(struct pst_producer *producer)
     init_request->producer = producer;
     init_request->request = (struct request){.api_key = API_INIT_PRODUCER_ID,
                                              .version_max = 5,
-                                             .schema = &init_producer_id_request_schema,
-                                             .response_schema = &init_producer_id_response_schema,
                                              .fill = fill_identity,
                                              .on_response = on_identity_response,
                                              .free_request = free_identity_request};

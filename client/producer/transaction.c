@@ -250,12 +250,9 @@ static pst_err_t bump_producer_epoch(struct pst_producer *producer, int64_t dead
                                      struct pst_error *error)
 {
     struct init_producer_id_request request;
-    struct coordinator_call call = {.call = {.api_key = API_INIT_PRODUCER_ID,
-                                             .version_max = 5,
-                                             .request_schema = &init_producer_id_request_schema,
-                                             .request = &request,
-                                             .response_schema = &init_producer_id_response_schema},
-                                    .error_of = error_of_init};
+    struct coordinator_call call = {
+        .call = {.api_key = API_INIT_PRODUCER_ID, .version_max = 5, .request = &request},
+        .error_of = error_of_init};
     const struct init_producer_id_response *response;
     struct reply reply;
     pst_err_t code;
@@ -292,9 +289,7 @@ static pst_err_t send_end_txn(struct pst_producer *producer, bool commit, int64_
     struct coordinator_call call = {.call = {.api_key = API_END_TXN,
                                              .version_min = bumps_epochs ? 5 : 0,
                                              .version_max = bumps_epochs ? 5 : 4,
-                                             .request_schema = &end_txn_request_schema,
-                                             .request = &request,
-                                             .response_schema = &end_txn_response_schema},
+                                             .request = &request},
                                     .error_of = error_of_end};
     struct reply reply;
     pst_err_t code;
@@ -494,12 +489,9 @@ static pst_err_t announce_group(struct pst_producer *producer, const char *group
                                 struct pst_error *error)
 {
     struct add_offsets_to_txn_request request;
-    struct coordinator_call call = {.call = {.api_key = API_ADD_OFFSETS_TO_TXN,
-                                             .version_max = 3,
-                                             .request_schema = &add_offsets_to_txn_request_schema,
-                                             .request = &request,
-                                             .response_schema = &add_offsets_to_txn_response_schema},
-                                    .error_of = error_of_add};
+    struct coordinator_call call = {
+        .call = {.api_key = API_ADD_OFFSETS_TO_TXN, .version_max = 3, .request = &request},
+        .error_of = error_of_add};
     struct reply reply;
     pst_err_t code;
 
@@ -568,9 +560,7 @@ static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct ps
     struct coordinator_call call = {.call = {.api_key = API_TXN_OFFSET_COMMIT,
                                              .version_min = bumps_epochs ? 5 : oldest_version,
                                              .version_max = bumps_epochs ? 5 : 4,
-                                             .request_schema = &txn_offset_commit_request_schema,
-                                             .request = &request,
-                                             .response_schema = &txn_offset_commit_response_schema},
+                                             .request = &request},
                                     .kind = COORDINATES_GROUP,
                                     .key = group->group_id,
                                     .error_of = error_of_offsets};

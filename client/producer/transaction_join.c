@@ -175,8 +175,6 @@ int64_t transaction_join(struct pst_producer *producer)
         return INT64_MAX;
     joining->request = (struct request){.api_key = API_ADD_PARTITIONS_TO_TXN,
                                         .version_max = 3,
-                                        .schema = &add_partitions_to_txn_request_schema,
-                                        .response_schema = &add_partitions_to_txn_response_schema,
                                         .fill = fill_joining,
                                         .on_response = on_partitions_added,
                                         .free_request = free_joining};

@@ -135,8 +135,6 @@ static void send_share_beat(struct pst_share_consumer *consumer, int32_t epoch)
     *beat = (struct share_beat){.request = {.api_key = API_SHARE_GROUP_HEARTBEAT,
                                             .version_min = 1,
                                             .version_max = 1,
-                                            .schema = &share_group_heartbeat_request_schema,
-                                            .response_schema = &share_group_heartbeat_response_schema,
                                             .fill = fill_share_beat,
                                             .on_response = on_share_beat_response,
                                             .free_request = free_share_beat},

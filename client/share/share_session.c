@@ -227,14 +227,9 @@ static bool has_share_renewal(const struct buf *acks)
 static void send_session_request(struct pst_share_consumer *consumer, struct share_client_session *session,
                                  struct buf *targets, int32_t max_records)
 {
-    static const struct request fetch = {.api_key = API_SHARE_FETCH,
-                                         .schema = &share_fetch_request_schema,
-                                         .response_schema = &share_fetch_response_schema,
-                                         .fill = fill_share_fetch,
-                                         .on_response = on_share_fetch_response};
+    static const struct request fetch = {
+        .api_key = API_SHARE_FETCH, .fill = fill_share_fetch, .on_response = on_share_fetch_response};
     static const struct request acknowledge = {.api_key = API_SHARE_ACKNOWLEDGE,
-                                               .schema = &share_acknowledge_request_schema,
-                                               .response_schema = &share_acknowledge_response_schema,
                                                .fill = fill_share_acknowledge,
                                                .on_response = on_share_acknowledge_response};
     struct pst_client *client = consumer->client;

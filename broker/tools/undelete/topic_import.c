@@ -95,14 +95,11 @@ static enum pst_status send_install_request(const struct topic_import *import,
 
     do {
         struct leader_item item = {import->name, request->install.partition, &outcome, true, -1};
-        struct leader_work work = {.call = {.api_key = API_PRODUCE,
-                                            .version_min = INSTALL_VERSION,
-                                            .version_max = INSTALL_VERSION,
-                                            .request_schema = &produce_request_schema,
-                                            .response_schema = &produce_response_schema},
-                                   .build = build_install_request,
-                                   .take = take_install_response,
-                                   .arg = request};
+        struct leader_work work = {
+            .call = {.api_key = API_PRODUCE, .version_min = INSTALL_VERSION, .version_max = INSTALL_VERSION},
+            .build = build_install_request,
+            .take = take_install_response,
+            .arg = request};
 
         if (leaders_do(import->cli->client, &work, &item, 1, INSTALL_TIMEOUT_MS, &refusal) != 0)
             outcome_set(&outcome, refusal.code, str_of(refusal.text));

@@ -58,9 +58,7 @@ static void ask_for_replica_logs(struct pst_client *client, int32_t broker,
                                      .api_key = API_OFFSET_FOR_LEADER_EPOCH,
                                      .version_min = REPLICA_LOG_VERSION,
                                      .version_max = REPLICA_LOG_VERSION,
-                                     .request_schema = &offset_for_leader_epoch_request_schema,
                                      .request = request,
-                                     .response_schema = &offset_for_leader_epoch_response_schema,
                                      .deadline_us = call_deadline_us(client, REPLICA_LOGS_MS)};
     struct pst_error error;
     struct reply reply;

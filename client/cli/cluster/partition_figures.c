@@ -77,9 +77,7 @@ static bool survey_offsets(const struct leader_survey *survey, int64_t time)
                                .api_key = API_LIST_OFFSETS,
                                .version_min = 1,
                                .version_max = 9,
-                               .request_schema = &list_offsets_request_schema,
-                               .request = &request,
-                               .response_schema = &list_offsets_response_schema};
+                               .request = &request};
 
     for (size_t next = 0;;) {
         const struct list_offsets_response *response;

@@ -16,9 +16,7 @@ static bool request_limit_preview(const struct cli *cli, int32_t broker, const c
                                      .api_key = API_DESCRIBE_LOG_DIRS,
                                      .version_min = 2,
                                      .version_max = 5,
-                                     .request_schema = &describe_log_dirs_request_schema,
                                      .request = &request,
-                                     .response_schema = &describe_log_dirs_response_schema,
                                      .deadline_us = call_deadline_us(cli->client, CLI_CONNECT_MS)};
     struct pst_error error;
 

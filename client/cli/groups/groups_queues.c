@@ -207,9 +207,7 @@ static pst_err_t ask_delivery_states(struct pst_client *client, struct waiting_l
     struct pst_outcome *outcomes = calloc(count + 1, sizeof *outcomes);
     struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
                                         .version_min = DELIVERY_VERSION,
-                                        .version_max = DELIVERY_VERSION,
-                                        .request_schema = &list_offsets_request_schema,
-                                        .response_schema = &list_offsets_response_schema},
+                                        .version_max = DELIVERY_VERSION},
                                .build = build_delivery_query,
                                .take = take_delivery_states,
                                .arg = link};

@@ -30,9 +30,7 @@ static enum kafka_error send_through_library(struct request_sender *base,
         .api_key = api->key,
         .version_min = outgoing->version_min != 0 ? outgoing->version_min : outgoing->version,
         .version_max = outgoing->version,
-        .request_schema = api->request,
         .request = outgoing->request,
-        .response_schema = api->response,
         .deadline_us = call_deadline_us(client, sender->timeout_ms),
         .is_sent_once = outgoing->broker != TO_CONTROLLER && api->key != API_DESCRIBE_LOG_DIRS};
     struct reply *reply = arena_alloc_zero(outgoing->arena, sizeof *reply);

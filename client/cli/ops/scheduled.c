@@ -116,9 +116,7 @@ static enum kafka_error ask_scheduled_leader(struct request_sender *sender,
     struct leader_item item = {walk->topic.at, walk->partition, &outcome, true, -1};
     struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
                                         .version_min = SCHEDULED_VERSION,
-                                        .version_max = SCHEDULED_VERSION,
-                                        .request_schema = &list_offsets_request_schema,
-                                        .response_schema = &list_offsets_response_schema},
+                                        .version_max = SCHEDULED_VERSION},
                                .build = build_scheduled_query,
                                .take = take_scheduled_answer,
                                .arg = command};
