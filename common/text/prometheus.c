@@ -1,11 +1,10 @@
 #include "common/text/prometheus.h"
 
+#include "common/json/emit.h"
 #include "common/utf8.h"
 
 #include <stdio.h>
 #include <string.h>
-
-#define DIGITS_MAX 20u /* a 64-bit integer with its sign */
 
 void metric_family(struct buf *to, const char *name, const char *type, const char *help)
 {
@@ -15,22 +14,6 @@ void metric_family(struct buf *to, const char *name, const char *type, const cha
 void metric_name(struct buf *to, const char *name)
 {
     buf_append_text(to, name);
-}
-
-/* Avoids printf, because a large broker has hundreds of thousands of samples. */
-static void append_number(struct buf *to, int64_t value)
-{
-    char digits[DIGITS_MAX];
-    size_t at = sizeof digits;
-    uint64_t left = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-
-    do {
-        digits[--at] = (char)('0' + left % 10);
-        left /= 10;
-    } while (left > 0);
-    if (value < 0)
-        digits[--at] = '-';
-    buf_append(to, digits + at, sizeof digits - at);
 }
 
 /* ---- labels ---- */
@@ -87,7 +70,7 @@ void metric_label(struct buf *to, const char *label, struct str value)
 void metric_label_number(struct buf *to, const char *label, int64_t value)
 {
     begin_label(to, label);
-    append_number(to, value);
+    emit_signed(to, value);
     buf_append(to, "\"", 1);
 }
 
@@ -104,7 +87,7 @@ static void begin_metric_value(struct buf *to)
 void metric_value(struct buf *to, int64_t value)
 {
     begin_metric_value(to);
-    append_number(to, value);
+    emit_signed(to, value);
     buf_append(to, "\n", 1);
 }
 

@@ -1,6 +1,8 @@
 #include "common/text/setting_mistakes.h"
 
+#include "common/array_length.h"
 #include "common/hashmap.h"
+#include "common/minmax.h"
 #include "common/text/properties.h"
 #include "common/text/units.h"
 
@@ -177,4 +179,26 @@ void setting_put_repeats(struct str text, const char *(*name_of)(const char *key
     for (size_t cursor = 0; hashmap_next(search.earlier, &cursor, &name, &setting);)
         free_earlier_setting(setting);
     hashmap_free(search.earlier);
+}
+
+unsigned setting_key_distance(const char *a, const char *b)
+{
+    size_t row[128], a_length = strlen(a), b_length = strlen(b);
+
+    if (a_length >= ARRAY_LENGTH(row) || b_length >= ARRAY_LENGTH(row))
+        return UINT_MAX;
+    for (size_t k = 0; k <= b_length; k++)
+        row[k] = k;
+    for (size_t i = 1; i <= a_length; i++) {
+        size_t diagonal = row[0];
+
+        row[0] = i;
+        for (size_t k = 1; k <= b_length; k++) {
+            size_t replaced = diagonal + (a[i - 1] != b[k - 1]);
+
+            diagonal = row[k];
+            row[k] = min_size(replaced, min_size(row[k - 1], row[k]) + 1);
+        }
+    }
+    return (unsigned)row[b_length];
 }

@@ -19,4 +19,8 @@ const char *setting_unit_mistake(const char *key, const char *value);
 void setting_put_repeats(struct str text, const char *(*name_of)(const char *key), const char *prefix,
                          struct buf *to);
 
+/* Returns how many characters must be inserted, deleted or replaced to turn one key into the other, or
+ * UINT_MAX if one has more than 127 bytes. */
+unsigned setting_key_distance(const char *a, const char *b);
+
 #endif

@@ -1,6 +1,7 @@
 #include "protocol/settings/client_config.h"
 
 #include "common/text/iso_duration.h"
+#include "common/text/setting_mistakes.h"
 #include "protocol/link/address.h"
 
 #include <ctype.h>
@@ -68,42 +69,13 @@ const char *config_canonical_key(const char *name)
 }
 
 /* The Levenshtein distance of two short keys, computed row by row. */
-#define KEY_LENGTH_MAX 64u
-
-static unsigned word_distance(const char *a, const char *b)
-{
-    unsigned row[KEY_LENGTH_MAX + 1];
-    size_t a_length = strlen(a), b_length = strlen(b);
-
-    if (a_length > KEY_LENGTH_MAX || b_length > KEY_LENGTH_MAX)
-        return UINT32_MAX;
-    for (size_t j = 0; j <= b_length; j++)
-        row[j] = (unsigned)j;
-    for (size_t i = 1; i <= a_length; i++) {
-        unsigned diagonal = row[0];
-
-        row[0] = (unsigned)i;
-        for (size_t j = 1; j <= b_length; j++) {
-            unsigned change = diagonal + (a[i - 1] != b[j - 1]);
-
-            diagonal = row[j];
-            if (row[j - 1] + 1 < change)
-                change = row[j - 1] + 1;
-            if (row[j] + 1 < change)
-                change = row[j] + 1;
-            row[j] = change;
-        }
-    }
-    return row[b_length];
-}
-
 const char *config_nearest_key(const char *key)
 {
     unsigned best = UINT32_MAX;
     const char *nearest = options[0].key;
 
     for (int i = 0; i < OPTION_COUNT; i++) {
-        unsigned distance = word_distance(key, options[i].key);
+        unsigned distance = setting_key_distance(key, options[i].key);
 
         if (distance < best) {
             best = distance;

@@ -11,18 +11,16 @@
 #include "broker/core/peers/in_cluster.h"
 #include "msg/api_versions.h"
 
-static bool is_alphanumeric(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-}
+#include <ctype.h>
 
 /* [a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])? */
 static bool is_software_name(struct str name)
 {
-    if (name.length == 0 || !is_alphanumeric(name.at[0]) || !is_alphanumeric(name.at[name.length - 1]))
+    if (name.length == 0 || !isalnum((unsigned char)name.at[0]) ||
+        !isalnum((unsigned char)name.at[name.length - 1]))
         return false;
     for (size_t i = 0; i < name.length; i++) {
-        if (!is_alphanumeric(name.at[i]) && name.at[i] != '-' && name.at[i] != '.')
+        if (!isalnum((unsigned char)name.at[i]) && name.at[i] != '-' && name.at[i] != '.')
             return false;
     }
     return true;

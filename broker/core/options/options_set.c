@@ -36,34 +36,6 @@ bool options_is_known(const char *key)
     return kafka_key_is_static(key);
 }
 
-static unsigned edit_distance(const char *a, const char *b)
-{
-    unsigned row[128];
-    size_t length = strlen(b);
-
-    if (length >= 128 || strlen(a) >= 128)
-        return 128;
-    for (size_t k = 0; k <= length; k++)
-        row[k] = (unsigned)k;
-    for (size_t i = 1; a[i - 1] != '\0'; i++) {
-        unsigned diagonal = row[0];
-
-        row[0] = (unsigned)i;
-        for (size_t k = 1; k <= length; k++) {
-            unsigned above = row[k];
-            unsigned best = a[i - 1] == b[k - 1] ? diagonal : diagonal + 1;
-
-            if (above + 1 < best)
-                best = above + 1;
-            if (row[k - 1] + 1 < best)
-                best = row[k - 1] + 1;
-            row[k] = best;
-            diagonal = above;
-        }
-    }
-    return row[length];
-}
-
 /* Returns the rest of the key after the next dot, or NULL if there is no dot. */
 static const char *after_dot(const char *key)
 {
@@ -90,7 +62,7 @@ static void warn_unknown(const char *key, const char *where, struct buf *message
 
     for (; base != NULL; base = listener == NULL ? NULL : after_dot(base)) {
         for (unsigned i = 0; i < count; i++) {
-            unsigned distance = edit_distance(base, rows[i].key);
+            unsigned distance = setting_key_distance(base, rows[i].key);
 
             if (distance < best && (listener == NULL || (rows[i].flags & PER_LISTENER) != 0)) {
                 best = distance;

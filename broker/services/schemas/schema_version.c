@@ -1,6 +1,7 @@
 #include "broker/services/schemas/schema_version.h"
 
 #include "common/hex.h"
+#include "common/json/emit.h"
 #include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
 
@@ -258,17 +259,8 @@ bool schema_guid_parse(struct str text, struct uuid *ret)
 
 void schema_guid_put(const struct uuid *guid, struct buf *to)
 {
-    static const char digits[] = "0123456789abcdef";
-    char text[GUID_TEXT_LENGTH];
-    char *at = text;
-
-    for (size_t i = 0; i < sizeof guid->bytes; i++) {
-        if (follows_guid_dash(i))
-            *at++ = '-';
-        *at++ = digits[guid->bytes[i] >> 4];
-        *at++ = digits[guid->bytes[i] & 15];
-    }
-    json_put_text(to, "guid", str_of_bytes(text, sizeof text));
+    json_put_name(to, STR_LITERAL("guid"));
+    emit_uuid(to, guid->bytes);
 }
 
 bool schema_version_refers_to(const struct schema_version *version, struct str subject, int32_t number)

@@ -4,6 +4,7 @@
 #include "client/cli/core/escape.h"
 #include "client/cli/records/deserializers.h"
 #include "common/base64.h"
+#include "common/json/emit.h"
 #include "common/utf8.h"
 #include "protocol/decode/decoded_line.h"
 
@@ -90,21 +91,6 @@ static inline void print_record_bytes(const struct printer *printer, struct buf 
         print_bytes(out, bytes);
 }
 
-static void print_decimal(struct buf *out, int64_t number)
-{
-    uint64_t rest = number < 0 ? -(uint64_t)number : (uint64_t)number;
-    char digits[20];
-    size_t at = sizeof digits;
-
-    do {
-        digits[--at] = (char)('0' + rest % 10);
-        rest /= 10;
-    } while (rest > 0);
-    if (number < 0)
-        digits[--at] = '-';
-    print_bytes(out, str_of_bytes(digits + at, sizeof digits - at));
-}
-
 static void print_encoded(struct buf *out, struct str bytes, enum format_style style)
 {
     static const char digits[] = "0123456789abcdef";
@@ -160,7 +146,7 @@ static void print_record_time(struct buf *out, int64_t ms, const struct format_p
     struct tm date;
 
     if (piece->style == FORMAT_PLAIN || ms < 0 || gmtime_r(&seconds, &date) == NULL) {
-        print_decimal(out, ms);
+        emit_signed(out, ms);
         return;
     }
     if (buf_reserve(out, room) == NULL)
@@ -187,10 +173,10 @@ static void write_format_piece(const struct printer *printer, const struct pst_m
         buf_append_text(out, message->topic);
         break;
     case 'p':
-        print_decimal(out, message->partition);
+        emit_signed(out, message->partition);
         break;
     case 'o':
-        print_decimal(out, message->offset);
+        emit_signed(out, message->offset);
         break;
     case 'T':
         print_record_time(out, message->timestamp_ms, piece);
@@ -203,10 +189,10 @@ static void write_format_piece(const struct printer *printer, const struct pst_m
                    piece->style, out);
         break;
     case 'K':
-        print_decimal(out, length_of(message->key, message->key_bytes));
+        emit_signed(out, length_of(message->key, message->key_bytes));
         break;
     case 'S':
-        print_decimal(out, length_of(message->value, message->value_bytes));
+        emit_signed(out, length_of(message->value, message->value_bytes));
         break;
     case 'R':
         buf_put_be32(out, (uint32_t)length_of(message->value, message->value_bytes));
