@@ -40,19 +40,11 @@ static void count_unless_intended(void *arg, size_t index, const struct pst_reso
 /* Returns false if the user may not read the broker's settings. */
 static bool replicates_new_topics(const struct cli *cli, int32_t broker)
 {
-    char id[16];
+    char id[16], factor[QUIET_SETTING_BYTES];
     const struct pst_resource resource = {PST_RESOURCE_BROKER, id};
-    const struct pst_config_value *factor;
-    const struct pst_configs *configs;
-    bool replicates;
 
     snprintf(id, sizeof id, "%d", broker);
-    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_CONNECT_MS, &configs, NULL) != 0)
-        return false;
-    factor = topic_settings_find(configs->resources, "default.replication.factor");
-    replicates = factor != NULL && factor->value != NULL && atoi(factor->value) > 1;
-    pst_result_free(configs);
-    return replicates;
+    return atoi(setting_fetch_quietly(cli, resource, "default.replication.factor", factor)) > 1;
 }
 
 size_t single_replicas_count(const struct cli *cli, const struct pst_cluster *cluster,

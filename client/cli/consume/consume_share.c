@@ -70,17 +70,10 @@ static int configure_share_reader(struct share_reader *reader)
 static bool starts_at_earliest(const struct consume *consume)
 {
     const struct pst_resource group = {PST_RESOURCE_GROUP, consume->share};
-    const struct pst_config_value *reset;
-    const struct pst_configs *configs;
-    bool is_earliest;
+    char reset[QUIET_SETTING_BYTES];
 
-    if (pst_describe_configs(consume->cli.client, &group, 1, false, false, CLI_CONNECT_MS, &configs, NULL) !=
-        0)
-        return false;
-    reset = topic_settings_find(configs->resources, "share.auto.offset.reset");
-    is_earliest = reset != NULL && str_equal_text(str_of(reset->value), "earliest");
-    pst_result_free(configs);
-    return is_earliest;
+    return strcmp(setting_fetch_quietly(&consume->cli, group, "share.auto.offset.reset", reset),
+                  "earliest") == 0;
 }
 
 /* Apache Kafka knows neither a start nor a lag in a partition from which the group has never had a record.

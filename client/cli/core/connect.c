@@ -1,6 +1,7 @@
 /* Connects to the brokers. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/event_log.h"
+#include "client/cli/core/topic_settings.h"
 #include "common/array_length.h"
 #include "common/str.h"
 #include "protocol/error_texts.h"
@@ -78,27 +79,15 @@ void cli_disconnect(struct cli *cli)
 
 bool cli_auto_creates_topics(const struct cli *cli)
 {
+    char id[16], creates[QUIET_SETTING_BYTES];
+    const struct pst_resource broker = {PST_RESOURCE_BROKER, id};
     const struct pst_cluster *cluster;
-    const struct pst_configs *configs;
-    struct pst_resource resource = {.type = PST_RESOURCE_BROKER};
-    char name[16];
-    bool makes = true;
 
     if (strcmp(pst_config_get(cli->config, "allow.auto.create.topics"), "false") == 0)
         return false;
     if (pst_describe_cluster(cli->client, CLI_CONNECT_MS, &cluster, NULL) != 0)
         return true;
-    snprintf(name, sizeof name, "%d", cluster->controller);
+    snprintf(id, sizeof id, "%d", cluster->controller);
     pst_result_free(cluster);
-    resource.name = name;
-    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_CONNECT_MS, &configs, NULL) != 0)
-        return true;
-    for (size_t i = 0; configs->count > 0 && i < configs->resources[0].value_count; i++) {
-        const struct pst_config_value *value = &configs->resources[0].values[i];
-
-        if (strcmp(value->name, "auto.create.topics.enable") == 0 && value->value != NULL)
-            makes = strcmp(value->value, "false") != 0;
-    }
-    pst_result_free(configs);
-    return makes;
+    return strcmp(setting_fetch_quietly(cli, broker, "auto.create.topics.enable", creates), "false") != 0;
 }

@@ -8,16 +8,10 @@
 static bool is_part_of_queue(const struct cli *cli, const char *topic, struct str queue)
 {
     const struct pst_resource resource = {PST_RESOURCE_TOPIC, topic};
-    const struct pst_config_value *mark;
-    const struct pst_configs *configs;
-    bool is_part;
+    char mark[QUIET_SETTING_BYTES];
 
-    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_CONNECT_MS, &configs, NULL) != 0)
-        return false;
-    mark = topic_settings_find(configs->resources, QUEUE_TOPIC_SETTING);
-    is_part = mark != NULL && mark->value != NULL && str_equal_text(queue, mark->value);
-    pst_result_free(configs);
-    return is_part;
+    return queue.length > 0 &&
+           str_equal_text(queue, setting_fetch_quietly(cli, resource, QUEUE_TOPIC_SETTING, mark));
 }
 
 void warn_of_queue_part(const struct cli *cli, const char *name)

@@ -56,3 +56,16 @@ bool topic_settings_number(const struct cli *cli, const char *topic, const char 
     pst_result_free(configs);
     return is_known;
 }
+
+const char *setting_fetch_quietly(const struct cli *cli, struct pst_resource resource, const char *name,
+                                  char to[QUIET_SETTING_BYTES])
+{
+    const struct pst_config_value *value = NULL;
+    const struct pst_configs *configs = NULL;
+
+    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_CONNECT_MS, &configs, NULL) == 0)
+        value = topic_settings_find(configs->resources, name);
+    snprintf(to, QUIET_SETTING_BYTES, "%s", value != NULL && value->value != NULL ? value->value : "");
+    pst_result_free(configs);
+    return to;
+}

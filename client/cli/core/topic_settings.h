@@ -16,4 +16,11 @@ const struct pst_config_value *topic_settings_find(const struct pst_resource_con
 /* Fetches one numeric setting.  Returns false after printing an error. */
 bool topic_settings_number(const struct cli *cli, const char *topic, const char *name, int64_t *ret);
 
+#define QUIET_SETTING_BYTES 256
+
+/* Fetches one setting of any resource for a hint or a warning, and prints no error.  Returns `to`, which is
+ * empty if the setting has no value or cannot be read. */
+const char *setting_fetch_quietly(const struct cli *cli, struct pst_resource resource, const char *name,
+                                  char to[QUIET_SETTING_BYTES]);
+
 #endif
