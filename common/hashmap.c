@@ -49,6 +49,15 @@ static struct hashmap_slot *find_slot(const struct hashmap *map, struct str key,
     }
 }
 
+void hashmap_free_with_values(struct hashmap *map)
+{
+    void *value;
+
+    for (size_t cursor = 0; map != NULL && hashmap_next(map, &cursor, NULL, &value);)
+        free(value);
+    hashmap_free(map);
+}
+
 void *hashmap_get(const struct hashmap *map, struct str key)
 {
     if (map->count == 0 || key.at == NULL)

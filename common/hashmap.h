@@ -11,6 +11,8 @@ struct hashmap;
 
 struct hashmap *hashmap_new(void); /* NULL: out of memory */
 void hashmap_free(struct hashmap *map);
+/* Also passes each value to free(). Both accept NULL. */
+void hashmap_free_with_values(struct hashmap *map);
 /* Returns NULL if the key is absent. */
 void *hashmap_get(const struct hashmap *map, struct str key);
 /* Adds or replaces an entry. `value` must not be NULL. On PST_NOMEM the map is unchanged. */

@@ -57,15 +57,9 @@ enum pst_status admission_new(const struct clock *clock, const struct rate_windo
 
 void admission_free(struct admission *admission)
 {
-    size_t cursor = 0;
-    struct str ip;
-    void *count;
-
     if (admission == NULL)
         return;
-    while (admission->counts != NULL && hashmap_next(admission->counts, &cursor, &ip, &count))
-        free(count); /* connections that are still open */
-    hashmap_free(admission->counts);
+    hashmap_free_with_values(admission->counts); /* connections that are still open */
     hashmap_free(admission->overrides);
     free(admission->rate);
     pthread_mutex_destroy(&admission->lock);

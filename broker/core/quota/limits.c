@@ -50,15 +50,9 @@ struct limits *limits_new(void)
 
 void limits_free(struct limits *limits)
 {
-    size_t cursor = 0;
-    struct str key;
-    void *value;
-
     if (limits == NULL)
         return;
-    while (hashmap_next(limits->by_entity, &cursor, &key, &value))
-        free(value);
-    hashmap_free(limits->by_entity);
+    hashmap_free_with_values(limits->by_entity);
     free(limits);
 }
 

@@ -87,13 +87,8 @@ static struct sasl_exchange *plain_begin(struct sasl_mechanism *mechanism)
 static void plain_free(struct sasl_mechanism *mechanism)
 {
     struct sasl_plain *plain = CONTAINER_OF(mechanism, struct sasl_plain, base);
-    size_t cursor = 0;
-    struct str user;
-    void *digest;
 
-    while (plain->digests != NULL && hashmap_next(plain->digests, &cursor, &user, &digest))
-        free(digest);
-    hashmap_free(plain->digests);
+    hashmap_free_with_values(plain->digests);
     free(plain);
 }
 

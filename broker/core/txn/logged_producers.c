@@ -74,14 +74,9 @@ enum pst_status logged_producers_read(struct partition_table *partition_table, s
 
 void logged_producers_free(struct logged_producers *logged)
 {
-    size_t cursor = 0;
-    void *epoch;
-
     if (logged == NULL)
         return;
-    while (logged->epochs != NULL && hashmap_next(logged->epochs, &cursor, NULL, &epoch))
-        free(epoch);
-    hashmap_free(logged->epochs);
+    hashmap_free_with_values(logged->epochs);
     free(logged);
 }
 

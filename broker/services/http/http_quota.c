@@ -45,14 +45,9 @@ struct http_delays *http_delays_new(void)
 
 void http_delays_free(struct http_delays *delays)
 {
-    size_t cursor = 0;
-    void *user;
-
     if (delays == NULL)
         return;
-    while (hashmap_next(delays->users, &cursor, NULL, &user))
-        free(user);
-    hashmap_free(delays->users);
+    hashmap_free_with_values(delays->users);
     pthread_mutex_destroy(&delays->lock);
     free(delays);
 }

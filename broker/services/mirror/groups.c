@@ -95,16 +95,6 @@ struct copy_listing {
     bool has_failed;
 };
 
-static void free_map_and_values(struct hashmap *map)
-{
-    struct str key;
-    void *value;
-
-    for (size_t cursor = 0; map != NULL && hashmap_next(map, &cursor, &key, &value);)
-        free(value);
-    hashmap_free(map);
-}
-
 static bool add_listed_copy(void *arg, const struct metadata_topic *topic)
 {
     struct copy_listing *listing = arg;
@@ -133,11 +123,11 @@ static const struct metadata_image *list_current_copies(struct mirror_groups *gr
     if (listing.copies != NULL)
         metadata_topic_each(listing.image, add_listed_copy, &listing);
     if (listing.copies == NULL || listing.has_failed) {
-        free_map_and_values(listing.copies);
+        hashmap_free_with_values(listing.copies);
         metadata_release(listing.image);
         return NULL;
     }
-    free_map_and_values(groups->copies);
+    hashmap_free_with_values(groups->copies);
     groups->copies = listing.copies;
     groups->looked_ms = now_ms;
     return listing.image;
@@ -468,8 +458,8 @@ void mirror_groups_free(struct mirror_groups *groups)
     if (groups == NULL)
         return;
     ticker_stop(&groups->ticker);
-    free_map_and_values(groups->known);
-    free_map_and_values(groups->copies);
+    hashmap_free_with_values(groups->known);
+    hashmap_free_with_values(groups->copies);
     free_groups_report(&groups->report);
     pthread_mutex_destroy(&groups->lock);
     free(groups);

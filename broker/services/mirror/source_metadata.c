@@ -302,13 +302,7 @@ void source_start(struct mirror_source *source, const char *own_cluster_id)
 
 void source_metadata_free(struct mirror_source *source)
 {
-    size_t cursor = 0;
-    struct str name;
-    void *known;
-
-    while (source->topics != NULL && hashmap_next(source->topics, &cursor, &name, &known))
-        free(known);
-    hashmap_free(source->topics);
+    hashmap_free_with_values(source->topics);
     hashmap_free(source->wanted);
     arena_free(source->arena);
     free(source->cluster_id);

@@ -169,8 +169,6 @@ bool bucket_count_records(const struct manifest_index *index, counted_topic_fn *
 {
     struct counted_spans spans = {index, name_of, arg, hashmap_new()};
     bool is_known = true;
-    struct str place;
-    void *offset;
 
     if (spans.first_offsets == NULL)
         return false;
@@ -179,9 +177,7 @@ bool bucket_count_records(const struct manifest_index *index, counted_topic_fn *
     is_known &= spans.count > 0;
     if (is_known)
         *ret = size_of_span_union(&spans);
-    for (size_t cursor = 0; hashmap_next(spans.first_offsets, &cursor, &place, &offset);)
-        free(offset);
-    hashmap_free(spans.first_offsets);
+    hashmap_free_with_values(spans.first_offsets);
     free(spans.at);
     return is_known;
 }

@@ -423,9 +423,6 @@ bool bucket_contents_read(struct bucket_contents *bucket)
 
 void bucket_close(struct bucket_contents *bucket)
 {
-    struct str key;
-    void *entry;
-
     for (size_t i = 0; i < bucket->topic_count; i++) {
         struct bucket_topic *topic = bucket->topics[i];
 
@@ -438,9 +435,7 @@ void bucket_close(struct bucket_contents *bucket)
     }
     free(bucket->topics);
     hashmap_free(bucket->topics_by_id);
-    for (size_t cursor = 0; bucket->listed != NULL && hashmap_next(bucket->listed, &cursor, &key, &entry);)
-        free(entry);
-    hashmap_free(bucket->listed);
+    hashmap_free_with_values(bucket->listed);
     for (size_t i = 0; i < bucket->round_count; i++)
         bucket_manifest_free(&bucket->rounds[i]);
     free(bucket->rounds);

@@ -41,14 +41,9 @@ struct event_log *event_log_new(const struct cli *cli)
 
 void event_log_free(struct event_log *log)
 {
-    struct str address;
-    void *outage;
-
     if (log == NULL)
         return;
-    for (size_t cursor = 0; hashmap_next(log->outages, &cursor, &address, &outage);)
-        free(outage);
-    hashmap_free(log->outages);
+    hashmap_free_with_values(log->outages);
     free(log);
 }
 

@@ -72,13 +72,7 @@ static bool prepare_for_compaction(struct comparison *comparison)
 
 void comparison_clear(struct comparison *comparison)
 {
-    struct str key;
-    void *record;
-
-    for (size_t cursor = 0;
-         comparison->unmatched != NULL && hashmap_next(comparison->unmatched, &cursor, &key, &record);)
-        free(record);
-    hashmap_free(comparison->unmatched);
+    hashmap_free_with_values(comparison->unmatched);
     hashmap_free(comparison->producers);
     arena_free(comparison->arena);
     comparison->unmatched = comparison->producers = NULL;

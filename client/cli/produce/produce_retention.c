@@ -114,10 +114,5 @@ void produce_retention_check(struct produce_retention *it, const struct cli *cli
 
 void produce_retention_free(struct produce_retention *it)
 {
-    struct str topic;
-    void *ms;
-
-    for (size_t cursor = 0; it->topics != NULL && hashmap_next(it->topics, &cursor, &topic, &ms);)
-        free(ms);
-    hashmap_free(it->topics);
+    hashmap_free_with_values(it->topics);
 }

@@ -43,14 +43,9 @@ struct lag_series *lag_series_new(void)
 
 void lag_series_free(struct lag_series *history)
 {
-    size_t cursor = 0;
-    void *value;
-
     if (history == NULL)
         return;
-    while (hashmap_next(history->groups, &cursor, NULL, &value))
-        free(value);
-    hashmap_free(history->groups);
+    hashmap_free_with_values(history->groups);
     pthread_mutex_destroy(&history->lock);
     free(history);
 }
