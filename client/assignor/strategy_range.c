@@ -9,7 +9,6 @@
 /* A set of co-partitioned topics. */
 struct copartitioned {
     const struct strategy_group *group;
-    const struct strategy_table *table;
     const uint32_t *topics;
     size_t topic_count;
     const uint32_t *members; /* the subscribers */
@@ -121,7 +120,6 @@ bool strategy_divide_range(const struct strategy_group *group, struct strategy_t
     qsort_r(topics, group->topic_count, sizeof *topics, compare_copartitioning, table);
     for (size_t t = 0; t < group->topic_count; t += count) {
         struct copartitioned set = {.group = group,
-                                    .table = table,
                                     .topics = topics + t,
                                     .members = table->subscribers[topics[t]],
                                     .member_count = table->subscriber_count[topics[t]],

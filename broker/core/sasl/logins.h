@@ -27,7 +27,6 @@ struct listener_logins {
     bool needed; /* clients must authenticate before other requests */
     struct login_mechanism mechanisms[LOGIN_MECHANISMS_MAX];
     unsigned mechanism_count;
-    int64_t frame_bytes_max;  /* applies until the client has authenticated */
     int64_t failure_delay_ms; /* the delay before the response to a failed authentication */
 };
 

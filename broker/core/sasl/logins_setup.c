@@ -380,8 +380,6 @@ static enum pst_status setup_listener(struct login_setup *setup, struct listener
     struct str name;
 
     listener->needed = true;
-    listener->frame_bytes_max =
-        listener_number(setup->options, setup->listener, NULL, "sasl.server.max.receive.size");
     listener->failure_delay_ms = setup->options->connection_failed_authentication_delay_ms;
     while (status == PST_OK && str_next_item(&names, &name))
         status = setup_mechanism(setup, name, listener);

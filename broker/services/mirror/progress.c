@@ -77,7 +77,6 @@ static void describe_task(struct mirror_task *task, struct mirror_progress *to)
         .is_unchecked = task->is_unchecked,
         .lacks_tiering = task->mirror->image != NULL &&
                          source_settings_lack_tiering(task->mirror->image, str_of(task->topic)),
-        .start_offset = offsets.start,
         .end_offset = offsets.end,
         .high_watermark = offsets.high_watermark,
         .source_start_offset = task->source_start_offset,

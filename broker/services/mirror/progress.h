@@ -28,8 +28,7 @@ struct mirror_progress {
     bool lacks_tiering; /* the source is tiered, and the copy is not */
     bool is_at_risk;    /* a compacted copy is behind by half of delete.retention.ms, or more */
 
-    int64_t start_offset; /* of the copy, like the next two */
-    int64_t end_offset;
+    int64_t end_offset; /* of the copy, like the next one */
     int64_t high_watermark;
 
     /* The next two are from the source's last response, however old it is. */

@@ -114,7 +114,6 @@ static void each_listener_has_its_mechanisms(void **state)
     clients = logins_of_listener(logins, 1);
     assert_true(clients->needed);
     assert_int_equal(clients->mechanism_count, 2);
-    assert_int_equal(clients->frame_bytes_max, 524288);
     assert_int_equal(clients->failure_delay_ms, 100);
     assert_int_equal(logins_find(clients, STR_LITERAL("PLAIN"))->session_ms_max, 5000);
     assert_int_equal(logins_find(clients, STR_LITERAL("SCRAM-SHA-256"))->session_ms_max, 0);
