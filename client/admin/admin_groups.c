@@ -3,9 +3,9 @@
 
 #include "client/assignor/consumer_protocol.h"
 #include "client/core/coordinator_call.h"
+#include "client/core/partition_list.h"
 #include "client/core/result.h"
 #include "common/array.h"
-#include "common/compare.h"
 #include "msg/consumer_group_describe.h"
 #include "msg/delete_groups.h"
 #include "msg/describe_groups.h"
@@ -143,13 +143,6 @@ void group_info_set_members(struct pst_group_info *to, struct pst_group_member *
         qsort(members, count, sizeof *members, compare_group_members);
 }
 
-static int compare_assigned(const void *a, const void *b)
-{
-    const struct pst_partition_name *left = a, *right = b;
-
-    return compare_topic_partitions(left->topic, left->partition, right->topic, right->partition);
-}
-
 /* Appends one topic's partitions to the member's list.  The caller has allocated enough space. */
 static void add_assigned(struct arena *arena, struct pst_partition_name *partitions, size_t *count,
                          struct str topic, const int32_t *numbers, int32_t number_count)
@@ -164,7 +157,7 @@ void group_member_set_partitions(struct pst_group_member *member, struct pst_par
                                  size_t count)
 {
     if (count > 0)
-        qsort(partitions, count, sizeof *partitions, compare_assigned);
+        qsort(partitions, count, sizeof *partitions, compare_partition_names);
     member->partitions = partitions;
     member->partition_count = count;
 }

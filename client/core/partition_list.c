@@ -14,7 +14,7 @@ bool partition_list_add(struct partition_list *list, const char *topic, int32_t 
     return true;
 }
 
-static int compare_partition_names(const void *a, const void *b)
+int compare_partition_names(const void *a, const void *b)
 {
     const struct pst_partition_name *left = a, *right = b;
 

@@ -11,6 +11,9 @@ struct partition_list {
     size_t capacity;
 };
 
+/* For qsort and bsearch on struct pst_partition_name. */
+int compare_partition_names(const void *a, const void *b);
+
 /* Appends a partition.  Returns false, with the list unchanged, if memory runs out. */
 bool partition_list_add(struct partition_list *list, const char *topic, int32_t partition);
 /* Sorts by topic and partition, and removes duplicates. */

@@ -6,6 +6,7 @@
 #include "common/os/clock.h"
 #include "common/os/file_ops.h"
 #include "common/os/input_file.h"
+#include "common/text/properties.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>
@@ -39,15 +40,6 @@ static enum pst_status get_fixed(struct token_source *source, bool refused, stru
     return token->status;
 }
 
-static struct str trim_blanks(struct str text)
-{
-    while (text.length > 0 && strchr(" \t\r\n", text.at[text.length - 1]) != NULL)
-        text.length--;
-    while (text.length > 0 && strchr(" \t\r\n", text.at[0]) != NULL)
-        text = str_of_bytes(text.at + 1, text.length - 1);
-    return text;
-}
-
 static enum pst_status read_token_file(struct token_source *source, bool refused, struct buf *token,
                                        struct buf *reason)
 {
@@ -62,7 +54,7 @@ static enum pst_status read_token_file(struct token_source *source, bool refused
         buf_printf(reason, "the token cannot be read from %s: %s", path, file_read_failure(status));
         return status == PST_NOMEM ? status : PST_DENIED;
     }
-    buf_append_str(token, trim_blanks(str_of_bytes(content, length)));
+    buf_append_str(token, properties_trim(str_of_bytes(content, length)));
     OPENSSL_cleanse(content, length);
     free(content);
     if (token->length > 0)

@@ -159,14 +159,10 @@ static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
 
 /* ---- --from-file ---- */
 
-/* Removes surrounding white space and quotes: Kafka's tool quotes long names, and spreadsheets may quote
+/* Removes surrounding quotes: Kafka's tool quotes long names, and spreadsheets may quote
  * any field. A topic name cannot contain a quote or a separator. */
-static struct str trim_csv_field(struct str field)
+static struct str unquote_csv_field(struct str field)
 {
-    while (field.length > 0 && (field.at[0] == ' ' || field.at[0] == '\t'))
-        field = str_of_bytes(field.at + 1, field.length - 1);
-    while (field.length > 0 && (field.at[field.length - 1] == ' ' || field.at[field.length - 1] == '\t'))
-        field.length--;
     if (field.length >= 2 && field.at[0] == '"' && field.at[field.length - 1] == '"')
         field = str_of_bytes(field.at + 1, field.length - 2);
     return field;
@@ -193,11 +189,11 @@ static bool add_line(struct plan_of_rows *plan, struct str line)
 
     if (!str_next_part(&line, separator, &topic) || !str_next_part(&line, separator, &partition) ||
         !str_next_part(&line, separator, &offset) || !has_only_empty_fields(line) ||
-        !str_parse_i64(trim_csv_field(partition), &partition_number) ||
-        !str_parse_i64(trim_csv_field(offset), &target) || partition_number < 0 ||
+        !str_parse_i64(unquote_csv_field(partition), &partition_number) ||
+        !str_parse_i64(unquote_csv_field(offset), &target) || partition_number < 0 ||
         partition_number > INT32_MAX || target < 0)
         return false;
-    topic = trim_csv_field(topic);
+    topic = unquote_csv_field(topic);
     if (topic.length == 0 || memchr(topic.at, '\0', topic.length) != NULL)
         return false;
     name = arena_str_dup(plan->lines, topic);
