@@ -1,5 +1,6 @@
 #include "broker/core/metadata/image/snapshot_file.h"
 
+#include "common/os/folder.h"
 #include "common/str.h"
 
 #include <dirent.h>
@@ -28,15 +29,11 @@ bool snapshot_file_parse(const char *name, struct snapshot_id *ret)
     return ret->offset >= 0;
 }
 
-/* The caller frees the result. Returns NULL if out of memory. */
-static char *snapshot_path(const char *dir, struct snapshot_id id, const char *suffix)
+static const char *snapshot_path(char to[static PATH_BYTES], const char *dir, struct snapshot_id id,
+                                 const char *suffix)
 {
-    char *path;
-
-    return asprintf(&path, "%s/%020lld-%010d" SNAPSHOT_SUFFIX "%s", dir, (long long)id.offset, id.epoch,
-                    suffix) < 0
-               ? NULL
-               : path;
+    return path_printf(to, "%s/%020lld-%010d" SNAPSHOT_SUFFIX "%s", dir, (long long)id.offset, id.epoch,
+                       suffix);
 }
 
 enum pst_status snapshot_read(const char *bytes, size_t length, metadata_batch_reader reader, void *arg,
@@ -64,14 +61,12 @@ enum pst_status snapshot_read(const char *bytes, size_t length, metadata_batch_r
 enum pst_status snapshot_file_read(const char *dir, struct snapshot_id id, metadata_batch_reader reader,
                                    void *arg, char *reason)
 {
-    char *path = snapshot_path(dir, id, "");
-    char why[METADATA_REASON_MAX] = "";
+    char room[PATH_BYTES], why[METADATA_REASON_MAX] = "";
+    const char *path = snapshot_path(room, dir, id, "");
     enum pst_status status;
     char *bytes;
     size_t length;
 
-    if (path == NULL)
-        return PST_NOMEM;
     status = file_read_all(path, SNAPSHOT_FILE_MAX, &bytes, &length);
     if (status == PST_OK) {
         status = snapshot_read(bytes, length, reader, arg, why);
@@ -80,36 +75,28 @@ enum pst_status snapshot_file_read(const char *dir, struct snapshot_id id, metad
     if (status != PST_OK)
         snprintf(reason, METADATA_REASON_MAX, "%s: %.900s", path,
                  why[0] != '\0' ? why : pst_status_text(status));
-    free(path);
     return status;
 }
 
 enum pst_status snapshot_file_put(const struct file_ops *files, const char *dir, struct snapshot_id id,
                                   struct str content, bool durable)
 {
-    char *path = snapshot_path(dir, id, "");
-    char *part = snapshot_path(dir, id, ".part");
-    int fd = -1;
-    enum pst_status status = PST_NOMEM;
+    char path[PATH_BYTES], part[PATH_BYTES];
+    int fd = files->open(snapshot_path(part, dir, id, ".part"), O_RDWR | O_CREAT | O_TRUNC, SNAPSHOT_MODE);
+    enum pst_status status =
+        fd < 0 ? pst_status_of_errno(errno) : file_write_all(files, fd, content.at, content.length, 0);
 
-    if (path == NULL || part == NULL)
-        goto end;
-    fd = files->open(part, O_RDWR | O_CREAT | O_TRUNC, SNAPSHOT_MODE);
-    status = fd < 0 ? pst_status_of_errno(errno) : file_write_all(files, fd, content.at, content.length, 0);
     if (status == PST_OK && durable && files->fsync(fd) != 0)
         status = PST_IO;
     if (fd >= 0 && files->close(fd) != 0 && status == PST_OK)
         status = PST_IO;
-    if (status == PST_OK && files->rename(part, path) != 0)
+    if (status == PST_OK && files->rename(part, snapshot_path(path, dir, id, "")) != 0)
         status = pst_status_of_errno(errno);
     if (status == PST_OK && durable)
         status = file_sync_dir(files, dir);
     if (status != PST_OK)
         (void)files->unlink(part);
 
-end:
-    free(part);
-    free(path);
     return status;
 }
 
@@ -122,14 +109,11 @@ void snapshot_file_drop_older(const struct file_ops *files, const char *dir, int
         return;
     while ((entry = readdir(handle)) != NULL) {
         int64_t of_name;
-        char *path;
+        char path[PATH_BYTES];
 
-        if (strlen(entry->d_name) <= OFFSET_DIGITS ||
-            !str_parse_i64(str_of_bytes(entry->d_name, OFFSET_DIGITS), &of_name) || of_name >= offset ||
-            asprintf(&path, "%s/%s", dir, entry->d_name) < 0)
-            continue;
-        (void)files->unlink(path);
-        free(path);
+        if (strlen(entry->d_name) > OFFSET_DIGITS &&
+            str_parse_i64(str_of_bytes(entry->d_name, OFFSET_DIGITS), &of_name) && of_name < offset)
+            (void)files->unlink(path_join(path, dir, entry->d_name));
     }
     closedir(handle);
 }
