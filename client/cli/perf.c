@@ -4,6 +4,7 @@
 #include "client/cli/core/print.h"
 #include "common/meter/histogram.h"
 #include "common/os/thread.h"
+#include "common/random.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -169,12 +170,8 @@ static char *new_payload(size_t size_bytes)
     char *payload = malloc(size_bytes);
     uint64_t state = 0x9e3779b97f4a7c15u;
 
-    for (size_t i = 0; payload != NULL && i < size_bytes; i++) {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        payload[i] = (char)('A' + state % 26);
-    }
+    for (size_t i = 0; payload != NULL && i < size_bytes; i++)
+        payload[i] = (char)('A' + random_next(&state) % 26);
     return payload;
 }
 

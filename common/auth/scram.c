@@ -90,13 +90,12 @@ bool scram_make_keys(enum scram_mechanism mechanism, const uint8_t salted[SCRAM_
 /* `left` is null after the last item. */
 static bool next_scram_item(struct str *left, struct str *ret)
 {
-    const char *comma;
-
     if (str_is_null(*left))
         return false;
-    comma = left->length == 0 ? NULL : memchr(left->at, ',', left->length);
-    *ret = str_of_bytes(left->at, comma == NULL ? left->length : (size_t)(comma - left->at));
-    *left = comma == NULL ? str_null() : str_of_bytes(comma + 1, left->length - ret->length - 1);
+    if (!str_take_until(left, ',', ret)) {
+        *ret = *left;
+        *left = str_null();
+    }
     return true;
 }
 

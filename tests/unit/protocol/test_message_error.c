@@ -82,6 +82,18 @@ static void errors_are_found_wherever_they_are(void **state)
     assert_int_equal(sum, 53);
 }
 
+static void the_first_item_counts_only_without_a_top_level_code(void **state)
+{
+    struct metadata_response_topic topics[] = {{.error_code = KAFKA_NOT_CONTROLLER}, {.error_code = 3}};
+    struct metadata_response response = {.topics = topics};
+
+    (void)state;
+    assert_int_equal(message_first_error(&metadata_response_schema, 12, &response), KAFKA_NONE);
+    response.topics_count = 2;
+    assert_int_equal(message_first_error(&metadata_response_schema, 12, &response), KAFKA_NOT_CONTROLLER);
+    assert_int_equal(message_first_error(&metadata_response_schema, 13, &response), KAFKA_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -89,6 +101,7 @@ int main(void)
         cmocka_unit_test(no_error_is_set_in_a_version_without_the_field),
         cmocka_unit_test(throttle_time_is_set_in_versions_that_have_it),
         cmocka_unit_test(errors_are_found_wherever_they_are),
+        cmocka_unit_test(the_first_item_counts_only_without_a_top_level_code),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

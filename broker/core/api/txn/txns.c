@@ -144,17 +144,15 @@ void api_handle_add_partitions_to_txn(struct call *call)
 
 /* ---- AddOffsetsToTxn ---- */
 
-static void respond_add_offsets(struct call *call, enum kafka_error error)
+/* For AddOffsetsToTxn and EndTxn. */
+static void respond_with_code(struct call *call, enum kafka_error error)
 {
-    CALL_RESPONSE(add_offsets_to_txn_response, response);
-
-    response.error_code = error_for(call, error);
-    call_respond(call, &response);
+    call_refuse(call, error_for(call, error));
 }
 
 static void offsets_added(struct call *call)
 {
-    respond_add_offsets(call, KAFKA_NONE);
+    respond_with_code(call, KAFKA_NONE);
 }
 
 /* Clients send this request before they look for the group coordinator, so its topic may not exist yet.
@@ -179,7 +177,7 @@ void api_handle_add_offsets_to_txn(struct call *call)
         return;
     }
     if (error != KAFKA_NONE) {
-        respond_add_offsets(call, call_first_error(call, request->transactional_id, error));
+        respond_with_code(call, call_first_error(call, request->transactional_id, error));
         return;
     }
     partition->topic = STR_LITERAL(OFFSETS_TOPIC);
@@ -189,22 +187,14 @@ void api_handle_add_offsets_to_txn(struct call *call)
                                              .producer_epoch = request->producer_epoch,
                                              .partitions = partition,
                                              .count = 1};
-    txn_call(call, wanted->txn_id, txn_add_partitions, wanted, respond_add_offsets, offsets_added);
+    txn_call(call, wanted->txn_id, txn_add_partitions, wanted, respond_with_code, offsets_added);
 }
 
 /* ---- EndTxn ---- */
-
-static void refuse_end(struct call *call, enum kafka_error error)
-{
-    CALL_RESPONSE(end_txn_response, response);
-
-    response.error_code = error_for(call, error);
-    call_respond(call, &response);
-}
 
 void api_handle_end_txn(struct call *call)
 {
     const struct end_txn_request *request = call->request;
 
-    txn_call(call, request->transactional_id, txn_end, request, refuse_end, NULL);
+    txn_call(call, request->transactional_id, txn_end, request, respond_with_code, NULL);
 }

@@ -38,7 +38,6 @@ enum pst_status record_filter_read(const struct http_query *query, struct record
 {
     struct str match = not_empty(http_query_find(query, "match"));
     struct str header = not_empty(http_query_find(query, "header"));
-    const char *colon = str_is_null(header) ? NULL : memchr(header.at, ':', header.length);
     const char *problem;
     enum pst_status status;
 
@@ -48,10 +47,8 @@ enum pst_status record_filter_read(const struct http_query *query, struct record
                                   .path = not_empty(http_query_find(query, "path")),
                                   .equals = http_query_find(query, "equals")};
     buf_init(&ret->scratch, JSON_BYTES_MAX);
-    if (colon != NULL) {
-        ret->header_name.length = (size_t)(colon - header.at);
-        ret->header_value = str_of_bytes(colon + 1, header.length - ret->header_name.length - 1);
-    }
+    if (str_take_until(&header, ':', &ret->header_name))
+        ret->header_value = header;
     problem = read_filter_path(ret);
     if (problem != NULL) {
         snprintf(reason, FILTER_REASON_BYTES, "path: %s", problem);
