@@ -8,6 +8,7 @@ class Chaos(NamedTuple):
     symptom: str  # a regular expression: any other violation does not count
     loads: str = ""
     is_accident: bool = False
+    options: tuple[str, ...] = ()  # of an accident run
 
 
 class Bug(NamedTuple):
@@ -26,8 +27,8 @@ def of_share_rules(source, old, new, symptom):
     return Bug(Chaos("kill_several", symptom, loads="rules"), source, old, new)
 
 
-def of_accident(accident, source, old, new, symptom):
-    return Bug(Chaos(accident, symptom, is_accident=True), source, old, new)
+def of_accident(accident, source, old, new, symptom, *options):
+    return Bug(Chaos(accident, symptom, is_accident=True, options=options), source, old, new)
 
 
 # description: (original code, mutated code)
@@ -251,10 +252,10 @@ CLUSTER_BUGS = {
     "accidents: any replica leads": of_accident(
         "stale_replica", ELIGIBILITY, "best->broker_id == broker_id", "broker_id == 3", "missing: "),
     "accidents: an election does not wait for an absent replica": of_accident(
-        "power=123 late=3", ELIGIBILITY, "!is_forced && replica_awaited(partition, reports) != NULL", "false", "missing: "),
+        "power=123 late=3", ELIGIBILITY, "!is_forced && replica_awaited(partition, reports) != NULL", "false", "missing: ", "--not-durable"),
     "accidents: a forced election destroys records": of_accident(
         "forced_stale_replica", "broker/core/log/truncation.c", "status = truncation_save_write(ret);",
-        "ret->kind = SET_ASIDE_NOTHING; status = truncation_save_write(ret);", "missing: "),
+        "ret->kind = SET_ASIDE_NOTHING; status = truncation_save_write(ret);", "missing: ", "--not-durable"),
     "accidents: nothing is scrubbed": of_accident(
         "damaged_batch", "broker/core/log/manager/scrub.c", "return min_i64(interval_ms, SCRUB_START_MS);", "return 3600000;",
         "is damaged|not repaired"),
@@ -417,8 +418,36 @@ JOURNAL_BUGS = {
     "the hole of a bad round passes for a torn page": (RECOVERY, "&& !opening->has_damaged_journal", ""),
 }
 JOURNAL_HISTORY_BUGS = ["nothing is replayed", "a round is not synced", "a round raises the recovery point", "a truncation keeps its ticket"]
+FOLLOWING_CASES, FETCHER = "tests/unit/broker/core/partition/test_following.c", "broker/core/replication/fetcher.c"
+OVERLAP_BUGS = {
+    "the high watermark passes the leader's durable end": Bug(
+        FOLLOWING_CASES, "broker/core/partition/partition_leading.c", "log_offsets(log).readable_end,", "log_offsets(log).end,"),
+    "the end of the leader's sync commits nothing": Bug(
+        FOLLOWING_CASES, "broker/core/partition/partition.c", "partition_advance_high_watermark(partition); /* the followers", "{} /*"),
+    "an append wakes no follower before its sync": Bug(
+        FOLLOWING_CASES, "broker/core/partition/partition.c", "else if (has_hidden &&", "else if (false &&"),
+    "a follower fetches before its round ends": Bug(
+        "tests/sim/test_fetcher.c", FETCHER, "if (!sync_wait_start(&fetcher->syncs))",
+        "if (!sync_wait_start(&fetcher->syncs) || sync_wait_give_up(&fetcher->syncs))", ("follows && ret->is_syncing", "false")),
+    "a follower fetches although its sync hangs": Bug("tests/sim/test_fetcher.c", FETCHER, "follows && ret->is_syncing", "false"),
+    "a follower's position hides its sync": Bug(
+        FOLLOWING_CASES, "broker/core/partition/partition_following.c", "offsets.readable_end < offsets.end", "false"),
+    "the backup reads past the readable end": Bug(
+        LOG_SCRIPTS, "broker/core/log/upload/log_capture.c", "return log_offsets(log).high_watermark;", "return log_offsets(log).end;"),
+    "a second unclean election hides the first": Bug(
+        FOLLOWING_CASES, "broker/core/partition/replica_history.c", "history->earlier_unclean_epoch <= last_epoch &&", ""),
+}
+# The model has its own code around isr.c, so these show that its judge notices the same mistakes.
+MODEL_OVERLAP_BUGS = {
+    "the high watermark passes the leader's durable end": (
+        "isr_advance_high_watermark(&broker->replication, &broker->env, readable_end(broker),",
+        "isr_advance_high_watermark(&broker->replication, &broker->env, broker->log.end_offset,"),
+    "a follower fetches before its round ends": ("if (readable_end(broker) < broker->log.end_offset)", "if (false)"),
+}
 UNSYNCED_SIGNS = RECOVERY, "return log_flush_messages(&scan->log->config) == 1 &&", "return false &&"
 BUGS = {
+    **{"rule: overlap: " + name: bug for name, bug in OVERLAP_BUGS.items()},
+    **{"sim: overlap: " + name: Bug("tests/sim/test_replication.c", "tests/sim/model_broker.c", *change) for name, change in MODEL_OVERLAP_BUGS.items()},
     **{"sim: journal: " + name: Bug(JOURNAL_CASES, *change) for name, change in JOURNAL_BUGS.items()},
     **{"sim: histories: journal: " + name: Bug(HISTORIES, *JOURNAL_BUGS[name]) for name in JOURNAL_HISTORY_BUGS},
     "sim: histories: journal: recovery reports a torn page as a loss": Bug(HISTORIES, *UNSYNCED_SIGNS),
