@@ -65,6 +65,7 @@ message FetchResponse response 1 4-18 flexible 12+ {
             PreferredReadReplica int32 11+ default -1
             Records records 0+ null 0+
             KeptFrom int64 12+ tag 1000 ignorable # for a follower's disk limit: the jobs or delayed records below this offset are finished
+            NextEpoch int32 12+ tag 1001 default -1 ignorable # for a follower with DivergingEpoch: the leader's epoch that begins at its end
         }
     }
     NodeEndpoints []NodeEndpoint 16+ tag 0 {

@@ -216,6 +216,7 @@ struct follow_response {
     int64_t log_start_offset;
     int32_t diverging_epoch; /* -1 if the logs have not diverged */
     int64_t diverging_end_offset;
+    int32_t next_epoch; /* the leader's epoch that begins at that offset; 0 or less if it names none */
     const uint8_t *records;
     size_t records_length;
     const void *owner; /* the fetcher, as passed to partition_follow_by */

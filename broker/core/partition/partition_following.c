@@ -195,11 +195,12 @@ static enum follow_outcome wait_with_tail(struct partition *partition, struct lo
 
 /* Removes the records from `offset` on, which the leader does not have. */
 static enum follow_outcome truncate_follower_log(struct partition *partition, struct log *log, int64_t offset,
-                                                 int32_t leader_epoch, int64_t leader_start)
+                                                 int32_t leader_epoch, int64_t leader_start,
+                                                 int32_t next_epoch)
 {
     struct replica_history history = history_of(partition);
     bool was_compacted = log_cleaned_offset(log) > offset;
-    enum set_aside_kind kind = replica_history_judge_tail(&history, log_latest_epoch(log));
+    enum set_aside_kind kind = replica_history_judge_tail(&history, log_latest_epoch(log), next_epoch);
     enum pst_status status = log_truncate_saving(log, offset, kind);
     struct log_offsets offsets = log_offsets(log);
     bool is_committed = kind == SET_ASIDE_COMMITTED || offset < offsets.high_watermark;
@@ -260,7 +261,7 @@ static enum follow_outcome truncate_divergence(struct partition *partition, stru
 
     log_epoch_end(log, leaders.epoch, response->leader_epoch, &ours.epoch, &ours.end_offset);
     return truncate_follower_log(partition, log, isr_truncation_offset(&leaders, &ours, log_offsets(log).end),
-                                 response->leader_epoch, response->log_start_offset);
+                                 response->leader_epoch, response->log_start_offset, response->next_epoch);
 }
 
 static enum follow_outcome append_leader_records(struct partition *partition, struct log *log,
@@ -424,7 +425,7 @@ static enum follow_outcome apply_leader_response(struct partition *partition, st
         return outcome;
     if (tail_offset >= 0)
         return truncate_follower_log(partition, log, tail_offset, response->leader_epoch,
-                                     response->log_start_offset);
+                                     response->log_start_offset, response->next_epoch);
     if (response->diverging_epoch >= 0)
         return truncate_divergence(partition, log, response);
     return is_new_leader ? meet_leader(partition, log, response) : continue_log(partition, log, response);
@@ -465,9 +466,9 @@ enum follow_outcome partition_follow_out_of_range(struct partition *partition, c
         if (!follows(partition, owner, leader_epoch))
             outcome = FOLLOW_CONTINUE;
         else if (tail_offset >= 0)
-            outcome = truncate_follower_log(partition, log, tail_offset, leader_epoch, leader_start);
+            outcome = truncate_follower_log(partition, log, tail_offset, leader_epoch, leader_start, -1);
         else if (leader_end < end_offset)
-            outcome = truncate_follower_log(partition, log, leader_end, leader_epoch, leader_start);
+            outcome = truncate_follower_log(partition, log, leader_end, leader_epoch, leader_start, -1);
         else if (leader_start > end_offset)
             outcome = restart_follower_log(partition, log, leader_start);
         partition_unpin_log(partition, pin);

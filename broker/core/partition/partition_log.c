@@ -72,6 +72,19 @@ int32_t partition_latest_epoch(struct partition *partition)
     return epoch;
 }
 
+int32_t partition_epoch_at(struct partition *partition, int64_t offset)
+{
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+    int32_t epoch;
+
+    if (log == NULL)
+        return -1;
+    epoch = log_epoch_at(log, offset);
+    partition_unpin_log(partition, pin);
+    return epoch;
+}
+
 /* The name of an object has its time, so this needs no download. */
 static int64_t newest_remote_time(struct partition *partition, const struct log *log)
 {

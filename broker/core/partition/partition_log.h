@@ -27,7 +27,8 @@ MUST_CHECK bool partition_summarize_log(struct partition *partition,
                                         struct log_summary *ret); /* never blocks */
 /* Waits for a stalled disk, so an event loop must check partition_is_stalled first. */
 MUST_CHECK bool partition_log_config(struct partition *partition, struct log_config *ret);
-int32_t partition_latest_epoch(struct partition *partition);  /* -1: none */
+int32_t partition_latest_epoch(struct partition *partition);             /* -1: none */
+int32_t partition_epoch_at(struct partition *partition, int64_t offset); /* -1: unknown */
 int64_t partition_newest_time(struct partition *partition);   /* as log_newest_time; -1 without a log */
 int64_t partition_oldest_time(struct partition *partition);   /* as log_oldest_time; -1 without a log */
 int64_t partition_deleted_bytes(struct partition *partition); /* as log_deleted_bytes; 0 without a log */

@@ -1,6 +1,7 @@
 #include "broker/core/partition/replica_history.h"
 
 #include "broker/core/log/compaction/compaction.h"
+#include "common/minmax.h"
 
 static void note_agreement(struct replica_history *history, int32_t leader_epoch)
 {
@@ -14,8 +15,11 @@ void replica_history_assign(struct replica_history *history, const struct metada
     history->is_in_isr = metadata_ids_have(assigned->isr, assigned->isr_count, node_id);
     if (history->is_in_isr)
         history->is_copying = false;
-    if (assigned->unclean_epoch > history->unclean_epoch)
+    if (assigned->unclean_epoch > history->unclean_epoch) {
+        history->earlier_unclean_epoch =
+            (int32_t)max_i64(history->unclean_epoch, assigned->earlier_unclean_epoch);
         history->unclean_epoch = assigned->unclean_epoch;
+    }
     if (assigned->leader == node_id)
         note_agreement(history, assigned->leader_epoch);
 }
@@ -48,12 +52,23 @@ bool replica_history_lost_election(const struct replica_history *history, int32_
     return history->unclean_epoch > 0 && last_epoch < history->unclean_epoch;
 }
 
+/* The leader of next_epoch lacked the tail. If no unclean election lies between the tail and that leader, it
+ * had every committed record, whatever elections have followed. */
+static bool was_replaced_cleanly(const struct replica_history *history, int32_t last_epoch,
+                                 int32_t next_epoch)
+{
+    return history->earlier_unclean_epoch <= last_epoch && last_epoch < next_epoch &&
+           next_epoch < history->unclean_epoch;
+}
+
 /* An unclean election leaves only the leader in the ISR, and a replica joins it only without a divergence.
  * So a replica that is still in the ISR has seen only clean elections since its log last agreed. */
-enum set_aside_kind replica_history_judge_tail(const struct replica_history *history, int32_t last_epoch)
+enum set_aside_kind replica_history_judge_tail(const struct replica_history *history, int32_t last_epoch,
+                                               int32_t next_epoch)
 {
     if (replica_history_lost_election(history, last_epoch))
-        return SET_ASIDE_COMMITTED;
+        return was_replaced_cleanly(history, last_epoch, next_epoch) ? SET_ASIDE_UNCERTAIN
+                                                                     : SET_ASIDE_COMMITTED;
     return history->is_in_isr && history->has_agreed ? SET_ASIDE_NOTHING : SET_ASIDE_UNCERTAIN;
 }
 

@@ -26,11 +26,12 @@ struct waiting_tail {
 
 /* All zeros is the state of a log that has just been opened. */
 struct replica_history {
-    bool is_in_isr;        /* according to the metadata */
-    bool has_agreed;       /* it has led, or a leader has found no divergence in its log */
-    int32_t agreed_epoch;  /* the last leader epoch in which that was so */
-    int32_t unclean_epoch; /* the leader epoch of the last known unclean election; 0: none */
-    bool is_copying;       /* it is outside the ISR, and has all its records from the leader of copy_epoch */
+    bool is_in_isr;                /* according to the metadata */
+    bool has_agreed;               /* it has led, or a leader has found no divergence in its log */
+    int32_t agreed_epoch;          /* the last leader epoch in which that was so */
+    int32_t unclean_epoch;         /* the leader epoch of the last known unclean election; 0: none */
+    int32_t earlier_unclean_epoch; /* that of the one before */
+    bool is_copying; /* it is outside the ISR, and has all its records from the leader of copy_epoch */
     int32_t copy_epoch;
     int64_t copy_began_ms; /* wall clock */
     struct commit_bound bound;
@@ -49,8 +50,10 @@ bool replica_history_is_new_leader(const struct replica_history *history, int32_
 
 /* Whether an unclean election has followed the log's last records, which have `last_epoch`. */
 bool replica_history_lost_election(const struct replica_history *history, int32_t last_epoch);
-/* Returns what is known about records above the high watermark that the leader does not have. */
-enum set_aside_kind replica_history_judge_tail(const struct replica_history *history, int32_t last_epoch);
+/* Returns what is known about records above the high watermark that the leader does not have. `next_epoch` is
+ * as in struct follow_response. */
+enum set_aside_kind replica_history_judge_tail(const struct replica_history *history, int32_t last_epoch,
+                                               int32_t next_epoch);
 
 /* Whether the leader may have removed a tombstone or a marker that this replica needs, given that it has
  * compacted records beyond the end of this log. newest_ms is log_newest_time. */

@@ -835,6 +835,7 @@ static bool keep_partitions(struct fetcher *fetcher, const struct fetch_response
                                               .kept_from = data->kept_from,
                                               .diverging_epoch = data->diverging_epoch.epoch,
                                               .diverging_end_offset = data->diverging_epoch.end_offset,
+                                              .next_epoch = data->next_epoch,
                                               .records = data->records.at,
                                               .records_length = data->records.length}};
         }

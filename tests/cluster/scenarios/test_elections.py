@@ -62,6 +62,7 @@ def kill_followers_then_leader(topic: str) -> None:
 def keep_records(node_id: int, topic: str, count: int) -> None:
     (segment,) = disks.segments(os.path.join(cluster.brokers[node_id].dir, topic + "-0"))
     os.truncate(segment, disks.batch_positions(segment)[count])
+    cluster.brokers[node_id].lose_journal()
 
 
 def start(*node_ids: int) -> None:
@@ -89,6 +90,24 @@ def a_power_cut_elects_neither_the_last_leader_nor_a_stale_replica() -> None:
     start(3, 1, 2)
     has_records("cut", 2, VALUES[:25])
     has_records("unclean", 2, VALUES)
+
+
+def a_tail_that_a_clean_election_had_replaced_is_no_loss() -> None:
+    """The leader dies with a record that it has not replicated, and later the others die together."""
+    create("tail")
+    write("tail", VALUES[:2])
+    cluster.brokers[1].kill()
+    (segment,) = disks.segments(os.path.join(cluster.brokers[1].dir, "tail-0"))
+    start_of_last, end = disks.batch_positions(segment)[-2:]
+    disks.overwrite(segment, end, (2).to_bytes(8, "big") + disks.content(segment)[start_of_last + 8:end])
+    wait_for_state("tail", 3)
+    eventually(lambda: routes.to(3).produce("tail", batch([VALUES[2]]))[0] == 0, SECONDS)
+    for node_id in 2, 3:
+        cluster.brokers[node_id].kill()
+    wait_for_state("tail", -1)
+    start(2, 3, 1)
+    eventually(lambda: len(state("tail")["isrNodes"]) == 3, SECONDS)
+    assert [os.path.basename(folder).split("-")[2] for folder in glob.glob(os.path.join(cluster.brokers[1].dir, "tail-0.aside-*"))] == ["uncertain"]
 
 
 def an_empty_disk_is_not_elected() -> None:
@@ -203,8 +222,8 @@ for level in (1, 0):
             broker.dir += "-%d" % level
             broker.start()
         routes = Routes(cluster)
-        run(a_power_cut_elects_neither_the_last_leader_nor_a_stale_replica, an_empty_disk_is_not_elected,
-            a_partition_waits_for_an_absent_replica_until_an_election_is_forced)
+        run(a_power_cut_elects_neither_the_last_leader_nor_a_stale_replica, a_tail_that_a_clean_election_had_replaced_is_no_loss,
+            an_empty_disk_is_not_elected, a_partition_waits_for_an_absent_replica_until_an_election_is_forced)
         if level == 1:
             run(an_election_for_all_partitions_lists_those_that_got_a_leader, a_partition_does_not_wait_for_a_broker_that_left_before_the_outage,
                 a_commit_marker_on_one_disk_is_kept_unless_the_election_is_forced)

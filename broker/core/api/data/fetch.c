@@ -341,6 +341,8 @@ static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_
     if (part->diverging) {
         data->diverging_epoch.epoch = part->diverging_epoch;
         data->diverging_epoch.end_offset = part->diverging_end_offset;
+        if (part->fetch->replica_id >= 0)
+            data->next_epoch = partition_epoch_at(part->reader_part.partition, part->diverging_end_offset);
     }
     if (read->fetch.slice.length_bytes > 0) {
         struct response_slice *slice = &slices[(*slice_count)++];

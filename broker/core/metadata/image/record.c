@@ -156,6 +156,7 @@ static enum pst_status apply_partition_record(struct image_change *change, const
     p->partition_epoch = r->partition_epoch;
     p->recovery_state = r->leader_recovery_state;
     p->unclean_epoch = r->leader_recovery_state == 1 ? p->leader_epoch : 0;
+    p->earlier_unclean_epoch = 0;
     copy_broker_ids(p->replicas, r->replicas, counts.replicas);
     copy_broker_ids(p->isr, r->isr, counts.isr);
     copy_broker_ids(p->removing, r->removing_replicas, counts.removing);
@@ -236,6 +237,8 @@ static enum pst_status apply_partition_change(struct image_change *change, const
     p->partition_epoch = old->partition_epoch + 1;
     p->recovery_state = r->leader_recovery_state == -1 ? old->recovery_state : r->leader_recovery_state;
     p->unclean_epoch = p->recovery_state == 1 ? p->leader_epoch : old->unclean_epoch;
+    p->earlier_unclean_epoch =
+        p->unclean_epoch != old->unclean_epoch ? old->unclean_epoch : old->earlier_unclean_epoch;
     copy_broker_ids(p->replicas, replicas.ids, replicas.count);
     copy_broker_ids(p->isr, isr.ids, isr.count);
     copy_broker_ids(p->removing, removing.ids, removing.count);
@@ -278,6 +281,7 @@ static enum pst_status clear_eligible(struct image_change *change, const struct 
         p->partition_epoch = old->partition_epoch;
         p->recovery_state = old->recovery_state;
         p->unclean_epoch = old->unclean_epoch;
+        p->earlier_unclean_epoch = old->earlier_unclean_epoch;
         copy_broker_ids(p->replicas, old->replicas, counts.replicas);
         copy_broker_ids(p->isr, old->isr, counts.isr);
         copy_broker_ids(p->removing, old->removing, counts.removing);

@@ -7,6 +7,7 @@
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/partition/partition.h"
+#include "broker/core/partition/partition_log.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"
 #include "tests/harness/c/log_fixture.h"
@@ -115,7 +116,9 @@ static void assign(int leader, bool both_in_sync)
 
 static void elect_uncleanly(int leader)
 {
+    assigned.earlier_unclean_epoch = assigned.unclean_epoch;
     assigned.unclean_epoch = assigned.leader_epoch + 1;
+    assigned.leader_epoch += leader == assigned.leader;
     assign(leader, false);
 }
 
@@ -260,6 +263,7 @@ static enum follow_outcome fetch(void)
     leaders = log_offsets(logs[assigned.leader].log);
     response.diverging_epoch = diverging.epoch;
     response.diverging_end_offset = diverging.end_offset;
+    response.next_epoch = partition_epoch_at(partitions[assigned.leader], diverging.end_offset);
     response.high_watermark = leaders.high_watermark;
     response.log_start_offset = leaders.start;
     response.records = records;
@@ -372,6 +376,37 @@ static void an_unclean_election_counts_also_above_an_old_checkpoint(void **state
     elect_uncleanly(B);
     restart(A, 1);
     catch_up();
+    assert_string_equal(saved(A, "committed"), "2 3 4");
+}
+
+/* B takes over from A, writes, and is elected again after an outage. */
+static void replace_tail_before_outage(bool cleanly)
+{
+    put_several(2);
+    catch_up();
+    put_several(3);
+    if (cleanly)
+        assign(B, false);
+    else
+        elect_uncleanly(B);
+    put_several(1);
+    elect_uncleanly(B);
+    restart(A, 1);
+    catch_up();
+}
+
+static void a_tail_that_a_clean_election_has_replaced_stays_quiet_after_an_outage(void **state)
+{
+    (void)state;
+    replace_tail_before_outage(true);
+    assert_string_equal(saved(A, "uncertain"), "2 3 4");
+    assert_int_equal(set_aside_committed_bytes(dirs[A]), 0);
+}
+
+static void a_second_unclean_election_does_not_hide_the_first(void **state)
+{
+    (void)state;
+    replace_tail_before_outage(false);
     assert_string_equal(saved(A, "committed"), "2 3 4");
 }
 
@@ -1379,6 +1414,8 @@ int main(void)
         PLAIN(records_below_the_high_watermark_are_set_aside),
         PLAIN(an_unclean_election_counts_also_above_an_old_checkpoint),
         PLAIN(the_first_truncation_after_a_restart_keeps_the_records_quietly),
+        PLAIN(a_tail_that_a_clean_election_has_replaced_stays_quiet_after_an_outage),
+        PLAIN(a_second_unclean_election_does_not_hide_the_first),
         PLAIN(a_replica_outside_the_isr_keeps_the_records_quietly),
         PLAIN(a_clean_change_of_leader_keeps_nothing),
         PLAIN(without_space_the_replica_keeps_its_log),
