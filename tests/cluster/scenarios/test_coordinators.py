@@ -1,7 +1,7 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Groups and transactions in a cluster: coordinators on all brokers, transactions over the partitions of several.
 
-With the argument "apache", one of the brokers is Apache Kafka."""
+The brokers are not durable, so only some topics are synced. With the argument "apache", one of the brokers is Apache Kafka."""
 import itertools
 import os
 import select
@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from tests.cluster import disks
 from tests.cluster.nodes import Broker, Cluster, eventually
 from tests.cluster.routes import TXN, Producer, Routes, await_committed, committed_offset
-from tests.harness.penstock import run
+from tests.harness.penstock import NOT_DURABLE, run
 from tests.harness.transactions import fetch, read_committed
 
 PARTITIONS, TRANSACTIONS = 4, 8
@@ -116,11 +116,11 @@ def the_next_transaction_of_an_epoch_does_not_adopt_aborted_records() -> None:
 
 
 with Cluster() as cluster:
-    cluster.add(1, ONE_REPLICA).start()
+    cluster.add(1, [*ONE_REPLICA, NOT_DURABLE]).start()
     if "apache" in sys.argv:
         cluster.add_apache(2, ONE_REPLICA)
     else:
-        cluster.brokers[2] = Broker(cluster, 2, [*ONE_REPLICA, "replica.high.watermark.checkpoint.interval.ms=3600000"], faults=True)
+        cluster.brokers[2] = Broker(cluster, 2, [*ONE_REPLICA, NOT_DURABLE, "replica.high.watermark.checkpoint.interval.ms=3600000"], faults=True)
         cluster.brokers[2].start()
     routes = Routes(cluster)
     run(transactions_span_brokers, a_synced_commit_waits_for_the_other_broker)

@@ -1,11 +1,11 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""The rules for transactions after a power loss must leave healthy transactions alone. Broker 1 is the preferred coordinator."""
+"""The rules for transactions after a power loss without durability must leave healthy transactions alone. Broker 1 is the preferred coordinator."""
 from pathlib import Path
 
 from tests.cluster.links import Link
 from tests.cluster.nodes import Broker, Cluster, eventually
 from tests.cluster.routes import TXN, Producer, Routes, await_committed
-from tests.harness.penstock import run
+from tests.harness.penstock import NOT_DURABLE, run
 
 STATE = "__transaction_state"
 PATIENCE_SECONDS = 90
@@ -92,8 +92,8 @@ def the_power_loss_of_all_replicas_aborts_an_open_transaction() -> None:
 
 with Cluster() as cluster:
     to_controller = Link(cluster.ports[0])
-    first = cluster.add(1).start()
-    second = cluster.add(2, ["controller.quorum.bootstrap.servers=127.0.0.1:%d" % to_controller.port]).start()
+    first = cluster.add(1, [NOT_DURABLE]).start()
+    second = cluster.add(2, [NOT_DURABLE, "controller.quorum.bootstrap.servers=127.0.0.1:%d" % to_controller.port]).start()
     usual_settings = second.settings
     routes = Routes(cluster)
     routes.create(STATE, [[1, 2]], {"cleanup.policy": "compact"})

@@ -26,6 +26,7 @@ def only_a_sole_replica_gets_a_gap() -> None:
     checkpoint = Path(first.dir, "replication-offset-checkpoint")
     eventually(lambda: checkpoint.exists() and all("%s 0 5\n" % topic in checkpoint.read_text() for topic in TOPICS))
     first.lose_power()
+    first.lose_journal()
     for topic in "alone", "shared":
         os.truncate(Path(first.dir, topic + "-0", "%020d.log" % 0), 2 * len(RECORD))
     shutil.rmtree(Path(first.dir, "gone-0"))

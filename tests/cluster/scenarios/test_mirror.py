@@ -22,7 +22,7 @@ from tests.cluster.workers import Transactions, Worker, Writer
 from tests.harness import mirroring
 from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import CONTROL, RawBatch, batch, raw_batches
-from tests.harness.penstock import BUILD, TMP, run
+from tests.harness.penstock import BUILD, NOT_DURABLE, TMP, run
 
 SEED = int(os.environ.get("PENSTOCK_SEED", "1"))
 PATIENCE, FAULTS_PER_ROUND, KEYS = 60, 3, 10
@@ -43,7 +43,7 @@ class Side(Testbed):
     def add_brokers(self, settings: Iterable[str] = ()) -> None:
         for node_id in BROKERS:
             self.daemons[node_id] = Daemon(self.cluster, node_id, 1)
-            self.daemons[node_id].settings += [*SETTINGS, *settings]
+            self.daemons[node_id].settings += [*SETTINGS, NOT_DURABLE, *settings]  # a power cut takes records
         self.start(*BROKERS)
 
     def retry(self, action: Callable[[], object], what: str) -> object:

@@ -80,6 +80,7 @@ def jobs_with_the_offsets_of_lost_ones_are_delivered() -> None:
     assert len(member.take()) == 5 and member.ack((0, 2, ACCEPT), (4, 4, ACCEPT)) == 0
     bed.kill(1)
     os.truncate(segment, len(batch([b"kept"] * 2)))
+    bed.node(1).lose_journal(os.path.dirname(os.path.dirname(segment)))
     bed.start(1)
     bed.wait_until_in_sync()
     client = Client(bed.node(1).port, 120)
