@@ -87,12 +87,12 @@ def lose_tails(disks: list[str], zeros: bool) -> None:
                 os.truncate(segment, middle)
 
 
-def lose_unsynced_tail(folder: str, chance: random.Random, synced_topic: str, synced_end: int = 0) -> None:
-    """Truncates the active segment at any byte above the recovery point and `synced_end`.
+def lose_unsynced_tail(folder: str, chance: random.Random, synced_topic: str) -> None:
+    """Truncates the active segment at any byte above the recovery point.
 
     A coordinator has also synced what concerns a synced topic."""
     for segment in segments(folder)[-1:]:
-        batches, synced = list(raw_batches(content(segment))), max(recovery_point(folder), synced_end)
+        batches, synced = list(raw_batches(content(segment))), recovery_point(folder)
         producers = {raw.producer for raw in batches if synced_topic.encode() in raw.data} - {-1}
         synced = max([synced, *(raw.end for raw in batches if synced_topic.encode() in raw.data or raw.producer in producers)])
         safe = sum(len(raw.data) for raw in batches if raw.base < synced)

@@ -91,9 +91,8 @@ class FolderDrive:
     """A folder, and the failing file operations of penstockd-faults. The controller notices none of these faults."""
 
     def __init__(self, daemon: Daemon, synced_topic: str) -> None:
-        """synced_topic: the prefix of the topics that have flush.messages=1."""
+        """synced_topic: the prefix of the topics that sync every record; "" for a durable broker."""
         self.daemon, self.synced_topic, self.is_full = daemon, synced_topic, False
-        self.synced_ends: dict[str, int] = {}  # by TOPIC-N: offsets that are known to be synced, although no checkpoint says so yet
 
     def sync(self) -> None:
         """Only the recovery points count here."""
@@ -104,7 +103,7 @@ class FolderDrive:
     def restore_power(self, chance: random.Random) -> None:
         for folder in disks.partition_folders(self.daemon.disks):
             if not os.path.basename(folder).startswith(self.synced_topic):
-                disks.lose_unsynced_tail(folder, chance, self.synced_topic, self.synced_ends.get(os.path.basename(folder), 0))
+                disks.lose_unsynced_tail(folder, chance, self.synced_topic)
         disks.pretend_reboot(self.daemon.disks)
 
     def fill(self) -> None:

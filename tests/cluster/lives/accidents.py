@@ -8,13 +8,11 @@ import struct
 import time
 
 from tests.cluster import disks
-from tests.cluster.drives import FolderDrive
-from tests.cluster.lives.apps import GROUPS, PARTITIONS, QUEUES, Partition
+from tests.cluster.lives.apps import Partition
 from tests.cluster.lives.history import Remains
 from tests.cluster.lives.operator import LifeOperator
 from tests.cluster.lives.site import Node
-from tests.cluster.survey import CONTROL, OFFSETS, TRANSACTIONAL, group_of, outcomes, read_log, records_of
-from tests.harness import messages
+from tests.cluster.survey import CONTROL, TRANSACTIONAL, outcomes, read_log, records_of
 
 ATTRIBUTES_AT = 21  # in a batch
 OUTAGE_SECONDS = 1
@@ -24,69 +22,24 @@ def folder_of(node: Node, partition: Partition) -> str:
     return os.path.join(node.disks[0], "%s-%d" % partition)
 
 
-def checkpointed(node: Node, partition: Partition) -> int:
-    """Returns the highest offset that a checkpoint has for the partition."""
-    files = [os.path.join(node.disks[0], name + "-offset-checkpoint") for name in ("replication", "recovery-point")]
-    rows = [line.split() for path in filter(os.path.exists, files) for line in disks.content(path).decode(errors="replace").splitlines()]
-    return max((int(row[2]) for row in rows if len(row) == 3 and row[:2] == [partition[0], str(partition[1])]), default=0)
-
-
-def commits_on_disk(node: Node, lost_power: bool) -> dict[Partition, int]:
-    found = {}
-    for folder in disks.partition_folders(node.disks, OFFSETS):
-        commits = dict(record for _, record in records_of(read_log(folder, lost_power)))
-        for partition in PARTITIONS:
-            group = next(name for name, topics in GROUPS.items() if partition[0] in topics)
-            names = b"".join(struct.pack(">h", len(name)) + name.encode() for name in (group, partition[0]))
-            if value := commits.get(struct.pack(">h", 1) + names + struct.pack(">i", partition[1])):
-                found[partition] = struct.unpack_from(">q", value, 2)[0]
-    return found
-
-
-def queue_starts_on_disk(node: Node, lost_power: bool) -> dict[Partition, int]:
-    """Returns the offset below which each queue has stored that all jobs are finished."""
-    found = {}
-    for folder in disks.partition_folders(node.disks, "__share_group_state"):
-        for _, (key, value) in records_of(read_log(folder, lost_power)):
-            start = messages.decode(("ShareSnapshotValue", "ShareUpdateValue")[key[1]], 0, value[2:])["startOffset"] if value else 0
-            if start >= 0:
-                found[group_of((key, value)).decode(), 0] = start
-    return found
-
-
 class Accidents:
     def __init__(self, operator: LifeOperator, chance: random.Random) -> None:
         self.operator, self.site, self.apps, self.history, self.chance = operator, operator.site, operator.apps, operator.history, chance
-        self.former_ends: dict[Partition, int] = {}  # of the logs, just before a power cut
 
-    def note_ends(self, node: Node) -> None:
-        """No application gets to know the offsets of an aborted transaction, but a consumer's position passes them.
-
-        A round of the backup syncs what it uploads, which a drive that only imitates the power cut has to be told."""
-        if isinstance(node.drive, FolderDrive):
-            node.drive.synced_ends = {"%s-%d" % partition: end for partition, end in self.operator.saved_ends().items()}
-        if not self.site.is_combined:
-            self.former_ends = {partition: log[-1].end for partition in PARTITIONS if (log := read_log(folder_of(node, partition)))}
-
-    def survey(self, node: Node, lost_power: bool) -> None:
-        """After a power cut the broker owes what its disk has. After other accidents the operator also has the bucket to repair from."""
+    def survey(self, node: Node) -> None:
+        """The broker owes what its disk has, and the operator also has the bucket to repair from."""
         if self.site.is_combined:
             return
         self.history.listen()
-        saved, commits = self.operator.saved_ends(), commits_on_disk(node, lost_power) | queue_starts_on_disk(node, lost_power)
-        former_ends, self.former_ends = self.former_ends, {}
+        saved = self.operator.saved_ends()
         for partition, one in self.history.items():
             folder = folder_of(node, partition)
-            log = read_log(folder, lost_power)
+            log = read_log(folder)
             is_committed, start = outcomes(log), min(map(disks.base_offset, disks.segments(folder)), default=0)
             values = {record[1].decode() for batch in log for _, record in records_of([batch])
                       if is_committed.get(record, not batch.attributes & TRANSACTIONAL)}
             in_bucket = saved.get(partition, 0) - one.marker_distance if self.site.has_backup else 0
-            one.remains = Remains(values, start if lost_power else max(start, in_bucket))
-            if lost_power:
-                on_record = max(checkpointed(node, partition), saved.get(partition, 0), commits.get(partition, 0))
-                one.note_power_cut(former_ends.get(partition, 0), max(log[-1].end if log else 0, start), on_record)
-                one.allow_going_back(commits.get(partition, 0))
+            one.remains = Remains(values, max(start, in_bucket))
 
     def come_back(self, node: Node, operator: str = "starts") -> None:
         time.sleep(OUTAGE_SECONDS)
@@ -99,13 +52,10 @@ class Accidents:
         self.come_back(self.site.daemons[node])
 
     def power_cut(self, node: int, consumers: str) -> None:
-        """Consumers on the same machine fail too, and are back later than the producers."""
-        self.site.cut_power(self.site.daemons[node], self.chance, lambda: self.note_ends(self.site.daemons[node]))
+        """It excuses nothing. Consumers on the same machine fail too, and are back later than the producers."""
+        self.site.cut_power(self.site.daemons[node], self.chance)
         if consumers == "fail":
             self.apps.stop([app for app in self.apps.services if app.group], signal.SIGKILL)
-        self.survey(self.site.daemons[node], True)
-        for one in self.history.values():
-            one.remains.has_running_consumer = consumers == "survive" and one.topic not in QUEUES
         self.come_back(self.site.daemons[node])
         time.sleep(2 * (consumers == "fail"))
 
@@ -113,7 +63,7 @@ class Accidents:
         machine = self.site.daemons[node]
         (self.site.kill if after == "kill" else self.site.stop)(node)
         shutil.rmtree(folder_of(machine, (topic, 0)), ignore_errors=self.site.is_combined)
-        self.survey(machine, False)
+        self.survey(machine)
         self.history[topic, 0].is_harmed |= not self.site.is_combined
         self.come_back(machine, operator)
 
@@ -128,7 +78,7 @@ class Accidents:
         if batches := [batch for batch in batches if batch[3] == wants_marker] or batches:
             segment, start, end, is_marker = batches[int(place * len(batches))]
             disks.overwrite(segment, end - 2, bytes([contents[segment][end - 2] ^ 1]))
-        self.survey(machine, False)
+        self.survey(machine)
         self.history[topic, 0].is_harmed |= not self.site.is_combined
         if is_marker and not self.site.is_combined:
             self.history[topic, 0].remains.damaged_marker = struct.unpack_from(">q", contents[segment], start)[0]

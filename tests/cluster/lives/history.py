@@ -19,7 +19,7 @@ from tests.histories.checks import ACKNOWLEDGED, NO_OFFSET, Entry, Finding, Sent
 COMPACTED, TRANSACTED = "table", "payments"
 IDEMPOTENT = (TRANSACTED, "invoices")
 RETRY_NS = 75_000_000  # the other producers wait longer than this before they send a record again
-UNTRACED_NS = 20_000_000_000  # four times the default interval between two checkpoints
+RECENT_NS = 20_000_000_000  # four times the default interval between two checkpoints
 
 
 @dataclass
@@ -27,8 +27,6 @@ class Remains:
     """What an accident has left of a partition."""
     values: set[str] = field(default_factory=set)  # intact on the disk, and committed
     saved_below: int = 0  # the bucket has the records below this offset
-    untraced: range = range(0)  # a power cut has taken these offsets, and no file of the broker shows that they were used
-    has_running_consumer: bool = False
     damaged_marker: int = sys.maxsize  # its offset
     time: int = field(default_factory=time.monotonic_ns)
 
@@ -82,16 +80,8 @@ class PartitionHistory:
         return {value for offset, value in self.names.items() if offset < end}
 
     def allow_going_back(self, offset: int) -> None:
-        """The group has lost its commits beyond the offset, in an accident or at the operator's wish."""
+        """The group has lost its commits beyond the offset at the operator's wish."""
         self.finished &= self.values_below(offset)
-
-    def note_power_cut(self, former_end: int, end: int, on_record: int) -> None:
-        """on_record: the highest end that a file of the broker shows. A commit is acknowledged before its marker is written."""
-        lacks_newest = any(self.remains.lacks(line.offset, line.value) for line in self.acknowledged()[-1:])
-        if end < former_end or lacks_newest:
-            self.is_harmed = True
-            if end >= on_record:
-                self.remains.untraced = range(end - self.marker_distance, former_end)
 
     def note_commit(self, offset: int) -> None:
         self.finished |= self.values_below(offset) & self.delivered
@@ -135,10 +125,7 @@ class PartitionHistory:
         return any(offset in loss or offset + self.marker_distance in loss for loss in losses)
 
     def is_recent(self, value: str) -> bool:
-        return value not in self.lines or self.lines[value].time > self.remains.time - UNTRACED_NS
-
-    def is_untraced(self, offset: int, value: str) -> bool:
-        return self.is_recent(value) and (offset in self.remains.untraced or offset == NO_OFFSET and bool(self.remains.untraced))
+        return value not in self.lines or self.lines[value].time > self.remains.time - RECENT_NS
 
     def follows_report(self, offset: int, value: str, losses: list[range]) -> bool:
         return self.is_recent(value) and any(offset == NO_OFFSET or offset >= loss.stop for loss in losses)
@@ -147,9 +134,7 @@ class PartitionHistory:
         """known.ini recognizes its faults by these words. They are added only if they are true of every record of the finding."""
         remains = self.remains
         if finding.check == "repeated":
-            return "; its consumer was beyond the end of the log" if remains.untraced and remains.has_running_consumer else ""
-        if all(self.is_untraced(*entry) for entry in finding.records):
-            return "; no file of the broker had these offsets"
+            return ""
         if all(offset + self.marker_distance >= remains.damaged_marker
                and (self.is_reported(offset, losses) or self.follows_report(offset, value, losses)) for offset, value in finding.records):
             return "; they follow a damaged transaction marker, and were reported"

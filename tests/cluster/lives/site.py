@@ -8,7 +8,6 @@ import signal
 import ssl
 import subprocess
 import time
-from collections.abc import Callable
 from types import SimpleNamespace
 
 from tests.cluster import combined, disks
@@ -39,7 +38,7 @@ class Node(penstock.Broker):
         self.site, self.node_id, self.expected = site, node_id, False
         self.port, self.fixed_http_port = port, http_port
         self.file, self.disks = site.path(name + ".properties"), [os.path.join(self.dir, "data")]
-        self.drive = LoopDrive(self) if site.has_loop_devices else FolderDrive(self, "no synced topic")
+        self.drive = LoopDrive(self) if site.has_loop_devices else FolderDrive(self, "")
         self.environment.update(site.store_variables)
         os.makedirs(self.disks[0])
 
@@ -153,11 +152,9 @@ class Site(Testbed):
             node.process.terminate()
         self.wait(lambda: not any(node.is_alive() for node in self.daemons.values()), "the nodes to stop")
 
-    def cut_power(self, node: Node, chance: random.Random, before: Callable[[], None]) -> None:
-        """Calls `before` when the node has written for the last time."""
+    def cut_power(self, node: Node, chance: random.Random) -> None:
         combined.signal_node(node, signal.SIGSTOP)
         self.wait(lambda: is_suspended(node.process.pid), "the node to be suspended")
-        before()
         disks.write_back_some(node.disks, chance)
         node.drive.cut_power()
         self.kill(node.node_id)

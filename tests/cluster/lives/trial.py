@@ -28,7 +28,7 @@ from tests.histories import known
 from tests.histories.checks import Finding
 
 # Seeds, and how many of their steps CI takes: every step of a single node, a promotion, and short lives for the known findings.
-IN_CI = {2: 10, 43839: 6, 20548: 4, 3750: 3, 10832: 2}
+IN_CI = {2: 10, 43839: 6, 6848: 4, 10832: 2}
 LOOKS_FOR_A_LOSS = 6  # half a second apart, because the status may lag behind
 SECOND_CHANCES = 2  # for a seed that has missed its known fault, because timing can hide one
 KNOWN = known.load("lives")
@@ -42,7 +42,7 @@ class Life:
     def __init__(self, seed: int, patience: float, has_loop_devices: bool, has_seaweedfs: bool) -> None:
         self.seed = seed
         self.site = Site("life%d" % seed, build_commit(PREVIOUS_RELEASE, PROGRAMS), patience, has_loop_devices, has_seaweedfs)
-        if seed % 4 == 0:  # frequent checkpoints understate what a power cut can take without a trace
+        if seed % 4 == 0:  # frequent checkpoints understate what the report of a loss can leave out
             self.site.timers = DEFAULT_CHECKPOINTS
         self.apps = Apps(self.site)
         self.history = History(self.apps.new_lines)

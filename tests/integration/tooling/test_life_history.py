@@ -1,23 +1,17 @@
 """The history of `tests/cluster/run --life` applies every check, and each of its excuses has a bound."""
-import random
-from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
 
-from tests.cluster.drives import FolderDrive
 from tests.cluster.lives import steps, trial
 from tests.cluster.lives.apps import Line
-from tests.cluster.lives.history import RETRY_NS, UNTRACED_NS, PartitionHistory, Remains, verdict
+from tests.cluster.lives.history import RECENT_NS, RETRY_NS, PartitionHistory, Remains, verdict
 from tests.cluster.lives.operator import LifeOperator
 from tests.cluster.lives.readback import Log
-from tests.harness.batches import batch
-from tests.harness.penstock import TMP, run
+from tests.harness.penstock import run
 from tests.histories import known
 from tests.histories.checks import ABORTED, ACKNOWLEDGED
 
 KNOWN = known.load("lives")
-POWER_CUT = "power_cut node=1 (single node)"
-NO_TRACE = "power-cut-leaves-no-trace"
 
 FOUND = "  1  2026-01-01T00:00:00Z"  # in the table of losses, the broker and the time follow the first and the last offset
 
@@ -42,10 +36,6 @@ class Story:
 
     def leave(self, values, time=6, **more):
         self.history.remains, self.history.is_harmed = Remains(set(values), time=time, **more), True
-        return self
-
-    def cut_power(self, on_record=4, **more):
-        self.leave("123", **more).history.note_power_cut(6, 4, on_record)
         return self
 
     def findings(self, served="12345", committed=0, report="", where=""):
@@ -83,13 +73,15 @@ def a_false_alarm_is_a_finding():
         assert len(LifeOperator.check_calm(SimpleNamespace(findings=[line], site=SimpleNamespace(patience=0)))) == count
 
 
-def a_power_cut_excuses_only_the_last_seconds():
-    assert Story().cut_power().write(4, 7).findings("1237", where=POWER_CUT) == [NO_TRACE, NO_TRACE]
-    assert Story().cut_power(on_record=5).findings("123", where=POWER_CUT) == ["unreported", "reused"]
-    assert "unreported" in Story().cut_power(time=2 * UNTRACED_NS).findings("123", where=POWER_CUT)
-    assert "skipped" in Story(delivered="13").cut_power().findings("123", where=POWER_CUT)
-    assert "reused" in Story().cut_power().write(3, 7).findings("127", where=POWER_CUT)
-    assert "unreported" in Story().cut_power(on_record=5).findings("123", report="  5  5" + FOUND, where=POWER_CUT)
+def a_power_cut_excuses_nothing():
+    assert Story().findings("123", where="power_cut node=1 (single node)") == ["missing"]
+    assert Story().findings("123", report="  4  5" + FOUND, where="power_cut node=1 (single node)") == ["missing", "false alarm"]
+
+
+def a_lost_folder_excuses_only_the_last_seconds_after_its_report():
+    where, report = "lost_folder node=1 topic=orders after=kill operator=starts (single node)", "  1  4" + FOUND
+    assert "reported-loss-ends-too-early" in Story().leave("").write(6, 7).findings(".....7", report=report, where=where)
+    assert "unreported" in Story().leave("", time=2 * RECENT_NS).write(6, 7).findings(".....7", report=report, where=where)
 
 
 def a_damaged_marker_excuses_only_the_reported_records_after_it():
@@ -109,17 +101,6 @@ def a_group_goes_back_only_to_its_surviving_commit():
         assert story.findings(committed=4) == []
         story.history.allow_going_back(commit)
         assert story.deliver(value).findings(committed=4) == found
-
-
-def a_plain_folder_keeps_what_the_bucket_has():
-    segment, data = Path(TMP, "orders-0", "%020d.log" % 0), batch([b"saved"])
-    segment.parent.mkdir()
-    segment.write_bytes(data)
-    drive = FolderDrive(SimpleNamespace(disks=[TMP]), "synced")
-    for end in 1, 0:
-        drive.synced_ends["orders-0"] = end
-        drive.restore_power(random.Random(1))
-        assert (segment.read_bytes() == data) == bool(end)
 
 
 def an_entry_that_outlives_its_fault_fails_the_run():
@@ -145,6 +126,7 @@ def the_lives_of_ci_have_every_step_of_a_single_node_and_a_cluster():
 
 
 run(wrong_records_are_findings, only_a_report_of_its_offset_excuses_a_destroyed_record, a_false_alarm_is_a_finding,
-    a_power_cut_excuses_only_the_last_seconds, a_damaged_marker_excuses_only_the_reported_records_after_it, a_group_must_not_skip_a_record,
-    a_group_goes_back_only_to_its_surviving_commit, a_plain_folder_keeps_what_the_bucket_has, an_entry_that_outlives_its_fault_fails_the_run,
+    a_power_cut_excuses_nothing, a_lost_folder_excuses_only_the_last_seconds_after_its_report,
+    a_damaged_marker_excuses_only_the_reported_records_after_it, a_group_must_not_skip_a_record,
+    a_group_goes_back_only_to_its_surviving_commit, an_entry_that_outlives_its_fault_fails_the_run,
     the_lives_of_ci_have_every_step_of_a_single_node_and_a_cluster)
