@@ -1,5 +1,8 @@
 """Reads the disks of the nodes without any code of the broker, to learn which records have survived an accident."""
+import base64
+import collections
 import functools
+import glob
 import os
 import struct
 from collections.abc import Collection, Iterable
@@ -7,10 +10,12 @@ from typing import NamedTuple
 
 from tests.cluster import disks
 from tests.harness.batches import RawBatch, decode_records, is_intact, raw_batches
+from tests.harness.crc import crc32c
 
 TRANSACTIONAL, CONTROL = 0x10, 0x20
 COMMIT_KEY = struct.pack(">hh", 0, 1)
 OFFSETS = "__consumer_offsets"
+JOURNAL_BLOCK, ROUND_HEADER, RANGE_HEADER = 4096, 40, struct.Struct(">16sII")
 Record = tuple[bytes, bytes | None]  # key and value; no two records of a partition are equal
 
 
@@ -32,8 +37,36 @@ def decode(raw: RawBatch) -> Batch | None:
                  tuple((one.offset, (one.key, one.value)) for one in decode_records(raw)))
 
 
+@functools.lru_cache(maxsize=8)
+def ranges_in(journal: bytes) -> dict[str, list[tuple[int, bytes]]]:
+    """Returns the positions and bytes that the intact rounds of a journal file have, by the id of their ticket."""
+    found: dict[str, list[tuple[int, bytes]]] = {}
+    for start in range(0, len(journal) - ROUND_HEADER, JOURNAL_BLOCK):
+        magic, crc, _, length = struct.unpack_from(">4sIII", journal, start)
+        at, end = start + ROUND_HEADER, start + length
+        if magic != b"PSTJ" or crc != crc32c(journal[start + 8:end]):
+            continue
+        while at < end:
+            ticket, position, size = RANGE_HEADER.unpack_from(journal, at)
+            at += RANGE_HEADER.size + size
+            found.setdefault(base64.urlsafe_b64encode(ticket).decode().rstrip("="), []).append((position, journal[at - size:at]))
+    return found
+
+
+def replayed(segment: str) -> bytes:
+    """Returns the segment's bytes together with those that wait for it in the journal."""
+    data, folder = bytearray(disks.content(segment)), os.path.dirname(segment)
+    prefix = "%s/.journal-%020d-" % (folder, disks.base_offset(segment))
+    for ticket in glob.glob(glob.escape(prefix) + "*.deleted"):
+        for journal in glob.glob(os.path.join(glob.escape(os.path.dirname(folder)), ".journal.[01]")):
+            for position, part in ranges_in(disks.content(journal)).get(ticket.removeprefix(prefix).removesuffix(".deleted"), []):
+                data += bytes(max(0, position - len(data)))
+                data[position:position + len(part)] = part
+    return bytes(data)
+
+
 def intact_batches(segment: str) -> list[Batch]:
-    return list(filter(None, map(decode, raw_batches(disks.content(segment)))))
+    return list(filter(None, map(decode, raw_batches(replayed(segment)))))
 
 
 def read_log(folder: str, lost_power: bool = False) -> list[Batch]:
@@ -97,6 +130,10 @@ class Survey:
     def held(self, partition: str, without: int | None = None) -> set[tuple[int, Record]]:
         """Returns the records that any disk holds, with their offsets. partition: TOPIC-N. without: a node whose disk does not count."""
         return {pair for node_id, log in self.logs.get(partition, {}).items() if node_id != without for pair in records_of(log)}
+
+    def copies(self, partition: str) -> collections.Counter[tuple[int, Record]]:
+        """Returns on how many disks each record is."""
+        return collections.Counter(pair for log in self.logs.get(partition, {}).values() for pair in records_of(log))
 
     def held_only_by(self, partition: str, node_ids: Collection[int]) -> set[Batch]:
         logs = self.logs.get(partition, {})

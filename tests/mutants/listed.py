@@ -24,7 +24,7 @@ def run_chaos(tree, chaos, options):
     for name in "build/clients", "build/controller":  # downloads
         if (ROOT / name).exists() and not (tree.folder / name).exists():
             (tree.folder / name).symlink_to(ROOT / name)
-    mode = ["--accidents"] if chaos.is_accident else ["--controllers", "1", "--loads", chaos.loads]
+    mode = ["--accidents", *chaos.options] if chaos.is_accident else ["--controllers", "1", "--loads", chaos.loads]
     outcome = tree.run(["tests/cluster/run", "--build", BUILD, *mode, "--seed", str(options.seed), "--faults", chaos.fault,
                         "--patience", str(options.patience)], {}, SECONDS_MAX)
     violations = "; ".join(re.findall(r"^VIOLATION: (.*)", outcome.output, re.M)) or outcome.output.strip().rpartition("\n")[2]

@@ -10,6 +10,9 @@ WORDS = {"leaves": ("stop", "kill"), "room": ("free", "delete", "late"), "segmen
 
 # The run without --seconds has all of these, and --ci has those of IN_CI.
 NAMED = {
+    "outage": "power=123",
+    "outage_without_a_node": "away=3 leaves=kill power=12",
+    "outage_in_an_election": "leader=2 power=123",
     "stale_replica": "away=3 power=12 order=312",
     "empty_after_outage": "power=123 empty=1 order=123",
     "forced_election": "power=123 late=3 operator=forces",
@@ -23,7 +26,7 @@ NAMED = {
     "stalled_disk": "stall=2",
     "two_disks_lost": "power=123 empty=12",
 }
-IN_CI = ("stale_replica", "empty_after_outage", "forced_stale_replica", "lost_segment", "all_full")
+IN_CI = ("outage_in_an_election", "stale_replica", "empty_after_outage", "forced_stale_replica", "lost_segment", "all_full")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -35,6 +38,7 @@ class Accident:
     full: Nodes = ()
     room: str = "free"  # the operator frees space, or deletes a topic, or frees space only after the nodes have been started again
     stall: Nodes = ()
+    leader: Nodes = ()  # it takes over the busiest topic just before the next two
     power: Nodes = ()  # they lose power at the same moment
     kill: Nodes = ()  # they crash at that moment, and lose nothing
     empty: Nodes = ()  # they get a new disk
@@ -75,9 +79,17 @@ class Accident:
         """The nodes that lose their controller's log."""
         return {*self.empty, *self.old}
 
-    def can_lose_records(self) -> bool:
-        """An acknowledged record is on two nodes."""
-        return len({*self.power, *self.empty, *self.old}) > 1
+    def can_lose_records(self, is_durable: bool) -> bool:
+        """An acknowledged record is on two nodes. A forced election does without the late one."""
+        if not is_durable:
+            return len({*self.power, *self.empty, *self.old}) > 1
+        return len({*self.empty, *self.old, *(self.late if self.operator == "forces" else ())}) > 1
+
+    def spares_disks(self) -> bool:
+        return not (self.empty or self.old or self.spoiled)
+
+    def only_stops_nodes(self) -> bool:
+        return self.spares_disks() and not (self.full or self.stall)
 
     def hits_one_node(self) -> bool:
         return len({*self.down(), *self.full, *self.stall}) == 1
@@ -85,7 +97,7 @@ class Accident:
     def kinds(self) -> list[str]:
         """The parts of the accident without the node ids, for the summary."""
         counted = ["%s*%d" % (name, len(getattr(self, name))) for name in ("full", "power", "kill", "empty", "old") if getattr(self, name)]
-        return counted + [name for name in ("away", "stall", "late") if getattr(self, name)] + [self.segment + "_segment"] * len(self.spoiled)
+        return counted + [name for name in ("away", "stall", "leader", "late") if getattr(self, name)] + [self.segment + "_segment"] * len(self.spoiled)
 
 
 def draw(chance: random.Random) -> Accident:
@@ -109,4 +121,5 @@ def draw(chance: random.Random) -> Accident:
     late = some(5, 5, among=tuple(sorted(accident.down())))
     details = words(*["leaves"] * len(away), *["room"] * bool(accident.full), *["operator"] * len(late),
                     *["segment", "place", "topic"] * len(accident.spoiled))
-    return dataclasses.replace(accident, late=late, **details) if accident.kinds() else draw(chance)
+    leader = some(7, 3, among=without(*away)) if power and not (accident.full or accident.stall) else ()
+    return dataclasses.replace(accident, late=late, leader=leader, **details) if accident.kinds() else draw(chance)

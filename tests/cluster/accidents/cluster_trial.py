@@ -17,7 +17,8 @@ from tests.cluster.accidents import cluster_catalog, excuses, health, readback
 from tests.cluster.accidents.cluster_catalog import Accident
 from tests.cluster.accidents.ledger import LEDGERS, LedgerCheck, Transfers
 from tests.cluster.accidents.single_operator import dismissal
-from tests.cluster.accidents.workers import PARTITIONS, SYNCED, TOPICS, Commits, PipelinedWriter, Record, SlowTransactions, Surveys, TableWriter, abandon
+from tests.cluster.accidents.workers import (PARTITIONS, SYNCED, TOPICS, Commits, PipelinedWriter, Reader, Record, SlowTransactions, Surveys,
+                                             TableWriter, abandon)
 from tests.cluster.drives import FolderDrive, LoopDrive, can_mount, copy_folder
 from tests.cluster.nodes import free_ports
 from tests.cluster.readback import check_transactions
@@ -58,11 +59,12 @@ def schedule(options: argparse.Namespace, catalog: ModuleType) -> Iterator:
 class AccidentBed(Testbed):
     """Combined nodes with one drive each and an HTTP port, which reach each other without proxies."""
 
-    def __init__(self, patience: float, has_loop_devices: bool) -> None:
+    def __init__(self, patience: float, has_loop_devices: bool, is_durable: bool) -> None:
         super().__init__(0, patience)
+        self.synced_prefix = "" if is_durable else SYNCED  # of the topics that sync every record
         self.has_loop_devices, self.http_ports = has_loop_devices, dict(zip(BROKERS, free_ports(len(BROKERS))))
         self.drives: dict[int, LoopDrive | FolderDrive] = {}
-        self.settings += SETTINGS
+        self.settings += SETTINGS if is_durable else [*SETTINGS, penstock.NOT_DURABLE]
         if not has_loop_devices:  # the device goes on writing for others, and a broker then waits much longer before it reports a stall
             self.settings.append("penstock.log.dirs.stall.ms=1500")
 
@@ -71,7 +73,7 @@ class AccidentBed(Testbed):
                 "penstock.http.listener=127.0.0.1:%d" % self.http_ports[daemon.node_id]]
 
     def prepare(self, daemon: Daemon) -> None:
-        self.drives[daemon.node_id] = LoopDrive(daemon) if self.has_loop_devices else FolderDrive(daemon, SYNCED)
+        self.drives[daemon.node_id] = LoopDrive(daemon) if self.has_loop_devices else FolderDrive(daemon, self.synced_prefix)
 
     def running(self) -> list[int]:
         return [node_id for node_id, daemon in self.daemons.items() if daemon.is_alive()]
@@ -108,17 +110,21 @@ class AccidentBed(Testbed):
 
 class AccidentTrial:
     def __init__(self, options: argparse.Namespace) -> None:
-        self.options = options
-        self.bed = AccidentBed(options.patience, not options.plain_folders and can_mount())
+        self.options, self.is_durable = options, not options.not_durable
+        self.bed = AccidentBed(options.patience, not options.plain_folders and can_mount(), self.is_durable)
         self.health = health.HealthWatch(self.bed, self.bed.http_ports)
         self.injected: collections.Counter[str] = collections.Counter()  # accidents, by their combination of kinds
         self.counts: collections.Counter[str] = collections.Counter()
         self.writers: list[PipelinedWriter] = []
+        self.readers: list[Reader] = []  # only while no accident has been able to lose records
         self.commits: list[Commits] = []
         self.transactions: list[SlowTransactions] = []
         self.ledgers: list[Transfers] = []
         self.interrupted: list[SlowTransactions] = []  # by an accident that can lose records
         self.round, self.is_forced = 0, False
+        self.can_lose = False  # this round's accident may take acknowledged records
+        self.is_strict = False  # the nodes are durable, and keep their disks
+        self.log_offsets: dict[int, int] = {}  # of the nodes' logs, when the round began
 
     def run(self) -> list[str]:
         """Returns the violations."""
@@ -156,10 +162,13 @@ class AccidentTrial:
     # ---- the load ----
 
     def clients(self) -> list[Worker]:
-        return [*self.writers, *self.commits, *self.transactions, *self.ledgers]
+        return [*self.writers, *self.readers, *self.commits, *self.transactions, *self.ledgers]
 
     def topics(self) -> set[str]:
         return {worker.topic for worker in self.clients()}
+
+    def busiest_writers(self) -> list[PipelinedWriter]:
+        return [writer for writer in self.writers if writer.topic.startswith("plain")]
 
     def create_topic(self, kind: str) -> str:
         topic = "%s%d" % (kind, self.round)
@@ -181,6 +190,8 @@ class AccidentTrial:
             if isinstance(worker, PipelinedWriter):
                 self.counts["records acknowledged"] += len(worker.acknowledged)
                 self.counts["sequence numbers refused"] += worker.refusals
+            elif isinstance(worker, Reader):
+                self.counts["records consumed"] += len(worker.consumed)
             else:
                 self.counts["offsets committed" if isinstance(worker, Commits) else "transactions ended"] += worker.successes
 
@@ -191,6 +202,7 @@ class AccidentTrial:
             topics = {kind: self.create_topic(kind) for kind in TOPICS if kind != "txn"}
             self.writers = [(TableWriter if kind == "table" else PipelinedWriter)(cluster, topic, partition)
                             for kind, topic in topics.items() for partition in range(PARTITIONS)]
+            self.readers = [Reader(cluster, writer) for writer in self.busiest_writers() if self.is_durable]
             self.commits, self.transactions = [Commits(cluster, topics["plain"])], []
             self.ledgers = [Transfers(cluster, topic, epochs) for topic in map(self.create_topic, LEDGERS) for epochs in (False, True)]
             new += self.clients()
@@ -213,13 +225,23 @@ class AccidentTrial:
         print("%s round %d: %s" % (time.strftime("%H:%M:%S", time.gmtime()), self.round, accident), flush=True)
         self.injected["+".join(accident.kinds())] += 1
         self.chance, self.is_forced = random.Random("%d %s" % (self.options.seed, accident)), False
+        self.can_lose, self.is_strict = accident.can_lose_records(self.is_durable), self.is_durable and accident.spares_disks()
+        self.log_offsets = {node_id: os.path.getsize(daemon.log) for node_id, daemon in self.bed.daemons.items()}
         self.renew_load()
+        if self.can_lose:
+            self.retire(self.readers)
+            self.readers = []
         self.prepare(accident)
         self.take_away(accident)
         self.fill_disks(accident)
         self.stall_disk(accident)
-        self.strike(accident)
+        with self.full_load():
+            self.strike(accident)
+        promised = self.promised_records()
         survey = self.take_survey(accident)
+        for name, records in promised.items():
+            for violation in readback.check_disks(name, records, survey):
+                raise Violation(violation)
         spoiled = self.spoil_segments(accident, survey)
         self.keep_disks()
         self.recover(accident)
@@ -260,7 +282,9 @@ class AccidentTrial:
     def take_away(self, accident: Accident) -> None:
         for node_id in accident.away:
             say("%s node %d" % (accident.leaves, node_id))
-            (self.bed.stop if accident.leaves == "stop" else self.bed.kill)(node_id)
+            with self.full_load():
+                self.bed.wait_for_progress(self.busiest_writers(), "at full load")
+                (self.bed.stop if accident.leaves == "stop" else self.bed.kill)(node_id)
             self.serving("while only node %d is away" % node_id)
             time.sleep(self.chance.uniform(1, 4))  # the others roll and compact segments
 
@@ -317,9 +341,27 @@ class AccidentTrial:
         for node_id in sorted(set(accident.power) - set(accident.stall)):
             disks.write_back_some(self.bed.daemons[node_id].disks, random.Random(self.options.seed + self.round))
 
+    @contextlib.contextmanager
+    def full_load(self) -> Iterator[None]:
+        """Without pauses, the accident finds records at every step between the producer and the disks."""
+        pauses = {writer: writer.pause for writer in self.busiest_writers()}
+        for writer in pauses:
+            writer.pause = 0
+        yield
+        for writer, pause in pauses.items():
+            writer.pause = pause
+
+    def promised_records(self) -> dict[str, list[tuple[int, Record]]]:
+        """Returns what must be on two disks now, by partition."""
+        return {reader.writer.name: reader.consumed + [(entry.offset, entry.record) for entry in reader.writer.acknowledged.copy()]
+                for reader in self.readers if self.is_strict}
+
     def strike(self, accident: Accident) -> None:
         bed = self.bed
         self.write_back(accident)
+        for node_id in accident.leader:
+            say("node %d takes over" % node_id)
+            bed.make_leader(node_id, self.busiest_writers()[0].topic)
         victims = [node_id for node_id in bed.running() if node_id in (*accident.power, *accident.kill)]
         if victims:
             say("nodes %s go down, %s without power" % (victims, list(accident.power) or "none"))
@@ -395,7 +437,7 @@ class AccidentTrial:
         bed = self.bed
         if accident.hits_one_node() and accident.down():
             self.serving("while only node %d is down" % min(accident.down()))
-        if accident.can_lose_records():  # their transactions may be torn
+        if self.can_lose:  # their transactions may be torn
             self.interrupted, self.transactions = self.transactions, []
         if len(accident.new_voters()) > 1:
             self.found_quorum(accident)
@@ -471,24 +513,27 @@ class AccidentTrial:
     def check(self, accident: Accident, survey: Survey) -> list[str]:
         bed, routes = self.bed, self.bed.routes
         bed.wait_until_in_sync()
-        for ledger in self.ledgers if accident.can_lose_records() or self.is_forced else []:
+        may_lose = self.can_lose or self.is_forced and not self.is_durable
+        for ledger in self.ledgers if may_lose else []:
             if not ledger.topic.startswith(SYNCED) or accident.new_voters() or self.is_forced:  # only a coordinator's leader syncs
                 ledger.excuse()
         self.serving("after the accident")
-        if accident.can_lose_records():
+        if self.can_lose:
             self.counts["records on no disk"] += sum(excuses.excuse_records(writer, survey) for writer in self.writers)
             self.counts["offsets on no disk"] += excuses.excuse_commits(self.commits[0], survey)
-        if self.is_forced:
+        if self.is_forced and may_lose:
             self.excuse_set_aside(accident, survey)
         checks = [lambda writer=writer: readback.check_records(routes, writer, survey) for writer in self.writers]
         checks += [lambda: readback.check_commits(routes, self.commits[0]), lambda: readback.check_controllers(bed)]
         checks += [LedgerCheck(routes, ledger) for ledger in self.ledgers]
+        checks += [lambda reader=reader: readback.check_consumed(routes, reader) for reader in self.readers]
+        checks += [lambda: readback.check_silence(bed, self.log_offsets)] if self.is_strict and accident.only_stops_nodes() and not self.is_forced else []
         found = next(filter(None, map(bed.verdict, checks)), []) or self.check_transactions(accident, survey)
         if found:
             return found
-        for folder in self.aside_folders("*", "committed"):  # as the operator does after reading them
+        for folder in [] if self.is_strict and not self.is_forced else self.aside_folders("*", "committed"):  # as the operator does after reading them
             shutil.rmtree(folder)
-        return bed.verdict(lambda: self.check_status(accident))
+        return bed.verdict(self.check_status)
 
     def excuse_set_aside(self, accident: Accident, survey: Survey) -> None:
         for writer in self.writers:
@@ -528,10 +573,10 @@ class AccidentTrial:
         assert not found, "; ".join(found[:5])
         return []
 
-    def check_status(self, accident: Accident) -> list[str]:
+    def check_status(self) -> list[str]:
         """Health that is never well would pass the other checks."""
         done = health.command(self.bed, "cluster", "status")
-        if (words := dismissal(done.stdout)) and (accident.can_lose_records() or self.is_forced):
+        if (words := dismissal(done.stdout)) and (self.can_lose or self.is_forced):
             health.command(self.bed, *words)
         assert done.returncode == 0, "health stays bad: " + done.stdout[-600:]
         return []

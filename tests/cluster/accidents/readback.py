@@ -2,11 +2,12 @@
 
 As in ../readback.py, a function returns violations, and raises AssertionError while it cannot tell yet."""
 import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 
 from tests.cluster.accidents.health import command
-from tests.cluster.accidents.workers import PARTITIONS, Acknowledged, Commits, PipelinedWriter, Record, SlowTransactions, TableWriter
+from tests.cluster.accidents.workers import PARTITIONS, Acknowledged, Commits, PipelinedWriter, Reader, Record, SlowTransactions, TableWriter
 from tests.cluster.readback import read_replica
 from tests.cluster.routes import GROUP, Routes
 from tests.cluster.survey import Batch, Survey, decode, outcomes, records_of
@@ -14,6 +15,9 @@ from tests.cluster.testbed import BROKERS, Testbed
 from tests.harness.batches import raw_batches
 from tests.histories import checks
 from tests.histories.checks import IN_DOUBT, Finding, Sent, check_log
+
+# An election rightly says that it waits for a node that has not started yet, and an absence outlasts the tombstones of the topic "table".
+ALARM = re.compile(r"^\S+ +(?:WARN|ERROR) +((?:log\.|journal\.|partition\.(?!waits |recopy )).*)", re.M)
 
 
 def fetch_log(routes: Routes, node_id: int, topic: str, partition: int) -> list[Batch]:
@@ -45,6 +49,30 @@ def check_records(routes: Routes, writer: PipelinedWriter, survey: Survey) -> li
             assert found[0].records[0][0] < end, texts[0]  # the high watermark may still rise
             return texts
     return []
+
+
+def check_disks(name: str, promised: list[tuple[int, Record]], survey: Survey) -> list[str]:
+    """What a durable cluster has acknowledged or shown to a consumer is on two disks. Later, a retry or a replica could hide that it was not."""
+    copies = survey.copies(name)
+    lacking = [pair for pair in promised if copies[pair] < 2]
+    return ["missing: %s has %d records on under two disks, first %r; %s" % (name, len(lacking), lacking[0], survey.describe(name))] if lacking else []
+
+
+def check_consumed(routes: Routes, reader: Reader) -> list[str]:
+    """Every replica has what the reader got, at the same offsets and without a gap."""
+    name, consumed = reader.writer.name, reader.consumed.copy()
+    for node_id in routes.cluster.brokers:
+        log = records_of(fetch_log(routes, node_id, reader.writer.topic, reader.writer.partition))
+        if gaps := [offset for index, (offset, _) in enumerate(log) if offset != index]:
+            return ["gap: %s on node %d goes on at offset %d" % (name, node_id, gaps[0])]
+        assert log[:len(consumed)] == consumed, "missing: %s on node %d lacks what a consumer has read" % (name, node_id)
+    return []
+
+
+def check_silence(bed: Testbed, log_offsets: dict[int, int]) -> list[str]:
+    """No node has logged a loss, a gap or damage since these positions in its log."""
+    return ["false alarm: node %d has logged: %s" % (node_id, line)
+            for node_id, daemon in bed.daemons.items() for line in ALARM.findall(daemon.text(log_offsets[node_id]))]
 
 
 def checkpointed_ends(disks: list[str]) -> dict[str, int]:

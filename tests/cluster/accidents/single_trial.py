@@ -27,6 +27,7 @@ from tests.harness.processes import is_suspended
 from tests.harness.skips import left_out
 
 LONG_RETENTION = "987654321987"  # the run finds the change in the metadata by this value
+HARMLESS = {"backup", "full", "full_delete", "stall", "kill", "stop"}
 KINDS = {kind: TOPICS[kind] for kind in ("plain", SYNCED, "table")} | LEDGERS | {"small": {"segment.ms": "500", "retention.ms": LONG_RETENTION}}
 
 
@@ -52,8 +53,10 @@ class SingleNode(penstock.Broker):
 class SingleBed(AccidentBed):
     """Has the waits of a cluster's testbed, but needs no Java."""
 
-    def __init__(self, patience: float, has_loop_devices: bool) -> None:
+    def __init__(self, patience: float, has_loop_devices: bool, is_durable: bool) -> None:
         self.cluster = self.daemon = SingleNode()
+        self.daemon.settings += [] if is_durable else [penstock.NOT_DURABLE]
+        self.synced_prefix = "" if is_durable else SYNCED
         self.daemons, self.routes, self.patience, self.has_loop_devices = self.daemon.brokers, Routes(self.daemon), patience, has_loop_devices
         self.workers, self.drives, self.is_combined = [], {}, False
 
@@ -63,7 +66,7 @@ class SingleBed(AccidentBed):
         daemon.disks = [os.path.join(penstock.TMP if self.has_loop_devices else daemon.dir, "drive%d" % number, "data") for number in (1, 2)]
         daemon.settings.append("log.dirs=" + ",".join(daemon.disks))
         if not self.has_loop_devices:
-            self.drives[0] = FolderDrive(daemon, SYNCED)
+            self.drives[0] = FolderDrive(daemon, self.synced_prefix)
             return
         for index, disk in enumerate(daemon.disks):
             place = SimpleNamespace(dir=os.path.dirname(disk), disks=[disk])
@@ -91,8 +94,8 @@ class SingleBed(AccidentBed):
 
 class SingleTrial:
     def __init__(self, options: argparse.Namespace) -> None:
-        self.options, self.round = options, 0
-        self.bed = SingleBed(options.patience, not options.plain_folders and can_mount())
+        self.options, self.round, self.is_durable = options, 0, not options.not_durable
+        self.bed = SingleBed(options.patience, not options.plain_folders and can_mount(), self.is_durable)
         self.daemon = self.bed.daemon
         self.injected: collections.Counter[str] = collections.Counter()  # by part
         self.counts: collections.Counter[str] = collections.Counter()
@@ -306,13 +309,15 @@ class SingleTrial:
         self.counts["commands of the operator"] += len(operator.commands)
         if operator.commands and not accident.may_need_operator():
             raise Violation("the node needed its operator: penstock " + " ".join(operator.commands[0]))
-        if operator.has_dismissed_loss and accident <= {"backup", "full", "full_delete", "stall", "kill", "stop"}:
+        if operator.has_dismissed_loss and accident <= HARMLESS | ({"power", "power_twice"} if self.is_durable else set()):
             raise Violation("health has reported a loss, although the accident has destroyed nothing")
         if "folder_lost" in accident and not operator.commands and not operator.has_dismissed_loss:
             raise Violation("health has not reported the lost folder")
         return operator
 
     def excuse_unsynced(self, survey: Survey) -> None:
+        if self.is_durable:
+            return
         self.counts["unsynced records lost"] += sum(excuses.excuse_records(writer, survey) for writer in self.writers
                                                     if not writer.topic.startswith(SYNCED))
         excuses.excuse_commits(self.commits, survey)
@@ -326,7 +331,7 @@ class SingleTrial:
         if "disk_replaced" in accident:
             excuses.excuse_commits(self.commits, after)
         for ledger in self.ledgers:
-            if "disk_replaced" in accident or accident.loses_power() and not ledger.topic.startswith(SYNCED):
+            if "disk_replaced" in accident or accident.loses_power() and not ledger.topic.startswith(self.bed.synced_prefix):
                 ledger.excuse()
         is_by_hand = accident & {"oldest_removed", "active_emptied", "folder_lost"}
         for writer in self.writers:

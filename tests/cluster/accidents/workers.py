@@ -4,10 +4,11 @@ import time
 
 from tests.cluster.nodes import Cluster
 from tests.cluster.routes import GROUP, RETRIABLE, RoamingRoutes
-from tests.cluster.survey import Record
+from tests.cluster.survey import Record, decode, records_of
 from tests.cluster.workers import TRANSIENT, Fault, Transactions, Worker
-from tests.harness.batches import batch
+from tests.harness.batches import batch, raw_batches
 from tests.harness.client import Client, Closed, produce_request
+from tests.harness.transactions import fetch
 
 PARTITIONS = 3
 IN_FLIGHT = 5
@@ -131,6 +132,35 @@ class PipelinedWriter(Worker):
         while self.pending:
             self.persist(self.send_pending)
         self.successes += 1
+
+
+class Reader(Worker):
+    """Follows the end of a writer's partition, and notes each record as soon as its leader shows it."""
+
+    def __init__(self, cluster: Cluster, writer: PipelinedWriter) -> None:
+        super().__init__(cluster, "reader-" + writer.name, 0)
+        self.routes, self.writer, self.topic = AbandonableRoutes(cluster), writer, writer.topic
+        self.consumed: list[tuple[int, Record]] = []
+        self.leader: int | None = None
+        self.offset = 0
+
+    def read(self) -> None:
+        topic, partition = self.writer.topic, self.writer.partition
+        leader, self.leader = self.leader or self.routes.leader(topic, partition), None
+        try:
+            part = fetch(self.routes.to(leader), topic, self.offset, partition, committed=False, max_wait=500)
+        except TRANSIENT:
+            self.routes.forget()
+            raise
+        assert part["errorCode"] == 0, "error %d from broker %d" % (part["errorCode"], leader)
+        for one in map(decode, raw_batches(part["records"] or b"")):
+            self.consumed += records_of([one])
+            self.offset = one.end
+            self.successes += 1
+        self.leader = leader
+
+    def turn(self) -> None:
+        self.persist(self.read)
 
 
 class TableWriter(PipelinedWriter):
