@@ -17,6 +17,7 @@
 #include "broker/core/sasl/logins.h"
 #include "broker/core/server/startup/leader_epochs.h"
 #include "broker/core/server/startup/log_ends.h"
+#include "broker/core/server/startup/pending_deletion.h"
 #include "broker/core/service/missing_services.h"
 #include "broker/core/share/shares.h"
 #include "broker/core/txn/add_partitions.h"
@@ -47,6 +48,21 @@ static void prepare_logs_for_topic(void *arg, struct str name)
     log_manager_prepare_topic(broker->api.logs, name);
 }
 
+static void begin_topic_deletion(void *arg, const struct metadata_deleted_topic *topics, unsigned count)
+{
+    const struct broker *broker = arg;
+
+    pending_deletion_begin(&broker->api, broker->log_env.files, log_dir_path(broker->metadata_home.dir),
+                           topics, count);
+}
+
+static void end_topic_deletion(void *arg)
+{
+    const struct broker *broker = arg;
+
+    pending_deletion_end(broker->log_env.files, log_dir_path(broker->metadata_home.dir));
+}
+
 /* Earlier releases ran standalone whatever the options said. A directory that they wrote stays standalone,
  * so that it keeps its topics and records. */
 static void stay_standalone(struct broker *broker, const char *dir)
@@ -75,6 +91,8 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
         .snapshot_bytes = broker->options->metadata_log_max_record_bytes_between_snapshots,
         .has_room = logs_have_room,
         .prepare_topic = prepare_logs_for_topic,
+        .begin_deletion = begin_topic_deletion,
+        .end_deletion = end_topic_deletion,
         .logs_arg = broker,
         .control = broker->api.control,
         .options = broker->options,
@@ -396,6 +414,7 @@ static enum pst_status load_logs(struct broker *broker)
         return status;
     log_manager_set_last_run(broker->api.logs, loss->is_same_boot, loss->is_copy,
                              log_ends_begin_start(&broker->api, broker->log_env.files, home));
+    pending_deletion_resume(&broker->api, broker->log_env.files, home);
     status = replica_manager_load(&broker->replicas);
     broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
     if (status == PST_OK)

@@ -552,7 +552,11 @@ void metadata_delete_topics(struct metadata *md, struct metadata_deleted_topic *
         record.topic_id = topic->id;
         local_write_add(&write, RECORD_REMOVE_TOPIC, 0, &remove_topic_record_schema, &record);
     }
+    if (md->settings.begin_deletion != NULL)
+        md->settings.begin_deletion(md->settings.logs_arg, topics, count);
     local_write_end(&write, false, op);
+    if (md->settings.end_deletion != NULL)
+        md->settings.end_deletion(md->settings.logs_arg);
     for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (topics[i].error == KAFKA_NONE)
             refuse_topic(&topics[i].error, &topics[i].error_text, op->error, op->error_text);

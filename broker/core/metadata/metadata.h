@@ -53,6 +53,8 @@ struct metadata_config_rules {
 
 #define METADATA_SNAPSHOT_BYTES (20u << 20) /* Kafka's metadata.log.max.record.bytes.between.snapshots */
 
+struct metadata_deleted_topic;
+
 struct metadata_settings {
     const struct clock *clock;
     const struct file_ops *files;
@@ -69,7 +71,11 @@ struct metadata_settings {
     bool (*has_room)(void *arg, unsigned partition_count);
     /* A standalone broker calls this before it records a new topic. May be NULL. Thread: control. */
     void (*prepare_topic)(void *arg, struct str name);
-    void *logs_arg;         /* for these two */
+    /* It calls these before it records a deletion of topics, and after the listeners have seen that. Both or
+     * neither may be NULL. Thread: control. */
+    void (*begin_deletion)(void *arg, const struct metadata_deleted_topic *topics, unsigned count);
+    void (*end_deletion)(void *arg);
+    void *logs_arg;         /* for these four */
     int64_t snapshot_bytes; /* log bytes between snapshots; 0: METADATA_SNAPSHOT_BYTES */
     /* Selects the quorum provider. If NULL, the broker is standalone and the remaining fields are ignored. */
     struct peers *peers;

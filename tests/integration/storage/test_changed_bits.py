@@ -118,6 +118,7 @@ LEFT_OUT = {
     ".lock": "is empty",
     ".journal.*": "its rounds depend on timing; test_journal_crashes.py changes each field",
     "TOPIC-N/.journal-*.deleted": "counts by its name, which test_journal_crashes.py changes",
+    ".deleting": "exists only during a deletion; test_interrupted_changes.py changes it",
     ".log-dirs": "needs two directories, and has a test below",
     ".reserve*": "only takes space",
     "needs-authorizer": "counts by its name",

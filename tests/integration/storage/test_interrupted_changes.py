@@ -1,9 +1,11 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """A power cut during a topic's deletion or creation loses no record, and leaves nothing for the operator to do."""
+import contextlib
 from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
+from tests.harness.client import Closed
 from tests.harness.penstock import Broker, run, wait_for
 
 QUICK = ["replica.high.watermark.checkpoint.interval.ms=50", "log.flush.start.offset.checkpoint.interval.ms=50"]
@@ -34,4 +36,42 @@ def a_new_topic_does_not_inherit_offsets_from_checkpoints_that_cannot_be_written
         broker.stop()
 
 
-run(a_new_topic_does_not_inherit_offsets_from_checkpoints_that_cannot_be_written)
+def crash_in_deletion(name, operation, path, after=0):
+    broker = Broker(name, faults=True).start()
+    client = broker.client()
+    create(client, "t", partitions=3)
+    append(client, 2)
+    broker.fail(operation, path, "KILL", after)
+    with contextlib.suppress(Closed, ConnectionError):
+        raise AssertionError("the broker has answered with %d" % client.delete_topic("t"))
+    broker.lose_power()
+    broker.work()
+    return broker
+
+
+def the_start_finishes_a_deletion_that_the_metadata_has():
+    for renamed in 0, 2:
+        broker = crash_in_deletion("finished%d" % renamed, "rename", "/t-[0-2]", renamed)
+        assert "all is well: 0 topics" in broker.start().cli("status")
+        wait_for(lambda path=Path(broker.dir): not list(path.glob("t-*")), "the removal of the folders")
+        assert not Path(broker.dir, ".deleting").exists()
+        broker.stop()
+
+
+def the_topic_stays_if_the_metadata_has_kept_it():
+    broker = crash_in_deletion("kept", "pwritev", "__cluster_metadata-0/*.log")
+    assert Path(broker.dir, ".deleting").exists()
+    assert broker.start().client().read_all("t") == [b"v"] * 2 and not Path(broker.dir, ".deleting").exists()
+    broker.stop()
+
+
+def a_note_with_another_id_deletes_nothing():
+    broker = crash_in_deletion("other", "rename", "/t-[0-2]")
+    note = Path(broker.dir, ".deleting")
+    note.write_text("B" * 21 + "A 3 t\n")
+    broker.start().stop()
+    assert list(Path(broker.dir).glob("t-0.*-stray"))
+
+
+run(the_start_finishes_a_deletion_that_the_metadata_has, the_topic_stays_if_the_metadata_has_kept_it, a_note_with_another_id_deletes_nothing,
+    a_new_topic_does_not_inherit_offsets_from_checkpoints_that_cannot_be_written)
