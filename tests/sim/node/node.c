@@ -141,8 +141,10 @@ void node_pass_ms(int64_t ms)
 {
     int64_t end_us = node.disk.clock.now_us + ms * 1000;
 
-    for (node_settle(); node.disk.clock.now_us < end_us; node_settle())
+    for (node_settle(); node.disk.clock.now_us < end_us; node_settle()) {
         node.disk.clock.now_us = min_i64(end_us, min_i64(lockstep_next_us(), network_next_us()));
+        node_repeat_syncs();
+    }
 }
 
 int64_t node_wall_ms(void)

@@ -72,7 +72,9 @@ void node_assign(const char *topic, int32_t index, const char *replicas, const c
 void node_set_topic(const char *topic, const char *name, const char *value);
 void node_set_group(const char *group, const char *name, const char *value);
 void node_set_default(const char *name, const char *value); /* for all brokers; node.options stays as it is */
-void node_set_broker(int32_t id, bool is_fenced);           /* brokers 1 to 4 begin unfenced */
+/* Sets penstock.log.durable=false, also for the topics that exist. */
+void node_turn_durability_off(void);
+void node_set_broker(int32_t id, bool is_fenced); /* brokers 1 to 4 begin unfenced */
 void node_set_feature(const char *name, int16_t level);
 /* Adds the ACL with this id, or removes it if `acl` is NULL. */
 void node_set_acl(uint8_t id, const struct acl *acl);
@@ -93,5 +95,7 @@ void node_replicate(const char *topic, int32_t index, int32_t follower);
 
 void node_metadata_open(void);
 void node_metadata_close(void);
+/* A sync that has lacked memory leaves records hidden. Ticks those logs, as the log manager would. */
+void node_repeat_syncs(void);
 
 #endif

@@ -175,6 +175,22 @@ static void publish_node_change(enum pst_status status)
     announce_node_change();
 }
 
+void node_turn_durability_off(void)
+{
+    node.options.log_durable = false;
+    publish_node_change(PST_OK);
+}
+
+void node_repeat_syncs(void)
+{
+    for (unsigned i = 0; i < cluster.replica_count; i++) {
+        struct log *log = partition_log(cluster.replicas[i]);
+
+        if (log != NULL && log_offsets(log).readable_end < log_offsets(log).end)
+            log_tick(log);
+    }
+}
+
 void node_metadata_open(void)
 {
     cluster = (struct metadata){.image = image_new()};

@@ -227,6 +227,8 @@ void node_damage(const char *topic, int32_t index, int64_t offset)
 
 void node_delete_records(const char *topic, int32_t index, int64_t start_offset)
 {
+    if (node.options.log_durable) /* only a record that can be read can be deleted */
+        assert_int_equal(partition_flush(node_partition(topic, index)), PST_OK);
     assert_int_equal(partition_raise_start(node_partition(topic, index), start_offset, &start_offset),
                      PST_OK);
     node_settle();

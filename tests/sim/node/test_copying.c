@@ -330,6 +330,7 @@ static void slow_compression_is_left_to_another_thread(void **state)
                  {"zstd", "4", "a", true},         {"lz4", "1", "a*1100000", true}};
 
     (void)state;
+    node_turn_durability_off(); /* the held workers would hold the syncs too */
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         node_delete_records("d", 0, -1);
         node_set_topic("d", "compression.type", cases[i].codec);
@@ -394,6 +395,7 @@ static void a_source_that_is_created_again_is_copied_from_its_start(void **state
 static void links_take_turns_by_the_time_that_they_have_used(void **state)
 {
     (void)state;
+    node_turn_durability_off(); /* the loop below runs no syncs */
     node_add_topic("other", "1 1 1 1");
     node_add_topic("e", "1");
     node_set_topic("e", "penstock.copy.of", "other");
@@ -418,7 +420,8 @@ static void copy_through_the_packer(void)
     node_pass_ms(500);
     node_set_topic("d", "compression.lz4.level", "4");
     node_set_topic("d", "compression.type", "lz4");
-    node_produce("s", 2, "b");
+    node_append("s", 2, records_at(0, -1, "b"));
+    assert_int_equal(partition_flush(node_partition("s", 2)), PST_OK);
     node_pass_ms(500);
     assert_log("d", 0, "a|b");
 }

@@ -183,6 +183,7 @@ static void both_logs_are_synced_before_a_note(void **state)
     struct position_note note;
 
     (void)state;
+    node_turn_durability_off();
     lead_source("1");
     node_set_topic("d", "penstock.copy.filter", "tag:1");
     link_topics();
@@ -211,6 +212,7 @@ static void no_note_is_written_if_either_log_cannot_be_synced(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         tear_down(state);
         set_up(state);
+        node_turn_durability_off();
         lead_source("1");
         node_set_topic("d", "penstock.copy.filter", "tag:1");
         link_topics();
@@ -227,6 +229,7 @@ static void no_note_is_written_if_either_log_cannot_be_synced(void **state)
 static void no_note_is_written_if_the_copies_of_a_remote_source_cannot_be_synced(void **state)
 {
     (void)state;
+    node_turn_durability_off();
     lead_source("2");
     node_set_topic("d", "penstock.copy.filter", "tag:1");
     link_topics();

@@ -204,8 +204,9 @@ static void only_acks_all_waits_for_the_followers_and_so_does_its_retry(void **s
 {
     (void)state;
     send_produce(0, "a");
+    assert_actions("loop, no response");
     send_produce(1, "b");
-    assert_actions("no response, offset 1");
+    assert_actions("loop, offset 1");
     assert_int_equal(burst.pauses, 2);
     send_produce(-1, "producer=1 c");
     node_pass_ms(99);
@@ -326,7 +327,7 @@ static void a_response_names_each_partition_with_its_own_error(void **state)
     request->topic_data->partition_data[1].index = 7;
     request->topic_data->topic_id = node_topic_id("t");
     end_burst_with(call);
-    assert_actions("name leaders, offset 0, UNKNOWN_TOPIC_OR_PARTITION");
+    assert_actions("loop, name leaders, offset 0, UNKNOWN_TOPIC_OR_PARTITION");
     topic = ((struct produce *)call->state)->response.responses;
     assert_true(topic->partition_responses[1].index == 7 &&
                 topic->partition_responses[1].current_leader.leader_id == -1);
@@ -340,7 +341,7 @@ static void a_response_names_each_partition_with_its_own_error(void **state)
     call = new_produce(1, "b");
     call->client_id = STR_LITERAL("__admin_client");
     end_burst_with(call);
-    assert_actions("name leaders, INVALID_TOPIC_EXCEPTION, offset 1");
+    assert_actions("name leaders, INVALID_TOPIC_EXCEPTION, loop, offset 1");
 }
 
 static void the_records_are_checked_after_the_topic_and_before_the_leader(void **state)
@@ -385,12 +386,12 @@ static void only_a_batch_with_a_key_needs_the_quota_for_keys(void **state)
 
     (void)state;
     send_produce(1, batches);
-    assert_actions("name leaders, THROTTLING_QUOTA_EXCEEDED, offset 0");
+    assert_actions("loop, name leaders, THROTTLING_QUOTA_EXCEEDED, offset 0");
     send_produce(2, batches);
     assert_actions("name leaders, INVALID_REQUIRED_ACKS, INVALID_REQUIRED_ACKS");
     burst.may_send_key = true;
     send_produce(1, batches);
-    assert_actions("offset 1, offset 2");
+    assert_actions("loop, offset 1, offset 2");
 }
 
 static void a_disk_that_is_behind_slows_the_connection_down(void **state)
@@ -400,7 +401,7 @@ static void a_disk_that_is_behind_slows_the_connection_down(void **state)
     (void)state;
     disk_backlog_add(log_dir_backlog(node.dir), backlog_bytes);
     send_produce(1, "a | b");
-    assert_actions("offset 0, offset 1");
+    assert_actions("loop, offset 0, offset 1");
     assert_true(burst.pause_us > 0);
     assert_int_equal(burst.pause_us, 2 * log_dir_pause_us(node.dir, DISK_PRODUCER, 69));
     disk_backlog_add(log_dir_backlog(node.dir), -backlog_bytes);
@@ -478,6 +479,7 @@ static void a_negative_timeout_ends_the_wait_at_once(void **state)
     ((struct produce_request *)(uintptr_t)call->request)->timeout_ms =
         (int32_t)(-node.disk.clock.now_us / 1000);
     end_burst_with(call);
+    node_settle(); /* the wait for the followers begins after the sync */
     partition_tick(node_partition("t", 0));
     assert_actions("loop, name leaders, REQUEST_TIMED_OUT");
 }

@@ -242,6 +242,7 @@ static void the_only_replica_confirms_no_state_whose_sync_has_failed(void **stat
 static void a_topic_without_syncs_needs_none_after_a_load(void **state)
 {
     (void)state;
+    node_turn_durability_off();
     start_coordinator(false);
     assert_int_equal(submit(txn_init_producer)->error, KAFKA_NONE);
     failing.pwritev_errno = ENOSPC;

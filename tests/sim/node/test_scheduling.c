@@ -92,6 +92,7 @@ static void a_due_record_waits_until_earlier_cancellations_are_read(void **state
     for (int i = 0; i < 4; i++)
         node_append("w", 0, records_at(0, -1, "x*400000" IN_MS(9000)));
     node_append("w", 0, records_at(0, -1, CANCEL(0)));
+    assert_int_equal(partition_flush(node_partition("w", 0)), PST_OK);
     manual_clock_advance_ms(&node.disk.clock, 100);
     node_settle();
     assert_log("t", 0, "kept");
@@ -475,7 +476,8 @@ static void a_partition_that_is_not_ready_gets_its_task_soon(void **state)
 
 static void deliver_around_an_election(void)
 {
-    node_produce("w", 0, "a k=b c" IN_MS(1500) " d" IN_MS(1500) " " CANCEL(3));
+    node_append("w", 0, records_at(0, -1, "a k=b c" IN_MS(1500) " d" IN_MS(1500) " " CANCEL(3)));
+    assert_int_equal(partition_flush(node_partition("w", 0)), PST_OK);
     node_pass_ms(500);
     lead_again("1");
     node_pass_ms(1500);

@@ -239,13 +239,23 @@ static void write_with_a_fault(void)
     faults_suspend(true);
     written = batches_from(0);
     assert_true(text_starts_with(whole, written));
-    assert_int_equal(error == KAFKA_NONE, strcmp(whole, written) == 0);
+    if (error == KAFKA_NONE || !node.options.log_durable) /* otherwise a sync may have failed */
+        assert_int_equal(error == KAFKA_NONE, strcmp(whole, written) == 0);
     assert_int_equal(submit("")->error, error == KAFKA_NONE ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE);
+}
+
+static void write_unsynced_with_a_fault(void)
+{
+    node_turn_durability_off();
+    write_with_a_fault();
 }
 
 static void no_batch_follows_one_that_has_failed(void **state)
 {
     (void)state;
+    faults_sweep(ENOMEM, write_unsynced_with_a_fault, set_up, tear_down);
+    tear_down(NULL);
+    set_up(NULL);
     faults_sweep(ENOMEM, write_with_a_fault, set_up, tear_down);
     for (int64_t end = 1; end < 700; end += 40) {
         failing.disk_end = end;
@@ -405,6 +415,7 @@ static void a_response_waits_for_the_sync_that_its_request_wants(void **state)
     static const char *const requests[] = {"sync", "put sync", "synced_marker"};
 
     (void)state;
+    node_turn_durability_off();
     for (int i = 0; i < 3; i++) {
         const struct client *client, *reader;
 

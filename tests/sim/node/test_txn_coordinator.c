@@ -315,12 +315,12 @@ static void some_errors_settle_a_marker_and_a_fenced_coordinator_gives_up(void *
 
         add("t", 2);
         end(true, 4);
-        respond(2, errors[i]);
         end_offset = node_offsets(TXN_TOPIC, 1).end;
+        respond(2, errors[i]);
         node_pass_ms(10 * RETRY_MS);
         assert_string_equal(state_of("a"), i < 3 ? "CompleteCommit" : "PrepareCommit");
         assert_int_equal(network_pending(), 0);
-        assert_int_equal(node_offsets(TXN_TOPIC, 1).end, end_offset);
+        assert_int_equal(node_offsets(TXN_TOPIC, 1).end, end_offset + (i < 3)); /* the completion */
     }
 }
 
@@ -490,7 +490,8 @@ static enum kafka_error commit_and_wait(void)
     const struct txn_call *call = end(true, 4);
 
     node_pass_ms(500);
-    return call->error;
+    /* An earlier attempt whose sync has failed may have stored the decision. */
+    return call->error == KAFKA_CONCURRENT_TRANSACTIONS ? KAFKA_NONE : call->error;
 }
 
 static void commit_in_two_partitions(void)
