@@ -108,6 +108,13 @@ static int posix_write_back(const char *path, off_t offset, off_t length)
     return result;
 }
 
+static int posix_set_direct(int fd, bool is_direct)
+{
+    int flags = fcntl(fd, F_GETFL);
+
+    return flags < 0 ? -1 : fcntl(fd, F_SETFL, is_direct ? flags | O_DIRECT : flags & ~O_DIRECT);
+}
+
 const struct file_ops posix_files = {
     .open = posix_open,
     .close = close,
@@ -126,6 +133,7 @@ const struct file_ops posix_files = {
     .populate = posix_populate,
     .sync_range = posix_sync_range,
     .write_back = posix_write_back,
+    .set_direct = posix_set_direct,
 };
 
 enum pst_status file_write_parts(const struct file_ops *files, int fd, struct iovec *parts, int count,

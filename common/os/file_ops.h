@@ -35,6 +35,8 @@ struct file_ops {
     /* Writes a range to the disk and waits, which is not durable either. It opens the file anew, so that the
      * next sync of every other descriptor still reports an error of these writes. May be NULL. */
     int (*write_back)(const char *path, off_t offset, off_t length);
+    /* Sets or clears O_DIRECT, which makes no write durable. May be NULL. */
+    int (*set_direct)(int fd, bool is_direct);
 };
 
 extern const struct file_ops posix_files;

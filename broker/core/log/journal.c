@@ -66,7 +66,6 @@ enum pst_status journal_open(struct log_dir *dir, const struct log_env *env, syn
         list_init(&journal->users[i]);
         journal->files[i].fd = -1;
     }
-    buf_init(&journal->round, (size_t)min_i64(JOURNAL_ROUND_BYTES_MAX, file_bytes - JOURNAL_BLOCK_BYTES));
     log_dir_set_journal(dir, journal);
     return PST_OK;
 }
@@ -97,7 +96,7 @@ void journal_close(struct log_dir *dir)
     ASSERT(journal->writer_state == WRITER_IDLE && journal->old_state != OLD_FILE_SYNCING);
     for (unsigned i = 0; i < JOURNAL_FILE_COUNT; i++)
         journal_file_close(&journal->files[i], dir);
-    buf_free(&journal->round);
+    free(journal->round);
     pthread_cond_destroy(&journal->gathered);
     pthread_mutex_destroy(&journal->lock);
     free(journal);

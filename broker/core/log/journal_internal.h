@@ -7,7 +7,6 @@
 
 #include "broker/core/log/journal.h"
 #include "broker/core/log/sizing/round_pace.h"
-#include "common/buf.h"
 
 #include <pthread.h>
 
@@ -51,7 +50,8 @@ struct journal {
     uint64_t next_number;
     uint64_t oldest;
     uint64_t first_current; /* the number of the current file's first round */
-    struct buf round;       /* the header and the ranges; empty until there is a range */
+    uint8_t *round;         /* aligned to a block, with room for the largest; NULL until there is a range */
+    size_t ranges_bytes;    /* in `round`, after its header */
 
     /* These belong to the checkpoint. */
     sync_all_fn *sync_all; /* NULL: there is none, or it has failed */

@@ -14,6 +14,9 @@
 #include "common/os/mail_batch.h"
 #include "common/os/monotonic_cond.h"
 
+#include <stdalign.h>
+#include <stdlib.h>
+
 /* Writing more than this twice costs more than a sync of the log's own. A mapped log has the higher bound,
  * because its sync also writes the zeros of its window, and write-protects the pages. */
 #define WRITTEN_RANGE_BYTES_MAX (INT64_C(100) << 10)
@@ -138,7 +141,7 @@ static enum old_file_state old_file_state(struct journal *journal)
 /* Writes an empty round if a checkpoint has ended, and no round has recorded that yet. */
 static void record_checkpoint(struct journal *journal)
 {
-    uint8_t block[JOURNAL_BLOCK_BYTES];
+    alignas(JOURNAL_BLOCK_BYTES) uint8_t block[JOURNAL_BLOCK_BYTES];
 
     if (old_file_state(journal) == OLD_FILE_SYNCED && !log_dir_is_offline(journal->dir))
         append_round(journal, block, 0);
@@ -163,7 +166,8 @@ static void erase_journal_files(struct journal *journal)
     for (unsigned i = 0; i < JOURNAL_FILE_COUNT; i++)
         is_erased &= journal_succeeds(journal, "truncating",
                                       journal_file_erase_stale(&journal->files[i], journal->dir));
-    buf_reset_to(&journal->round, 0);
+    free(journal->round);
+    journal->round = NULL;
     pthread_mutex_lock(&journal->lock);
     journal->due_us = is_erased ? 0 : journal_now_us(journal) + TURN_US;
     pthread_mutex_unlock(&journal->lock);
@@ -187,16 +191,20 @@ static void do_due_work(struct journal *journal)
 static bool copy_range(struct journal *journal, const struct segment *segment, const struct uuid *ticket,
                        int64_t position, size_t size_bytes)
 {
-    struct buf *round = &journal->round;
-    size_t used_bytes = max_size(round->length, JOURNAL_HEADER_BYTES);
-    size_t length = used_bytes + JOURNAL_RANGE_BYTES + size_bytes;
-    size_t padded_bytes = journal_round_bytes(length - JOURNAL_HEADER_BYTES);
+    size_t room_bytes =
+        (size_t)min_i64(JOURNAL_ROUND_BYTES_MAX, journal->file_bytes_max - JOURNAL_BLOCK_BYTES);
+    size_t ranges_bytes = journal->ranges_bytes + JOURNAL_RANGE_BYTES + size_bytes;
+    uint8_t *range;
 
-    if (padded_bytes > round->length_max || buf_reserve(round, padded_bytes - round->length) == NULL ||
-        file_read_exactly(segment->fd, round->at + length - size_bytes, size_bytes, position) != PST_OK)
+    if (journal->round == NULL)
+        journal->round = aligned_alloc(JOURNAL_BLOCK_BYTES, room_bytes);
+    if (journal->round == NULL || journal_round_bytes(ranges_bytes) > room_bytes)
         return false;
-    journal_range_put(round->at + used_bytes, ticket, position, size_bytes);
-    round->length = length;
+    range = journal->round + JOURNAL_HEADER_BYTES + journal->ranges_bytes;
+    if (file_read_exactly(segment->fd, range + JOURNAL_RANGE_BYTES, size_bytes, position) != PST_OK)
+        return false;
+    journal_range_put(range, ticket, position, size_bytes);
+    journal->ranges_bytes = ranges_bytes;
     return true;
 }
 
@@ -252,15 +260,14 @@ static void note_journal_users(struct journal *journal, struct list *logs)
 /* Returns whether the logs are durable up to their points. */
 static bool write_round(struct journal *journal, struct list *logs)
 {
-    size_t ranges_bytes;
+    size_t ranges_bytes = journal->ranges_bytes;
 
-    if (journal->round.length == 0)
+    if (ranges_bytes == 0)
         return true;
-    ranges_bytes = journal->round.length - JOURNAL_HEADER_BYTES;
     if (log_dir_is_offline(journal->dir) || !make_journal_room(journal, journal_round_bytes(ranges_bytes)))
         return false;
     note_journal_users(journal, logs);
-    return append_round(journal, journal->round.at, ranges_bytes);
+    return append_round(journal, journal->round, ranges_bytes);
 }
 
 static void refuse_log(struct journal *journal, struct log *log)
@@ -277,7 +284,7 @@ static void run_round(struct journal *journal, struct list *logs, bool is_stoppe
     struct mail_batch mail;
     bool is_durable;
 
-    buf_reset(&journal->round);
+    journal->ranges_bytes = 0;
     LIST_FOR_EACH (link, logs) {
         if (is_stopped || !add_log_range(journal, log_of_member(link))) {
             list_remove(link);

@@ -17,7 +17,7 @@ errors = []
 
 
 def connect(settings):
-    producer = Producer({"bootstrap.servers": SERVERS, "broker.address.family": "v4", "log_level": 2, "queue.buffering.max.messages": RECORDS,
+    producer = Producer({"bootstrap.servers": SERVERS, "log_level": 2, "queue.buffering.max.messages": RECORDS,
                          "delivery.report.only.error": True, "on_delivery": lambda error, _: errors.append(error), **settings})
     producer.list_topics(TOPIC, 60)
     return producer

@@ -208,6 +208,11 @@ static int faulty_write_back(const char *path, off_t offset, off_t length)
     return fault("write_back", path) != 0 ? -1 : posix_files.write_back(path, offset, length);
 }
 
+static int faulty_set_direct(int fd, bool is_direct)
+{
+    return posix_files.set_direct(fd, is_direct);
+}
+
 const struct file_ops faulty_files = {
     .open = faulty_open,
     .close = faulty_close,
@@ -226,4 +231,5 @@ const struct file_ops faulty_files = {
     .populate = faulty_populate,
     .sync_range = faulty_sync_range,
     .write_back = faulty_write_back,
+    .set_direct = faulty_set_direct,
 };

@@ -6,12 +6,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdalign.h>
 
 /* A file grows by its own size, within these bounds. */
 #define GROWTH_BYTES_MIN (INT64_C(64) << 10)
 #define GROWTH_BYTES_MAX (INT64_C(1) << 20)
 
-static const uint8_t zero_block[JOURNAL_BLOCK_BYTES];
+/* Not const, so that it takes no room in the program. */
+static alignas(JOURNAL_BLOCK_BYTES) uint8_t journal_zeros[GROWTH_BYTES_MAX];
 
 const char *journal_path_to(char to[static PATH_BYTES], const char *dir_path, unsigned index)
 {
@@ -20,39 +22,67 @@ const char *journal_path_to(char to[static PATH_BYTES], const char *dir_path, un
 
 enum pst_status journal_file_create(struct journal_file *file, struct log_dir *dir, unsigned index)
 {
+    const struct file_ops *files = log_dir_files(dir);
     char path[PATH_BYTES];
 
+    if (file->fd >= 0)
+        return PST_OK;
+    file->fd = files->open(journal_path_to(path, log_dir_path(dir), index), O_RDWR | O_CREAT | O_EXCL, 0644);
     if (file->fd < 0)
-        file->fd = log_dir_files(dir)->open(journal_path_to(path, log_dir_path(dir), index),
-                                            O_RDWR | O_CREAT | O_EXCL, 0644);
-    return file->fd < 0 ? pst_status_of_errno(errno) : PST_OK;
+        return pst_status_of_errno(errno);
+    file->is_direct =
+        log_dir_can_map(dir) && files->set_direct != NULL && files->set_direct(file->fd, true) == 0;
+    return PST_OK;
 }
 
-/* Each block has its own write. The page cache would keep a longer write in one large folio, and every round
- * would then pay for all of that. */
+/* A disk whose sectors are larger than a block refuses direct writes. */
+static enum pst_status write_blocks(struct journal_file *file, struct log_dir *dir, const uint8_t *blocks,
+                                    size_t size_bytes, int64_t position)
+{
+    const struct file_ops *files = log_dir_files(dir);
+    enum pst_status status = file_write_all(files, file->fd, blocks, size_bytes, position);
+
+    if (status == PST_OK || errno != EINVAL || !file->is_direct || files->set_direct(file->fd, false) != 0)
+        return status;
+    file->is_direct = false;
+    return file_write_all(files, file->fd, blocks, size_bytes, position);
+}
+
+/* In the page cache, each block has its own write. A longer write would be kept in one large folio, and every
+ * round would then pay for all of that. */
+static enum pst_status extend_with_zeros(struct journal_file *file, struct log_dir *dir, int64_t to)
+{
+    while (file->size_bytes < to) {
+        int64_t size_bytes =
+            file->is_direct ? min_i64(to - file->size_bytes, GROWTH_BYTES_MAX) : JOURNAL_BLOCK_BYTES;
+        enum pst_status status = write_blocks(file, dir, journal_zeros, (size_t)size_bytes, file->size_bytes);
+
+        if (status != PST_OK)
+            return status;
+        file->size_bytes += size_bytes;
+    }
+    return PST_OK;
+}
+
 enum pst_status journal_file_grow(struct journal_file *file, struct log_dir *dir, int64_t size_bytes,
                                   int64_t size_max_bytes)
 {
     int64_t step_bytes = clamp_i64(file->size_bytes, GROWTH_BYTES_MIN, GROWTH_BYTES_MAX);
     int64_t to = clamp_i64(file->size_bytes + step_bytes, size_bytes, size_max_bytes);
-    enum pst_status status = PST_OK;
 
     if (size_bytes <= file->size_bytes)
         return PST_OK;
     if (to < size_bytes || log_dir_is_full(dir) || log_dir_room_bytes(dir) < to - file->size_bytes)
         return PST_NOSPACE;
     log_dir_note_appended(dir, to - file->size_bytes);
-    while (file->size_bytes < to && (status = file_write_all(log_dir_files(dir), file->fd, zero_block,
-                                                             sizeof zero_block, file->size_bytes)) == PST_OK)
-        file->size_bytes += JOURNAL_BLOCK_BYTES;
-    return status;
+    return extend_with_zeros(file, dir, to);
 }
 
 enum pst_status journal_file_append(struct journal_file *file, struct log_dir *dir, const uint8_t *round,
                                     size_t size_bytes)
 {
     const struct file_ops *files = log_dir_files(dir);
-    enum pst_status status = file_write_all(files, file->fd, round, size_bytes, file->position);
+    enum pst_status status = write_blocks(file, dir, round, size_bytes, file->position);
 
     if (status != PST_OK) {
         file->stale_end = max_i64(file->stale_end, file->position + (int64_t)size_bytes);
@@ -80,7 +110,7 @@ enum pst_status journal_file_erase_stale(struct journal_file *file, struct log_d
         return pst_status_of_errno(errno);
     file->size_bytes = kept_bytes;
     if (file->position == 0)
-        status = file_write_all(files, file->fd, zero_block, sizeof zero_block, 0);
+        status = write_blocks(file, dir, journal_zeros, JOURNAL_BLOCK_BYTES, 0);
     if (status == PST_OK)
         file->stale_end = 0;
     return status;
