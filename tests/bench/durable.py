@@ -64,6 +64,13 @@ class Load(NamedTuple):
     keys: tuple[str, ...] = ()  # of UNITS, for the second table
 
 
+def written_bytes(server: Broker | Valkey) -> int:
+    """Returns how much the disk has written for anybody, or 0 if the file system does not name its disk."""
+    device = os.stat(server.conditions.folder).st_dev
+    path = Path("/sys/dev/block/%d:%d/stat" % (os.major(device), os.minor(device)))
+    return int(path.read_text().split()[6]) * 512 if path.exists() else 0
+
+
 def counters(server: Broker | Valkey) -> Figures:
     """Returns those of the journal and of the append methods that the server has."""
     found = metrics(server.server) if isinstance(server, Penstock) else {}
@@ -129,14 +136,15 @@ class Bench:
     def metered(self, side: Side, send: Callable[[], Figures]) -> Figures:
         """`send` returns at least the records and the seconds. CPU times are in µs a record."""
         level_ground(400 << 20)
-        before = counters(side.server)
+        before, written = counters(side.server), written_bytes(side.server)
         with loads.profiled(side.server, "profile") if self.options.profile and side.name == OURS else contextlib.nullcontext():
             meter = Meter(side.server)
             sent = send()
             records, seconds = sent.pop("records"), sent.pop("seconds")
             costs = meter.stop(1e6 / records)
         grown = {key: value - before[key] for key, value in counters(side.server).items()}
-        figures = {"total": costs["total"], **costs, "rate": records / seconds, "MB/s": records * RECORD_BYTES / 1e6 / seconds, **sent}
+        figures = {"total": costs["total"], **costs, "rate": records / seconds, "MB/s": records * RECORD_BYTES / 1e6 / seconds, **sent,
+                   "written": (written_bytes(side.server) - written) / records / RECORD_BYTES}
         if "rounds" in grown:
             figures |= {"rounds": grown["rounds"] / seconds, "checkpoints": grown["checkpoints"],
                         "mapped": 100 * grown["mmap"] / (grown["mmap"] + grown["write"])}
@@ -271,11 +279,12 @@ class Bench:
 
     def cpu_table(self, builds: list[str]) -> Iterator[list[str]]:
         series, names = self.series, [*builds, KAFKA, SYNCED_KAFKA]
-        yield ["load", *(name + ", µs" for name in names), *("%s / %s" % (OURS, name) for name in names[1:]), "rounds a second", "mapped, %"]
+        yield ["load", *(name + ", µs" for name in names), *("%s / %s" % (OURS, name) for name in names[1:]),
+               "rounds a second", "mapped, %", "disk bytes for a byte"]
         for load in self.loads:
             if KAFKA in load.peers:
                 yield [load.name, *(series.cost(load.name, name) for name in names), *(series.ratio(load.name, name, "total") for name in names[1:]),
-                       *(median(series.values(load.name, OURS, key)) for key in ("rounds", "mapped"))]
+                       *(median(series.values(load.name, OURS, key)) for key in ("rounds", "mapped", "written"))]
 
     def rates_table(self, builds: list[str]) -> Iterator[list[str]]:
         series, names = self.series, [*builds, VALKEY]
