@@ -11,7 +11,7 @@ from tests.bench.shared import callgrind
 from tests.harness.batches import batch
 from tests.harness.client import Client
 from tests.harness.messages import ask
-from tests.harness.penstock import Broker
+from tests.harness.penstock import NOT_DURABLE, Broker
 
 
 AUTHORIZER = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]
@@ -35,7 +35,7 @@ def allow(client: Client, count: int) -> None:
 
 
 def per_request(name: str, settings: list[str], entries: int | None, requests: int) -> float:
-    broker = Broker(name, settings, wrapper=callgrind.command(name)).start()
+    broker = Broker(name, [NOT_DURABLE, *settings], wrapper=callgrind.command(name)).start()
     try:
         return measure(broker, entries, requests)
     finally:

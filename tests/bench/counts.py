@@ -29,12 +29,12 @@ from tests.harness.certificates import make_self_signed
 from tests.harness.client import Client, fetch_request, fetch_result, produce_request, produce_results
 from tests.harness.groups import GroupClient
 from tests.harness.messages import ask
-from tests.harness.penstock import TMP, Broker
+from tests.harness.penstock import NOT_DURABLE, TMP, Broker
 from tests.harness.queue_client import create_queue
 from tests.harness.releases import PREVIOUS_RELEASE, build_commit
 
 CONSUMERS = 20
-SETTINGS = ["group.initial.rebalance.delay.ms=0",
+SETTINGS = [NOT_DURABLE, "group.initial.rebalance.delay.ms=0",
             *(topic + ".num.partitions=1" for topic in ("offsets.topic", "share.coordinator.state.topic", "transaction.state.log"))]
 
 

@@ -110,7 +110,8 @@ class Bench:
         self.waiting_load, errors = build.compiled(conditions.folder, "waiting_load", [os.path.join(BENCH, "generators/waiting_load.c")])
         assert self.waiting_load, errors
         programs = {OURS: os.path.join(options.build, "penstockd"), **dict(also.split("=", 1) for also in options.also)}
-        self.builds = [Side(name, Penstock(name, program, conditions), () if name == OURS else SYNCED) for name, program in programs.items()]
+        self.builds = [Side(name, Penstock(name, program, conditions, is_durable=True), () if name == OURS else SYNCED)
+                       for name, program in programs.items()]
         self.peers: list[Side] = []
         self.small: dict[str, list[float]] = {}
         self.serial = 0
@@ -179,7 +180,7 @@ class Bench:
                                            "seconds": self.clients.java(side.server, topic, records, "--record-size", str(RECORD_BYTES))})
 
     def java_on_slow_disk(self, side: Side, topic: str, partitions: int, records: int) -> Figures:
-        slow = Penstock("slow", side.server.program, self.conditions, environment=slow_syncs(self.conditions.folder, SLOW_SYNC_US))
+        slow = Penstock("slow", side.server.program, self.conditions, is_durable=True, environment=slow_syncs(self.conditions.folder, SLOW_SYNC_US))
         try:
             slow.start()
             loads.create(slow, topic, partitions, side.configs)

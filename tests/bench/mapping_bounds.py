@@ -58,7 +58,7 @@ def measure(mode, arguments):
         stack.callback(os.unlink, disk.image)
         stack.callback(disk.unmount)
         cgroup = stack.enter_context(MemoryCgroup(arguments.memory_mb * 1000000))
-        broker = penstock.Broker(mode, [HTTP, "penstock.log.append.mode=" + mode], wrapper=cgroup.wrapper)
+        broker = penstock.Broker(mode, [HTTP, penstock.NOT_DURABLE, "penstock.log.append.mode=" + mode], wrapper=cgroup.wrapper)
         broker.dir = disk.path + "/data"
         stack.callback(broker.start().kill)
         client = broker.client(120)

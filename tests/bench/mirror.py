@@ -168,7 +168,7 @@ def start_mirror_maker(conditions: Conditions, source: str, target: str) -> subp
 def start_copiers(options: argparse.Namespace, conditions: Conditions, cleanup: contextlib.ExitStack) -> list[Copier]:
     """The source shares a CPU with this program. Whatever copies has the other one."""
     cluster = cleanup.enter_context(nodes.Cluster(session_ms=30000))
-    source, follower = (cluster.add(node, ["broker.heartbeat.interval.ms=2000"]) for node in (1, 2))
+    source, follower = (cluster.add(node, ["broker.heartbeat.interval.ms=2000", penstock.NOT_DURABLE]) for node in (1, 2))
     for broker, pin in (source, conditions.on_client_cpu), (follower, conditions.on_broker_cpu):
         broker.port = broker.launch(preexec_fn=pin).wait_until_ready().fixed_port
     routes = Routes(cluster)

@@ -42,7 +42,7 @@ class Pair:
         self.conditions = conditions
         self.cluster = nodes.Cluster(os.path.join(penstock.TMP, "cluster"), session_ms=9000).start()
         for node in (1, 2):
-            self.cluster.add(node).start()
+            self.cluster.add(node, [penstock.NOT_DURABLE]).start()
         self.brokers = list(self.cluster.brokers.values())
 
     def run(self, *command: str) -> str:

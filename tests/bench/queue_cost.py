@@ -21,11 +21,10 @@ from tests.bench.shared.brokers import BENCH, Conditions, Penstock, Valkey
 from tests.bench.shared.method import Failed, Meter, Series, add_arguments
 from tests.bench.shared.tables import median, record, table
 from tests.harness import manual
-from tests.harness.penstock import NOT_DURABLE, wait_for
+from tests.harness.penstock import wait_for
 from tests.harness.queue_client import create_queue
 
-# What has happened to a change when the server confirms it: Penstock's settings, and Redis's appendfsync
-DURABILITIES: dict[str, tuple[list[str], str]] = {"written": ([NOT_DURABLE], "no"), "synced": ([], "always")}
+DURABILITIES = {"written": "no", "synced": "always"}  # what has happened to a change when the server confirms it, and Redis's appendfsync
 # The durability, the senders, the jobs in a list, all jobs, and whether the manual's worker takes the place of one worker for each sender
 LOADS = [("written", 16, 10, 20000, False), ("written", 1, 10, 10000, False), ("written", 16, 1, 4000, False), ("written", 16, 1, 6000, True),
          ("synced", 16, 10, 8000, False)]
@@ -106,12 +105,11 @@ class Redis(Valkey):
 
 @contextlib.contextmanager
 def servers(durability: str, build: str, redis_program: str, conditions: Conditions) -> Iterator[list[QueueServer | Redis]]:
-    settings, appendfsync = DURABILITIES[durability]
-    broker = Penstock(durability, os.path.join(build, "penstockd"), conditions, ["penstock.http.listener=127.0.0.1:0", *settings])
+    broker = Penstock(durability, os.path.join(build, "penstockd"), conditions, ["penstock.http.listener=127.0.0.1:0"], is_durable=durability == "synced")
     try:
         broker.start()
         broker.server.wait_until_ready()
-        with Redis(redis_program, conditions, appendfsync) as redis:
+        with Redis(redis_program, conditions, DURABILITIES[durability]) as redis:
             yield [QueueServer(broker, conditions.folder), redis]
     finally:
         broker.kill()

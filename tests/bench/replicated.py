@@ -54,7 +54,7 @@ class Three:
         self.cluster.start()
         for node in (1, 2, 3):
             if self.name != "kafka":
-                self.cluster.add(node, [HEARTBEATS, *([APPEND_WRITE] if self.name == "write" else [])]).start()
+                self.cluster.add(node, [HEARTBEATS, penstock.NOT_DURABLE, *([APPEND_WRITE] if self.name == "write" else [])]).start()
             else:
                 self.cluster.add_apache(node, jvm=install.SERVER_JVM)
 

@@ -46,7 +46,7 @@ class Run:
     @contextlib.contextmanager
     def broker(self, settings: tuple[str, ...] = (), in_memory: bool = True) -> Iterator[Broker | Kafka]:
         with tempfile.TemporaryDirectory(prefix="penstock-bench-", dir="/dev/shm" if in_memory else self.conditions.folder) as folder:
-            broker = Kafka(self.conditions, settings) if self.is_kafka else Broker(folder + "/data", settings)
+            broker = Kafka(self.conditions, settings) if self.is_kafka else Broker(folder + "/data", [penstock.NOT_DURABLE, *settings])
             broker.folder, broker.patience = folder, PATIENCE
             try:
                 broker.start()

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Measures how long one producer waits with log.flush.interval.messages=1.
+"""Measures how long one producer waits for the syncs of a durable broker.
 
   tests/bench/synced.py transactions     single records and transactions on one node, beside a node that syncs nothing
   tests/bench/synced.py replicas         three brokers and three replicas
@@ -23,7 +23,7 @@ from tests.clients import install
 from tests.cluster import nodes
 from tests.harness import penstock
 
-SYNCED = "log.flush.interval.messages=1"
+SYNCED = "log.flush.interval.messages=1"  # makes an earlier release durable too
 PARTITIONS = 24
 TURN_SECONDS = 0.25
 JIT_SECONDS = 2

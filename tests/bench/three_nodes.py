@@ -55,7 +55,8 @@ class Ours:
     def __init__(self, folder: str, quick: bool, settings: tuple[str, ...] = ()) -> None:
         """A measured cluster begins without a class archive. A quick run takes that of the tests, if there is one."""
         penstock.TMP, self.cache = folder, None if quick else os.path.join(folder, "cache")
-        self.cluster = CombinedCluster([*SETTINGS, *(["penstock.controller.cache.dir=" + self.cache] if self.cache else []), *settings])
+        self.cluster = CombinedCluster([*SETTINGS, penstock.NOT_DURABLE, *(["penstock.controller.cache.dir=" + self.cache] if self.cache else []),
+                                        *settings])
         self.nodes, self.routes, self.topics = self.cluster.brokers, Routes(self.cluster), 0
 
     def format(self) -> None:

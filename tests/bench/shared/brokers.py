@@ -166,8 +166,10 @@ class Broker:
 
 
 class Penstock(Broker):
-    def __init__(self, name, program, conditions, settings=(), environment=None):
-        super().__init__(name, conditions, settings)
+    """Like Kafka, it acknowledges without a sync, unless `is_durable` gives it the default."""
+
+    def __init__(self, name, program, conditions, settings=(), is_durable=False, environment=None):
+        super().__init__(name, conditions, settings if is_durable else [penstock.NOT_DURABLE, *settings])
         self.program, self.environment = program, environment
 
     def prepare(self):

@@ -4,8 +4,6 @@
  *                                       CLIENT_RATE limits the requests per second, to mimic a slower client
  *   floor consume BYTES REQUESTS FILE   responds to each request with BYTES of the file, using sendfile
  *   floor cold BYTES REQUESTS FILE      like consume, from a file that is not in the page cache
- *   floor sync BYTES REQUESTS FILE      CLIENTS processes each serve one client, and sync their own file
- *                                       before each response; prints the elapsed time, not the CPU time
  *   floor relay BYTES REQUESTS FILE     like produce at 1,000 requests per second, and also sends the bytes
  *                                       to CLIENTS connections, which then request the next ones
  *   floor replicate BYTES REQUESTS FILE like produce, and two followers fetch the bytes and write them to
@@ -187,14 +185,6 @@ static void produce_at_rate(int fd, size_t length, long requests)
             due.tv_sec++;
         }
         clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &due, NULL);
-        deliver(fd, length);
-        receive(fd, ACK_BYTES);
-    }
-}
-
-static void produce_and_wait(int fd, size_t length, long requests)
-{
-    for (long i = 0; i < requests; i++) {
         deliver(fd, length);
         receive(fd, ACK_BYTES);
     }
@@ -397,42 +387,6 @@ static double serve_replicate(int listener, int producer, int file, const char *
     return seconds;
 }
 
-static void serve_synced(int fd, const char *path, size_t length, long requests)
-{
-    char name[PATH_MAX];
-    int file;
-
-    snprintf(name, sizeof name, "%s.%d", path, fd);
-    file = open(name, O_WRONLY | O_CREAT | O_TRUNC, 0600);
-    check(file >= 0, name);
-    for (long i = 0; i < requests; i++) {
-        receive(fd, length);
-        check(pwrite(file, buffer, length, i * (off_t)length) == (ssize_t)length, "pwrite");
-        check(fdatasync(file) == 0, "fdatasync");
-        deliver(fd, ACK_BYTES);
-    }
-    close(file);
-}
-
-/* Returns the elapsed seconds. The files stay, because removing them would count. */
-static double time_synced(int listener, const char *path, size_t length, long requests)
-{
-    double began_s = now_s();
-    int status;
-
-    for (int k = 0; k < client_count; k++) {
-        int fd = start_client(listener, produce_and_wait, length, requests);
-
-        if (fork() == 0) {
-            serve_synced(fd, path, length, requests);
-            exit(0);
-        }
-    }
-    while (wait(&status) > 0)
-        check(status == 0, "a child");
-    return now_s() - began_s;
-}
-
 static void serve_mixed(int poller, int fd, int file, size_t length, long requests)
 {
     off_t end = (off_t)mix.read_bytes;
@@ -491,17 +445,13 @@ int main(int argc, char **argv)
     client_count = number_of("CLIENTS", 1);
     if (argc != 5 || client_count > CLIENTS_MAX || (length = strtoul(argv[2], NULL, 10)) == 0 ||
         length > BUFFER_BYTES || (requests = strtol(argv[3], NULL, 10)) <= 0) {
-        fprintf(stderr, "usage: floor produce|consume|cold|sync|relay|replicate|mixed BYTES REQUESTS FILE\n");
+        fprintf(stderr, "usage: floor produce|consume|cold|relay|replicate|mixed BYTES REQUESTS FILE\n");
         return 2;
     }
     file = open(argv[4], O_RDWR | O_CREAT | O_TRUNC, 0600);
     check(file >= 0, argv[4]);
     check(bind(listener, (struct sockaddr *)&address, sizeof address) == 0 && listen(listener, 2) == 0,
           "listen");
-    if (strcmp(argv[1], "sync") == 0) {
-        printf("%.6f\n", time_synced(listener, argv[4], length, requests));
-        return 0;
-    }
     if (strcmp(argv[1], "produce") == 0) {
         fd = start_client(listener, produce, length, requests);
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &before);

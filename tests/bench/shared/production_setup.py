@@ -80,7 +80,7 @@ class Secured:
 
 class ProductionPenstock(Secured, Penstock):
     def __init__(self, name, program, tool, conditions, settings):
-        super().__init__(name, program, conditions, [*GUIDE_SETTINGS, JOIN_AT_ONCE, "penstock.tier.backup=true", *settings])
+        super().__init__(name, program, conditions, [*GUIDE_SETTINGS, JOIN_AT_ONCE, "penstock.tier.backup=true", *settings], is_durable=True)
         self.tool, self.port, self.bucket = tool, kafka.free_ports(1)[0], Bucket(self.folder + "-bucket")
         self.settings += [*self.secure(self.port, self.folder), "listeners=SASL_SSL://" + self.address(), *self.bucket.settings()]
 

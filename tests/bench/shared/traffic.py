@@ -19,10 +19,10 @@ from tests.harness.penstock import wait_for
 
 RECORDS_IN_64_KB, RECORDS_IN_1_MB, RECORD_BYTES, SMALL_REQUEST_BYTES = 160, 2500, 400, 520
 BACKLOG, BACKLOG_BATCHES, BACKLOG_RATE = "backlog", 6000, 500000
-GROUPS, WAITING_PRODUCERS = 20, 32
+GROUPS = 20
 GZIP_RECORDS = 200000
 GZIP, JAVA_GZIP = "gzip from librdkafka at its defaults", "gzip from Java at its defaults"
-UNITS = {"total": "µs of CPU time a record", "p99": "p99, ms", "rate": "records a second"}
+UNITS = {"total": "µs of CPU time a record", "p99": "p99, ms"}
 Figures = dict[str, float]
 
 
@@ -52,12 +52,11 @@ class Traffic:
                 Load("small requests beside 1 MB uncompressed", ("p99",), self.small_requests, None, ("uncompressed",)),
                 Load("a cold backlog", ("total",), self.cold, self.cold_bound),
                 Load("the tail beside a cold backlog", ("p99",), self.tail_beside_cold),
-                Load("%d groups at the tail" % GROUPS, ("total", "p99"), self.groups, self.groups_bound),
-                Load("%d synced partitions" % WAITING_PRODUCERS, ("rate",), self.synced, self.synced_bound)]
+                Load("%d groups at the tail" % GROUPS, ("total", "p99"), self.groups, self.groups_bound)]
 
-    def topic(self, broker: Broker, partitions: int = 1, configs: tuple = ()) -> str:
+    def topic(self, broker: Broker, partitions: int = 1) -> str:
         topic = self.new_topic(broker)
-        loads.create(broker, topic, partitions, configs)
+        loads.create(broker, topic, partitions)
         return topic
 
     def produce(self, broker: Broker, senders: list[replay.Sender], seconds: float, records: int = 1) -> Figures:
@@ -99,13 +98,6 @@ class Traffic:
         figures = self.produce(broker, small + large, 2)
         percentiles = statistics.quantiles([seconds * 1000 for sender in small for seconds in sender.latencies], n=100)
         return {**figures, "p50": percentiles[49], "p99": percentiles[98]}
-
-    def synced(self, broker: Broker) -> Figures:
-        topic, batches = self.topic(broker, WAITING_PRODUCERS, (("flush.messages", "1"),)), events.pool("uncompressed", 1).batches[:10]
-        return self.produce(broker, [replay.Sender(broker.port, topic, batches, index) for index in range(WAITING_PRODUCERS)], 1.5)
-
-    def synced_bound(self) -> Figures:
-        return {"rate": WAITING_PRODUCERS / self.floor("sync", SMALL_REQUEST_BYTES, 400, CLIENTS=WAITING_PRODUCERS)}
 
     def evict_backlog(self, broker: Broker) -> int:
         """Returns the number of its records. The first call writes them."""

@@ -15,7 +15,6 @@ WORKLOADS = [
     Workload("16 KB batches", "bulk", 1024, 300000, "1 KB records, librdkafka with batch.size=16384", 1, ["batch.size=16384"]),
     Workload("produce 16 KB", "bulk", 16384, 30000, "librdkafka's batching, acks=1"),
     Workload("single 1 KB", "bulk", 1024, 50000, "one record a request", 1, ["batch.num.messages=1", "linger.ms=0"]),
-    Workload("durable 1 KB", "durable", 1024, 100000, "flush.messages=1: on disk before the response"),
     Workload("produce 1,000/s", "produce", 1024, 2500, "1 KB records, acks=1, no linger"),
     Workload(END_TO_END, "latency", 1024, 4000, "the same, on to a consumer"),
     Workload(SLOW, "trickle", 1024, 10000, "20 records of 1 KB a second each", 100),
