@@ -80,10 +80,19 @@ static bool is_within_an_eighth(size_t a, size_t b)
     return (a > b ? a - b : b - a) <= b / 8;
 }
 
+/* Responses are sent in order, so all count as missing while the newest is. */
+static unsigned unanswered_count(const struct conn *conn)
+{
+    if (conn->slots_count == 0 || CONTAINER_OF(conn->slots.previous, struct response_slot, link)->filled)
+        return 0;
+    return conn->slots_count;
+}
+
 void conn_coalesce(struct conn *conn, unsigned frames, size_t bytes)
 {
     struct loop *loop = conn->loop;
-    size_t awaited = coalescing_policy_on_read(&conn->coalescing, conn->active_us, frames, bytes);
+    size_t awaited =
+        coalescing_policy_on_read(&conn->coalescing, conn->active_us, frames, bytes, unanswered_count(conn));
     bool was_first = first_coalescing(loop) == conn;
 
     if (awaited == 0 || conn->closing || !conn->reading) {

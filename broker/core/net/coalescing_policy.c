@@ -12,9 +12,10 @@
 #define TIMEOUT_PENALTY 16u
 
 size_t coalescing_policy_on_read(struct coalescing_policy *policy, int64_t now_us, unsigned frames,
-                                 size_t bytes)
+                                 size_t bytes, unsigned unanswered)
 {
     int64_t gap_us = now_us - policy->read_us;
+    unsigned in_flight = unanswered > frames ? unanswered : frames;
     size_t frame_bytes = bytes / frames;
     size_t awaited = frame_bytes * FRAMES_AWAITED - frame_bytes / 2; /* sizes vary a little */
 
@@ -23,10 +24,11 @@ size_t coalescing_policy_on_read(struct coalescing_policy *policy, int64_t now_u
         return 0;
     }
     policy->read_us = now_us;
-    policy->pipelines |= frames >= FRAMES_AWAITED;
+    if (in_flight > policy->in_flight_max)
+        policy->in_flight_max = in_flight;
     if (gap_us <= (int64_t)frames * FRAME_GAP_US)
         policy->credit = policy->credit + frames < CREDIT_MAX ? policy->credit + frames : CREDIT_MAX;
-    if (!policy->pipelines || policy->credit < CREDIT_NEEDED)
+    if (unanswered + FRAMES_AWAITED > policy->in_flight_max || policy->credit < CREDIT_NEEDED)
         return 0;
     return awaited < FRAME_BYTES_MAX ? awaited : FRAME_BYTES_MAX;
 }
@@ -35,5 +37,5 @@ void coalescing_policy_on_timeout(struct coalescing_policy *policy)
 {
     policy->credit = policy->credit > TIMEOUT_PENALTY ? policy->credit - TIMEOUT_PENALTY : 0;
     if (policy->credit < CREDIT_NEEDED) /* the client may wait for each response by now */
-        policy->pipelines = false;
+        policy->in_flight_max = 0;
 }

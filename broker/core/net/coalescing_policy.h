@@ -4,7 +4,6 @@
 #ifndef PENSTOCK_BROKER_CORE_NET_COALESCING_POLICY_H
 #define PENSTOCK_BROKER_CORE_NET_COALESCING_POLICY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,15 +12,16 @@
 
 /* All zero for a new connection. */
 struct coalescing_policy {
-    int64_t read_us; /* the time of the last read with complete frames */
-    unsigned credit; /* frames that arrived back to back, less a penalty for each timeout */
-    bool pipelines;  /* the client has shown that it keeps enough requests in flight */
+    int64_t read_us;        /* the time of the last read with complete frames */
+    unsigned credit;        /* frames that arrived back to back, less a penalty for each timeout */
+    unsigned in_flight_max; /* the most requests that the client has shown to keep in flight */
 };
 
-/* Records a read that completed `frames` frames (at least one) with `bytes` in total. Returns how many
- * bytes the next read should wait for, or 0 if it should not wait. */
+/* Records a read that completed `frames` frames (at least one) with `bytes` in total. `unanswered` requests,
+ * these included, have no response yet, as when they wait for a sync. Returns how many bytes the next read
+ * should wait for, or 0 if it should not wait. */
 size_t coalescing_policy_on_read(struct coalescing_policy *policy, int64_t now_us, unsigned frames,
-                                 size_t bytes);
+                                 size_t bytes, unsigned unanswered);
 /* Records that the bytes did not arrive within COALESCING_DELAY_US. */
 void coalescing_policy_on_timeout(struct coalescing_policy *policy);
 

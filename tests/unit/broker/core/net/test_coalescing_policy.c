@@ -23,7 +23,7 @@ static unsigned reads(struct client *client, unsigned count, int64_t gap_us, uns
         size_t awaited;
 
         client->now_us += gap_us;
-        awaited = coalescing_policy_on_read(&client->policy, client->now_us, frames, frames * bytes);
+        awaited = coalescing_policy_on_read(&client->policy, client->now_us, frames, frames * bytes, 0);
         assert_true(awaited <= 3 * bytes);
         waits += awaited > 0;
     }
@@ -78,12 +78,30 @@ static void a_client_that_slows_down_is_delayed_three_times_at_most(void **state
     assert_int_equal(reads(&client, 1000, 30, 1, JAVA_BYTES), 0); /* now it waits for each response */
 }
 
+/* Java's producer sends five requests, and the next ones only after the sync. */
+static void a_read_waits_only_for_requests_that_can_still_come(void **state)
+{
+    struct coalescing_policy policy = {0};
+    int64_t now_us = 0;
+
+    (void)state;
+    for (unsigned sync = 0; sync < 100; sync++, now_us += 2500) {
+        for (unsigned unanswered = 1; unanswered <= 5; unanswered++, now_us += 30) {
+            size_t awaited = coalescing_policy_on_read(&policy, now_us, 1, JAVA_BYTES, unanswered);
+
+            if (sync >= 10)
+                assert_int_equal(awaited > 0, unanswered <= 2);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(other_clients_are_never_delayed),
         cmocka_unit_test(a_pause_or_a_small_request_ends_it),
         cmocka_unit_test(a_client_that_slows_down_is_delayed_three_times_at_most),
+        cmocka_unit_test(a_read_waits_only_for_requests_that_can_still_come),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
