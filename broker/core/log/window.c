@@ -221,6 +221,8 @@ static int64_t dirty_ahead_bytes(struct window *window, int64_t tail)
         return wanted;
     if (window->at == NULL)
         zero_credit_begin(credit, tail);
+    if (window->kind == WINDOW_HUGE_PAGES)
+        zero_credit_note_syncs(credit, window->log->recovery_point, tail, window->writable_to);
     granted = zero_credit_grant(credit, window->segment->fd, tail, window->writable_to, wanted);
     return window->kind == WINDOW_HUGE_PAGES ? wanted : granted; /* huge pages are all writable */
 }
@@ -414,6 +416,7 @@ static struct window_plan plan_window(const struct log *log)
         .mapped_batch_max = log->env.mapped_batch_max,
         .flush_messages = records_between_syncs(log),
         .flush_ms = log->config.flush_ms,
+        .has_checkpoints = ticket_spares_syncs(log),
         .allowed_bytes = allowed_window_bytes(log),
         .current = window == NULL ? WINDOW_NONE : window->kind,
     };

@@ -113,6 +113,8 @@ struct window_plan append_rate_plan(const struct append_rate *rate, const struct
     int64_t appends = APPENDS_AHEAD * rate->append_bytes;
     /* The window ends on a huge page boundary, so it may be up to one huge page shorter. */
     int64_t large = min_i64(HUGE_PAGE_BYTES + max_i64(dirty / 2, appends), most);
+    /* Each checkpoint writes the zeros of the whole window. */
+    int64_t huge = terms->has_checkpoints ? min_i64(large, 2 * HUGE_PAGE_BYTES) : large;
     bool may_be_large = reaches(most, 2 * HUGE_PAGE_BYTES,
                                 terms->current == WINDOW_HUGE_PAGES || terms->current == WINDOW_ALLOCATED);
     int64_t small = max_i64(max_i64(dirty, bytes_per_second(rate) / 2), max_i64(appends, WINDOW_BYTES_MIN));
@@ -126,7 +128,7 @@ struct window_plan append_rate_plan(const struct append_rate *rate, const struct
     }
     /* Huge pages are all writable: the first store to a read-only one would split its mapping. */
     if (may_be_large && reaches(dirty, HUGE_PAGE_BYTES, terms->current == WINDOW_HUGE_PAGES))
-        return (struct window_plan){.kind = WINDOW_HUGE_PAGES, .ahead_bytes = large, .dirty_bytes = large};
+        return (struct window_plan){.kind = WINDOW_HUGE_PAGES, .ahead_bytes = huge, .dirty_bytes = huge};
     return (struct window_plan){
         .kind = WINDOW_SMALL_PAGES, .ahead_bytes = min_i64(small, most), .dirty_bytes = min_i64(dirty, most)};
 }

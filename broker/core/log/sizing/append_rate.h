@@ -41,6 +41,7 @@ struct window_terms {
     int64_t mapped_batch_max; /* largest average batch size to map, in bytes */
     int64_t flush_messages;   /* the topic's settings */
     int64_t flush_ms;
+    bool has_checkpoints; /* the journal syncs the log, as often as all logs together fill one of its files */
     int64_t allowed_bytes;    /* 0: no window at all */
     enum window_kind current; /* a log near a threshold keeps the kind it has */
 };

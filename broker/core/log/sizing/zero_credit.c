@@ -31,6 +31,17 @@ void zero_credit_begin(struct zero_credit *credit, int64_t tail)
     credit->tail = credit->paid_to = tail;
 }
 
+void zero_credit_note_syncs(struct zero_credit *credit, int64_t recovery_point, int64_t tail,
+                            int64_t dirty_to)
+{
+    if (recovery_point == credit->recovery_point)
+        return;
+    if (tail - credit->synced_tail >= 2 * (dirty_to - credit->tail))
+        credit->paid_to = max_i64(credit->paid_to, dirty_to);
+    credit->recovery_point = recovery_point;
+    credit->synced_tail = tail;
+}
+
 int64_t zero_credit_grant(struct zero_credit *credit, int fd, int64_t tail, int64_t dirty_to,
                           int64_t wanted_bytes)
 {

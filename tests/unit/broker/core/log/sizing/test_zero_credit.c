@@ -89,11 +89,38 @@ static void continuous_writeback_writes_few_zeros_until_it_ends(void **state)
     close(window.fd);
 }
 
+/* Returns whether the credit is spent after a window of huge pages has been synced once in so many steps. */
+static bool is_spent_by_syncs(int steps)
+{
+    struct simulated_window window = open_window();
+
+    for (int i = 0; i < 60; i++) {
+        zero_credit_note_syncs(&window.credit, i / steps, window.tail, window.dirty_to);
+        (void)zero_credit_grant(&window.credit, window.fd, window.tail, window.dirty_to, WANTED);
+        window.dirty_to = window.tail + WANTED;
+        if (i % steps == steps - 1) {
+            assert_int_equal(pwrite(window.fd, "", 1, window.dirty_to - 1), 1);
+            assert_int_equal(fdatasync(window.fd), 0);
+        }
+        window.tail += STEP;
+    }
+    close(window.fd);
+    return zero_credit_is_spent(&window.credit);
+}
+
+static void a_sync_is_free_after_twice_the_window(void **state)
+{
+    (void)state;
+    assert_false(is_spent_by_syncs(4));
+    assert_true(is_spent_by_syncs(3));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rare_writeback_leaves_the_whole_window_dirty),
         cmocka_unit_test(continuous_writeback_writes_few_zeros_until_it_ends),
+        cmocka_unit_test(a_sync_is_free_after_twice_the_window),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
