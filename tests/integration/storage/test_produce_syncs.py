@@ -28,22 +28,22 @@ class SyncingBroker(Broker):
     def home(self):
         return next(path for path in self.dirs if (path / "t-0").exists())
 
-    def fail_syncs(self):
+    def fail_syncs(self, directory=None):
         """The process stands still meanwhile, so that no sync succeeds between the end of a hold and this fault."""
         with self.suspended():
-            self.fail("fdatasync", "{0}/t-0/*.log|{0}/.journal.[01]".format(self.home()), "EIO")
+            self.fail("fdatasync", "{0}/t-0/*.log|{0}/.journal.[01]".format(directory or self.home()), "EIO")
 
     def check_refusal(self, data):
         self.fail_syncs()
         assert self.client().produce("t", data, acks=1)[0] == STORAGE_ERROR
 
-    def check_refusal_after_hold(self):
+    def check_refusal_after_hold(self, directory=None):
         client = self.client()
         client.api_versions()
         client.send_request("Produce", 3, produce_request("t", marked([VALUE]), timeout_ms=600000))
         self.client().api_versions()  # the only loop has now read the earlier request
         assert not self.has_written()
-        self.fail_syncs()
+        self.fail_syncs(directory)
         assert client.read_produce(client.receive()[1])[0] == STORAGE_ERROR
 
     def has_written(self):
@@ -109,7 +109,7 @@ def when_the_partition_is_moving():
         broker.fail("open", "%s/t-0/" % target, "HOLD")
         ask(broker.client(), "AlterReplicaLogDirs", 2, {"dirs": [{"path": str(target), "topics": [{"name": "t", "partitions": [0]}]}]})
         wait_for((target / "t-0").exists, "the last step of the move", 60)
-        broker.check_refusal_after_hold()
+        broker.check_refusal_after_hold(target)
 
 
 def when_the_directory_is_stalled():
