@@ -80,6 +80,9 @@ def unknown_words(program, words):
             yield flag[0]
 
 
+REMOVED_OPTIONS = {("upgrade-steps.md", "penstock.log.map.landing.enable")}
+
+
 def is_extra_config(name: str) -> bool:
     with open(os.path.join(ROOT, "broker/core/metadata/configs/config_rows.def")) as table:
         return '"%s"' % name in table.read()
@@ -93,6 +96,8 @@ def unknown_names(page):
                 yield "%s: `%s %s`: --help does not know %s" % (page, program, line.strip(), word)
     for span in spans:
         option = re.fullmatch(r"(penstock(\.[a-z]+){2,})(=.*)?", span)
+        if option and (os.path.basename(page), option[1]) in REMOVED_OPTIONS:
+            continue
         if option and "\n#%s=" % option[1] not in printed("penstockd", "--sample-config") and not is_extra_config(option[1]):
             yield "%s: there is no option %s" % (page, option[1])
     for block in blocks(page):
