@@ -407,7 +407,7 @@ static int64_t records_between_syncs(const struct log *log)
                                                                       : log_flush_messages(&log->config);
 }
 
-static struct window_plan plan_window(const struct log *log)
+static struct window_plan plan_window(struct log *log)
 {
     const struct window *window = log->window;
     struct window_terms terms = {
@@ -423,6 +423,9 @@ static struct window_plan plan_window(const struct log *log)
 
     if (zero_credit_is_spent(&log->zero_credit)) /* too little for huge pages */
         terms.allowed_bytes = clamp_i64(terms.allowed_bytes, 0, HUGE_PAGE_BYTES);
+    if (terms.has_checkpoints)
+        append_rate_note_journal(&log->rate, journal_count(log_dir_journal(log->dir), JOURNAL_WRITTEN_BYTES),
+                                 JOURNAL_FILE_BYTES_MAX);
     return append_rate_plan(&log->rate, &terms);
 }
 

@@ -25,6 +25,10 @@ struct append_rate {
     int64_t append_bytes; /* the largest recent append */
     int64_t batch_bytes;  /* moving average */
     int64_t record_bytes; /* moving average */
+
+    int64_t checkpoint_bytes; /* an estimate of what the log appends between two checkpoints of the journal */
+    int64_t sampled_bytes;    /* appended since that estimate */
+    uint64_t journal_bytes;   /* the journal's total at that time */
 };
 
 enum window_kind {
@@ -41,7 +45,7 @@ struct window_terms {
     int64_t mapped_batch_max; /* largest average batch size to map, in bytes */
     int64_t flush_messages;   /* the topic's settings */
     int64_t flush_ms;
-    bool has_checkpoints; /* the journal syncs the log, as often as all logs together fill one of its files */
+    bool has_checkpoints;     /* the journal serves the log */
     int64_t allowed_bytes;    /* 0: no window at all */
     enum window_kind current; /* a log near a threshold keeps the kind it has */
 };
@@ -55,6 +59,9 @@ struct window_plan {
 /* Counts one append of at least one batch and one record. */
 void append_rate_note(struct append_rate *rate, int64_t now_us, int64_t size_bytes, int64_t batches,
                       int64_t records);
+/* Updates the log's share of the journal, which has written `total_bytes` so far, and has a checkpoint after
+ * every `file_bytes`. */
+void append_rate_note_journal(struct append_rate *rate, uint64_t total_bytes, int64_t file_bytes);
 /* Advances the time without an append. Returns true if a new second has begun. */
 bool append_rate_advance(struct append_rate *rate, int64_t now_us);
 /* Whether appends have paused for so long that the log releases its window. */
