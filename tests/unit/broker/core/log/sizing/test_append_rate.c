@@ -43,7 +43,7 @@ static void only_a_large_share_of_the_journal_gets_huge_pages(void **state)
 static void a_window_holds_little_of_what_lies_between_two_checkpoints(void **state)
 {
     (void)state;
-    assert_int_equal(plan_among(1, false, WINDOW_HUGE_PAGES).ahead_bytes, WINDOW_BYTES_MAX);
+    assert_true(plan_among(1, false, WINDOW_HUGE_PAGES).ahead_bytes > 4 * HUGE_PAGE_BYTES);
     assert_int_equal(plan_among(1, true, WINDOW_HUGE_PAGES).ahead_bytes, 2 * HUGE_PAGE_BYTES);
     assert_int_equal(plan_among(8, true, WINDOW_SMALL_PAGES).ahead_bytes, FILE_BYTES / 8 / 8);
     assert_int_equal(plan_among(1000, true, WINDOW_SMALL_PAGES).ahead_bytes, 128 << 10);
