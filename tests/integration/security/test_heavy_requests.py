@@ -19,7 +19,7 @@ from tests.harness.teams import TeamBroker, grant, packed
 from tests.harness.transactions import TRANSACTIONAL, Producer
 
 MB = 1 << 20
-CORRUPT_MESSAGE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_RECORD = 2, 3, 87
+CORRUPT_MESSAGE, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, INVALID_RECORD = 2, 3, 6, 87
 HEAVY = packed(1, bytes(32 * MB))
 
 
@@ -153,7 +153,7 @@ def waiting_batches_learn_that_their_topic_is_deleted() -> None:
     wait_for(lambda: admin.list_offset("a.deleted", -1)[2] > 0, "the first batch")
     assert ask(admin, "DeleteTopics", 5, {"topicNames": ["a.deleted"], "timeoutMs": 120000})["responses"][0]["errorCode"] == 0
     errors = {error for error, _ in errors_and_offsets(alice.receive_response("Produce", 12))}
-    assert errors == {0, UNKNOWN_TOPIC_OR_PARTITION}, errors
+    assert errors - {NOT_LEADER_OR_FOLLOWER} == {0, UNKNOWN_TOPIC_OR_PARTITION}, errors  # a batch may have been waiting for its sync
 
 
 def users_take_turns_with_large_descriptions() -> None:
