@@ -160,7 +160,9 @@ enum pst_status log_save_manifest_for(struct log *log, const struct segment *rep
 
     if (status == PST_OK || status == PST_OFFLINE)
         return status;
-    if (status != PST_IO && (log->remote.start < 0 || log->remote.has_file))
+    /* Without a descriptor the removal cannot be synced, so the log would go offline without its start. */
+    if (status != PST_IO && (log->remote.start < 0 || log->remote.has_file) &&
+        (status != PST_NOMEM || file_sync_dir(log->env.files, log->path) == PST_OK))
         return log_remove_manifest(log);
     log_fail(log, "saving the manifest", status);
     return PST_OFFLINE;

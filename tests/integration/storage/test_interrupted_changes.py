@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""A power cut during a topic's deletion or creation loses no record, and leaves nothing for the operator to do."""
+"""A power cut during a deletion or a creation undoes nothing that was acknowledged, and leaves nothing for the operator to do."""
 import contextlib
 from pathlib import Path
 
@@ -34,6 +34,21 @@ def a_new_topic_does_not_inherit_offsets_from_checkpoints_that_cannot_be_written
         assert broker.start().client().read_all("t") == acknowledged
         assert "all is well" in broker.cli("status")
         broker.stop()
+
+
+def deleted_records_stay_deleted_if_the_next_deletion_lacks_a_descriptor():
+    broker = Broker("start", faults=True).start()
+    client = broker.client()
+    create(client, "t", {"internal.segment.bytes": "1024"})
+    append(client, 40)
+    assert client.delete_records("t", 3) == (0, 3)
+    broker.fail("open", "/t-0", "EMFILE")
+    with contextlib.suppress(Closed, ConnectionError):  # a broker without an online directory stops
+        assert client.delete_records("t", 30)[0] != 0
+    broker.lose_power()
+    broker.work()
+    assert broker.start().client().list_offset("t", -2)[2] >= 3
+    broker.stop()
 
 
 def crash_in_deletion(name, operation, path, after=0):
@@ -74,4 +89,5 @@ def a_note_with_another_id_deletes_nothing():
 
 
 run(the_start_finishes_a_deletion_that_the_metadata_has, the_topic_stays_if_the_metadata_has_kept_it, a_note_with_another_id_deletes_nothing,
-    a_new_topic_does_not_inherit_offsets_from_checkpoints_that_cannot_be_written)
+    a_new_topic_does_not_inherit_offsets_from_checkpoints_that_cannot_be_written,
+    deleted_records_stay_deleted_if_the_next_deletion_lacks_a_descriptor)
