@@ -212,12 +212,15 @@ void journal_note_waiter(struct log *log)
 bool journal_submit(struct log *log)
 {
     struct journal *journal = log_dir_journal(log->dir);
-    bool is_taken;
+    bool is_taken, is_refused;
 
     pthread_mutex_lock(&log->state_lock);
     is_taken = journal_takes(log);
+    is_refused = is_taken && journal_is_saturated_for(journal, log);
     pthread_mutex_unlock(&log->state_lock);
-    if (!is_taken)
+    if (is_refused)
+        journal_note_refusal(journal, log);
+    if (!is_taken || is_refused)
         return false;
     pthread_mutex_lock(&journal->lock);
     list_push_back(&journal->queue, &log->journaled.link);

@@ -6,6 +6,7 @@
 #define PENSTOCK_BROKER_CORE_LOG_JOURNAL_INTERNAL_H
 
 #include "broker/core/log/journal.h"
+#include "broker/core/log/sizing/checkpoint_load.h"
 #include "broker/core/log/sizing/round_pace.h"
 
 #include <pthread.h>
@@ -52,6 +53,7 @@ struct journal {
     uint64_t first_current; /* the number of the current file's first round */
     uint8_t *round;         /* aligned to a block, with room for the largest; NULL until there is a range */
     size_t ranges_bytes;    /* in `round`, after its header */
+    struct checkpoint_load load;
 
     /* These belong to the checkpoint. */
     sync_all_fn *sync_all; /* NULL: there is none, or it has failed */
@@ -79,6 +81,11 @@ void journal_fail(struct journal *journal, const char *operation, enum pst_statu
 
 /* Whether a round should take the bytes that the log has waiting. The caller holds the log's state_lock. */
 bool journal_takes(const struct log *log);
+/* Whether the log should sync itself although a round would take its bytes, because the disk cannot write
+ * them twice. The caller holds the log's state_lock. */
+bool journal_is_saturated_for(const struct journal *journal, const struct log *log);
+/* Counts a refusal, and makes the log give up its window. */
+void journal_note_refusal(struct journal *journal, struct log *log);
 void journal_run_writer(struct worker_job *job);
 void journal_run_checkpoint(struct worker_job *job);
 

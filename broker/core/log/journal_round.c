@@ -19,12 +19,14 @@
 
 /* Writing more than this twice costs more than a sync of the log's own. A mapped log has the higher bound,
  * because its sync also writes the zeros of its window, and write-protects the pages. */
-#define WRITTEN_RANGE_BYTES_MAX (INT64_C(100) << 10)
-#define MAPPED_RANGE_BYTES_MAX  (INT64_C(1) << 20)
+#define WRITTEN_RANGE_BYTES_MAX   (INT64_C(100) << 10)
+#define MAPPED_RANGE_BYTES_MAX    (INT64_C(1) << 20)
+/* On a saturated disk, this much is worth the requests that a sync of its own takes. */
+#define SATURATED_RANGE_BYTES_MAX (INT64_C(40) << 10)
 /* A log that has found no room counts as syncing itself for this long, and gives up its window. */
-#define REFUSED_US              (INT64_C(10) * 1000 * 1000)
+#define REFUSED_US                (INT64_C(10) * 1000 * 1000)
 /* The files are switched or erased at least this often. A record is gone from them after three such steps. */
-#define TURN_US                 (INT64_C(30) * 1000 * 1000)
+#define TURN_US                   (INT64_C(30) * 1000 * 1000)
 
 static struct log *log_of_member(struct list *link)
 {
@@ -79,6 +81,7 @@ static bool switch_journal_files(struct journal *journal)
         return false;
     journal->first_current = journal->next_number;
     journal->has_ranges = false;
+    checkpoint_load_note_begin(&journal->load, journal_now_us(journal));
     workers_submit(journal->env->syncers, &journal->checkpoint);
     return true;
 }
@@ -119,6 +122,8 @@ static bool append_round(struct journal *journal, uint8_t *bytes, size_t ranges_
     journal->oldest = round.oldest;
     journal->counts[JOURNAL_ROUNDS]++;
     journal->counts[JOURNAL_WRITTEN_BYTES] += size_bytes;
+    if (frees_old_file && ranges_bytes > 0) /* an empty round comes up to a tick after the checkpoint */
+        checkpoint_load_note_end(&journal->load, began_us);
     if (frees_old_file) {
         journal_file_rewind(&journal->files[1 - journal->current]);
         pthread_mutex_lock(&journal->lock);
@@ -208,12 +213,22 @@ static bool copy_range(struct journal *journal, const struct segment *segment, c
     return true;
 }
 
+static int64_t awaited_range_bytes(const struct log *log)
+{
+    return log_active(log)->size_bytes - log->ticket.durable_bytes;
+}
+
+bool journal_is_saturated_for(const struct journal *journal, const struct log *log)
+{
+    return awaited_range_bytes(log) > SATURATED_RANGE_BYTES_MAX &&
+           checkpoint_load_is_saturated(&journal->load, journal_now_us(journal));
+}
+
 bool journal_takes(const struct log *log)
 {
-    int64_t size_bytes = log_active(log)->size_bytes - log->ticket.durable_bytes;
-
     return ticket_is_usable(log) && log->unflushed_since_ms == 0 && /* flush.ms needs a real sync */
-           size_bytes <= (log_is_mapped(log) ? MAPPED_RANGE_BYTES_MAX : WRITTEN_RANGE_BYTES_MAX);
+           awaited_range_bytes(log) <=
+               (log_is_mapped(log) ? MAPPED_RANGE_BYTES_MAX : WRITTEN_RANGE_BYTES_MAX);
 }
 
 /* Adds the log's bytes that are not durable yet. Returns false if it has to sync itself. */
@@ -270,11 +285,10 @@ static bool write_round(struct journal *journal, struct list *logs)
     return append_round(journal, journal->round, ranges_bytes);
 }
 
-static void refuse_log(struct journal *journal, struct log *log)
+void journal_note_refusal(struct journal *journal, struct log *log)
 {
     journal->counts[JOURNAL_REFUSALS]++;
     log->ticket.refused_until_us = journal_now_us(journal) + REFUSED_US;
-    flusher_sync_alone(log);
 }
 
 static void run_round(struct journal *journal, struct list *logs, bool is_stopped,
@@ -299,10 +313,12 @@ static void run_round(struct journal *journal, struct list *logs, bool is_stoppe
         struct log *log = log_of_member(link);
 
         list_remove(link);
-        if (is_durable)
+        if (is_durable) {
             flusher_end_round(log, &log->journaled.point);
-        else
-            refuse_log(journal, log);
+        } else {
+            journal_note_refusal(journal, log);
+            flusher_sync_alone(log);
+        }
     }
     mail_batch_end(&mail);
 }
