@@ -170,8 +170,9 @@ static void write_journals(struct log_manager *logs, struct buf *to)
                                    "Bytes of those writes, with their headers and padding."},
         [JOURNAL_CHECKPOINTS] = {"penstock_log_journal_checkpoints_total",
                                  "Times that the partitions were synced to free a file of the journal."},
-        [JOURNAL_REFUSALS] = {"penstock_log_journal_refusals_total",
-                              "Times that a partition synced itself because the journal had no room."},
+        [JOURNAL_REFUSALS] =
+            {"penstock_log_journal_refusals_total",
+             "Times that a partition synced itself because the journal or the disk could not take more."},
     };
 
     for (enum journal_counter counter = 0; counter < JOURNAL_COUNTER_COUNT; counter++) {

@@ -510,6 +510,20 @@ static void a_deleted_log_is_synced_only_for_the_backup(void **state)
     assert_int_equal(failing.fdatasync_calls, 1);
 }
 
+static void on_a_saturated_disk_only_small_appends_are_written_twice(void **state)
+{
+    (void)state;
+    open_logs(2);
+    log_dir_journal(dir)->load.saturated_until_us = INT64_MAX;
+    produce(0, 48000);
+    assert_int_equal(counted(JOURNAL_ROUNDS), 0);
+    assert_int_equal(counted(JOURNAL_REFUSALS), 1);
+    assert_false(ticket_spares_syncs(logs[0]));
+    produce(1, 32000);
+    assert_int_equal(counted(JOURNAL_ROUNDS), 1);
+    assert_true(ticket_spares_syncs(logs[1]));
+}
+
 #define JOURNAL_TEST(name) cmocka_unit_test_teardown(name, close_logs)
 
 int main(void)
@@ -517,6 +531,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         JOURNAL_TEST(logs_of_one_turn_share_one_sync),
         JOURNAL_TEST(a_round_waits_for_the_writers_of_the_last_one),
+        JOURNAL_TEST(on_a_saturated_disk_only_small_appends_are_written_twice),
         JOURNAL_TEST(a_replay_brings_back_what_only_the_journal_has),
         JOURNAL_TEST(a_large_append_syncs_its_own_segment),
         JOURNAL_TEST(a_roll_moves_the_ticket_and_a_flush_takes_it_from_a_closed_segment),
