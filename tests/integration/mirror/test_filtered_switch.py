@@ -263,7 +263,20 @@ def a_filter_that_is_changed_before_the_topic_resumes_gets_no_withheld_record():
     source.stop()
 
 
-run(a_filter_that_is_changed_before_the_topic_resumes_gets_no_withheld_record,
+def a_link_whose_topic_the_source_has_deleted_gets_no_withheld_record():
+    """Without that topic, the source cannot say where the wider filter begins."""
+    source = withhold_a_record(first_node("orphaned"))
+    source.cli(*WIDEN)
+    node = standby_of(source, "orphaned-standby")
+    source.cli("topics", "delete", "orders")
+    wait_for(lambda: "the source does not tell" in node.mirror("promote", "--force").stderr, "the warning", 60)
+    source.stop()
+    promote_by_force_and_resume(node)
+    assert send(node, b"last") == [b"first", b"second", b"last"]
+    node.stop()
+
+
+run(a_link_whose_topic_the_source_has_deleted_gets_no_withheld_record, a_filter_that_is_changed_before_the_topic_resumes_gets_no_withheld_record,
     a_stop_that_the_mirror_has_not_seen_lasts, no_switch_applies_a_new_filter_to_withheld_records,
     a_source_partition_without_copies_is_not_skipped, the_way_back_skips_nothing, the_copies_of_a_third_cluster_are_not_repeated,
     a_failover_right_after_an_attach_keeps_the_link, a_link_that_the_source_has_stopped_stays_behind,
