@@ -470,10 +470,8 @@ static void summarize_record(struct record_batch_summary *summary, const struct 
 {
     if (!outline->has_key && summary->first_null_key < 0)
         summary->first_null_key = index;
-    if (timestamp_ms > summary->max_timestamp_ms) {
+    if (timestamp_ms > summary->max_timestamp_ms)
         summary->max_timestamp_ms = timestamp_ms;
-        summary->offset_of_max_timestamp_delta = outline->offset_delta;
-    }
     if (index == 0 || timestamp_ms < summary->min_timestamp_ms)
         summary->min_timestamp_ms = timestamp_ms;
     if (timestamp_ms != NO_TIMESTAMP && (timestamp_ms < time_min_ms || timestamp_ms > time_max_ms) &&

@@ -141,11 +141,10 @@ bool record_header_next(struct str *raw_headers, struct record_header *ret);
 struct record_batch_summary {
     int64_t max_timestamp_ms; /* NO_TIMESTAMP when no record has one */
     int64_t min_timestamp_ms;
-    int64_t offset_of_max_timestamp_delta; /* offset delta of the first record with the largest timestamp */
-    size_t inflated_bytes;                 /* of all records */
-    int32_t first_null_key;                /* index of the first record with a null key, or -1 */
-    int32_t first_bad_timestamp;           /* index of the first record outside the time range, or -1 */
-    bool has_too_many_headers;             /* a record exceeds PRODUCE_HEADERS_MAX */
+    size_t inflated_bytes;       /* of all records */
+    int32_t first_null_key;      /* index of the first record with a null key, or -1 */
+    int32_t first_bad_timestamp; /* index of the first record outside the time range, or -1 */
+    bool has_too_many_headers;   /* a record exceeds PRODUCE_HEADERS_MAX */
 };
 
 /* Validates the records and summarizes them. Errors:

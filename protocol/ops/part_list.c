@@ -4,21 +4,19 @@
 #include "protocol/access/redrive_group.h"
 #include "protocol/access/topic_name.h"
 
-#define TOPIC_PART(id, kind, pattern, contents, holds_jobs)                                                  \
-    [id] = {id, kind, PART_IS_TOPIC, pattern, contents, id, holds_jobs}
-#define GROUP_PART(id, kind, type, pattern, contents, topic) [id] = {id, kind, type, pattern, contents, topic}
+#define TOPIC_PART(id, kind, pattern, holds_jobs)  [id] = {id, kind, PART_IS_TOPIC, pattern, id, holds_jobs}
+#define GROUP_PART(id, kind, type, pattern, topic) [id] = {id, kind, type, pattern, topic}
 
 const struct part_row part_list[PART_ID_COUNT] = {
-    TOPIC_PART(PART_QUEUE_JOBS, OWNER_QUEUE, "*", "jobs", true),
-    TOPIC_PART(PART_QUEUE_DELAYED, OWNER_QUEUE, "*.later", "delayed jobs", true),
-    TOPIC_PART(PART_QUEUE_DEAD, OWNER_QUEUE, "*.dead", "dead letters", false),
-    GROUP_PART(PART_QUEUE_WORKERS, OWNER_QUEUE, PART_IS_SHARE_GROUP, "*", "rules and progress",
-               PART_QUEUE_JOBS),
+    TOPIC_PART(PART_QUEUE_JOBS, OWNER_QUEUE, "*", true),
+    TOPIC_PART(PART_QUEUE_DELAYED, OWNER_QUEUE, "*.later", true),
+    TOPIC_PART(PART_QUEUE_DEAD, OWNER_QUEUE, "*.dead", false),
+    GROUP_PART(PART_QUEUE_WORKERS, OWNER_QUEUE, PART_IS_SHARE_GROUP, "*", PART_QUEUE_JOBS),
     GROUP_PART(PART_QUEUE_REDRIVES, OWNER_QUEUE, PART_IS_CONSUMER_GROUP, REDRIVE_GROUP_PREFIX "*.dead:*",
-               "progress of redrives", PART_QUEUE_DEAD),
-    TOPIC_PART(PART_FILTERED_TOPIC, OWNER_FILTERED_TOPIC, "*", "copied records", false),
-    TOPIC_PART(PART_SCHEMAS, OWNER_REGISTRY, SCHEMAS_TOPIC, "schemas", false),
-    TOPIC_PART(PART_PLAIN_TOPIC, OWNER_TOPIC, "*", "records", false),
+               PART_QUEUE_DEAD),
+    TOPIC_PART(PART_FILTERED_TOPIC, OWNER_FILTERED_TOPIC, "*", false),
+    TOPIC_PART(PART_SCHEMAS, OWNER_REGISTRY, SCHEMAS_TOPIC, false),
+    TOPIC_PART(PART_PLAIN_TOPIC, OWNER_TOPIC, "*", false),
 };
 
 const struct part_row *part_list_next(enum part_owner_kind kind, const struct part_row *part)

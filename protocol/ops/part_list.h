@@ -33,10 +33,9 @@ struct part_row {
     enum part_id id;
     enum part_owner_kind kind;
     enum part_type type;
-    const char *pattern;  /* of its name, with * for the owner's name */
-    const char *contents; /* for messages, such as "delayed jobs" */
-    enum part_id topic;   /* the topic in which a group has its offsets; a topic names itself */
-    bool holds_jobs;      /* that have yet to run, and that a purge removes */
+    const char *pattern; /* of its name, with * for the owner's name */
+    enum part_id topic;  /* the topic in which a group has its offsets; a topic names itself */
+    bool holds_jobs;     /* that have yet to run, and that a purge removes */
 };
 
 extern const struct part_row part_list[PART_ID_COUNT];

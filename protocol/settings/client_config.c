@@ -68,7 +68,6 @@ const char *config_canonical_key(const char *name)
     return index < 0 ? NULL : options[index].key;
 }
 
-/* The Levenshtein distance of two short keys, computed row by row. */
 const char *config_nearest_key(const char *key)
 {
     unsigned best = UINT32_MAX;

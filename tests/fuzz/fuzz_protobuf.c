@@ -41,6 +41,19 @@ static bool reads(const struct proto_schema *reader, const struct proto_schema *
     return proto_reads(reader, writer, &(struct schema_reasons){emptied(REASON), "new", "old"});
 }
 
+/* A descriptor leaves out the missing imports, and the options that are not understood. */
+static bool has_unknown_parts(const struct proto_schema *schema)
+{
+    for (const struct proto_node *node = schema->file; node != NULL; node = proto_walk(node)) {
+        if (node->role == PROTO_IS_IMPORT && node->is_missing)
+            return true;
+        for (const struct proto_option *option = node->options; option != NULL; option = option->next)
+            if (option->field == NULL)
+                return true;
+    }
+    return false;
+}
+
 static void check_forms(const struct proto_schema *stored, const struct proto_schema *valid)
 {
     struct str normal = print(stored, SCHEMA_NORMAL, NORMAL);
@@ -48,7 +61,7 @@ static void check_forms(const struct proto_schema *stored, const struct proto_sc
     for (enum schema_form form = SCHEMA_CANONICAL; form <= SCHEMA_SERIALIZED; form++) {
         const struct proto_schema *again =
             parse(print(valid != NULL ? valid : stored, form, PRINTED), valid != NULL);
-        bool loses_parts = form == SCHEMA_SERIALIZED && stored->has_unknown_parts;
+        bool loses_parts = form == SCHEMA_SERIALIZED && has_unknown_parts(stored);
         bool is_same = again != NULL && reads(again, stored) &&
                        (loses_parts || str_equal(print(again, SCHEMA_NORMAL, PRINTED), normal));
 

@@ -116,11 +116,6 @@ struct offset_gaps partition_find_gaps(struct partition *partition, int64_t offs
     return search.gaps;
 }
 
-struct offset_gaps partition_known_gaps(struct partition *partition)
-{
-    return last_gap_search(partition).gaps;
-}
-
 int64_t partition_gap_offsets(struct partition *partition, int64_t first, int64_t end)
 {
     const struct offset_gaps gaps = partition_find_gaps(partition, first);

@@ -13,8 +13,6 @@
 /* Searches from the high watermark down to `offset`, and returns all gaps that are then known. May wait for
  * the disk. In a very long log, or after a failed read, the next call continues the search. */
 struct offset_gaps partition_find_gaps(struct partition *partition, int64_t offset);
-/* Returns what earlier searches have found. Never blocks. */
-struct offset_gaps partition_known_gaps(struct partition *partition);
 /* Returns how many offsets of [first, end) lie in gaps. Blocks like partition_find_gaps. */
 int64_t partition_gap_offsets(struct partition *partition, int64_t first, int64_t end);
 

@@ -247,9 +247,8 @@ enum append_outcome partition_promote(struct partition *partition, int32_t leade
     const struct promotion promotion = {partition, log, leader_epoch, clock_wall_ms(&real_clock), shared};
     enum append_outcome outcome = check_copy(partition, log, leader_epoch, LOG_WRITER_HANDOVER);
 
-    *ret = (struct partition_promotion){.copied_end_offset = -1};
+    *ret = (struct partition_promotion){0};
     if (outcome == APPEND_OK) {
-        ret->copied_end_offset = log_offsets(log).end;
         outcome = end_copied_producers(&promotion, &ret->aborted_count);
         ret->ack = (struct pending_ack){.end_offset = log_offsets(log).end,
                                         .leader_epoch = leader_epoch,

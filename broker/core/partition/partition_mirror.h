@@ -46,8 +46,7 @@ struct shared_producers {
 bool partition_may_need_reset(struct partition *partition, struct shared_producers shared);
 
 struct partition_promotion {
-    int64_t copied_end_offset; /* the log's end before this call */
-    size_t aborted_count;      /* of the transactions that this call has aborted */
+    size_t aborted_count; /* of the transactions that this call has aborted */
     /* With APPEND_OK: waits until the whole log is synced and replicated. The caller sets `done`. */
     struct pending_ack ack;
 };

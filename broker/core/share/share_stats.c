@@ -1,6 +1,5 @@
 #include "broker/core/share/share_stats.h"
 
-#include "broker/core/partition/partition_gaps.h"
 #include "broker/core/share/share_partition.h"
 #include "common/os/completion.h"
 
@@ -14,25 +13,6 @@ struct stats_call {
     bool is_complete;
     struct completion done;
 };
-
-static int64_t lag_of_share(const struct share_partition *share)
-{
-    const struct in_flight *flight = &share->flight;
-    struct partition *source = share_partition_source(share);
-    struct log_offsets offsets;
-    int64_t lag = -1;
-
-    if (source != NULL && partition_offsets(source, &offsets)) {
-        const struct offset_gaps gaps = partition_known_gaps(source);
-
-        lag = offsets.high_watermark - flight->start - flight->by_state[RECORD_ACKNOWLEDGED] -
-              flight->by_state[RECORD_ARCHIVED] -
-              offset_gaps_within(&gaps, flight->end, offsets.high_watermark);
-        lag = lag < 0 ? 0 : lag;
-    }
-    partition_unref(source);
-    return lag;
-}
 
 static bool add_group_stats(struct stats_call *call, const struct served_group *group)
 {
@@ -55,7 +35,6 @@ static bool add_group_stats(struct stats_call *call, const struct served_group *
             .topic = str_of(topic),
             .partition = share->key.index,
             .start_offset = share->flight.start,
-            .lag = lag_of_share(share),
             .acquired = share->flight.by_state[RECORD_ACQUIRED],
             .delayed = share->flight.delayed,
             .behind_keys = in_flight_behind_keys(&share->flight),

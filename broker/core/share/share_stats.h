@@ -15,7 +15,6 @@ struct share_partition_stats {
     int32_t partition;
     int64_t start_offset;
     /* records */
-    int64_t lag; /* unfinished ones below the high watermark; -1 if the log is offline */
     int64_t acquired;
     int64_t delayed;                    /* in their back-off */
     int64_t behind_keys;                /* waiting for an earlier record with their key */

@@ -168,7 +168,6 @@ struct proto_schema {
     struct proto_named *messages;          /* of all files, sorted by full name */
     size_t message_count;
     const struct proto_schema *built_in; /* NULL in that schema itself */
-    bool has_unknown_parts;              /* imports or options, which its descriptor leaves out */
 };
 
 /* Errors are sticky: a step goes on harmlessly after one, and its loops end. */

@@ -123,7 +123,6 @@ static void note_missing_import(struct proto_builder *builder, struct proto_node
 {
     import->is_missing = true;
     builder->missing_import = import;
-    builder->schema->has_unknown_parts = true;
 }
 
 static void make_file_visible(struct proto_builder *builder, struct proto_node *file, unsigned depth)

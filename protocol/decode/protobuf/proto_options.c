@@ -259,8 +259,8 @@ static void read_written_option(const struct option_scope *scope, struct proto_o
         pack_any_option(scope, option);
     field = find_option_field(scope, option);
     if (field == NULL && scope->depth == 1)
-        scope->builder->schema->has_unknown_parts = true;
-    else if (field == NULL)
+        return; /* an unknown option is allowed, but the descriptor leaves it out */
+    if (field == NULL)
         PROTO_REFUSE_NEW(scope->builder, scope->node, "%.*s has no option %.*s",
                          STR_FORMAT(scope->type->name), STR_FORMAT(option->name));
     else if (!proto_read_literal(option, field))

@@ -280,7 +280,6 @@ static void the_summary_is_the_same_in_every_codec(void **state)
                          PST_OK);
         assert_int_equal(summary.min_timestamp_ms, 1700000000000);
         assert_int_equal(summary.max_timestamp_ms, 1700000005999);
-        assert_int_equal(summary.offset_of_max_timestamp_delta, 5999);
         assert_int_equal(summary.first_null_key, 0);
         assert_int_equal(summary.first_bad_timestamp, 5999);
     }
@@ -302,7 +301,6 @@ static void the_summary_finds_null_keys_and_bad_timestamps(void **state)
     assert_int_equal(summary.first_null_key, 0);
     assert_int_equal(summary.first_bad_timestamp, 7);
     assert_int_equal(summary.max_timestamp_ms, 1700000000009);
-    assert_int_equal(summary.offset_of_max_timestamp_delta, 9);
     assert_int_equal(
         record_batch_find_time(batch.at, batch.length, INFLATED_MAX, 1700000000004, &offset, &timestamp_ms),
         PST_OK);
