@@ -58,7 +58,7 @@ struct shard_kind {
                             struct buf *to);
     /* Called when all turns up to shard->committed_turn are committed and their responses are sent. */
     void (*committed)(struct shard *shard);
-    /* Called when the broker stops, for records that were put off. They are appended, but not awaited. */
+    /* Called when the broker stops, for deferred records. They are appended, but not awaited. */
     void (*stopping)(struct shard *shard);
 };
 

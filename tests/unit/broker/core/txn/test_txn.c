@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#define COMPLETION_MS 10 /* for which the coordinator may put off the record of a completion */
+#define COMPLETION_MS 10 /* for which the coordinator may defer the record of a completion */
 
 #define MARKS_MAX     16
 
