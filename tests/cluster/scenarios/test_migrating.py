@@ -160,7 +160,7 @@ def mirror(seed: Seed, copy: Brokers, machine: Machine, *, pause_cleanup: Step, 
     machine.stop()
 
     copy_settings.run(machine)
-    assert re.search(r"log\.retention\.hours\W+2160", show_defaults.run(machine))
+    assert re.search(r"log\.retention\.hours .* 2160$", show_defaults.run(machine), re.M)
     resume_cleanup.run(machine)
     start_share_group.run(machine)
 
