@@ -23,7 +23,7 @@ static struct str read_job_bytes(struct json_item text, struct json_item base64)
 
 static void read_job_header(struct json_item header, struct record_header *ret)
 {
-    struct json_item value, value_base64;
+    struct json_item value = {0}, value_base64 = {0};
 
     if (JSON_READ_FIELDS(header, {"name", .text = &ret->key, .if_missing = "a header needs a name"},
                          {"value", .item = &value}, {"value_base64", .item = &value_base64}) &&

@@ -230,7 +230,7 @@ void uncordon_leaving_broker(const struct cli *cli, int32_t id)
     struct incremental_alter_configs_request_alter_configs_resource resource = {
         .resource_type = PST_RESOURCE_BROKER, .configs = changes, .configs_count = ARRAY_LENGTH(changes)};
     struct incremental_alter_configs_request request = {.resources = &resource, .resources_count = 1};
-    struct incremental_alter_configs_response response;
+    struct incremental_alter_configs_response response = {0};
     const struct outgoing_request outgoing = {.broker = TO_ANY_BROKER,
                                               .api_key = API_INCREMENTAL_ALTER_CONFIGS,
                                               .version = 1,

@@ -85,7 +85,9 @@ def all_is_well() -> None:
 def all_views_show_a_missing_broker() -> None:
     cluster.brokers[MISSING].kill()
     # leaderless partitions have an empty ISR, so they are under-replicated too
-    leaderless = eventually(lambda: listed_by_apache("--unavailable-partitions"))
+    # The tool asks for the topics and then for the brokers, so its first list may still have the former leaders.
+    eventually(lambda: listed_by_apache("--unavailable-partitions"))
+    leaderless = listed_by_apache("--unavailable-partitions")
     lost = listed_by_apache("--under-replicated-partitions")
     assert {topic for topic, _ in leaderless} == {"single"} and leaderless < lost and len(lost - leaderless) == 8, (leaderless, lost)
     expected = {(topic, i): "no_leader" if topic == "single" else "under_replicated" if topic == "orders" else "under_min_insync"

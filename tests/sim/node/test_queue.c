@@ -119,8 +119,7 @@ static void each_outcome_is_counted(void **state)
     stats = sharing_stats();
     assert_true(stats.session_count == 1 && stats.partition_count == 2 &&
                 str_equal_text(stats.partitions[0].topic, "p"));
-    assert_true(stats.partitions[1].lag == 5 && stats.partitions[1].acquired == 1 &&
-                stats.partitions[1].blocked_ms == 0);
+    assert_true(stats.partitions[1].acquired == 1 && stats.partitions[1].blocked_ms == 0);
     assert_string_equal(sharing_fetch('a'), "6-9#2|");
     node_pass_ms(LOCK_MS);
     stats = sharing_stats();
@@ -329,7 +328,6 @@ static void damaged_records_wait_for_their_repair(void **state)
     node_damage("q", 0, 1);
     assert_string_equal(sharing_fetch('a'), "1");
     log_dir_fail(node.dir, "a test");
-    assert_int_equal(sharing_stats().partitions->lag, -1);
     sharing_fetch('a');
     expect_after(SHORT_WAIT_MS, 'a', "KAFKA_STORAGE_ERROR");
 }

@@ -19,7 +19,7 @@ static int32_t read_schema_number(struct json_item item)
 void new_part_read(struct json_item item, struct new_part *ret)
 {
     struct schema_choice *choice = &ret->choice;
-    struct json_item base64, json, branches, id, version;
+    struct json_item base64 = {0}, json = {0}, branches = {0}, id = {0}, version = {0};
     bool has_text;
 
     *ret = (struct new_part){0};
