@@ -75,7 +75,7 @@ static bool add_du_directory(void *arg, const char *path)
 }
 
 static const struct cli_flag flags[] = {
-    {'d', "data", "DIR", CLI_CALL(add_du_directory), NULL, "measure this entry of log.dirs; may be repeated"},
+    {'d', "data", "DIR", CLI_EACH(add_du_directory), NULL, "measure this entry of log.dirs; may be repeated"},
     {'p', "partitions", NULL, CLI_SWITCH(struct du, by_partition), NULL, "print one line per partition"},
     {'l', "log-dirs", NULL, CLI_SWITCH(struct du, by_directory), NULL,
      "print the used and free space of each log directory"},

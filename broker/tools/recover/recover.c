@@ -54,7 +54,7 @@ static bool add_backup_path(void *arg, const char *path)
 }
 
 static const struct cli_flag recover_flags[] = {
-    {0, "from", "BACKUP", CLI_CALL(add_backup_path), NULL,
+    {0, "from", "BACKUP", CLI_EACH(add_backup_path), NULL,
      "repair from this bucket, or this copy of a data directory; repeat it for each directory"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct recover, accepts_loss), NULL,
      "give up the records and metadata that cannot be repaired"},

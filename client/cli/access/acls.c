@@ -34,13 +34,20 @@ static const char examples[] =
     "  penstock acls check alice read topic orders\n"
     "  penstock acls delete alice read topic orders\n";
 
+static bool take_acl_hosts(void *arg, const char *hosts)
+{
+    struct acls *acls = arg;
+
+    return cli_list_append(&acls->cli, &acls->hosts, hosts);
+}
+
 static const struct cli_flag flags[] = {
     {'P', "prefix", NULL, CLI_SWITCH(struct acls, prefix), "allow,deny,delete", "NAME is a prefix"},
     {0, "allow", NULL, CLI_SWITCH(struct acls, only_allow), "delete", "only ACLs that allow"},
     {0, "deny", NULL, CLI_SWITCH(struct acls, only_deny), "delete",
      "only ACLs that deny; without either flag, a terminal asks before it deletes one"},
-    {'H', "host", "ADDRESS,...", CLI_TEXT(struct acls, hosts), "allow,deny,delete,check",
-     "only for clients at these IP addresses or in these subnets"},
+    {'H', "host", "ADDRESS,...", CLI_EACH(take_acl_hosts), "allow,deny,delete,check",
+     "only for clients at these IP addresses or in these subnets; may be repeated"},
     {0, "force", NULL, CLI_SWITCH(struct acls, force), "allow,deny",
      "accept a name that looks like a mistake, such as one with a comma"},
     {'G', "group", "GROUP", CLI_TEXT(struct acls, group), "allow,deny,list",
@@ -383,6 +390,8 @@ static const struct cli_syntax syntax = {
 int cli_acls(int argc, char **argv)
 {
     struct acls acls = {.hosts = NULL};
+    int code = cli_run_command(&acls.cli, &syntax, argc, argv, &acls);
 
-    return cli_run_command(&acls.cli, &syntax, argc, argv, &acls);
+    free(acls.hosts);
+    return code;
 }

@@ -9,7 +9,7 @@
 
 struct acls {
     struct cli cli;
-    const char *hosts;          /* -H: a comma-separated list; NULL: any host */
+    char *hosts;                /* -H: a comma-separated list, owned; NULL: any host */
     const char *topic;          /* -t */
     const char *group;          /* -G */
     bool only_allow, only_deny; /* for delete */

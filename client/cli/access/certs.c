@@ -70,7 +70,9 @@ static bool take_hosts(void *arg, const char *hosts)
             return false;
         }
     }
-    certs->hosts = hosts;
+    if (!cli_list_append(&certs->cli, &certs->given_hosts, hosts))
+        return false;
+    certs->hosts = certs->given_hosts;
     return true;
 }
 
@@ -111,7 +113,7 @@ static bool take_promoted_settings(void *arg, const char *path)
 }
 
 static const struct cli_flag flags[] = {
-    {'H', "host", "NAME,...", CLI_CALL(take_hosts), NULL,
+    {'H', "host", "NAME,...", CLI_EACH(take_hosts), NULL,
      "the names and addresses that clients use to reach the broker; the first is advertised (default: those "
      "of its certificate, else this machine's)"},
     {0, "broker", "NAME", CLI_CALL(take_broker_name), NULL, "create only this broker's files"},
@@ -126,7 +128,7 @@ static const struct cli_flag flags[] = {
      "create the files of a cluster on these machines; each is [ID@]HOST[:PORT]"},
     {0, "cluster-id", "ID", CLI_TEXT(struct certs, cluster_id), NULL,
      "with --nodes, the id of a promoted broker's cluster (default: a new one)"},
-    {0, "settings", "FILE", CLI_CALL(take_promoted_settings), NULL,
+    {0, "settings", "FILE", CLI_EACH(take_promoted_settings), NULL,
      "with --cluster-id, a file that the promoted broker ran with; may be repeated (default: "
      "broker.properties)"},
     {0, "port", "N", CLI_NUMBER(struct certs, port, 1, 65535), NULL,
@@ -342,6 +344,7 @@ int cli_certs(int argc, char **argv)
         code = run_certs(&certs);
     buf_free(&certs.old.text);
     certs_close(&certs);
+    free(certs.given_hosts);
     cli_end(&certs.cli);
     return code;
 }

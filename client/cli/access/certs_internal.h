@@ -22,6 +22,7 @@ struct certs {
     const char *broker, *client; /* names of the certificates to create, or NULL */
     const char *user;            /* the first SASL user; NULL if clients authenticate with certificates */
     const char *hosts;           /* the broker's host names and addresses */
+    char *given_hosts;           /* those of --host; owned */
     struct buf known_hosts;
     const char *data;            /* --data, or NULL */
     char data_path[PATH_MAX];    /* absolute paths with commas; "" if the run sets no log.dirs */

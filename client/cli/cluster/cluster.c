@@ -199,7 +199,7 @@ static const struct cli_flag flags[] = {
      "do not wait for the other controllers, because their machines are gone"},
     {'c', "config", "FILE", CLI_TEXT(struct cluster_command, promote.file), "promote,replace,join",
      "the settings file that the node runs with (default for join: the same path as on the first node)"},
-    {0, "set", "KEY=VALUE", CLI_CALL(take_join_setting), "join",
+    {0, "set", "KEY=VALUE", CLI_EACH(take_join_setting), "join",
      "a setting in which this machine differs, such as broker.rack; may be repeated"},
     {0, "nodes", "HOST,...", CLI_TEXT(struct cluster_command, promote.nodes), "promote",
      "the cluster's machines, this one first; each is [ID@]HOST[:PORT]"},

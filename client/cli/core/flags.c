@@ -3,6 +3,7 @@
 #include "client/cli/core/cli.h"
 #include "common/text/units.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define HELP_COLUMNS 100
@@ -77,6 +78,19 @@ bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const ch
         return target->call(arg, value);
     }
     return false;
+}
+
+bool cli_list_append(const struct cli *cli, char **list, const char *items)
+{
+    char *joined;
+
+    if (asprintf(&joined, "%s%s%s", *list == NULL ? "" : *list, *list == NULL ? "" : ",", items) < 0) {
+        cli_error(cli, "out of memory");
+        return false;
+    }
+    free(*list);
+    *list = joined;
+    return true;
 }
 
 /* Formats "  -p, --partitions N" and returns its length. */

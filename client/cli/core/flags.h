@@ -29,6 +29,7 @@ struct cli_target {
     int64_t min, max;
     const char *key, *fixed;
     bool (*call)(void *arg, const char *value);
+    bool is_repeatable;
 };
 
 /* clang-format off */
@@ -51,6 +52,8 @@ struct cli_target {
 /* Calls a function with the command's struct and the value (NULL: the flag has none).  The function prints an
  * error and returns false to reject the value. */
 #define CLI_CALL(function) {.type = CLI_TO_CALL, .call = (function)}
+/* The same for a flag whose values add up.  Every other flag refuses a second, different value. */
+#define CLI_EACH(function) {.type = CLI_TO_CALL, .call = (function), .is_repeatable = true}
 /* clang-format on */
 
 struct cli_flag {
@@ -76,6 +79,9 @@ bool cli_flag_applies(const struct cli_flag *flag, const char *verb);
 
 /* Stores a flag's value in `arg`. Returns false after printing an error if the value is invalid. */
 bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const char *value, void *arg);
+/* Appends to a comma-separated list, which is NULL at first, and which the caller frees.  Returns false after
+ * printing an error. */
+bool cli_list_append(const struct cli *cli, char **list, const char *items);
 /* Prints the help for the flags, in two columns. */
 void cli_flags_print(const struct cli_flag *flags, size_t count, FILE *out);
 

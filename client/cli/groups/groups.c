@@ -130,7 +130,7 @@ static bool take_group_topic(void *arg, const char *value)
 static const struct cli_flag flags[] = {
     {0, "waiting", NULL, CLI_SWITCH(struct groups, shows_waiting), "describe",
      "also show the records that wait for delivery to the group's topics, and their lateness"},
-    {'t', "topic", "TOPIC[:0,1]", CLI_CALL(take_group_topic), "reset-offsets,delete-offsets",
+    {'t', "topic", "TOPIC[:0,1]", CLI_EACH(take_group_topic), "reset-offsets,delete-offsets",
      "a topic, or some of its partitions; may be repeated"},
     {0, "all-topics", NULL, CLI_SWITCH(struct groups, all_topics), "reset-offsets",
      "every partition with a committed offset"},

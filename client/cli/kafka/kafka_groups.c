@@ -49,7 +49,7 @@ static const struct cli_flag own_flags[] = {
     {0, "delete", SWITCH(remove), NULL, "delete groups"},
     {0, "reset-offsets", SWITCH(reset), NULL, "change their offsets"},
     {0, "delete-offsets", SWITCH(remove_offsets), NULL, "delete their offsets"},
-    {0, "group", "GROUP", CLI_CALL(take_group_name), WITH_GROUPS ",delete-offsets", "may be repeated"},
+    {0, "group", "GROUP", CLI_EACH(take_group_name), WITH_GROUPS ",delete-offsets", "may be repeated"},
     {0, "all-groups", SWITCH(all_groups), WITH_GROUPS ",list", "every consumer group"},
     {0, "offsets", SWITCH(offsets), "describe", "print the offsets (default)"},
     {0, "members", SWITCH(members), "describe", "print the members"},

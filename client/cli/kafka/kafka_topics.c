@@ -56,7 +56,7 @@ static const struct cli_flag flags[] = {
      "number of partitions"},
     {0, "replication-factor", "N", CLI_NUMBER(struct topic_tool, replicas, 1, INT16_MAX), "create",
      "number of replicas"},
-    {0, "config", "KEY=VALUE", CLI_CALL(take_topic_config), "create", "a topic setting; may be repeated"},
+    {0, "config", "KEY=VALUE", CLI_EACH(take_topic_config), "create", "a topic setting; may be repeated"},
     {0, "if-not-exists", SWITCH(if_not_exists), "create", "succeed if the topic already exists"},
     {0, "if-exists", SWITCH(if_exists), "describe,alter,delete", "succeed if no topic matches"},
     {0, "exclude-internal", SWITCH(exclude_internal), "list,describe", "omit internal topics"},

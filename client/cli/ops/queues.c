@@ -109,7 +109,7 @@ static const struct cli_flag flags[] = {
      "print the key and S before the body"},
     {'D', "delimiter", "S", CLI_TEXT(struct queues_command, printer.delimiter), "receive",
      "print S after each job (default: newline); --exec has no default"},
-    {'s', "decode", "FORMAT", CLI_CALL(take_job_deserializer), "receive",
+    {'s', "decode", "FORMAT", CLI_EACH(take_job_deserializer), "receive",
      "decode keys and bodies as consume -s does, such as value=avro"},
     {0, "registry", "URL", CLI_TEXT(struct queues_command, deserializers.registry), "receive",
      "the schema registry (default: the setting schema.registry.url)"},

@@ -92,7 +92,7 @@ static const struct cli_flag schemas_flags[] = {
      "include what is softly deleted"},
     {0, "type", "TYPE", CLI_TEXT(struct schemas_command, type), "check,register",
      "avro, protobuf or json (default: avro for .avsc, protobuf for .proto)"},
-    {0, "reference", "NAME=SUBJECT", CLI_CALL(take_schema_reference), "check,register",
+    {0, "reference", "NAME=SUBJECT", CLI_EACH(take_schema_reference), "check,register",
      "the subject, optionally with @VERSION, that has a type, import or $ref; can be repeated"},
     {0, "permanent", NULL, CLI_SWITCH(struct schemas_command, is_permanent), "delete",
      "remove what is softly deleted; its records can then no longer be decoded"},

@@ -65,7 +65,7 @@ static const struct cli_flag flags[] = {
      "number of partitions (default: the broker's)"},
     {'r', "replication-factor", "N", CLI_NUMBER(struct topics, replicas, 1, INT16_MAX), "create",
      "number of replicas (default: the broker's)"},
-    {'c', "config", "KEY=VALUE", CLI_CALL(add_setting), "create", "a topic setting; may be repeated"},
+    {'c', "config", "KEY=VALUE", CLI_EACH(add_setting), "create", "a topic setting; may be repeated"},
     {0, "if-not-exists", NULL, CLI_SWITCH(struct topics, if_not_exists), "create",
      "succeed if the topic already exists"},
     {0, "if-exists", NULL, CLI_SWITCH(struct topics, if_exists), "delete",
