@@ -56,7 +56,7 @@ class Machine(Broker):
         return self.etc / ("node%d.join" % node_id)
 
     def promote(self, nodes: str, *flags: str) -> "Command":
-        return Command(self, "promote", "-c", str(self.file), "--nodes", nodes, *flags)
+        return Command(self, "promote", *([] if "-c" in flags else ["-c", str(self.file)]), "--nodes", nodes, *flags)
 
     def replace(self, node: str, *flags: str) -> "Command":
         return Command(self, "replace", "-c", str(self.file), node, *flags)

@@ -147,7 +147,7 @@ def lose_the_first_node(site: Site, first: Broker | None = None, second_host: st
     site.ask("topics", "create", "new")
     eventually(lambda: len(site.objects("topics", "describe", "new")[0]["partitions"][0]["isr"]) == 3, 60, "three replicas of a new topic")
     (first or site.nodes[-3]).kill()
-    site.login += ["-b", "%s:%d" % (second_host, site.ports[1])]
+    site.login = [*(site.login if site.login[0] == "-F" else []), "-b", "%s:%d" % (second_host, site.ports[1])]
     eventually(lambda: len(site.objects("cluster", "describe")) == 2, SECONDS, "the failover")
     site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="later")
     eventually(lambda: sorted(site.ask("consume", "orders", "-o", "beginning", "-e").splitlines()) == sorted([*LINES, "later"]), SECONDS)

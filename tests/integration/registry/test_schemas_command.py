@@ -24,7 +24,8 @@ def url_of(broker):
 
 
 def schemas(broker, line, stdin="", status=0):
-    done = subprocess.run([PENSTOCK, "schemas", "-b", "127.0.0.1:%d" % broker.port, "-r", url_of(broker), *line.split()],
+    registry = [] if " -r " in line else ["-r", url_of(broker)]
+    done = subprocess.run([PENSTOCK, "schemas", "-b", "127.0.0.1:%d" % broker.port, *registry, *line.split()],
                           input=stdin, text=True, capture_output=True, timeout=120)
     assert done.returncode == status, done
     return done.stdout + done.stderr

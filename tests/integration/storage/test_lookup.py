@@ -52,8 +52,8 @@ def found(topic: str, query: str) -> list[int]:
 
 
 def find_command(*words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([os.path.join(BUILD, "penstock"), "find", "-b", "127.0.0.1:%d" % broker.port, *words], capture_output=True, text=True,
-                          timeout=120)
+    address = [] if "-b" in words else ["-b", "127.0.0.1:%d" % broker.port]
+    return subprocess.run([os.path.join(BUILD, "penstock"), "find", *address, *words], capture_output=True, text=True, timeout=120)
 
 
 def files(topic: str, suffix: str = "keyindex") -> list[str]:
