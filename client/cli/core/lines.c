@@ -8,11 +8,13 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <termios.h>
 #include <unistd.h>
 
-#define READ_BYTES    (128u << 10)
-#define SHORT_WAIT_MS 5
-#define LONG_WAIT_MS  500 /* a signal that arrives just before the wait is noticed after it */
+#define READ_BYTES              (128u << 10)
+#define TERMINAL_LINE_BYTES_MAX 4095
+#define SHORT_WAIT_MS           5
+#define LONG_WAIT_MS            500 /* a signal that arrives just before the wait is noticed after it */
 
 static enum lines_result fail_lines(const struct lines *lines, const char *reason)
 {
@@ -55,10 +57,11 @@ static bool check_unread_size(struct lines *lines)
     if ((long long)lines->unread_bytes <= limit)
         return true;
     if (lines->may_skip_text) {
-        cli_error(
-            lines->cli,
-            "warning: %s: record %llu has more than %lld bytes of input, and may exceed max.request.size",
-            lines->name, (unsigned long long)lines->number + 1, limit);
+        if (!lines->has_warned)
+            cli_error(
+                lines->cli,
+                "warning: %s: record %llu has more than %lld bytes of input, and may exceed max.request.size",
+                lines->name, (unsigned long long)lines->number + 1, limit);
         lines->record_bytes_max = LINES_RECORD_BYTES_MAX;
         return true;
     }
@@ -70,6 +73,31 @@ static bool check_unread_size(struct lines *lines)
                         "%s: record %llu has more than %lld bytes", lines->name,
                         (unsigned long long)lines->number + 1, limit);
     return false;
+}
+
+/* A terminal in line mode gives one line for each read.  Linux silently drops what does not fit into its
+ * buffer, so a line that fills the buffer may have been longer. */
+static bool may_be_cut_by_terminal(int fd, struct str text)
+{
+    struct termios mode;
+
+    return text.length - str_ends_with(text, "\n") == TERMINAL_LINE_BYTES_MAX && tcgetattr(fd, &mode) == 0 &&
+           (mode.c_lflag & ICANON) != 0;
+}
+
+static enum lines_result take_new_input(struct lines *lines, size_t bytes)
+{
+    int fd = fileno(lines->file);
+
+    if (may_be_cut_by_terminal(fd, str_of_bytes(lines->unread + lines->unread_bytes, bytes))) {
+        tcflush(fd, TCIFLUSH); /* or the shell would run the pasted lines that follow */
+        cli_error(lines->cli,
+                  "%s: a terminal cuts a line after %d bytes; give a line this long in a file or a pipe",
+                  lines->name, TERMINAL_LINE_BYTES_MAX);
+        return LINES_FAILED;
+    }
+    lines->unread_bytes += bytes;
+    return LINES_MORE;
 }
 
 enum lines_result lines_read_more(struct lines *lines)
@@ -88,10 +116,8 @@ enum lines_result lines_read_more(struct lines *lines)
         if (ready == 0)
             continue;
         count = ready < 0 ? -1 : read(input.fd, lines->unread + lines->unread_bytes, READ_BYTES);
-        if (count > 0) {
-            lines->unread_bytes += (size_t)count;
-            return LINES_MORE;
-        }
+        if (count > 0)
+            return take_new_input(lines, (size_t)count);
         if (count < 0 && errno != EINTR && errno != EAGAIN)
             return fail_lines(lines, strerror(errno));
         lines->at_end = count == 0;
@@ -126,8 +152,9 @@ static void warn_of_cr_line_ends(const struct lines *lines)
 {
     struct str text = str_of_bytes(lines->unread, lines->unread_bytes);
 
-    if (lines->number == 0 && lines->delimiter.at == NULL && !lines->cli->quiet && text.length > 0 &&
-        memchr(text.at, '\r', text.length - 1) != NULL && memchr(text.at, '\0', text.length) == NULL)
+    if (lines->number == 0 && lines->delimiter.at == NULL && !lines->cli->quiet && !lines->has_warned &&
+        text.length > 0 && memchr(text.at, '\r', text.length - 1) != NULL &&
+        memchr(text.at, '\0', text.length) == NULL)
         cli_error(lines->cli, "%s has CR but no LF, so it is one line; if CR ends its lines, %s", lines->name,
                   lines->cr_advice != NULL ? lines->cr_advice : "pass it through tr '\\r' '\\n'");
 }

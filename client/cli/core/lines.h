@@ -25,6 +25,7 @@ struct lines {
     /* The caller may skip any amount of a line.  The first line beyond record_bytes_max then only causes a
      * warning, and that limit is lifted. */
     bool may_skip_text;
+    bool has_warned; /* an earlier pass over this input has printed the warnings */
     /* Called before each wait for input; may be NULL.  Returns true to be called again in a
      * few milliseconds. */
     bool (*before_wait)(void *arg);
