@@ -1,8 +1,10 @@
 #include "client/cli/records/json_record.h"
 
+#include "client/cli/core/when.h"
 #include "common/array.h"
 #include "common/json/json_reader.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -104,10 +106,27 @@ static void read_topic(struct json_item field, const char **ret)
     *ret = topic.at;
 }
 
+/* Other tools print a date, or the number in quotes. */
+static bool read_quoted_time(struct json_item field, int64_t *ret_ms)
+{
+    struct str text;
+
+    if (!json_text(field, &text))
+        return false;
+    ((char *)(uintptr_t)text.at)[text.length] = '\0';
+    return str_parse_i64(text, ret_ms) ||
+           (isdigit((unsigned char)text.at[0]) && strlen(text.at) == text.length &&
+            when_parse(text.at, ret_ms)) ||
+           json_fail(field, "expected milliseconds since 1970, or a time such as 2024-05-01T13:00:00Z");
+}
+
 /* A "ts" of 0 was written on purpose, so a copied record keeps it. */
 static void read_timestamp(struct json_item field, int64_t *ret_ms)
 {
-    if (json_number(field, ret_ms) && *ret_ms == 0)
+    bool is_read =
+        json_kind(field.json) == '"' ? read_quoted_time(field, ret_ms) : json_number(field, ret_ms);
+
+    if (is_read && *ret_ms == 0)
         *ret_ms = PST_TIMESTAMP_EPOCH;
 }
 
@@ -140,7 +159,7 @@ static void read_part_origin(struct json_item field, struct str name, struct jso
     } else if (str_equal_text(name, "schema_guid")) {
         part->has_schema = true;
     } else if (str_equal_text(name, "problem") || str_equal_text(name, "error")) {
-        part->is_undecoded = true;
+        part->is_undecoded |= !json_is_null(field);
     } else if (!str_equal_text(name, "guess")) {
         refuse_record_field(field);
     }
@@ -196,7 +215,13 @@ bool json_record_read(struct json_record *it, char *line, size_t length)
     while (json_next(&object, '{', &field))
         read_record_field(&parser, field);
     it->lacks_value = !parser.has_value;
-    if (it->lacks_value && (!parser.has_offset || it->parts[1].is_undecoded))
+    if (it->parts[0].is_undecoded && it->record.key == NULL)
+        json_fail(object, "the key could not be decoded, and the line lacks its bytes; export the record "
+                          "without decoding it");
+    if (it->parts[1].is_undecoded && it->record.value == NULL)
+        json_fail(object, "the value could not be decoded, and the line lacks its bytes; export the record "
+                          "without decoding it");
+    if (it->lacks_value && !parser.has_offset)
         json_fail(object, "no payload; \"payload\":null sends a tombstone");
     if (reader.problem == NULL)
         return true;
