@@ -134,7 +134,7 @@ static struct str without_fraction(const char *value)
     return str_of(value);
 }
 
-/* *ret_text is the value, spelled as in options.def if it is one of the choices. */
+/* *ret_text is the value, spelled as in options.def if it is a boolean or one of the choices. */
 static enum pst_status parse_value(const struct option *option, const char *value, int64_t *ret,
                                    struct str *ret_text, struct config_error *error)
 {
@@ -151,9 +151,10 @@ static enum pst_status parse_value(const struct option *option, const char *valu
                                  (long long)option->low, (long long)option->high);
         break;
     case BOOLEAN:
-        if (strcasecmp(value, "true") != 0 && strcasecmp(value, "false") != 0)
+        number = strcasecmp(value, "true") == 0 || strcmp(value, "1") == 0; /* librdkafka takes digits too */
+        if (number == 0 && strcasecmp(value, "false") != 0 && strcmp(value, "0") != 0)
             return config_refuse(error, "%s=%s: must be true or false", option->key, value);
-        number = strcasecmp(value, "true") == 0;
+        *ret_text = number != 0 ? STR_LITERAL("true") : STR_LITERAL("false");
         break;
     case CHOICE:
         number = choice_index(option->choices, value, ret_text);

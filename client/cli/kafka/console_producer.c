@@ -4,6 +4,7 @@
 #include "common/array.h"
 #include "common/list.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 static const char usage[] =
@@ -18,9 +19,25 @@ struct console_producer {
     bool parses_key, parses_headers, ignores_errors;
     const char *key_separator, *headers_delimiter, *headers_separator, *header_key_separator;
     const char *null_marker; /* NULL: none */
+    char *literal_separator; /* owned; NULL unless headers_separator points to it */
     struct pst_header *headers;
     size_t header_capacity;
 };
+
+/* Kafka's tool ignores the serializer, and sends the line's bytes.  So do these two. */
+static bool take_java_serializer(void *cli, const char *name)
+{
+    if (strcmp(name, "org.apache.kafka.common.serialization.StringSerializer") == 0 ||
+        strcmp(name, "org.apache.kafka.common.serialization.ByteArraySerializer") == 0)
+        return true;
+    cli_error(cli, "%s is not supported; penstock produce -s encodes other formats than strings", name);
+    return false;
+}
+
+static bool take_java_codec(void *cli, const char *codec)
+{
+    return cli_set(cli, "compression.type", codec[0] == '\0' ? "gzip" : codec);
+}
 
 static const struct cli_flag properties[] = {
     {0, "parse.key", NULL, CLI_SWITCH(struct console_producer, parses_key)},
@@ -31,6 +48,8 @@ static const struct cli_flag properties[] = {
     {0, "headers.separator", "S", CLI_TEXT(struct console_producer, headers_separator)},
     {0, "headers.key.separator", "S", CLI_TEXT(struct console_producer, header_key_separator)},
     {0, "null.marker", "S", CLI_TEXT(struct console_producer, null_marker)},
+    {0, "key.serializer", "CLASS", CLI_CALL(take_java_serializer)},
+    {0, "value.serializer", "CLASS", CLI_CALL(take_java_serializer)},
 };
 
 static bool take_reader_property(void *producer, const char *pair)
@@ -41,12 +60,12 @@ static bool take_reader_property(void *producer, const char *pair)
 static const struct cli_flag flags[] = {
     {0, "topic", "TOPIC", CLI_TEXT(struct console_producer, format.record.topic), NULL,
      "the topic to send to"},
-    {0, "reader-property", "KEY=VALUE", CLI_CALL(take_reader_property), NULL,
+    {0, "reader-property", "KEY=VALUE", CLI_EACH(take_reader_property), NULL,
      "parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, "
      "null.marker or ignore.error"},
-    {0, "property", "KEY=VALUE", CLI_CALL(take_reader_property), NULL, "the same"},
-    {0, "compression-codec", "CODEC", CLI_SETTING("compression.type", NULL), NULL,
-     "none, gzip, snappy, lz4 or zstd"},
+    {0, "property", "KEY=VALUE", CLI_EACH(take_reader_property), NULL, "the same"},
+    {0, "compression-codec", "[CODEC]", CLI_CALL(take_java_codec), NULL,
+     "none, gzip (without a value), snappy, lz4 or zstd"},
     {0, "request-required-acks", "N", CLI_CALL(cli_set_acks), NULL, "all (default), 1 or 0"},
     {0, "request-timeout-ms", "MS", CLI_SETTING("request.timeout.ms", NULL), NULL, "sets request.timeout.ms"},
     {0, "batch-size", "BYTES", CLI_SETTING("batch.size", NULL), NULL, "sets batch.size"},
@@ -132,6 +151,36 @@ static bool parse_console_line(struct line_format *format, const struct lines *l
     return problem == NULL;
 }
 
+/* Kafka's tool reads headers.separator as a regular expression.  Accepts one that matches only one text, and
+ * replaces it with that text.  Returns false after printing an error. */
+static bool resolve_headers_separator(struct console_producer *producer)
+{
+    const char *at = producer->headers_separator;
+    char *to = producer->literal_separator = calloc(strlen(at) + 1, 1);
+
+    if (to == NULL) {
+        cli_error(&producer->cli, "out of memory");
+        return false;
+    }
+    for (; *at != '\0'; at++) {
+        if (strchr("\\.|*+?()[{^$", *at) == NULL)
+            *to++ = *at;
+        else if (at[0] == '\\' && at[1] != '\0' && (at[1] == 't' || !isalnum((unsigned char)at[1])))
+            *to++ = *++at == 't' ? '\t' : *at;
+        else
+            break;
+    }
+    if (*at != '\0' || to == producer->literal_separator) {
+        cli_error(&producer->cli,
+                  "headers.separator=%s: give a regular expression that matches one fixed text, such as \\| "
+                  "for a bar",
+                  producer->headers_separator);
+        return false;
+    }
+    producer->headers_separator = producer->literal_separator;
+    return true;
+}
+
 static int run_console_producer(struct console_producer *producer)
 {
     struct cli *cli = &producer->cli;
@@ -140,6 +189,8 @@ static int run_console_producer(struct console_producer *producer)
 
     if (producer->format.record.topic == NULL)
         return cli_usage(cli, "give --topic TOPIC");
+    if (producer->parses_headers && !resolve_headers_separator(producer))
+        return CLI_USAGE;
     if (!tool_set_default(cli, "client.id", "console-producer") ||
         (!waits_for_all && !tool_set_default(cli, "enable.idempotence", "false")))
         return CLI_FAILED;
@@ -159,6 +210,7 @@ int kafka_console_producer(int argc, char **argv)
     if (code == CLI_OK)
         code = run_console_producer(&producer);
     free(producer.headers);
+    free(producer.literal_separator);
     cli_end(&producer.cli);
     return code;
 }

@@ -6,7 +6,6 @@
 
 #include <ctype.h>
 #include <stdlib.h>
-#include <strings.h>
 
 int tool_read_with_words(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg)
 {
@@ -98,6 +97,16 @@ bool tool_set_default(const struct cli *cli, const char *key, const char *value)
     return cli_has_setting(cli, key) || cli_set(cli, key, value);
 }
 
+/* Kafka's tools trim as Java does, so that a CR from a script's line end does no harm. */
+static bool is_java_true(struct str word)
+{
+    while (word.length > 0 && (unsigned char)word.at[0] <= ' ')
+        word = str_of_bytes(word.at + 1, word.length - 1);
+    while (word.length > 0 && (unsigned char)word.at[word.length - 1] <= ' ')
+        word.length--;
+    return str_is_word(word, "true");
+}
+
 bool tool_set_property(const struct cli *cli, const struct cli_flag *rows, size_t count, const char *pair,
                        void *arg)
 {
@@ -109,7 +118,7 @@ bool tool_set_property(const struct cli *cli, const struct cli_flag *rows, size_
             continue;
         if (rows[i].target.type != CLI_TO_SWITCH)
             return cli_flag_apply(cli, &rows[i], value, arg);
-        *(bool *)((char *)arg + rows[i].target.offset) = strcasecmp(value, "true") == 0;
+        *(bool *)((char *)arg + rows[i].target.offset) = is_java_true(str_of(value));
         return true;
     }
     cli_usage(cli, "Penstock's version of this tool does not support the property %.*s", STR_FORMAT(key));

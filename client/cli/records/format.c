@@ -2,6 +2,7 @@
 
 #include "client/cli/core/escape.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #define STRFTIME_OPENING "{strftime:"
@@ -55,12 +56,16 @@ static void parse_format_byte(struct format_parser *parser)
     if (format->count == 0 || format->pieces[format->count - 1].code != '\0')
         format->pieces[format->count++].text.at = parser->to;
     *parser->to = *at;
-    if (at[0] == '\\')
+    if (at[0] == '\\' && at[1] != '%' && ispunct((unsigned char)at[1])) /* as in kcat */
+        *parser->to = *parser->at++;
+    else if (at[0] == '\\')
         parser->at = at + escape_read(at, parser->to);
     else if (at[0] == '%' && at[1] == '%')
         parser->at++;
     else if (at[0] == '%')
         note_unknown_code(parser, at, at[1] == '\0' ? 1 : 2);
+    if (at[0] == '\\' && parser->at == at + 1 && isalnum((unsigned char)at[1]))
+        note_unknown_code(parser, at, 2);
     parser->to++;
     format->pieces[format->count - 1].text.length++;
 }

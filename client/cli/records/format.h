@@ -15,7 +15,8 @@ struct format_piece {
 struct format {
     struct format_piece *pieces; /* literal pieces are never empty or adjacent */
     size_t count;
-    struct str unknown; /* in the source: the first unknown code or modifier, which became text; or null */
+    struct str
+        unknown; /* in the source: the first unknown code, modifier or escape, which became text; or null */
     char *bytes;
 };
 
