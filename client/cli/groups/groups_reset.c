@@ -131,6 +131,21 @@ static bool find_offsets_at_time(struct plan_of_rows *plan, const struct groups 
     return found;
 }
 
+/* `value` is the offset or the shift that the user gave.  Warns even with -q. */
+static void warn_of_clamped_offset(const struct groups *groups, const struct group_row *row, int64_t value)
+{
+    int64_t wanted = value;
+
+    if (groups->reset == RESET_SHIFT && __builtin_add_overflow(row->offsets.committed, value, &wanted))
+        wanted = INT64_MAX;
+    if ((groups->reset == RESET_OFFSET || (groups->reset == RESET_SHIFT && value != 0)) &&
+        wanted != row->target)
+        cli_error(&groups->cli,
+                  "warning: %s %d: offset %" PRId64 " is %s of the log, so the new offset is %" PRId64,
+                  row->topic, row->partition, wanted,
+                  wanted > row->target ? "beyond the end" : "before the start", row->target);
+}
+
 /* Sets each row's target to the new offset. Returns false after printing an error. */
 static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
 {
@@ -140,11 +155,11 @@ static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
         return false;
     for (size_t i = 0; i < plan->rows.count; i++) {
         struct group_row *row = &plan->rows.rows[i];
+        int64_t value = has_own_values ? row->target : groups->reset_value;
         const char *refusal = "there is no such partition";
 
         if (row->range_error == 0) {
-            refusal = offset_reset_target(groups->reset, has_own_values ? row->target : groups->reset_value,
-                                          row->offsets, &row->target);
+            refusal = offset_reset_target(groups->reset, value, row->offsets, &row->target);
         } else if (row->range_error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
             cli_report_code(&groups->cli, row->range_error, NULL, "%s %d", row->topic, row->partition);
             return false;
@@ -153,6 +168,7 @@ static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
             cli_error(&groups->cli, "%s %d: %s", row->topic, row->partition, refusal);
             return false;
         }
+        warn_of_clamped_offset(groups, row, value);
     }
     return true;
 }
@@ -203,6 +219,17 @@ static bool add_line(struct plan_of_rows *plan, struct str line)
     return row != NULL;
 }
 
+/* Kafka's tool exports several groups as GROUP,TOPIC,PARTITION,OFFSET. */
+static bool has_group_column(struct str line)
+{
+    struct str group, topic, partition, offset;
+    int64_t number;
+
+    return str_next_item(&line, &group) && str_next_item(&line, &topic) && str_next_item(&line, &partition) &&
+           str_next_item(&line, &offset) && str_is_null(line) && str_parse_i64(partition, &number) &&
+           str_parse_i64(offset, &number);
+}
+
 static bool read_rows(struct plan_of_rows *plan, const struct groups *groups)
 {
     bool is_input = strcmp(groups->reset_file, "-") == 0;
@@ -222,8 +249,11 @@ static bool read_rows(struct plan_of_rows *plan, const struct groups *groups)
 
         if (has_only_empty_fields(text) || add_line(plan, text))
             continue;
-        cli_error(&groups->cli, "%s, line %llu: expected TOPIC,PARTITION,OFFSET", groups->reset_file,
-                  (unsigned long long)lines.number);
+        cli_error(&groups->cli, "%s, line %llu: expected TOPIC,PARTITION,OFFSET%s", groups->reset_file,
+                  (unsigned long long)lines.number,
+                  has_group_column(text)
+                      ? ", but the line starts with a group; keep one group's lines, and remove that column"
+                      : "");
         result = LINES_FAILED;
         break;
     }
@@ -235,6 +265,30 @@ static bool read_rows(struct plan_of_rows *plan, const struct groups *groups)
         fclose(lines.file);
     lines_free(&lines);
     return result == LINES_END;
+}
+
+/* Returns false after printing an error if the file has a partition that -t does not select. */
+static bool check_selected_rows(struct plan_of_rows *plan, const struct groups *groups)
+{
+    struct group_rows selected = {0};
+    bool is_valid = true;
+
+    for (size_t i = 0; is_valid && i < groups->topic_count; i++)
+        is_valid = add_topic_rows(&selected, groups, groups->topics[i], &plan->names[i]);
+    for (size_t i = 0; is_valid && groups->topic_count > 0 && i < plan->rows.count; i++) {
+        const struct group_row *row = &plan->rows.rows[i];
+
+        is_valid = false;
+        for (size_t k = 0; !is_valid && k < selected.count; k++)
+            is_valid = selected.rows[k].partition == row->partition &&
+                       strcmp(selected.rows[k].topic, row->topic) == 0;
+        if (!is_valid)
+            cli_error(&groups->cli,
+                      "%s has %s %d, which --topic does not select; remove its line, or omit --topic",
+                      groups->reset_file, row->topic, row->partition);
+    }
+    free(selected.rows);
+    return is_valid;
 }
 
 /* ---- reset ---- */
@@ -347,7 +401,8 @@ int groups_reset(void *arg)
     if (groups->reset_file == NULL && groups->topic_count == 0 && !groups->all_topics)
         return cli_usage(&groups->cli, "select partitions with --topic TOPIC or --all-topics");
     done = cli_connect(&groups->cli) && inspect_group(groups, group, true) &&
-           (groups->reset_file != NULL ? read_rows(&plan, groups) : choose_rows(&plan, groups, group)) &&
+           (groups->reset_file != NULL ? read_rows(&plan, groups) && check_selected_rows(&plan, groups)
+                                       : choose_rows(&plan, groups, group)) &&
            group_rows_measure(&plan.rows, groups);
     done = done && move_rows(&plan, groups) && (!groups->cli.execute || commit_plan(&plan, groups, group));
     if (done && groups->is_share && has_row_of_topic(&plan.rows, group))
