@@ -151,6 +151,9 @@ void cli_note_address_source(struct cli *cli, const char *source);
 void cli_forget_settings(struct cli *cli);
 /* Creates cli->client, whose events are printed (event_log.h). */
 pst_err_t cli_new_client(struct cli *cli, struct pst_error *error);
+/* Returns the timeout for the first response: the smaller of request.timeout.ms and max.block.ms, if the user
+ * set either. */
+int64_t cli_connect_ms(const struct cli *cli);
 /* Creates cli->client and waits for a broker to respond. Returns false after printing an error. */
 bool cli_connect(struct cli *cli);
 /* Includes an unreachable KDC, whose error has the code of a network failure. */

@@ -13,9 +13,7 @@ bool cli_is_login_failure(const struct pst_error *error)
     return error->code == PST_ERR_AUTHENTICATION || strstr(error->text, GSSAPI_FAILURE_TEXT) != NULL;
 }
 
-/* Returns the timeout for the first response: the smaller of request.timeout.ms and max.block.ms, if the
- * user set either. */
-static int64_t connect_ms(const struct cli *cli)
+int64_t cli_connect_ms(const struct cli *cli)
 {
     static const char *const keys[] = {"request.timeout.ms", "max.block.ms"};
     int64_t least = INT64_MAX, ms;
@@ -52,7 +50,7 @@ bool cli_connect(struct cli *cli)
         cli_error(cli, "%s", error.text);
         return false;
     }
-    if (pst_api_versions(cli->client, -1, connect_ms(cli), &versions, &error) == 0) {
+    if (pst_api_versions(cli->client, -1, cli_connect_ms(cli), &versions, &error) == 0) {
         pst_result_free(versions);
         return true;
     }

@@ -19,6 +19,9 @@ struct registry_choice {
     const char *login;
 };
 
+/* Why the registry at the usual port was not chosen; empty if it was, or if nobody has looked for it. */
+static char default_refusal[1024];
+
 /* Removes the port and returns it. An IPv6 address keeps its brackets. */
 static struct str take_address_port(struct str *address)
 {
@@ -126,26 +129,26 @@ static const char *ask_for_registry_url(const struct registry_choice *choice, st
     return url;
 }
 
-/* Behind a mapping of ports, the address may lead to another cluster or program. So this asks without the
- * password; a broker's refusal has the start of its cluster id. */
+/* Behind a mapping of ports, or beside a second broker, the address may lead to another cluster or program.
+ * So this asks without the password; a broker's refusal has the start of its cluster id. */
 static bool is_registry_of_cluster(const struct registry_choice *choice, const char *url,
-                                   const char *cluster_id)
+                                   const char *cluster_id, struct buf *reason)
 {
     struct registry_settings settings = settings_with_brokers_login(choice);
-    struct buf body, reason;
-    bool is_same;
+    struct buf body;
+    bool has_responded, is_same;
 
-    if (url == NULL || cluster_id == NULL || !may_get_brokers_login(choice, str_of(url)))
-        return false;
     settings.urls = url;
     settings.user_info = NULL;
     buf_init(&body, CLUSTER_ID_RESPONSE_BYTES_MAX);
-    buf_init(&reason, SCHEMA_PROBLEM_BYTES);
-    is_same = schema_registry_send(&settings, "GET", "/v1/metadata/id", str_null(), &body, &reason) > 0 &&
-              body.length > 0 &&
+    has_responded = schema_registry_send(&settings, "GET", "/v1/metadata/id", str_null(), &body, reason) != 0;
+    is_same = has_responded && cluster_id != NULL && body.length > 0 &&
               memmem(body.at, body.length, cluster_id, strnlen(cluster_id, CLUSTER_ID_SHOWN_BYTES)) != NULL;
+    if (has_responded && !is_same) {
+        buf_reset(reason);
+        buf_append_text(reason, "it does not have the broker's cluster id");
+    }
     buf_free(&body);
-    buf_free(&reason);
     return is_same;
 }
 
@@ -155,15 +158,19 @@ static const char *discover_registry_url(const struct registry_choice *choice)
     const struct pst_cluster *cluster;
     struct pst_client *client;
     const char *url = NULL;
+    struct buf reason;
 
     if (pst_client_new(choice->cli->config, &client, NULL) != 0)
         return NULL;
+    buf_init(&reason, SCHEMA_PROBLEM_BYTES);
     if (pst_describe_cluster(client, CLI_CONNECT_MS, &cluster, NULL) == 0) {
         url = ask_for_registry_url(choice, client, cluster->controller);
-        if (!is_registry_of_cluster(choice, url, cluster->cluster_id))
+        if (url != NULL && (!may_get_brokers_login(choice, str_of(url)) ||
+                            !is_registry_of_cluster(choice, url, cluster->cluster_id, &reason)))
             url = NULL;
         pst_result_free(cluster);
     }
+    buf_free(&reason);
     pst_client_free(client);
     return url;
 }
@@ -186,6 +193,55 @@ static bool choose_secured_registry(struct registry_choice *choice, bool has_def
     return !may_get_brokers_login(choice, str_of(given->urls)) || lend_brokers_login(choice);
 }
 
+static bool is_brokers_registry(const struct registry_choice *choice, const char *url, struct buf *reason)
+{
+    const struct pst_cluster *cluster = NULL;
+    struct pst_client *client = NULL;
+    struct pst_error error;
+    bool is_same = false;
+
+    if (pst_client_new(choice->cli->config, &client, &error) == 0 &&
+        pst_describe_cluster(client, cli_connect_ms(choice->cli), &cluster, &error) == 0)
+        is_same = is_registry_of_cluster(choice, url, cluster->cluster_id, reason);
+    else
+        buf_printf(reason, "the broker's cluster id is unknown: %s", error.text);
+    pst_result_free(cluster);
+    pst_client_free(client);
+    return is_same;
+}
+
+/* Returns false if out of memory. */
+static bool choose_default_registry(const struct registry_choice *choice, const char *brokers)
+{
+    const struct registry_settings *settings = cli_registry_settings();
+    struct buf reason;
+
+    if (str_of(settings->urls).length > 0)
+        return true;
+    if (!cli_registry_set_default(brokers))
+        return false;
+    buf_init(&reason, SCHEMA_PROBLEM_BYTES);
+    if (str_of(settings->urls).length > 0 && !is_brokers_registry(choice, settings->urls, &reason))
+        snprintf(default_refusal, sizeof default_refusal, "%s is not used: %.*s", settings->urls,
+                 STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    return !cli_has_refused_registry() || cli_registry_set("schema.registry.url", STR_LITERAL(""));
+}
+
+bool cli_has_refused_registry(void)
+{
+    return default_refusal[0] != '\0';
+}
+
+int cli_report_missing_registry(const struct cli *cli)
+{
+    if (!cli_has_refused_registry())
+        return cli_usage(
+            cli, "this needs a schema registry; add --registry URL, as in -r http://HOST:9644/registry");
+    cli_error(cli, "%s; name the broker's schema registry with -r URL", default_refusal);
+    return CLI_FAILED;
+}
+
 bool cli_choose_registry(const struct cli *cli, bool has_default)
 {
     const char *brokers = pst_config_get(cli->config, "bootstrap.servers");
@@ -195,7 +251,8 @@ bool cli_choose_registry(const struct cli *cli, bool has_default)
 
     if (str_next_item(&rest, &choice.host))
         take_address_port(&choice.host);
-    is_done = choice.arena != NULL && choose_secured_registry(&choice, has_default);
+    is_done = choice.arena != NULL && choose_secured_registry(&choice, has_default) &&
+              (!has_default || choose_default_registry(&choice, brokers));
     arena_free(choice.arena);
-    return is_done && (!has_default || cli_registry_set_default(brokers));
+    return is_done;
 }

@@ -11,21 +11,38 @@
 #define FAILURES_SHOWN 10u
 #define PACK_LETTERS   "<>bBhHiIqQcs$ "
 
-bool deserializers_choose(struct deserializers *it, const struct cli *cli, const char *flag)
+const char *cli_choose_format(const struct cli *cli, const char *flag, const char **key, const char **value)
 {
     bool is_key = text_starts_with(flag, "key="), is_value = text_starts_with(flag, "value=");
     const char *name = flag + (is_key ? 4 : is_value ? 6 : 0);
+    bool refines = (is_key || is_value) && *key == *value; /* as in -s avro -s key=raw */
+    bool changes_key = !is_value && *key != NULL && strcmp(*key, name) != 0;
+    bool changes_value = !is_key && *value != NULL && strcmp(*value, name) != 0;
+
+    if (!refines && (changes_key || changes_value)) {
+        cli_error(cli, "-s gives the %s more than one format; write -s key=FORMAT -s value=FORMAT",
+                  changes_key ? "key" : "value");
+        return NULL;
+    }
+    if (!is_value)
+        *key = name;
+    if (!is_key)
+        *value = name;
+    return name;
+}
+
+bool deserializers_choose(struct deserializers *it, const struct cli *cli, const char *flag)
+{
+    const char *name = cli_choose_format(cli, flag, &it->names[RECORD_KEY], &it->names[RECORD_VALUE]);
     enum decode_format format;
 
+    if (name == NULL)
+        return false;
     if (!decode_format_parse(str_of(name), &format) &&
         (name[0] == '\0' || name[strspn(name, PACK_LETTERS)] != '\0')) {
         cli_error(cli, "-s %s: expected " DECODE_FORMATS ", or a pack string such as '>q'", flag);
         return false;
     }
-    if (!is_value)
-        it->names[RECORD_KEY] = name;
-    if (!is_key)
-        it->names[RECORD_VALUE] = name;
     return true;
 }
 
@@ -70,7 +87,7 @@ static int open_registry_cache(struct deserializers *it)
         return code;
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
         if (formats[part] == DECODE_AVRO)
-            return cli_usage(it->cli, "-s %s needs a schema registry; add --registry URL", it->names[part]);
+            return cli_report_missing_registry(it->cli);
     }
     return CLI_OK;
 }
@@ -282,6 +299,9 @@ void deserializers_run(struct deserializers *it, const struct pst_message *messa
         report_first_guess(it, message, part, &ret[part].decoded);
         if (ret[part].decoded.problem == NULL)
             continue;
+        /* The default registry may only have been down, so the record is not to blame. */
+        ret[part].decoded.is_registry_problem |=
+            ret[part].decoded.needs_registry && cli_has_refused_registry();
         if (it->refuses == REFUSES_ALL_PROBLEMS ||
             (it->refuses == REFUSES_REGISTRY_PROBLEMS && ret[part].decoded.is_registry_problem)) {
             if (!it->is_registry_problem)

@@ -42,6 +42,10 @@ struct deserialized {
 int cli_open_schema_cache(const struct cli *cli, const char *url, bool has_default,
                           struct schema_cache **ret);
 
+/* Stores the format of one -s flag for the key, the value or both, and returns it. Returns NULL after
+ * printing an error if an earlier flag has chosen another one. */
+const char *cli_choose_format(const struct cli *cli, const char *flag, const char **key, const char **value);
+
 /* Takes the value of -s. Returns false after printing an error. */
 bool deserializers_choose(struct deserializers *it, const struct cli *cli, const char *flag);
 /* Call once the command line is read. Returns CLI_OK, or CLI_USAGE or CLI_FAILED after printing an error. */

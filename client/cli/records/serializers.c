@@ -1,5 +1,6 @@
 #include "client/cli/records/serializers.h"
 
+#include "client/cli/core/registry_choice.h"
 #include "client/cli/records/deserializers.h"
 #include "common/json/emit.h"
 
@@ -71,7 +72,7 @@ int serializers_open(struct serializers *it, const struct cli *cli)
         return code;
     code = cli_open_schema_cache(cli, it->registry, true, &it->cache);
     if (code == CLI_OK && it->cache == NULL)
-        return cli_usage(cli, "encoding needs a schema registry; add -r URL");
+        return cli_report_missing_registry(cli);
     return code;
 }
 

@@ -42,7 +42,7 @@ int registry_client_open(struct registry_client *client, const char *url)
         return CLI_FAILED;
     }
     if (str_of(settings->urls).length == 0)
-        return cli_usage(client->cli, "name the registry, as in -r http://HOST:9644/registry");
+        return cli_report_missing_registry(client->cli);
     buf_init(&reason, 4096);
     if (registry_settings_check(settings, true, &reason) != PST_OK)
         code = cli_usage(client->cli, "%s%.*s", client->is_source ? "the source: " : "",
