@@ -22,8 +22,7 @@ static const struct {
     [CHECK_DISK_FULL] =
         {"disk_full", HEALTH_LEVEL_BAD, "log directory is", "log directories are",
          "full, so no new records are stored there: add space, shorten retention or delete topics; "
-         "penstock cluster status names the command for the largest topic. The setting "
-         "penstock.log.dir.retention.bytes can keep a disk from filling"},
+         "penstock cluster status names the command for the largest topic"},
     [CHECK_NO_INODES] = {"no_inodes", HEALTH_LEVEL_BAD, "broker has", "brokers have",
                          "no free inodes, so no new segment can be created there: shorten retention, "
                          "delete topics, or remove other programs' files"},

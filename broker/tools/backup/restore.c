@@ -76,7 +76,7 @@ static const struct cli_flag restore_flags[] = {
      "make a broker that never writes to the bucket"},
     {0, "download", NULL, CLI_SWITCH(struct restore, files.downloads_all), NULL,
      "download all records, so that the broker does not need the bucket"},
-    {'t', "topic", "TOPIC", CLI_CALL(add_restored_topic_name), NULL,
+    {'t', "topic", "TOPIC", CLI_EACH(add_restored_topic_name), NULL,
      "leave out the other topics; may be repeated, and implies --rehearse"},
     {0, "promote", NULL, CLI_SWITCH(struct restore, files.founds_cluster), NULL,
      "make the first node of a new cluster, instead of a single node"},

@@ -275,6 +275,17 @@ static void warn_of_kept_password(const struct users *users, const char *name, u
                       name, pst_scram_name(mechanisms[i]));
 }
 
+/* The user may only have wanted a second copy of the files. */
+static void warn_of_replaced_password(const struct users *users, const char *name, unsigned before)
+{
+    fflush(stdout);
+    if (users->client_files != NULL && (before & meant_mechanisms(users)) != 0)
+        cli_error(&users->cli,
+                  "warning: %s had a password, which this %s; give the new files to every client that logs "
+                  "in as %s",
+                  name, users->cli.dry_run ? "would replace" : "has replaced", name);
+}
+
 static int add_user(void *arg)
 {
     struct users *users = arg;
@@ -308,6 +319,7 @@ static int add_user(void *arg)
         return CLI_FAILED;
     cli_print_change(&users->cli, is_change ? "change" : "create", is_change ? "changed" : "created", "user",
                      name);
+    warn_of_replaced_password(users, name, before);
     warn_of_kept_password(users, name, before);
     if (users->data == NULL)
         warn_of_open_listeners(&users->cli);

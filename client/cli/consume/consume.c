@@ -108,6 +108,13 @@ static bool take_consumed_partitions(void *arg, const char *value)
     struct str list = str_of(value), item, start;
     int64_t first, last;
 
+    consume->names_all_partitions |= strcmp(value, "-1") == 0; /* as in kcat */
+    if (consume->names_all_partitions) {
+        if (consume->range_count == 0 && strcmp(value, "-1") == 0)
+            return true;
+        cli_error(&consume->cli, "-p -1 means all partitions; give either that or a list");
+        return false;
+    }
     while (str_next_item(&list, &item)) {
         if (!str_next_part(&item, '-', &start) || !str_parse_i64(start, &first) ||
             !str_parse_i64(str_is_null(item) ? start : item, &last) || last < first || last > INT32_MAX) {
@@ -135,19 +142,6 @@ static bool take_deserializer(void *arg, const char *value)
     return deserializers_choose(&consume->deserializers, &consume->cli, value);
 }
 
-/* If a second expression replaced the first, a command would run for records that the user has excluded. */
-static bool take_where_expression(void *arg, const char *value)
-{
-    struct consume *consume = arg;
-
-    if (consume->where != NULL) {
-        cli_error(&consume->cli, "--where can be given only once; join the expressions with and");
-        return false;
-    }
-    consume->where = value;
-    return true;
-}
-
 static bool take_exec_command(void *arg, const char *value)
 {
     struct consume *consume = arg;
@@ -158,7 +152,7 @@ static bool take_exec_command(void *arg, const char *value)
 }
 
 static const struct cli_flag flags[] = {
-    {'t', "topic", "TOPIC", CLI_CALL(take_consumed_topic), NULL, "the same as a TOPIC argument"},
+    {'t', "topic", "TOPIC", CLI_EACH(take_consumed_topic), NULL, "the same as a TOPIC argument"},
     {'G', "group", "GROUP", CLI_TEXT(struct consume, group), NULL, "join this consumer group"},
     {0, "share", "GROUP", CLI_TEXT(struct consume, share), NULL,
      "join this share group, in which each record goes to one member; -e exits when the group has no lag"},
@@ -173,13 +167,13 @@ static const struct cli_flag flags[] = {
      "attempts. A share group without a dead letter topic then drops the record"},
     {'j', "jobs", "N", CLI_NUMBER(struct consume, jobs, 1, EXEC_JOBS_MAX), NULL,
      "with --exec: run up to N commands at a time, which may end in any order (default: 1)"},
-    {'p', "partition", "LIST", CLI_CALL(take_consumed_partitions), NULL,
+    {'p', "partition", "LIST", CLI_EACH(take_consumed_partitions), NULL,
      "read only these partitions, such as 0,2,4-7 (default: all, also those that are added later)"},
-    {'o', "offset", "WHERE", CLI_CALL(consume_take_offset), NULL,
+    {'o', "offset", "WHERE", CLI_EACH(consume_take_offset), NULL,
      "start at beginning, end (default), stored, N, -N (N before the end) or s@WHEN; stop before :N, :end or "
      "e@WHEN; or both, as in 5:10. WHEN is 2024-05-01T13:00, -1h or milliseconds since 1970. With -G, "
      "beginning and end apply only to partitions without a committed offset"},
-    {0, "where", "EXPRESSION", CLI_CALL(take_where_expression), NULL,
+    {0, "where", "EXPRESSION", CLI_TEXT(struct consume, where), NULL,
      "only the records that match, such as \"total > 100 and customer.city = 'Oslo'\". Fields are those of a "
      "JSON or decoded value, key, header.NAME, partition, offset and timestamp. Comparisons are = != < <= > "
      ">= contains matches exists, joined by and, or, not. -c counts the matches. With -G, the other records "
@@ -202,7 +196,7 @@ static const struct cli_flag flags[] = {
      "print S after each record (default: newline; \\0 for NUL); --exec has no default"},
     {'Z', "null", NULL, CLI_SWITCH(struct consume, printer.show_null), NULL,
      "print NULL for a null key or value"},
-    {'s', "decode", "FORMAT", CLI_CALL(take_deserializer), NULL,
+    {'s', "decode", "FORMAT", CLI_EACH(take_deserializer), NULL,
      "decode keys and values, or with key=FORMAT or value=FORMAT one of them: " DECODE_FORMATS
      ", or a pack string of kcat. What cannot be decoded is printed as it is, and the exit status is 1. With "
      "--exec, such a record fails"},
@@ -315,11 +309,8 @@ static int run_consume(struct consume *consume)
     return !consume->commits || consume_close(consume) ? code : CLI_FAILED;
 }
 
-static const struct cli_syntax syntax = {.command = "consume",
-                                         .usage = usage,
-                                         .examples = examples,
-                                         CLI_FLAGS(flags),
-                                         .repeatable = "topic,partition,offset,decode,where"};
+static const struct cli_syntax syntax = {
+    .command = "consume", .usage = usage, .examples = examples, CLI_FLAGS(flags)};
 
 int cli_consume(int argc, char **argv)
 {

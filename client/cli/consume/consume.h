@@ -54,17 +54,18 @@ struct consume {
         int64_t first, last;
     } * ranges; /* of -p; none: all partitions */
     size_t range_count, range_capacity;
-    const char *group;      /* NULL: none */
-    const char *share;      /* the share group; NULL: none */
-    bool is_queue;          /* the command is `queues receive` */
-    bool has_made_up_group; /* the user has named no group, and expects no commit */
-    const char *ack;        /* NULL: not given */
-    const char *where;      /* NULL: not given */
-    const char *exec;       /* the command for each record; NULL: none */
-    int words_before_exec;  /* how many of cli.argv precede --exec */
-    int64_t jobs;           /* how many of them run at a time */
-    const char *start;      /* NULL: not given */
-    char range_start[32];   /* the START of -o START:END */
+    bool names_all_partitions; /* -p -1 */
+    const char *group;         /* NULL: none */
+    const char *share;         /* the share group; NULL: none */
+    bool is_queue;             /* the command is `queues receive` */
+    bool has_made_up_group;    /* the user has named no group, and expects no commit */
+    const char *ack;           /* NULL: not given */
+    const char *where;         /* NULL: not given */
+    const char *exec;          /* the command for each record; NULL: none */
+    int words_before_exec;     /* how many of cli.argv precede --exec */
+    int64_t jobs;              /* how many of them run at a time */
+    const char *start;         /* NULL: not given */
+    char range_start[32];      /* the START of -o START:END */
     enum { FROM_OFFSET, FROM_BEFORE_END, FROM_TIME } from;
     int64_t from_value; /* an offset (or PST_OFFSET_*), a record count, or milliseconds since 1970 */
     enum { UNTIL_STOPPED, UNTIL_OFFSET, UNTIL_TIME } until;

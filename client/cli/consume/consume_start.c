@@ -16,8 +16,6 @@ static bool read_offset(const char *text, int64_t *ret)
 
 static void set_consume_start(struct consume *consume, const char *start)
 {
-    if (consume->start != NULL)
-        cli_error(&consume->cli, "-o gives more than one start; only the last counts");
     consume->start = strcmp(start, "start") == 0 ? "beginning" : start; /* rpk's word */
 }
 
@@ -44,13 +42,18 @@ bool consume_take_offset(void *arg, const char *value)
 {
     struct consume *consume = arg;
     const char *colon = strchr(value, '@') == NULL ? strchr(value, ':') : NULL;
+    bool has_start = colon != value && !text_starts_with(value, "e@");
+    bool has_end = colon != NULL ? colon[1] != '\0' : !has_start;
 
-    if (colon == NULL && !text_starts_with(value, "e@")) {
+    if ((has_start && consume->start != NULL) || (has_end && consume->until != UNTIL_STOPPED)) {
+        cli_error(&consume->cli, "-o gives more than one %s; give at most one start and one end",
+                  has_start && consume->start != NULL ? "start" : "end");
+        return false;
+    }
+    if (colon == NULL && has_start) {
         set_consume_start(consume, value);
         return true;
     }
-    if (consume->until != UNTIL_STOPPED && !text_ends_with(value, ":"))
-        cli_error(&consume->cli, "-o gives more than one end; only the last counts");
     if (colon == NULL)
         consume->until = UNTIL_TIME;
     if (colon == NULL ? when_parse(value + 2, &consume->until_value)

@@ -43,9 +43,6 @@ struct cli_syntax {
     const char *without; /* letters of the common flags that the command rejects (P: --profile); NULL: none */
     const struct cli_verb *verbs; /* ends with a NULL name; NULL if the command has no verbs */
     bool is_kafka_tool;           /* the common flags have Kafka's names, and no flag has a letter */
-    /* The long names of the flags whose values add up.  Repeating another causes a warning, unless this is
-     * NULL. */
-    const char *repeatable;
 };
 
 /* The state that every subcommand has, including the common flags. */

@@ -99,12 +99,12 @@ static const struct cli_flag common_flags[] = {
     {'b', "bootstrap-server", "HOST:PORT", CLI_CALL(take_broker), NULL,
      "the broker (default: from -F or --profile, else $PENSTOCK_BROKER, else the current profile, "
      "else " DEFAULT_BROKER ")"},
-    {'F', "config", "FILE", CLI_CALL(take_settings_file), NULL,
+    {'F', "config", "FILE", CLI_EACH(take_settings_file), NULL,
      "a properties file or pipe with client settings, in Java's or kcat's format"},
-    {'F', "command-config", "FILE", CLI_CALL(take_settings_file), NULL, NULL},
+    {'F', "command-config", "FILE", CLI_EACH(take_settings_file), NULL, NULL},
     {0, "profile", "NAME", CLI_CALL(take_profile), NULL,
      "the settings that penstock profiles has saved under this name"},
-    {'X', "set", "KEY=VALUE", CLI_CALL(take_setting), NULL,
+    {'X', "set", "KEY=VALUE", CLI_EACH(take_setting), NULL,
      "a client setting, by its Kafka name (linger.ms, acks, ...)"},
     {'J', "json", NULL, CLI_SWITCH(struct cli, json), NULL,
      "print one JSON object per line; produce reads such lines"},
@@ -112,7 +112,7 @@ static const struct cli_flag common_flags[] = {
      "print no hints and no progress, and of a list only the names"},
     {'v', "verbose", NULL, CLI_CALL(take_verbose), NULL,
      "trace connections, refusals and rebalances on standard error; -vv adds every request"},
-    {'t', "topic", "TOPIC", CLI_CALL(take_topic_word), NULL,
+    {'t', "topic", "TOPIC", CLI_EACH(take_topic_word), NULL,
      "the same as a TOPIC argument, for commands that take topics"},
     {0, "dry-run", NULL, CLI_CALL(take_dry_run), NULL,
      "show what would change in a cluster, a data directory or a bucket, and change nothing"},
@@ -127,16 +127,16 @@ static const struct cli_flag common_flags[] = {
 static const struct cli_flag kafka_flags[] = {
     {'b', "bootstrap-server", "HOST:PORT", CLI_CALL(take_broker)},
     {'b', "broker-list", "HOST:PORT", CLI_CALL(take_broker)},
-    {'F', "command-config", "FILE", CLI_CALL(take_settings_file)},
+    {'F', "command-config", "FILE", CLI_EACH(take_settings_file)},
     {'b', "b", "HOST:PORT", CLI_CALL(take_broker)},
     {'b', "bootstrap_broker_list", "HOST:PORT", CLI_CALL(take_broker)},
-    {'F', "c", "FILE", CLI_CALL(take_settings_file)},
-    {'F', "config", "FILE", CLI_CALL(take_settings_file)},
-    {'F', "producer.config", "FILE", CLI_CALL(take_settings_file)},
-    {'F', "consumer.config", "FILE", CLI_CALL(take_settings_file)},
-    {'X', "command-property", "KEY=VALUE", CLI_CALL(take_setting)},
-    {'X', "producer-property", "KEY=VALUE", CLI_CALL(take_setting)},
-    {'X', "consumer-property", "KEY=VALUE", CLI_CALL(take_setting)},
+    {'F', "c", "FILE", CLI_EACH(take_settings_file)},
+    {'F', "config", "FILE", CLI_EACH(take_settings_file)},
+    {'F', "producer.config", "FILE", CLI_EACH(take_settings_file)},
+    {'F', "consumer.config", "FILE", CLI_EACH(take_settings_file)},
+    {'X', "command-property", "KEY=VALUE", CLI_EACH(take_setting)},
+    {'X', "producer-property", "KEY=VALUE", CLI_EACH(take_setting)},
+    {'X', "consumer-property", "KEY=VALUE", CLI_EACH(take_setting)},
     {'h', "help", NULL, CLI_SWITCH(struct cli, help)},
 };
 #define KAFKA_FLAG_COUNT (sizeof kafka_flags / sizeof kafka_flags[0])
@@ -217,6 +217,11 @@ struct flag_parser {
     int at;             /* index of the current argument */
     const char *round;  /* letters of the common flags that this pass applies */
     bool skips_profile; /* a flag names the cluster, or asks for help */
+    struct {
+        const struct cli_target *target;
+        const char *value;
+    } taken[CLI_FLAGS_MAX + COMMON_FLAG_COUNT + KAFKA_FLAG_COUNT]; /* of the flags that hold one value */
+    size_t taken_count;
 };
 
 /* The command line is parsed in several passes, so that -v is known before files are read, and so that flags
@@ -285,14 +290,29 @@ void cli_print_cluster_flags(const struct cli *cli, FILE *out)
     }
 }
 
-static void note_given_flag(struct cli *cli, const struct cli_flag *flag)
+/* Two rows with the same target are two names of one flag. */
+static bool is_same_target(const struct cli_target *a, const struct cli_target *b)
 {
-    uint64_t bit = UINT64_C(1) << (flag - cli->syntax->flags);
+    return a->type == b->type && a->offset == b->offset && a->call == b->call &&
+           str_equal(str_of(a->key), str_of(b->key));
+}
 
-    if ((cli->given & bit) != 0 && flag->value != NULL && cli->syntax->repeatable != NULL &&
-        !str_list_has(str_of(cli->syntax->repeatable), str_of(flag->name)))
-        cli_error(cli, "--%s is given more than once; only the last counts", flag->name);
-    cli->given |= bit;
+/* Returns CLI_OK or CLI_USAGE. */
+static int check_repeated_flag(struct flag_parser *parser, const struct cli_flag *flag, const char *value)
+{
+    if (flag->target.is_repeatable)
+        return CLI_OK;
+    for (size_t i = 0; i < parser->taken_count; i++) {
+        if (!is_same_target(parser->taken[i].target, &flag->target))
+            continue;
+        if (strcmp(parser->taken[i].value, value) == 0)
+            return CLI_OK;
+        return cli_usage(parser->cli, "--%s is given more than once, with different values; give one --%s %s",
+                         flag->name, flag->name, flag->value);
+    }
+    parser->taken[parser->taken_count].target = &flag->target;
+    parser->taken[parser->taken_count++].value = value;
+    return CLI_OK;
 }
 
 /* Apache Kafka's tools have flags for what our commands call verbs, and other names for many flags. */
@@ -392,10 +412,12 @@ static int read_option(struct flag_parser *parser, char letter, struct str name,
         parser->skips_profile = true;
     if (is_common ? strchr(parser->round, letter_of(option)) == NULL : parser->round != LAST_ROUND)
         return CLI_OK;
+    if (*ret_used && check_repeated_flag(parser, option, value) != CLI_OK)
+        return CLI_USAGE;
     if (is_common)
         return note_cluster_flag(parser->cli, option, value) ? take_common(parser->cli, option, value)
                                                              : CLI_USAGE;
-    note_given_flag(parser->cli, option);
+    parser->cli->given |= UINT64_C(1) << (option - syntax->flags);
     return cli_flag_apply(parser->cli, option, *ret_used ? value : NULL, parser->arg) ? CLI_OK : CLI_USAGE;
 }
 

@@ -30,6 +30,14 @@ static bool take_java_deserializer(void *cli, const char *name)
     return false;
 }
 
+static bool take_max_messages(void *arg, const char *count)
+{
+    struct consume *consume = arg;
+
+    return strcmp(count, "-1") == 0 ||
+           cli_number(&consume->cli, "--max-messages", count, 1, INT64_MAX, &consume->count);
+}
+
 #define SWITCH(field) NULL, CLI_SWITCH(struct console_consumer, field)
 #define TEXT(field)   CLI_TEXT(struct console_consumer, field)
 
@@ -63,16 +71,16 @@ static const struct cli_flag flags[] = {
     {0, "partition", "N", CLI_NUMBER(struct console_consumer, partition, 0, INT32_MAX), NULL,
      "read only this partition"},
     {0, "offset", "WHERE", TEXT(consume.start), NULL, "with --partition: earliest, latest or a number"},
-    {0, "max-messages", "N", CLI_NUMBER(struct console_consumer, consume.count, 1, INT64_MAX), NULL,
-     "exit after N records"},
+    {0, "max-messages", "N", CLI_CALL(take_max_messages), NULL,
+     "exit after N records; -1 (default) sets no limit"},
     {0, "timeout-ms", "MS", CLI_NUMBER(struct console_consumer, consume.idle_ms, 1, INT32_MAX), NULL,
      "exit with status 0 after this time without a record"},
     {0, "isolation-level", "LEVEL", CLI_SETTING("isolation.level", NULL), NULL,
      "read_uncommitted (default) or read_committed"},
-    {0, "formatter-property", "KEY=VALUE", CLI_CALL(take_formatter_property), NULL,
+    {0, "formatter-property", "KEY=VALUE", CLI_EACH(take_formatter_property), NULL,
      "print.timestamp, print.partition, print.offset, print.headers, print.key, print.value, key.separator, "
      "line.separator, headers.separator or null.literal"},
-    {0, "property", "KEY=VALUE", CLI_CALL(take_formatter_property), NULL, "the same"},
+    {0, "property", "KEY=VALUE", CLI_EACH(take_formatter_property), NULL, "the same"},
     {0, "key-deserializer", "CLASS", CLI_CALL(take_java_deserializer), NULL,
      "only Kafka's StringDeserializer"},
     {0, "value-deserializer", "CLASS", CLI_CALL(take_java_deserializer), NULL, "the same"},

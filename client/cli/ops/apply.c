@@ -77,7 +77,7 @@ static bool take_deleted_kinds(void *arg, const char *list)
 
 static const struct cli_flag flags[] = {
     {0, "check", NULL, CLI_SWITCH(struct apply_command, check), NULL, "exit with 1 if the plan has a change"},
-    {0, "delete", "KIND,...", CLI_CALL(take_deleted_kinds), NULL,
+    {0, "delete", "KIND,...", CLI_EACH(take_deleted_kinds), NULL,
      "also delete what the file omits: topics (with their records), queues (with their jobs), settings (of "
      "the file's topics and groups), acls, "
      "quotas"},

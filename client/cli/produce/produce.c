@@ -92,9 +92,12 @@ struct produce {
     bool odd_time_reported;
     bool ambiguity_reported;
     bool tombstone_reported;
-    bool has_several_partitions; /* the last topic that topic_is_there has looked up */
-    struct buf checked;          /* the topics that topic_is_there has seen, separated by commas */
-    struct pst_producer *producer;
+    bool has_several_partitions;   /* the last topic that topic_is_there has looked up */
+    struct buf checked;            /* the topics that topic_is_there has seen, separated by commas */
+    struct pst_producer *producer; /* NULL while the input is only checked */
+    bool has_checked_input;
+    bool has_read_stdin;
+    pst_err_t refusal; /* of the record that ended the input */
     struct cli_progress progress;
     uint64_t input_count; /* the number that --offsets prints for the latest record */
     uint64_t sent;
@@ -195,8 +198,7 @@ static bool take_serializer(void *arg, const char *value)
 {
     struct produce *produce = arg;
 
-    serializers_choose(&produce->serializers, value);
-    return true;
+    return serializers_choose(&produce->serializers, &produce->cli, value);
 }
 
 /* Scripts for kcat give -e, although a producer always exits at the end of its input. */
@@ -223,13 +225,13 @@ static const struct cli_flag flags[] = {
      "read records as consume -f prints them, such as '%k %s{base64}\\n' or '%R%s'; %o skips a field"},
     {'O', "offsets", NULL, CLI_SWITCH(struct produce, prints_offsets), NULL,
      "print the topic, partition and offset of each delivered record, and its number in the input"},
-    {'H', "header", "NAME=VALUE", CLI_CALL(add_header), NULL,
+    {'H', "header", "NAME=VALUE", CLI_EACH(add_header), NULL,
      "a header for every record, which is null without =VALUE; may be repeated"},
     {0, "delay", "DURATION", CLI_CALL(take_produce_delay), NULL,
      "deliver each record this much later to the topic that TOPIC's penstock.deliver.to names"},
     {0, "deliver-at", "TIME", CLI_CALL(take_delivery_time), NULL,
      "like --delay, at a time such as 2030-05-01T13:00+02:00"},
-    {'s', "encode", "FORMAT", CLI_CALL(take_serializer), NULL,
+    {'s', "encode", "FORMAT", CLI_EACH(take_serializer), NULL,
      "encode JSON keys and values, or with key=FORMAT or value=FORMAT one of them: avro, protobuf, json "
      "(with a JSON Schema), auto (any of these) or raw"},
     {'r', "registry", "URL", CLI_TEXT(struct produce, serializers.registry), NULL,
@@ -280,11 +282,12 @@ static bool send_placed_record(struct produce *produce, const struct pst_record 
 {
     struct pst_error error;
     pst_err_t code =
-        produce->cli.dry_run
+        produce->producer == NULL
             ? produce_preview_check(&produce->preview, &produce->cli, record, &error)
             : pst_produce(produce->producer, record, (void *)(uintptr_t)produce->input_count, &error);
 
     if (code != 0) {
+        produce->refusal = code;
         cli_report_error(&produce->cli, "record refused", &error);
         advise_on_permission(error.code, record->topic);
         if (error.code == PST_ERR_UNKNOWN_PARTITION && !produce->partition_chosen)
@@ -598,10 +601,15 @@ static bool send_whole_file(struct produce *produce, struct lines *lines)
     }
     while ((result = lines_read_more(lines)) == LINES_MORE)
         continue;
-    if (result != LINES_END)
-        return result == LINES_INTERRUPTED;
     produce->read_bytes += lines->unread_bytes;
-    return send_parts(produce, lines, str_of(produce->key), str_of_bytes(lines->unread, lines->unread_bytes));
+    if (result == LINES_INTERRUPTED ||
+        (result == LINES_END &&
+         send_parts(produce, lines, str_of(produce->key), str_of_bytes(lines->unread, lines->unread_bytes))))
+        return true;
+    if (produce->refusal == PST_ERR_MESSAGE_TOO_LARGE ||
+        (int64_t)lines->unread_bytes > lines->record_bytes_max)
+        fputs("A FILE is one record; to send each of its lines as a record, add -l.\n", stderr);
+    return false;
 }
 
 /* Returns whether more reports will come. */
@@ -662,6 +670,7 @@ static bool send_file(struct produce *produce, const char *name)
                           .cr_advice = advise_on_cr(produce),
                           .record_bytes_max = largest_record_input(produce),
                           .may_skip_text = parses_fields(produce),
+                          .has_warned = produce->has_checked_input,
                           .before_wait = print_delivered_offsets,
                           .arg = produce};
 
@@ -672,6 +681,7 @@ static bool send_file(struct produce *produce, const char *name)
                   produce->topic == NULL ? "; give a new topic with -t" : "");
         return false;
     }
+    produce->has_read_stdin |= is_input;
     if (is_one_record(produce, name))
         sent = send_whole_file(produce, &lines);
     else if (produce->input_format != NULL && !produce->scanner.by_line)
@@ -883,13 +893,37 @@ static int preview_produce(struct produce *produce)
 {
     bool is_valid = send_all_input(produce);
 
-    pst_result_free(produce->preview.topics);
+    produce_preview_free(&produce->preview);
     if (!is_valid)
         return CLI_FAILED;
     cli_print_preview(&produce->cli, "send to", "topic",
                       produce->topic != NULL ? produce->topic : "the input's topics", (int64_t)produce->sent,
                       "records");
     return CLI_OK;
+}
+
+/* After an error halfway through, sending the corrected input would duplicate the records before it.  Regular
+ * files can be read twice, so they are checked first.  Returns false after printing an error. */
+static bool check_files_first(struct produce *produce)
+{
+    off_t start = lseek(STDIN_FILENO, 0, SEEK_CUR);
+    bool is_valid;
+
+    cli_progress_start(&produce->progress, &produce->cli);
+    produce->progress.unit = "records checked";
+    is_valid = send_all_input(produce);
+    cli_progress_end(&produce->progress);
+    produce_preview_free(&produce->preview);
+    if (is_valid && produce->has_read_stdin && lseek(STDIN_FILENO, start, SEEK_SET) < 0) {
+        cli_error(&produce->cli, "standard input: %s", strerror(errno));
+        is_valid = false;
+    }
+    if (!is_valid && produce->sent > 0)
+        cli_error(&produce->cli, "nothing was sent");
+    produce->input_count = produce->sent = produce->sent_bytes = produce->read_bytes = 0;
+    produce->progress.shown = false;
+    produce->has_checked_input = true;
+    return is_valid;
 }
 
 static int run_produce(struct produce *produce)
@@ -903,6 +937,9 @@ static int run_produce(struct produce *produce)
         return code;
     if (produce->cli.dry_run)
         return preview_produce(produce);
+    measure_input(produce);
+    if (produce->input_bytes > 0 && !in_transaction && !check_files_first(produce))
+        return CLI_FAILED;
     if (pst_producer_new(produce->cli.client, produce_delivered, produce, &produce->producer, &error) != 0) {
         cli_report_error(&produce->cli, "producer", &error);
         return CLI_FAILED;
@@ -911,7 +948,6 @@ static int run_produce(struct produce *produce)
         pst_producer_free(produce->producer);
         return CLI_FAILED;
     }
-    measure_input(produce);
     if (produce->input_bytes > 0) /* the writer of a pipe must not wait while the buffer has room */
         producer_enable_pacing(produce->producer);
     interrupt_catch();
@@ -949,11 +985,8 @@ int produce_formatted_lines(const struct cli *cli, struct line_format *format)
     return interrupt_signal() != 0 ? 128 + interrupt_signal() : code;
 }
 
-static const struct cli_syntax syntax = {.command = "produce",
-                                         .usage = usage,
-                                         .examples = examples,
-                                         CLI_FLAGS(flags),
-                                         .repeatable = "header,encode"};
+static const struct cli_syntax syntax = {
+    .command = "produce", .usage = usage, .examples = examples, CLI_FLAGS(flags)};
 
 int cli_produce(int argc, char **argv)
 {

@@ -1,4 +1,4 @@
-/* Checks the records of a dry run as the producer would.  Main thread; cli must be connected. */
+/* Checks records as the producer would, and sends none.  Main thread; cli must be connected. */
 #ifndef PENSTOCK_CLIENT_CLI_PRODUCE_PRODUCE_PREVIEW_H
 #define PENSTOCK_CLIENT_CLI_PRODUCE_PRODUCE_PREVIEW_H
 
@@ -6,12 +6,12 @@
 
 /* All zeros at first. */
 struct produce_preview {
-    const struct pst_topics
-        *topics; /* fetched when a record first names its partition; for pst_result_free */
+    struct hashmap *topics; /* each is looked up when a record first names one of its partitions */
 };
 
-/* Fails if the record is too large, or if its topic exists and lacks its partition. */
+/* Fails if the record is too large, or if its topic lacks its partition, or would be created without it. */
 pst_err_t produce_preview_check(struct produce_preview *preview, const struct cli *cli,
                                 const struct pst_record *record, struct pst_error *error);
+void produce_preview_free(struct produce_preview *preview);
 
 #endif

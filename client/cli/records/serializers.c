@@ -6,16 +6,10 @@
 
 static const char *const part_words[] = {[RECORD_KEY] = "key", [RECORD_VALUE] = "value"};
 
-void serializers_choose(struct serializers *it, const char *flag)
+bool serializers_choose(struct serializers *it, const struct cli *cli, const char *flag)
 {
-    struct str name = str_of(flag);
-
-    if (str_take_prefix(&name, "key="))
-        it->parts[RECORD_KEY].format = name.at;
-    else if (str_take_prefix(&name, "value="))
-        it->parts[RECORD_VALUE].format = name.at;
-    else
-        it->parts[RECORD_KEY].format = it->parts[RECORD_VALUE].format = flag;
+    return cli_choose_format(cli, flag, &it->parts[RECORD_KEY].format, &it->parts[RECORD_VALUE].format) !=
+           NULL;
 }
 
 /* Reads ID, SUBJECT or SUBJECT@VERSION. */

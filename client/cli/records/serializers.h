@@ -28,8 +28,8 @@ struct serializers {
     struct buf quoted;
 };
 
-/* Takes the value of -s. */
-void serializers_choose(struct serializers *it, const char *flag);
+/* Takes the value of -s. Returns false after printing an error. */
+bool serializers_choose(struct serializers *it, const struct cli *cli, const char *flag);
 /* Call once the command line is read. Returns CLI_OK, or CLI_USAGE or CLI_FAILED after printing an error. */
 int serializers_open(struct serializers *it, const struct cli *cli);
 void serializers_close(struct serializers *it);

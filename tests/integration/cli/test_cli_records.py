@@ -135,11 +135,11 @@ def nothing_is_ignored_without_a_word():
     with open(os.path.join(TMP, "odd.conf"), "w") as f:
         f.write("partitioner.class=Mine\n")
     for line, says in (("consume words -e -u", "aborted"), ("consume words -e -f %z", "%z is not"), ("consume words -eJ -f %s", "no effect"),
-                       ("consume words -e -f %s -K :", "no effect"), ("consume words -e -o 0 -o 1", "more than one start"),
+                       ("consume words -e -f %s -K :", "no effect"),
                        ("consume words -e -X compression.codec=lz4", "compression.type has no effect"),
                        ("consume words -e -X group.protocol=consumer", "without -G"), ("consume ^words -e", "does not match words.eu"),
                        ("consume --commit-unread -G words words -e -o end -X auto.offset.reset=earliest", "auto.offset.reset has no effect"),
-                       ("consume --commit-unread -G words wrods -e", "subscribing creates it"), ("produce -t a -t words", "more than once"),
+                       ("consume --commit-unread -G words wrods -e", "subscribing creates it"),
                        ("produce words -K : /dev/null", "-l splits"), ("produce words -X group.id=g", "no effect"),
                        ("produce words -X batch.num.messages=5", "no effect"), ("produce words -F odd.conf", "partitioner.class")):
         penstock(line + " -q", says=says)

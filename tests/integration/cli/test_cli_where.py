@@ -57,7 +57,7 @@ def only_matches_run_a_command():
 
 def mistakes_are_refused():
     for flags, says in (("--share workers --where 'id = 1'", "another worker's job"), ("--where ''", "empty"), ("--where 'id ='", "--where: at the end"),
-                        ("--where 'id = 1' --where 'id = 2'", "only once")):
+                        ("--where 'id = 1' --where 'id = 2'", "more than once")):
         penstock("consume orders -e " + flags, status=2, says=says)
 
 

@@ -15,8 +15,8 @@ OUT_OF_ORDER_SEQUENCE, STORAGE_ERROR = 45, 56
 DATA = batch([bytes(500000)])
 
 
-def start_on(disk: Disk) -> Broker:
-    broker = Broker(os.path.basename(disk.path) + "-data", ["penstock.log.append.mode=write", "log.segment.delete.delay.ms=3600000"])
+def start_on(disk: Disk, *settings: str) -> Broker:
+    broker = Broker(os.path.basename(disk.path) + "-data", ["penstock.log.append.mode=write", "log.segment.delete.delay.ms=3600000", *settings])
     broker.dir = disk.path + "/data"
     return broker.start()
 
@@ -46,6 +46,17 @@ def a_full_disk_gives_no_sequence_error() -> None:
     broker.wait_for_event(" log.dir.space ")
     assert send(2)[0] == OUT_OF_ORDER_SEQUENCE, "a client whose batch has expired needs this error"
     assert [send(1), send(2)] == [(0, 1), (0, 2)]
+    broker.kill()
+
+
+def a_limit_that_is_set_is_not_advised() -> None:
+    disk = Disk("limited", 32)
+    broker = start_on(disk, "penstock.log.dir.retention.bytes=80%")
+    create(broker.client(), "t")
+    disk.fill()
+    broker.wait_for_event(" log.dir.full ")
+    text = run_printed("penstock cluster status -b 127.0.0.1:%d" % broker.port).stdout
+    assert "look for other files first" in text and "penstock.log.dir.retention.bytes" not in text, text
     broker.kill()
 
 
@@ -88,5 +99,5 @@ try:
 except Unavailable as why:
     print(why)
     sys.exit(77)
-run(a_full_disk_gives_no_sequence_error, the_commands_name_the_space_that_deleted_records_hold,
+run(a_full_disk_gives_no_sequence_error, a_limit_that_is_set_is_not_advised, the_commands_name_the_space_that_deleted_records_hold,
     a_deletion_frees_all_partitions_although_the_first_have_made_room)
