@@ -6,7 +6,7 @@
 VARIANTS := $(wildcard broker/*.c) client/cli/main.c common/crc32c.c
 
 # A test wraps or replaces a function in each of these, or includes the file. The linker cannot redirect calls within a unit.
-REPLACED := broker/core/coordinator/deletion_records.c broker/core/log/files/log_dir.c \
+REPLACED := $(addprefix broker/core/coordinator/,deletion_records.c for_each_shard.c) broker/core/log/files/log_dir.c \
             common/arena.c $(addprefix common/os/,logger.c mailbox.c memory.c page_cache.c reserve.c workers.c) protocol/access/principal.c \
     $(addprefix broker/core/api/data/,produce.c produce_outcome.c produce_txn.c) \
     $(addprefix broker/core/log/,files/segment.c files/sync_batch.c upload/log_capture.c) \

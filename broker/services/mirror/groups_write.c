@@ -5,11 +5,13 @@
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/core/offset_requests.h"
+#include "broker/core/group/idle_groups.h"
 #include "broker/core/group/share/share.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/options/options.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/services/mirror/groups_internal.h"
+#include "common/minmax.h"
 #include "common/os/completion.h"
 #include "protocol/message_array.h"
 
@@ -87,12 +89,14 @@ struct group_commit {
     enum kafka_error error;
 };
 
-/* An offset that has not changed is committed again if its metadata has, and before it expires. A client's
- * offset that equals the source's is committed again too, so that it follows the source from now on. */
+/* An offset that has not changed is committed again if its metadata has, and before it expires or its group
+ * counts as idle. A client's offset that equals the source's is committed again too, so that it follows the
+ * source from now on. */
 static bool needs_new_commit(const struct shard *shard, const struct copied_offset *offset,
                              const struct committed *here)
 {
-    int64_t retention_ms = OPTION_NOW(shard->env->options, offsets_retention_minutes) * INT64_C(60000);
+    int64_t retention_ms = min_i64(
+        OPTION_NOW(shard->env->options, offsets_retention_minutes) * INT64_C(60000), GROUP_IDLE_MS_MIN);
     struct str metadata = str_is_null(here->metadata) ? STR_LITERAL("") : here->metadata;
 
     return here->offset == offset->wanted && !offset->has_moved &&

@@ -18,7 +18,8 @@ source = Broker("source", FAST_GROUPS).start()
 for name in "orders", "done", "private":
     create(source.client(), name, {"retention.ms": "-1"}, 2)
     write(source, name, 100)
-target = Target(source, settings=[*FAST_GROUPS, "offsets.retention.check.interval.ms=100"], topics="orders|done", properties=FAST_SOURCE,
+EXPIRING = [*FAST_GROUPS, "offsets.retention.minutes=10080", "offsets.retention.check.interval.ms=100"]
+target = Target(source, settings=EXPIRING, topics="orders|done", properties=FAST_SOURCE,
                 faults=True).start()
 await_copy(source, target, "orders", "done")
 there = groups_of(source)
@@ -111,7 +112,7 @@ def a_commit_with_its_own_expiry_time_stays_after_a_restart():
 
 
 def a_commit_keeps_its_own_expiry_time_after_a_restart():
-    copy = Target(source, "expiry", [*FAST_GROUPS, "offsets.retention.check.interval.ms=100"], topics="orders", faults=True).start()
+    copy = Target(source, "expiry", EXPIRING, topics="orders", faults=True).start()
     await_copy(source, copy, "orders")
     for partition, retention_ms in (ORDERS, 30 * DAY_MS), (("orders", 1), -1):
         request = commit_request("lasting", {partition: 0}) | {"generationIdOrMemberEpoch": -1, "retentionTimeMs": retention_ms}
