@@ -113,14 +113,20 @@ pst_err_t pst_describe_users(struct pst_client *client, const char *const *names
 
 #define SALT_AND_HASH_BYTES (SCRAM_SALT_BYTES + SCRAM_KEY_BYTES_MAX)
 
-static pst_err_t check_changes(const struct pst_password_change *changes, size_t count,
+static pst_err_t check_changes(const struct pst_password_change *changes, size_t count, bool deletes,
                                struct pst_error *error)
 {
     for (size_t i = 0; i < count; i++) {
         if (changes[i].user == NULL || changes[i].user[0] == '\0' ||
             pst_scram_name(changes[i].mechanism) == NULL || changes[i].iterations < 0)
             return error_set(error, PST_ERR_INVALID_ARGUMENT, "change %zu needs a user and a mechanism", i);
-        if (changes[i].password != NULL && changes[i].password[0] == '\0')
+        if (deletes && changes[i].password != NULL)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "change %zu has a password; to set it, call pst_alter_users", i);
+        if (!deletes && changes[i].password == NULL)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "change %zu has no password; to delete one, call pst_delete_passwords", i);
+        if (!deletes && changes[i].password[0] == '\0')
             return error_set(error, PST_ERR_INVALID_ARGUMENT, "the password of %.100s is empty",
                              changes[i].user);
     }
@@ -236,8 +242,8 @@ static pst_err_t send_changes(struct pst_client *client, struct pst_password_cha
     return code;
 }
 
-pst_err_t pst_alter_users(struct pst_client *client, struct pst_password_change *changes, size_t count,
-                          int64_t timeout_ms, struct pst_error *error)
+static pst_err_t change_passwords(struct pst_client *client, struct pst_password_change *changes,
+                                  size_t count, bool deletes, int64_t timeout_ms, struct pst_error *error)
 {
     int64_t deadline_us;
     pst_err_t code;
@@ -245,7 +251,7 @@ pst_err_t pst_alter_users(struct pst_client *client, struct pst_password_change 
 
     if (client == NULL || (changes == NULL && count > 0) || count > ITEMS_MAX)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "client and changes must be given");
-    code = check_changes(changes, count, error);
+    code = check_changes(changes, count, deletes, error);
     if (code != PST_ERR_NONE)
         return code;
     sent = calloc(count + 1, sizeof *sent);
@@ -256,4 +262,16 @@ pst_err_t pst_alter_users(struct pst_client *client, struct pst_password_change 
         code = send_changes(client, changes, sent, count, deadline_us, &more, error);
     free(sent);
     return code;
+}
+
+pst_err_t pst_alter_users(struct pst_client *client, struct pst_password_change *changes, size_t count,
+                          int64_t timeout_ms, struct pst_error *error)
+{
+    return change_passwords(client, changes, count, false, timeout_ms, error);
+}
+
+pst_err_t pst_delete_passwords(struct pst_client *client, struct pst_password_change *changes, size_t count,
+                               int64_t timeout_ms, struct pst_error *error)
+{
+    return change_passwords(client, changes, count, true, timeout_ms, error);
 }

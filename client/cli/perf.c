@@ -86,9 +86,6 @@ static int prepare_perf(struct perf *perf)
 {
     if (perf->topic == NULL)
         return cli_usage(&perf->cli, "no topic: give -t TOPIC");
-    if (!cli_has_setting(&perf->cli, "auto.offset.reset") &&
-        !cli_set(&perf->cli, "auto.offset.reset", "earliest"))
-        return CLI_FAILED; /* a slow consumer continues at the log start */
     if (!cli_set(&perf->cli, "enable.partition.eof", "true") || !cli_connect(&perf->cli))
         return CLI_FAILED;
     signal(SIGINT, on_perf_interrupt);
@@ -255,6 +252,8 @@ static bool run_producer(struct perf *perf, pst_delivery_fn on_delivery)
         cli_report_error(&perf->cli, "flush", &error);
         sent = false;
     }
+    if (!sent && perf->producer != NULL)
+        pst_producer_purge(perf->producer, PST_PURGE_ALL, NULL);
     free(payload);
     return sent;
 }

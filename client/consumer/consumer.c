@@ -553,6 +553,10 @@ void pst_consumer_free(struct pst_consumer *consumer)
 {
     if (consumer == NULL || client_check_blocking(consumer->client, NULL) != PST_ERR_NONE)
         return;
+    pthread_mutex_lock(&consumer->lock);
+    /* The last poll's records stay unfinished, because the application may have failed on them. */
+    consumer->last_read = NULL;
+    pthread_mutex_unlock(&consumer->lock);
     pst_consumer_close(consumer, CLOSE_MS, NULL);
     reactor_run(&consumer->client->reactor, detach, consumer);
     consumer_drop_kept(consumer);

@@ -82,9 +82,8 @@ int main(int argc, char **argv)
     config = pst_config_new();
     pst_config_on_event(config, log_event, NULL);
     failed = pst_config_set(config, "bootstrap.servers", argv[1], &error) ||
-             pst_config_set(config, "group.id", argv[3], &error) ||
-             pst_config_set(config, "auto.offset.reset", "earliest", &error) ||
-             pst_client_new(config, &client, &error) || pst_consumer_new(client, &consumer, &error) ||
+             pst_config_set(config, "group.id", argv[3], &error) || pst_client_new(config, &client, &error) ||
+             pst_consumer_new(client, &consumer, &error) ||
              pst_consumer_subscribe(consumer, &topic, 1, NULL, NULL, &error) || run_loop(consumer, &error) ||
              pst_consumer_close(consumer, 30000, &error);
     if (failed)

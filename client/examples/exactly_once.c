@@ -101,8 +101,6 @@ int main(int argc, char **argv)
     check(pst_config_set(config, "group.id", "exactly-once", &error));
     check(pst_config_set(config, "group.instance.id", argv[4], &error)); /* a restart needs no rebalance */
     check(pst_config_set(config, "enable.auto.commit", "false", &error));
-    check(pst_config_set(config, "isolation.level", "read_committed", &error));
-    check(pst_config_set(config, "auto.offset.reset", "earliest", &error));
     check(pst_client_new(config, &client, &error));
     pst_config_free(config);
 

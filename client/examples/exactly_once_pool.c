@@ -147,8 +147,6 @@ static struct pst_client *open_client(int argc, char **argv)
     check(pst_config_set(config, "group.id", "exactly-once-pool", &error));
     check(pst_config_set(config, "enable.auto.commit", "false", &error));
     check(pst_config_set(config, "enable.auto.offset.store", "false", &error));
-    check(pst_config_set(config, "isolation.level", "read_committed", &error));
-    check(pst_config_set(config, "auto.offset.reset", "earliest", &error));
     for (int i = 5; i < argc; i++) {
         char *equals = strchr(argv[i], '=');
 

@@ -138,7 +138,6 @@ int main(int argc, char **argv)
     pst_config_on_event(config, log_event, NULL);
     failed = pst_config_set(config, "bootstrap.servers", argv[1], &error) ||
              pst_config_set(config, "group.id", argv[3], &error) ||
-             pst_config_set(config, "auto.offset.reset", "earliest", &error) ||
              pst_config_set(config, "enable.auto.offset.store", "false", &error) ||
              pst_client_new(config, &client, &error) || pst_consumer_new(client, &consumer, &error) ||
              pst_consumer_subscribe(consumer, &topic, 1, on_rebalance, NULL, &error) || !run_pool(&error);

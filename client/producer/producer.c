@@ -452,7 +452,9 @@ void pst_producer_free(struct pst_producer *producer)
 {
     if (producer == NULL || client_check_blocking(producer->client, NULL) != PST_ERR_NONE)
         return;
-    if (transaction_is_known(producer))
+    if (!producer_is_transactional(producer))
+        pst_producer_flush(producer, PST_TIMEOUT_INFINITE, NULL); /* delivery.timeout.ms limits the wait */
+    else if (transaction_is_known(producer))
         pst_transaction_abort(producer, ABORT_MS, NULL);
     reactor_run(&producer->client->reactor, producer_detach, producer);
     /* Wake-ups posted before the detach have been delivered.  This second turn delivers any posted during

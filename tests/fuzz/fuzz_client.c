@@ -258,6 +258,7 @@ static void produce(struct pst_client *client, const struct fake *fake)
         if (pst_produce(producer, &record, NULL, &error) != 0 ||
             pst_producer_flush(producer, CALL_TIMEOUT_MS, &error) != 0)
             break;
+    pst_producer_purge(producer, PST_PURGE_ALL, &error);
     pst_producer_free(producer);
 }
 

@@ -36,7 +36,7 @@ def line_of(offset, timestamp, kind, key, value, headers):
 def consumed(build, port, topic, uncommitted=False):
     """Maps each partition to the output of `penstock consume`, in the same line format."""
     command = [os.path.join(build, "penstock"), "consume", "-b", "127.0.0.1:%d" % port, "-t", topic, "-o", "beginning",
-               "-e", "-J", "-q"] + (["-u"] if uncommitted else [])
+               "-e", "-J", "-q"] + (["--uncommitted"] if uncommitted else [])
     done = subprocess.run(command, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, "%s: %s" % (topic, done.stderr)
     found = {}

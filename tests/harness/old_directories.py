@@ -61,7 +61,7 @@ def answers(port):
         if name.startswith("__"):
             continue
         told["records " + name] = consumed(port, name)
-        told["with open and aborted " + name] = consumed(port, name, "-u")
+        told["with open and aborted " + name] = consumed(port, name, "--uncommitted")
         told["offsets " + name] = [[client.list_offset(name, when, p)[2] for when in (-2, -1)] for p in range(count)]
         settings = ask(client, "DescribeConfigs", 4, {"resources": [
             {"resourceType": 2, "resourceName": name, "configurationKeys": None}]})["results"][0]["configs"]

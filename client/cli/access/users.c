@@ -146,7 +146,8 @@ static bool alter_user(const struct users *users, const char *name, const char *
                                                             .mechanism = mechanisms[i],
                                                             .iterations = (int32_t)users->iterations,
                                                             .password = password};
-    if (pst_alter_users(users->cli.client, changes, count, CLI_TIMEOUT_MS, &error) != 0) {
+    if ((password == NULL ? pst_delete_passwords : pst_alter_users)(users->cli.client, changes, count,
+                                                                    CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&users->cli, name, &error);
         return false;
     }

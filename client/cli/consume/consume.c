@@ -36,8 +36,8 @@ static const char examples[] =
     "  penstock consume orders -s value=avro               # with the broker's schema registry\n"
     "  penstock consume orders --proto shop.proto --message Order\n"
     "  penstock consume --share workers orders             # a queue: each record goes to one member\n"
-    "  penstock consume -G archive -o beginning orders -e -D '' --exec 'cat > $PENSTOCK_RECORD_OFFSET'\n"
-    "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";
+    "  penstock consume -G archive orders -e -D '' --exec 'cat > $PENSTOCK_RECORD_OFFSET'\n"
+    "  penstock consume -G billing orders payments         # shared among the group's members\n";
 
 bool consume_add_name(struct consume *consume, const char *text)
 {
@@ -127,12 +127,12 @@ static bool take_consumed_partitions(void *arg, const char *value)
     return true;
 }
 
-static bool take_short_uncommitted(void *cli, const char *value)
+static bool refuse_kcat_unbuffered(void *cli, const char *value)
 {
     (void)value;
-    cli_error(cli, "-u adds the records of open and aborted transactions, unlike kcat's -u; write "
-                   "--uncommitted, or omit it: the output is never held back");
-    return cli_set(cli, "isolation.level", "read_uncommitted");
+    cli_error(cli, "-u is ambiguous. For kcat's unbuffered output, omit it, because the output is never held "
+                   "back. For the records of open and aborted transactions, write --uncommitted");
+    return false;
 }
 
 static bool take_deserializer(void *arg, const char *value)
@@ -163,8 +163,8 @@ static const struct cli_flag flags[] = {
      "With -G or --share: run this shell command for each record. Its standard input has the value, in the "
      "form that you must choose: -D '\\n' for a line, -D '' for the exact bytes, -J or -f. The rest is in "
      "$PENSTOCK_RECORD_KEY, _OFFSET, _HEADER_NAME and so on. Only exit status 0 finishes a record. After a "
-     "failure, -G stops at the record, and --share retries it up to the group's limit, by default 5 "
-     "attempts. A share group without a dead letter topic then drops the record"},
+     "failure, -G stops at the record, and --share retries it until it becomes a dead letter, or for "
+     "ever if the group has neither a dead letter topic nor a limit"},
     {'j', "jobs", "N", CLI_NUMBER(struct consume, jobs, 1, EXEC_JOBS_MAX), NULL,
      "with --exec: run up to N commands at a time, which may end in any order (default: 1)"},
     {'p', "partition", "LIST", CLI_EACH(take_consumed_partitions), NULL,
@@ -172,7 +172,7 @@ static const struct cli_flag flags[] = {
     {'o', "offset", "WHERE", CLI_EACH(consume_take_offset), NULL,
      "start at beginning, end (default), stored, N, -N (N before the end) or s@WHEN; stop before :N, :end or "
      "e@WHEN; or both, as in 5:10. WHEN is 2024-05-01T13:00, -1h or milliseconds since 1970. With -G, "
-     "beginning and end apply only to partitions without a committed offset"},
+     "beginning (default) and end apply only to partitions without a committed offset"},
     {0, "where", "EXPRESSION", CLI_TEXT(struct consume, where), NULL,
      "only the records that match, such as \"total > 100 and customer.city = 'Oslo'\". Fields are those of a "
      "JSON or decoded value, key, header.NAME, partition, offset and timestamp. Comparisons are = != < <= > "
@@ -211,7 +211,7 @@ static const struct cli_flag flags[] = {
      "with --proto: the message in the keys"},
     {0, "uncommitted", NULL, CLI_SETTING("isolation.level", "read_uncommitted"), NULL,
      "include records of open and aborted transactions"},
-    {'u', "uncommitted", NULL, CLI_CALL(take_short_uncommitted), NULL, NULL},
+    {'u', "uncommitted", NULL, CLI_CALL(refuse_kcat_unbuffered), NULL, NULL},
 };
 
 int consume_check_output(const struct consume *consume)
@@ -256,10 +256,6 @@ static int configure_consume(struct consume *consume)
         cli_warn_of_unused_settings(cli, CLI_COMMIT_SETTINGS, "without -G");
     if (consume->commits_unread && !cli->syntax->is_kafka_tool && !consume->commits)
         cli_error(cli, "--commit-unread has no effect, unless the command commits");
-    /* If retention deletes unread records, continue at the log start instead of skipping to the end. */
-    if (consume->group == NULL && !cli_has_setting(cli, "auto.offset.reset") &&
-        !cli_set(cli, "auto.offset.reset", "earliest"))
-        return CLI_FAILED;
     return cli_override(cli, "enable.partition.eof", "true", "on this command") &&
                    cli_override(cli, "enable.auto.offset.store", "false", "on this command")
                ? CLI_OK
@@ -273,8 +269,7 @@ static void explain_empty_output(const struct consume *consume)
         return;
     cli_error(
         &consume->cli,
-        "no records, because the command began at the end; to read the existing ones, give -o beginning%s",
-        consume->group != NULL ? " and a new group" : "");
+        "no records, because the command began at the end; to read the existing ones, give -o beginning");
 }
 
 static int run_consume(struct consume *consume)
@@ -317,7 +312,7 @@ int cli_consume(int argc, char **argv)
     struct consume consume = {0};
     int code;
 
-    /* Hide aborted records, unless -u or -X overrides this. */
+    /* Hide aborted records, unless --uncommitted or -X overrides this. */
     consume.cli.config = pst_config_new();
     if (consume.cli.config != NULL)
         cli_set(&consume.cli, "isolation.level", "read_committed");

@@ -2,8 +2,6 @@
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/print.h"
-#include "common/bisect.h"
-#include "common/compare.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
@@ -45,56 +43,6 @@ void consume_pause(struct consume *consume, bool is_paused)
             consume_pause_part(consume, part);
 }
 
-/* Returns the group's offset for the partition, or -1 if it has none. */
-static int64_t find_committed_offset(const struct pst_group_offsets *found, const char *topic,
-                                     int32_t partition)
-{
-    const struct pst_group_offset *all = found->offsets;
-    size_t at;
-
-    BISECT(at, found->count,
-           compare_topic_partitions(all[at].topic, all[at].partition, topic, partition) < 0);
-    if (at == found->count ||
-        compare_topic_partitions(all[at].topic, all[at].partition, topic, partition) != 0)
-        return -1;
-    return all[at].offset;
-}
-
-/* A partition without a committed offset starts at its end.  But all records of a partition that was created
- * after the command started are new.  A partition or a topic may also have been added between two runs.  That
- * looks the same as a new group in which another member has committed first, so it only causes a warning. */
-static void start_added_partitions(struct consume *consume, const struct pst_partition_name *partitions,
-                                   size_t count)
-{
-    const struct pst_group_offsets *found;
-
-    if (count == 0 || !consume->knows_topics ||
-        strcmp(pst_config_get(consume->cli.config, "auto.offset.reset"), "latest") != 0 ||
-        pst_group_offsets(consume->cli.client, consume->group, NULL, 0, CLI_CONNECT_MS, &found, NULL) != 0)
-        return;
-    for (const struct pst_partition_name *it = partitions; it < partitions + count; it++) {
-        int64_t low, high;
-
-        if (find_committed_offset(found, it->topic, it->partition) >= 0)
-            continue;
-        consume->began_at_end = true;
-        if (!consume_part(consume, it->topic, it->partition)->existed && consume->commits)
-            pst_consumer_seek(consume->consumer, it->topic, it->partition, PST_OFFSET_BEGINNING, NULL);
-        else if (found->count > 0 &&
-                 pst_watermarks(consume->cli.client, it->topic, it->partition, CLI_CONNECT_MS, &low, &high,
-                                NULL) == 0 &&
-                 low < high)
-            cli_error(
-                &consume->cli,
-                "%s %d: the group has no offset for this partition, so offsets %lld to %lld are skipped. "
-                "To read them, run: penstock consume %s -p %d -o %lld:%lld. "
-                "To prevent this, always give -o beginning",
-                it->topic, it->partition, (long long)low, (long long)high - 1, it->topic, it->partition,
-                (long long)low, (long long)high);
-    }
-    pst_result_free(found);
-}
-
 static void take_consumed_parts(struct consume *consume, const struct pst_partition_name *partitions,
                                 size_t count)
 {
@@ -113,7 +61,6 @@ static void take_consumed_parts(struct consume *consume, const struct pst_partit
         consume_set_part(consume, part, true, false);
         consume_pause_part(consume, part);
     }
-    start_added_partitions(consume, partitions, count);
 }
 
 /* The commit that follows may fail, so a partition that comes back resumes after its printed records.  After

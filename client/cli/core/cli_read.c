@@ -492,6 +492,19 @@ static int check_preview_flags(struct cli *cli, const char *verb)
     return CLI_OK;
 }
 
+/* With read_committed, an open transaction would hide the end of a partition from the commands that list or
+ * reset offsets. Kafka's tools have this default too. A command that delivers records sets its own level. */
+static struct pst_config *new_command_config(void)
+{
+    struct pst_config *config = pst_config_new();
+
+    if (config != NULL && pst_config_set(config, "isolation.level", "read_uncommitted", NULL) != 0) {
+        pst_config_free(config);
+        return NULL;
+    }
+    return config;
+}
+
 int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg)
 {
     const char *broker = getenv("PENSTOCK_BROKER");
@@ -500,7 +513,7 @@ int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **
 
     *cli = (struct cli){.command = syntax->command,
                         .syntax = syntax,
-                        .config = cli->config != NULL ? cli->config : pst_config_new(),
+                        .config = cli->config != NULL ? cli->config : new_command_config(),
                         .argv = argv};
     if (cli->config == NULL)
         return CLI_FAILED;

@@ -196,7 +196,8 @@ static int prepare_console_consumer(struct console_consumer *consumer)
     if (consumer->partition >= 0 && !consume_add_range(consume, consumer->partition, consumer->partition))
         return CLI_FAILED;
     if (consumer->topic == NULL || !consume_add_name(consume, consumer->topic) ||
-        !tool_set_default(cli, "client.id", "console-consumer"))
+        !tool_set_default(cli, "client.id", "console-consumer") ||
+        (consumer->partition < 0 && !tool_set_default(cli, "auto.offset.reset", "latest")))
         return CLI_FAILED;
     return consumer->partition >= 0 || consume->group != NULL || choose_console_group(consumer) ? CLI_OK
                                                                                                 : CLI_FAILED;

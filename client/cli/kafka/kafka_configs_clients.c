@@ -146,7 +146,8 @@ static int alter_passwords(const struct config_tool *tool)
                              "SCRAM-SHA-512=[password=TEXT] or SCRAM-SHA-256=[iterations=N,password=TEXT]");
     }
     for (size_t i = 0; i < tool->change_count && code == CLI_OK; i++) {
-        error.code = pst_alter_users(tool->cli.client, &changes[i], 1, CLI_TIMEOUT_MS, &error);
+        error.code = (tool->changes[i].op == PST_CONFIG_DELETE ? pst_delete_passwords : pst_alter_users)(
+            tool->cli.client, &changes[i], 1, CLI_TIMEOUT_MS, &error);
         code = kafka_configs_report(tool, &error, &changes[i].outcome);
     }
     return code;

@@ -157,8 +157,10 @@ static enum kafka_error send_scheduled_change(struct scheduled_walk *walk, struc
         pst_producer_new(command->cli.client, note_sent_change, command, &command->producer, &error) != 0)
         return note_scheduled_failure(command, error.code, error.text);
     if (pst_produce(command->producer, &record, NULL, &error) != 0 ||
-        pst_producer_flush(command->producer, CLI_TIMEOUT_MS, &error) != 0)
+        pst_producer_flush(command->producer, CLI_TIMEOUT_MS, &error) != 0) {
+        pst_producer_purge(command->producer, PST_PURGE_ALL, NULL);
         return note_scheduled_failure(command, error.code, error.text);
+    }
     *ret_offset = command->sent_offset;
     return note_scheduled_failure(command, command->sent.code, command->sent.text);
 }

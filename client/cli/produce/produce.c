@@ -871,8 +871,10 @@ static void await_deliveries(struct produce *produce)
     while (pst_producer_flush(produce->producer, 1000, &error) != 0) {
         if (interrupt_signal() == 0 || ++seconds < 2)
             continue;
-        if (produce->format != NULL && pst_client_trouble(produce->cli.client, &error) != 0)
+        if (produce->format != NULL && pst_client_trouble(produce->cli.client, &error) != 0) {
+            pst_producer_purge(produce->producer, PST_PURGE_ALL, NULL);
             return;
+        }
         if (seconds == 2)
             cli_error(&produce->cli,
                       "still delivering the records that were read; a second signal drops them");

@@ -715,14 +715,19 @@ struct pst_password_change {
     const char *user;
     int mechanism;              /* enum pst_scram_mechanism; each has its own password */
     int32_t iterations;         /* 0 for PST_SCRAM_ITERATIONS */
-    const char *password;       /* NULL deletes the user's credentials for this mechanism */
+    const char *password;       /* NULL for pst_delete_passwords */
     struct pst_outcome outcome; /* set by the call */
 };
 
-/* Creates, changes and deletes SCRAM credentials.  The library hashes each password with a new salt, so
- * the password itself never leaves this process. */
+/* Creates and changes SCRAM credentials.  The library hashes each password with a new salt, so
+ * the password itself never leaves this process.  If a password is NULL or empty, the call changes
+ * nothing and returns PST_ERR_INVALID_ARGUMENT. */
 PST_PUBLIC pst_err_t pst_alter_users(struct pst_client *client, struct pst_password_change *changes,
                                      size_t count, int64_t timeout_ms, struct pst_error *error);
+/* Deletes each user's credentials for the mechanism.  If a password is not NULL, the call changes nothing and
+ * returns PST_ERR_INVALID_ARGUMENT. */
+PST_PUBLIC pst_err_t pst_delete_passwords(struct pst_client *client, struct pst_password_change *changes,
+                                          size_t count, int64_t timeout_ms, struct pst_error *error);
 
 /* ACLs.  The values are those of the Kafka protocol.  The ..._ANY values are only for filters. */
 enum pst_acl_resource {

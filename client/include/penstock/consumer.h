@@ -46,6 +46,9 @@ struct pst_consumer;
 
 PST_PUBLIC pst_err_t pst_consumer_new(struct pst_client *client, struct pst_consumer **ret,
                                       struct pst_error *error);
+/* Frees a consumer.  One that is still open is closed first, which blocks for at most a few seconds.  Unlike
+ * pst_consumer_close, this does not commit the records of the last poll, so the group gets them again.
+ * Accepts NULL. */
 PST_PUBLIC void pst_consumer_free(struct pst_consumer *consumer);
 
 /* Replaces the assignment with these partitions (none if count is 0) and starts to fetch them in the
@@ -329,8 +332,7 @@ PST_PUBLIC pst_err_t pst_consumer_membership(struct pst_consumer *consumer, cons
 /* Commits (with enable.auto.commit), revokes all partitions and leaves the group, so that the other
  * members need not wait for session.timeout.ms.  Blocks for at most timeout_ms; the consumer is closed
  * whatever the result, which is the error of the commit if that failed.  A static member (group.instance.id)
- * stays in the group until its session times out.  Afterwards, only pst_consumer_free may be called.
- * pst_consumer_free closes a consumer that is still open, which blocks for at most a few seconds. */
+ * stays in the group until its session times out.  Afterwards, only pst_consumer_free may be called. */
 PST_PUBLIC pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms,
                                         struct pst_error *error);
 

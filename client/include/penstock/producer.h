@@ -57,9 +57,10 @@ struct pst_producer;
 /* Creates a producer.  on_delivery may be NULL.  Can fail with PST_ERR_NO_MEMORY. */
 PST_PUBLIC pst_err_t pst_producer_new(struct pst_client *client, pst_delivery_fn on_delivery, void *arg,
                                       struct pst_producer **ret, struct pst_error *error);
-/* Frees a producer.  Flush it first: undelivered records fail with PST_ERR_CLOSED, and their callbacks run
- * before this function returns.  An open transaction is aborted, which blocks for at most a few seconds.
- * Accepts NULL.  Must not be called from a callback. */
+/* Flushes and frees a producer.  That can take delivery.timeout.ms; call pst_producer_purge first to drop the
+ * records instead.  All callbacks run before this function returns, and records that they produce meanwhile
+ * may fail with PST_ERR_CLOSED.  An open transaction is aborted without a flush, which blocks for at most a
+ * few seconds.  Accepts NULL.  Must not be called from a callback. */
 PST_PUBLIC void pst_producer_free(struct pst_producer *producer);
 
 /* Returns the partition for a record with PST_PARTITION_ANY, from 0 to partition_count - 1, or

@@ -28,7 +28,7 @@ struct pst_share_message {
 
 enum pst_acknowledgement {
     PST_ACK_ACCEPT = 1,  /* the record is done */
-    PST_ACK_RELEASE = 2, /* deliver it again, unless it has reached share.delivery.count.limit */
+    PST_ACK_RELEASE = 2, /* deliver it again, unless it has reached the group's limit of deliveries */
     PST_ACK_REJECT =
         3, /* never deliver it again; it becomes a dead letter if the group has a topic for them */
     PST_ACK_RENEW = 4, /* restart its lock at the next pst_share_commit; acknowledge it again afterwards */

@@ -143,7 +143,7 @@ class Shop:
             producer = self.start("produce", "-t", "stock.movements", "-X", "transactional.id=" + name, "-X", "transaction.timeout.ms=15m",
                                   "-X", "client.id=checkout", user="checkout-service")
             producer.stdin.write(b'{"sku":"SKU-100","change":-1,"is":"%s"}\n' % state.encode())
-            eventually(lambda: len(self.run("consume", "stock.movements", "-u", "-o", "beginning", "-e").splitlines()) == count, 120)
+            eventually(lambda: len(self.run("consume", "stock.movements", "--uncommitted", "-o", "beginning", "-e").splitlines()) == count, 120)
             return producer
 
         self.create("stock.movements", 1, 2)

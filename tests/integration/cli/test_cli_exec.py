@@ -555,7 +555,7 @@ def a_command_does_not_finish_another_record_at_its_offset():
 
 def an_empty_output_is_explained_at_a_terminal():
     fill("early", 1)
-    for flags, is_explained in ("", True), ("-G early", True), ("-G early", False), ("-o beginning", False):
+    for flags, is_explained in ("", True), ("-G early", False), ("-o beginning", False):
         screen, terminal = pty.openpty()
         subprocess.run(command("consume early -e " + flags), stdout=terminal, stderr=terminal, timeout=SECONDS, check=True)
         os.write(terminal, b"$")

@@ -126,8 +126,9 @@ def consume_reports_an_open_transaction():
     with subprocess.Popen([PROGRAM, "produce", "-t", "open", "-X", "transactional.id=slow", *login()], stdin=subprocess.PIPE) as producer:
         producer.stdin.write(b"pending\n")
         producer.stdin.flush()
-        penstock("consume", "open", "-o", "1", "-u", "-c", "1")
+        penstock("consume", "open", "-o", "1", "--uncommitted", "-c", "1")
         penstock("produce", "-t", "open", data="after\n")
+        assert '"end":3' in penstock("offsets", "open", "-J")[0]
         out, errors = penstock("consume", "open", "-o", "beginning", "-e")
         assert out == "before\n" and "offsets 1 to 2 are not shown" in errors, errors
         assert penstock("consume", "open", "-o", "beginning", "-e", "--uncommitted") == ("before\npending\nafter\n", "")

@@ -130,14 +130,15 @@ def process_1_reports_its_signal():
         assert process.returncode == 143
 
 
-def a_skipped_topic_is_reported_once():
-    fill("logs-old", 1)
+def a_group_skips_nothing_unless_it_is_told_to():
+    fill("logs-old", 9)
     line = "consume -q -G logs '^logs-.*' -e --commit-unread"
-    assert penstock(line + " -o beginning") == b"0\n"
+    assert penstock(line + " -c 1") == b"0\n"
+    penstock("records delete logs-old -p 0 -o 7 -q")
+    assert penstock(line, says="offsets 1 to 6 were skipped") == b"7\n8\n"
     fill("logs-new", 3)
-    penstock(line, says="logs-new 0: the group has no offset for this partition, so offsets 0 to 2 are skipped")
-    penstock(line)
-    penstock("consume -G logs-fresh '^logs-.*' -e --commit-unread")
+    assert penstock(line) == b"0\n1\n2\n"
+    assert penstock("consume -G logs-fresh '^logs-.*' -o end -e --commit-unread") == b""
 
 
 def quiet_hides_no_reset():
@@ -213,7 +214,7 @@ def the_advice_quotes_a_group():
 
 
 run(a_full_output_costs_a_share_group_no_attempt, a_signal_before_the_end_is_no_success,
-    a_signal_spoils_neither_an_endless_command_nor_finished_work, process_1_reports_its_signal, a_skipped_topic_is_reported_once,
+    a_signal_spoils_neither_an_endless_command_nor_finished_work, process_1_reports_its_signal, a_group_skips_nothing_unless_it_is_told_to,
     quiet_hides_no_reset, quiet_hides_no_open_transaction_from_an_export, a_group_that_commits_nothing_says_so,
     a_background_process_outlives_its_job_and_its_worker, a_file_gets_the_output_that_comes_after_the_worker, find_escapes_only_for_a_terminal,
     the_advice_quotes_a_group, a_job_may_end_its_worker_early, a_script_keeps_the_output_that_its_group_has_committed,

@@ -134,7 +134,7 @@ def nothing_is_ignored_without_a_word():
     fill("words.eu")
     with open(os.path.join(TMP, "odd.conf"), "w") as f:
         f.write("partitioner.class=Mine\n")
-    for line, says in (("consume words -e -u", "aborted"), ("consume words -e -f %z", "%z is not"), ("consume words -eJ -f %s", "no effect"),
+    for line, says in (("consume words -e -f %z", "%z is not"), ("consume words -eJ -f %s", "no effect"),
                        ("consume words -e -f %s -K :", "no effect"),
                        ("consume words -e -X compression.codec=lz4", "compression.type has no effect"),
                        ("consume words -e -X group.protocol=consumer", "without -G"), ("consume ^words -e", "does not match words.eu"),
@@ -143,6 +143,7 @@ def nothing_is_ignored_without_a_word():
                        ("produce words -K : /dev/null", "-l splits"), ("produce words -X group.id=g", "no effect"),
                        ("produce words -X batch.num.messages=5", "no effect"), ("produce words -F odd.conf", "partitioner.class")):
         penstock(line + " -q", says=says)
+    assert penstock("consume words -o beginning -e -u", status=2, says="write --uncommitted") == b""
 
 
 def a_kcat_file_names_the_broker():
@@ -219,6 +220,7 @@ def looking_at_a_topic_commits_nothing():
 def a_group_reads_an_added_partition_from_its_start():
     fill("widens", 1)
     with running("consume --commit-unread -G widens widens " + QUICK) as process:
+        assert next_line(process.stdout) == b"0\n"
         wait_for(lambda: members("widens") == [1] and committed("widens") == [1], "the first commit", SECONDS)
         process.send_signal(signal.SIGSTOP)
         penstock("topics partitions widens 2")
@@ -229,9 +231,7 @@ def a_group_reads_an_added_partition_from_its_start():
         assert process.wait(SECONDS) == 0
     penstock("topics partitions widens 3")
     penstock("produce widens -p 2", b"a\nb\n")
-    penstock("consume --commit-unread -G widens widens -e", says="widens 2: the group has no offset for this partition, so offsets 0 to 1 are skipped. "
-             "To read them, run: penstock consume widens -p 2 -o 0:2. To prevent this, always give -o beginning")
-    assert penstock("consume widens -p 2 -o 0:2") == b"a\nb\n"
+    assert penstock("consume --commit-unread -G widens widens -e") == b"a\nb\n"
 
 
 def a_time_limit_ends_the_command():

@@ -75,6 +75,8 @@ def records():
     assert tool("console-consumer --topic r --group g --from-beginning --max-messages 1") == "one\n"
     assert tool("console-consumer --topic r --command-property group.id=g --max-messages 1") == "a:b\n"
     assert tool("console-consumer --topic r --partition 0 --offset 2 --max-messages 1") == "null\n"
+    assert tool("console-consumer --topic r --group late --timeout-ms 2000") == "", "a new group starts at the end, as in Kafka"
+    tool("consumer-groups --delete --group late")
     assert tool("console-consumer --topic r --timeout-ms 1", error="Processed a total of 0 messages") == ""
 
 

@@ -702,7 +702,23 @@ static void flush_that_runs_out_of_time_leaves_the_records_queued(void **state)
     pst_client_free(client);
 }
 
-static void freeing_a_producer_fails_and_reports_each_remaining_record(void **state)
+static void freeing_a_producer_delivers_its_records(void **state)
+{
+    struct pst_client *client = client_open(*state, "linger.ms=60000", NULL);
+    const char *topic = topic_make(client, 1, NULL);
+    struct pst_producer *producer;
+    struct pst_error error;
+    int64_t low, high;
+
+    MUST(pst_producer_new(client, NULL, NULL, &producer, &error));
+    put_values(producer, topic, 0, 0, 100, 20);
+    pst_producer_free(producer);
+    MUST(pst_watermarks(client, topic, 0, STAGE_WAIT_MS, &low, &high, &error));
+    assert_int_equal(high, 100);
+    pst_client_free(client);
+}
+
+static void freeing_a_producer_reports_each_record_that_times_out(void **state)
 {
     struct stage *stage = *state;
     struct pst_client *client;
@@ -712,7 +728,7 @@ static void freeing_a_producer_fails_and_reports_each_remaining_record(void **st
     const char *topic;
 
     stage_needs_own(stage);
-    client = client_open(stage, NULL);
+    client = client_open(stage, "request.timeout.ms=2000", "delivery.timeout.ms=3000", NULL);
     topic = topic_make(client, 4, NULL);
     MUST(pst_producer_new(client, note_delivery, &outcomes, &producer, &error));
     put_values(producer, topic, 0, 0, 1, 100);
@@ -723,7 +739,7 @@ static void freeing_a_producer_fails_and_reports_each_remaining_record(void **st
     pst_producer_free(producer);
     assert_int_equal(outcomes.delivered, 1);
     assert_int_equal(outcomes.failed, 2000);
-    assert_int_equal(outcomes.last_error, PST_ERR_CLOSED);
+    assert_int_equal(outcomes.last_error, PST_ERR_DELIVERY_TIMED_OUT);
     pst_client_free(client);
 }
 
@@ -971,7 +987,8 @@ int main(int argc, char **argv)
         TEST(a_broker_that_falls_silent_costs_delivery_timeout_and_no_more),
         TEST(buffer_memory_holds_the_producer_back_and_lets_it_go_again),
         TEST(flush_that_runs_out_of_time_leaves_the_records_queued),
-        TEST(freeing_a_producer_fails_and_reports_each_remaining_record),
+        TEST(freeing_a_producer_delivers_its_records),
+        TEST(freeing_a_producer_reports_each_record_that_times_out),
         TEST(connections_broken_after_the_broker_wrote_repeat_no_record),
         TEST(connections_broken_before_and_within_requests_lose_no_record),
         TEST(lost_responses_are_retried_without_duplicates),

@@ -52,9 +52,9 @@ static struct run begin(void **state, unsigned records, const char *setting, con
     run.topic = topic_make(run.admin, 1, NULL);
     put_all(run.admin, run.topic, 0, 0, records, VALUE_BYTES);
     snprintf(group, sizeof group, "group.id=%s", run.topic);
-    run.client = client_open(*state, group, "auto.offset.reset=earliest", "auto.commit.interval.ms=20",
-                             "heartbeat.interval.ms=50", "retry.backoff.ms=5", "retry.backoff.max.ms=20",
-                             "fetch.max.wait.ms=20", "group.instance.id=only", setting, another, NULL);
+    run.client = client_open(*state, group, "auto.commit.interval.ms=20", "heartbeat.interval.ms=50",
+                             "retry.backoff.ms=5", "retry.backoff.max.ms=20", "fetch.max.wait.ms=20",
+                             "group.instance.id=only", setting, another, NULL);
     MUST(pst_consumer_new(run.client, &run.consumer, &error));
     return run;
 }
@@ -114,6 +114,24 @@ static int64_t commit_now(struct run *run)
 {
     MUST(pst_consumer_commit(run->consumer, NULL, 0, STAGE_WAIT_MS, &error));
     return committed(run);
+}
+
+static void only_closing_commits_the_last_poll(void **state)
+{
+    for (int i = 0; i < 4; i++) {
+        struct run run = begin(state, 3, protocols[i % 2], SELDOM_COMMITS);
+        struct pst_message messages[2];
+        bool closes = i / 2;
+
+        join(&run);
+        take(&run, messages, 0, 1);
+        if (closes)
+            MUST(pst_consumer_close(run.consumer, STAGE_WAIT_MS, &error));
+        pst_consumer_free(run.consumer);
+        run.consumer = NULL;
+        assert_int_equal(committed(&run), closes ? 2 : 1);
+        end(&run);
+    }
 }
 
 /* ---- marks ---- */
@@ -534,6 +552,7 @@ int main(int argc, char **argv)
 {
 #define TEST(f) cmocka_unit_test_teardown(f, stage_reset)
     const struct CMUnitTest tests[] = {
+        TEST(only_closing_commits_the_last_poll),
         TEST(commits_stop_at_the_first_unmarked_record),
         TEST(marks_survive_seeks_and_rebalances_without_skipping),
         TEST(an_explicit_commit_finishes_only_the_records_before_its_offset),

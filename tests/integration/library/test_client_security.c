@@ -132,8 +132,11 @@ static void passwords_are_given_changed_and_taken_away(void **state)
     MUST(pst_alter_users(admin, &change, 1, STAGE_WAIT_MS, &error));
     WAIT_FOR(authenticate_as(state, "carol", "first") == PST_ERR_AUTHENTICATION);
     assert_int_equal(authenticate_as(state, "carol", "second"), 0);
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_delete_passwords(admin, &change, 1, STAGE_WAIT_MS, &error));
     change.password = NULL;
-    MUST(pst_alter_users(admin, &change, 1, STAGE_WAIT_MS, &error));
+    MUST_FAIL(PST_ERR_INVALID_ARGUMENT, pst_alter_users(admin, &change, 1, STAGE_WAIT_MS, &error));
+    assert_int_equal(authenticate_as(state, "carol", "second"), 0);
+    MUST(pst_delete_passwords(admin, &change, 1, STAGE_WAIT_MS, &error));
     assert_int_equal(change.outcome.code, 0);
     WAIT_FOR(authenticate_as(state, "carol", "second") == PST_ERR_AUTHENTICATION);
     pst_client_free(admin);

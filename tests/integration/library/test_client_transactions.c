@@ -139,7 +139,7 @@ static void what_is_committed_is_seen_and_what_is_aborted_is_not(void **state)
     for (int32_t p = 0; p < PARTITIONS; p++) {
         assert_int_equal(count_numbers(*state, "isolation.level=read_uncommitted", topic, p, counts),
                          TRANSACTIONS * EACH);
-        assert_int_equal(count_numbers(*state, "isolation.level=read_committed", topic, p, counts),
+        assert_int_equal(count_numbers(*state, "client.id=default-level", topic, p, counts),
                          TRANSACTIONS / 2 * EACH);
         for (unsigned n = 0; n < TRANSACTIONS * EACH; n++)
             assert_int_equal(counts[n], n / EACH % 2 == 0);

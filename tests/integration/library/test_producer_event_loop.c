@@ -83,9 +83,12 @@ static void the_descriptor_signals_reports_and_room(void **state)
     assert_int_equal(outcomes.out_of_order, 0);
     expect_partition(client, record.topic, 0, RECORDS + 1, VALUE_BYTES);
     put_values(producer, topic_name(), 0, 0, 3, VALUE_BYTES);
+    MUST(pst_producer_purge(producer, PST_PURGE_ALL, &error));
+    put_values(producer, record.topic, 0, RECORDS + 1, 2, VALUE_BYTES);
     stop_fixture(state);
+    assert_int_equal(outcomes.delivered, RECORDS + 3);
     assert_int_equal(outcomes.failed, 3);
-    assert_int_equal(outcomes.last_error, PST_ERR_CLOSED);
+    assert_int_equal(outcomes.last_error, PST_ERR_PURGED);
 }
 
 static int32_t choose_from_the_end(const struct pst_record *record, int32_t partition_count, void *distance)
