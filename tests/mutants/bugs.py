@@ -186,8 +186,8 @@ HISTORY_BUGS = {
     "the relay repeats a sequence number": (
         "broker/services/relay/delivery.c", "batch->base_sequence += delivery->sent_count;", "batch->base_sequence += 0;"),
     "a job gets one attempt too many": (
-        "broker/core/share/spans/in_flight.c", "span->delivery_count >= flight->rules->delivery_count_limit",
-        "span->delivery_count > flight->rules->delivery_count_limit"),
+        "broker/core/share/spans/in_flight.c", "|| span->delivery_count < rules->delivery_count_limit",
+        "|| span->delivery_count <= rules->delivery_count_limit"),
     "a new segment's name is not synced": ("broker/core/log/roll.c", "log->dir_dirty = true;", "log->dir_dirty |= false;"),
     "a delayed record goes before its moved copy is synced": UNSYNCED_MOVE,
     "a sync reveals the batches that have arrived during it": (

@@ -23,17 +23,16 @@ int partition_key_compare(const void *a, const void *b)
 static void configure_delivery(struct served_group *group, const struct metadata_image *image)
 {
     struct delivery_rules *rules = &group->delivery;
-    struct str steps = str_items(extra_config_text(image, EXTRA_GROUP_SHARE_RETRY_BACKOFF_MS, group->id));
+    struct str steps = str_items(share_config_backoff(&group->config, image, group->id));
     struct str step;
     int64_t step_ms;
 
-    *rules = (struct delivery_rules){
-        .lock_duration_ms = group->config.lock_duration_ms,
-        .delivery_count_limit = group->config.delivery_count_limit,
-        .max_record_locks = group->config.max_record_locks,
-        .isolation = group->is_queue ? &group->isolation : NULL,
-        .has_dead_letters = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id).length > 0 ||
-                            extra_config_is_unusable(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id)};
+    *rules = (struct delivery_rules){.lock_duration_ms = group->config.lock_duration_ms,
+                                     .delivery_count_limit = group->config.delivery_count_limit,
+                                     .max_record_locks = group->config.max_record_locks,
+                                     .isolation = group->is_queue ? &group->isolation : NULL,
+                                     .has_dead_letters = group->config.has_dead_letters,
+                                     .retries_for_ever = group->config.retries_for_ever};
     while (rules->backoff_count < BACKOFF_STEPS_MAX && str_next_item(&steps, &step) &&
            str_parse_i64(step, &step_ms))
         rules->backoff_ms[rules->backoff_count++] = (int32_t)step_ms;

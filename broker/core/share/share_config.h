@@ -22,12 +22,18 @@ struct share_config {
     int64_t reset_duration_ms; /* how far back SHARE_RESET_BY_DURATION starts */
     bool read_committed;       /* share.isolation.level */
     bool renew_enabled;        /* share.renew.acknowledge.enable */
+    bool has_dead_letters;
+    bool retries_for_ever; /* it has no dead letters, and nobody has set a limit of deliveries */
 };
 
 /* Returns the effective values, clamped to the broker's limits. It looks up each setting by name, so keep
  * the result instead of calling it for every request. `image` may be NULL. */
 struct share_config share_config_get(struct str group_id, const struct metadata_image *image,
                                      const struct broker_options *options);
+/* Returns the waits before the retries of the group that has `config`, as a list of milliseconds. The result
+ * may be empty, and borrows from the image. */
+struct str share_config_backoff(const struct share_config *config, const struct metadata_image *image,
+                                struct str group_id);
 
 /* Returns true if share.version allows share groups. A standalone broker always serves them. */
 bool share_groups_enabled(const struct metadata_image *image, bool is_clustered);

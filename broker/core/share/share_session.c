@@ -169,7 +169,7 @@ void share_session_close(struct share_session *session)
         if (session->is_lost && group->is_queue)
             in_flight_lose_all(&share->flight, session->owner, shares_time_ms(group->shares));
         else
-            in_flight_release_all(&share->flight, session->owner);
+            in_flight_release_all(&share->flight, session->owner, shares_time_ms(group->shares));
         share_partition_wake(share);
     }
     hashmap_remove(group->sessions, session->member_id);

@@ -168,6 +168,17 @@ def share_start_below_log(case, found):
     return has_crashed and any(offset < start for offset in delivered_offsets(case, found, partition))
 
 
+@known("The default of `share.isolation.level`", "configure", is_lasting=True)
+def default_share_isolation(case, found):
+    return found.path.endswith(".value") and (found.kafka, found.ours) == ("read_uncommitted", "read_committed") and any(
+        key == "share.isolation.level" and value is None for key, _, value in found.arguments["changes"])
+
+
+@known("A record fails five times in a group without a dead letter topic, and nobody has set a limit", "share_fetch", "share_offsets", is_lasting=True)
+def retry_beyond_the_default_limit(case, found):
+    return any(count >= 5 for _, result in earlier(case, found, "share_fetch") if result for _, count, _ in result["records"])
+
+
 @known("A share partition starts inside an aborted batch", "share_fetch", is_lasting=True)
 def start_in_aborted_batch(case, found):
     partition = found.arguments["partition"]

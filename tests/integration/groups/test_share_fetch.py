@@ -3,6 +3,7 @@ import socket
 import struct
 import time
 
+from tests.harness.admin import GROUP, alter
 from tests.harness.batches import batch
 from tests.harness.messages import ask, encode, uvarint
 from tests.harness.penstock import Broker, run, wait_for
@@ -234,7 +235,8 @@ def a_slow_reader_delays_no_other_member() -> None:
 
 
 def transactions_follow_the_isolation_level() -> None:
-    queue = Queue(broker, "txn", {"share.isolation.level": "read_committed"})
+    queue = Queue(broker, "txn")
+    assert alter(queue.client, GROUP, "uncommitted", {"share.isolation.level": "read_uncommitted"})[0] == 0
     initialize(queue.client, "uncommitted", queue.partition)
     x, y = Producer(broker.client(), "x"), Producer(broker.client(), "y")
     for producer, value, commit in ((x, b"aborted", None), (y, b"a", None), (x, b"aborted", False), (x, b"b", True), (y, b"c", True),

@@ -282,6 +282,11 @@ int64_t in_flight_room_in_batch(const struct in_flight *flight)
                    count_free_entries(flight, STATE_ENTRIES_MAX, BATCH_ENTRIES_SPARE));
 }
 
+static bool has_deliveries_left(const struct delivery_rules *rules, const struct span *span)
+{
+    return rules->retries_for_ever || span->delivery_count < rules->delivery_count_limit;
+}
+
 /* With two deliveries, one lost worker would make all its records run one at a time. */
 static bool makes_suspect(const struct delivery_rules *rules, int16_t lost_delivery)
 {
@@ -302,7 +307,7 @@ static void count_interrupted_delivery(const struct delivery_rules *rules, struc
     span->delivery_count++;
     span->cause = makes_suspect(rules, span->delivery_count) ? CAUSE_OF_SUSPECT : CAUSE_UNKNOWN;
     span->due_ms = 0;
-    if (span->delivery_count < rules->delivery_count_limit)
+    if (has_deliveries_left(rules, span))
         return;
     span->state = RECORD_ACQUIRED;
     span->owner = STORED_SESSION_OWNER;
@@ -405,7 +410,7 @@ static int64_t backoff_end_ms(const struct delivery_rules *rules, const struct s
 
 static void release_span(struct in_flight *flight, struct span *span, int64_t due_ms)
 {
-    if (span->delivery_count >= flight->rules->delivery_count_limit) {
+    if (!has_deliveries_left(flight->rules, span)) {
         flight->counts->exhausted += (uint64_t)span_size(span);
         give_up_span(flight, span, CAUSE_EXHAUSTED);
         return;
@@ -446,7 +451,7 @@ static struct span *back_off_lost_span(struct in_flight *flight, struct span *sp
     struct crash_isolation *isolation = flight->rules->isolation;
     int64_t due_ms = backoff_end_ms(flight->rules, span, now_ms);
 
-    if (isolation != NULL && due_ms != 0 && span->delivery_count < flight->rules->delivery_count_limit) {
+    if (isolation != NULL && due_ms != 0 && has_deliveries_left(flight->rules, span)) {
         if (isolation->random == 0)
             isolation->random = (uint64_t)now_ms | 1;
         due_ms += (int64_t)(random_next(&isolation->random) % (uint64_t)((due_ms - now_ms + 1) / 2));
@@ -604,14 +609,19 @@ int64_t in_flight_lock_end_ms(struct in_flight *flight, uint64_t owner)
     return span == NULL ? 0 : span->due_ms;
 }
 
-void in_flight_release_all(struct in_flight *flight, uint64_t owner)
+/* Without a back-off, a record that makes its worker exit would be the first that each new worker gets. */
+void in_flight_release_all(struct in_flight *flight, uint64_t owner, int64_t now_ms)
 {
+    const struct delivery_rules *rules = flight->rules;
+
     for (struct span *span = flight->spans.head; (span = span_tree_marked(span, SPAN_ACQUIRED)) != NULL;
          span = span->next) {
         if (span->owner != owner)
             continue;
         flight->counts->released += (uint64_t)span_size(span);
-        release_lost_span(flight, span, 0);
+        release_lost_span(
+            flight, span,
+            span->delivery_count < rules->delivery_count_limit ? 0 : backoff_end_ms(rules, span, now_ms));
     }
 }
 

@@ -46,6 +46,7 @@ struct delivery_rules {
     int32_t delivery_count_limit;
     int32_t max_record_locks;
     bool has_dead_letters;
+    bool retries_for_ever; /* delivery_count_limit then only decides when a failing record goes out alone */
     struct crash_isolation *isolation; /* NULL unless the group is a queue */
     unsigned backoff_count;
     int32_t
@@ -172,8 +173,9 @@ MUST_CHECK bool in_flight_acknowledge_held(struct in_flight *flight, uint64_t ow
 bool in_flight_has_session_locks(struct in_flight *flight);
 /* Returns when the lock of the owner's first record ends, or 0 if it holds no record. */
 int64_t in_flight_lock_end_ms(struct in_flight *flight, uint64_t owner);
-/* Releases all records of a session that has ended, without a back-off. */
-void in_flight_release_all(struct in_flight *flight, uint64_t owner);
+/* Releases all records of a session that has ended. Only those that are retried beyond delivery_count_limit
+ * get a back-off. */
+void in_flight_release_all(struct in_flight *flight, uint64_t owner, int64_t now_ms);
 /* Releases all records of a session whose worker has vanished, with the back-off of an ended lock. */
 void in_flight_lose_all(struct in_flight *flight, uint64_t owner, int64_t now_ms);
 /* Ends the locks, the back-offs and the waits of suspects that are due. */

@@ -13,7 +13,7 @@ const DeadLetters = ({ group, topic }) =>
 
 const Rules = ({ group, rules }) => html`<dl class="facts">
   <div><dt>Dead letter topic</dt><dd><${DeadLetters} group=${group} topic=${rules.dead_letter_topic} /></dd></div>
-  <div><dt>Deliveries per record</dt><dd>at most ${rules.delivery_limit}</dd></div>
+  <div><dt>Deliveries per record</dt><dd>${rules.delivery_limit == null ? 'no limit' : `at most ${rules.delivery_limit}`}</dd></div>
   <div><dt>Lock</dt><dd>${span(rules.lock_ms)}</dd></div>
   <div><dt>Retry back-off</dt><dd>${rules.backoff_ms?.split(',').map((ms) => span(Number(ms))).join(', ') ?? 'none'}</dd></div>
   ${rules.filter && html`<div><dt>Filter</dt><dd><code>${rules.filter}</code></dd></div>`}

@@ -25,6 +25,7 @@ static void put_share_setting(struct buf *to, const char *name, const struct met
 static void put_share_rules(struct http_call *call, const struct metadata_image *image, struct str group)
 {
     struct share_config config = share_config_get(group, image, call->options);
+    struct str backoff = share_config_backoff(&config, image, group);
     struct buf *to = &call->response_body;
 
     if (!api_may(call, ACL_DESCRIBE_CONFIGS, ACL_GROUP, group)) {
@@ -33,8 +34,8 @@ static void put_share_rules(struct http_call *call, const struct metadata_image 
     }
     json_open(to, "rules", '{');
     json_put_number(to, "lock_ms", config.lock_duration_ms);
-    json_put_number(to, "delivery_limit", config.delivery_count_limit);
-    put_share_setting(to, "backoff_ms", image, EXTRA_GROUP_SHARE_RETRY_BACKOFF_MS, group);
+    json_put_known(to, "delivery_limit", config.retries_for_ever ? -1 : config.delivery_count_limit);
+    json_put_text(to, "backoff_ms", backoff.length == 0 ? str_null() : backoff);
     put_share_setting(to, "filter", image, EXTRA_GROUP_SHARE_FILTER, group);
     put_share_setting(to, "order", image, EXTRA_GROUP_SHARE_ORDER, group);
     put_share_setting(to, "dead_letter_topic", image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group);

@@ -193,7 +193,7 @@ static void acknowledge_some(struct world *world)
 
 static void disconnect(struct world *world, uint64_t owner)
 {
-    in_flight_release_all(&world->flight, owner);
+    in_flight_release_all(&world->flight, owner, world->now_ms);
     for (int64_t offset = 0; offset < world->end; offset++) {
         if (world->cells[offset].owner == owner)
             model_release(world, &world->cells[offset], false);
