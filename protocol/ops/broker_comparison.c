@@ -284,6 +284,14 @@ static void note_shorter_limit(const char *topic, size_t limit, int32_t from,
                     kept->does[action] ? cleanup_limits[limit].broker_key : "log." POLICY_KEY, key);
 }
 
+/* Penstock keeps offsets for ever by default, and Kafka for seven days. Then no file lacks a line, and a
+ * migration in either direction must not look like a mistake. */
+static bool are_default_offset_retentions(const struct compared_broker *source,
+                                          const struct compared_broker *target)
+{
+    return source->offsets_minutes == INT32_MAX && target->offsets_minutes == 7 * 24 * 60;
+}
+
 void compare_broker_cleanup(struct broker_comparison *comparison, size_t topic, int32_t from, int32_t to,
                             struct broker_difference *ret)
 {
@@ -320,7 +328,7 @@ void compare_broker_cleanup(struct broker_comparison *comparison, size_t topic, 
         }
     }
     if (strcmp(name, OFFSETS_TOPIC) == 0 && target->offsets_minutes >= 0 &&
-        target->offsets_minutes < source->offsets_minutes)
+        target->offsets_minutes < source->offsets_minutes && !are_default_offset_retentions(source, target))
         note_difference(ret, DIFFERENCE_HARMFUL, OFFSETS_KEY,
                         "broker %" PRId32 " would delete committed offsets that broker %" PRId32
                         " keeps, because its " OFFSETS_KEY " is %" PRId64 " instead of %" PRId64

@@ -1128,6 +1128,7 @@ KNOWN_DIFFERENCES = [
     (r"Produce \d+: log append time claimed there", r"rrors|errorMessage", "one text for the batch"),
     (r"Produce \d+: magic 3", r"errorMessage", "the error code says it"),
     (r"FindCoordinator \d+: a share partition", r"errorMessage", "the text says what a key must be"),
+    (r"DescribeConfigs \d+: a broker", r"\.offsets.retention.minutes\..*value$", "offsets do not expire by default"),
     (r"DescribeConfigs \d+: ", r"\.(max.compaction.lag.ms|min.compaction.lag.ms|delete.retention.ms|"
      r"min.cleanable.dirty.ratio)\.synonyms", "log.cleaner.* are not options yet"),
 ]

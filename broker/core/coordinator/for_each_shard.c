@@ -11,8 +11,8 @@ struct shard_call {
     struct completion done;
 };
 
-/* The call writes nothing, so it ends at once. With shard_done it would wait for the shard's earlier writes,
- * which takes seconds just when replicas are in trouble. */
+/* No caller waits for what the call writes, so it ends at once. With shard_done it would wait for the shard's
+ * earlier writes, which takes seconds just when replicas are in trouble. */
 static void run_shard_call(struct shard *shard, struct shard_request *request)
 {
     const struct shard_call *call = CONTAINER_OF(request, struct shard_call, request);

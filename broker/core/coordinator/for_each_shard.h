@@ -1,4 +1,4 @@
-/* Runs a function on every shard, for monitoring. It does no authorization.
+/* Runs a function on every shard, for monitoring and cleanup. It does no authorization.
  *
  * Threads: any thread that may block, except a shard's. */
 #ifndef PENSTOCK_BROKER_CORE_COORDINATOR_FOR_EACH_SHARD_H

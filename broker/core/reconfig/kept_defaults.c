@@ -22,7 +22,6 @@ static const char *const kept_keys[] = {
     POLICY_KEY,
     "log.cleaner.delete.retention.ms",
     "log.cleaner.min.compaction.lag.ms",
-    "offsets.retention.minutes",
     "penstock.tier.delete.delay.ms",
     "penstock.log.set.aside.retention.days",
 };

@@ -1,10 +1,10 @@
-/* Removes the extra settings of groups that are gone.
+/* Removes the extra settings of groups that are gone, and lets idle groups make room (group/idle_groups.h).
  *
  * A user may give a group its settings before the group exists. So the group's coordinator first notes that
  * the group is missing (EXTRA_NOTE_UNUSED), and removes the settings once every check for
- * offsets.retention.minutes has found it missing. The checks are offsets.retention.check.interval.ms apart.
- * They wait for the group threads, so they have a thread of their own, which starts when a group first has
- * such a setting. */
+ * offsets.retention.minutes has found it missing. If that option is not set, the settings go only when their
+ * table is crowded. The checks are offsets.retention.check.interval.ms apart. They wait for the group
+ * threads, so they have a thread of their own, which starts when there are groups or such settings. */
 #ifndef PENSTOCK_BROKER_CORE_RECONFIG_UNUSED_SETTINGS_H
 #define PENSTOCK_BROKER_CORE_RECONFIG_UNUSED_SETTINGS_H
 

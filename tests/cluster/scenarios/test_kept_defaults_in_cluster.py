@@ -75,9 +75,9 @@ def retention_goes_on_without_the_permissions() -> None:
     set_denied(old, "ALTER_CONFIGS", False)
     replay_expires(broker.start().wait_for_event(" options.unrecorded "))
     old.stop()
-    old.configure(["offsets.retention.minutes=20000"])
+    old.configure(["log.cleaner.delete.retention.ms=200000000"])
     set_denied(start_again(old), "DESCRIBE_CONFIGS", False)
-    eventually(lambda: "offsets.retention.minutes=20000." in "".join(warnings_of(broker)), 120, "a later attempt")
+    eventually(lambda: "log.cleaner.delete.retention.ms=200000000." in "".join(warnings_of(broker)), 120, "a later attempt")
     old.stop()
     for node_id in 1, 2:
         assert ask(broker.client(), "UnregisterBroker", 0, {"brokerId": node_id})["errorCode"] == 0
@@ -98,7 +98,7 @@ def a_dynamic_value_counts_for_others_until_it_is_deleted() -> None:
 
 def the_defaults_of_kafkas_broker_outlast_it() -> None:
     """The records are too young to show that Kafka's retention is longer."""
-    apache = cluster.add_apache(4, [NINETY_DAYS, "offsets.retention.minutes=86400"])
+    apache = cluster.add_apache(4, [NINETY_DAYS, "log.cleaner.delete.retention.ms=864000000"])
     target = cluster.add(5, [FREQUENT_CHECKS]).start()
     target.wait_for_event(" options.missing ")
     fill_and_move(apache.port, "history", 4, target, 7.5)
@@ -107,7 +107,7 @@ def the_defaults_of_kafkas_broker_outlast_it() -> None:
     let_retention_run(target.restart(), [[5]])
     assert first_offset(target, "history") == 0
     (line,) = warnings_of(target)
-    assert "log.retention.ms=7776000000." in line and "offsets.retention.minutes=86400." in line
+    assert "log.retention.ms=7776000000." in line and "log.cleaner.delete.retention.ms=864000000." in line
 
     cluster.add(6, [NINETY_DAYS]).start()
     confirm_as_the_status_says(target)

@@ -149,7 +149,7 @@ months = itertools.count(1)
 def compare(first_seed: int = 1, count: int = 3) -> None:
     proxy = HoldingProxy()
     broker = RelayBroker("redrives", [*SETTINGS, "offsets.topic.num.partitions=1", "log.retention.ms=-1", "offsets.retention.check.interval.ms=20",
-                                      "advertised.listeners=PLAINTEXT://127.0.0.1:%d" % proxy.port]).start()
+                                      "offsets.retention.minutes=10080", "advertised.listeners=PLAINTEXT://127.0.0.1:%d" % proxy.port]).start()
     proxy.target = broker.port
     sent = sum(History(broker, proxy, seed).run() for seed in range(first_seed, first_seed + count))
     print("%d histories sent %d records back" % (count, sent))

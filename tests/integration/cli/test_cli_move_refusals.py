@@ -236,6 +236,9 @@ def a_broker_that_would_delete_receives_nothing() -> None:
     offsets = differing({"offsets.retention.minutes": "9"}, {"offsets.retention.minutes": "8"})
     offsets.topic = "__consumer_offsets"
     assert_refused(offsets, "would delete committed offsets")
+    beside_kafka = differing({"offsets.retention.minutes": "2147483647"}, {"offsets.retention.minutes": "10080"})
+    beside_kafka.topic = "__consumer_offsets"
+    assert_moved(beside_kafka)
 
 
 def a_difference_that_deletes_nothing_stops_no_move() -> None:

@@ -169,7 +169,7 @@ def a_group_that_expires_loses_both_places() -> None:
     broker = with_dead_letters("expired", 2)
     await_settled(broker, "g", {NAME: "dlq.a", COPY: "true"})
     broker.stop()
-    broker = Broker("expired", [*SETTINGS, "offsets.retention.check.interval.ms=50"], faults=True).start()
+    broker = Broker("expired", [*SETTINGS, "offsets.retention.minutes=10080", "offsets.retention.check.interval.ms=50"], faults=True).start()
     wait_for(lambda: {extra("g", name) + ".unused.since" for name in (NAME, COPY)} <= stored(broker, BROKER, "").keys(), "the notes")
     broker.shift_clock(8 * 86400000)
     await_settled(broker, "g", {})

@@ -19,7 +19,7 @@ from tests.harness.share_client import SETTINGS, stored, topic_id
 from tests.harness.teams import TeamBroker
 
 QUICK = [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0", "log.retention.check.interval.ms=100",
-         "offsets.retention.check.interval.ms=100"]
+         "offsets.retention.minutes=10080", "offsets.retention.check.interval.ms=100"]
 CREATE_TOPICS, DELETE_TOPICS, DELETE_GROUPS, ALTER_CONFIGS, ALTER_SHARE_OFFSETS = 19, 20, 42, 44, 91
 SUFFIXES = ("", ".later", ".dead")
 

@@ -282,7 +282,7 @@ def the_api_refuses_bad_input() -> None:
 
 proxy = HoldingProxy()
 broker = RelayBroker("data", [*QUICK, "advertised.listeners=PLAINTEXT://127.0.0.1:%d" % proxy.port, "log.retention.ms=-1",
-                              "offsets.retention.check.interval.ms=100",
+                              "offsets.retention.minutes=10080", "offsets.retention.check.interval.ms=100",
                               "group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=200"]).start()
 proxy.target = broker.port
 run(a_dry_run_lists_and_changes_nothing, the_count_and_the_rate_limit_a_run, a_group_in_use_cannot_store_the_progress,

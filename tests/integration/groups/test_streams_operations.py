@@ -56,7 +56,7 @@ def the_offsets_of_inputs_stay_while_the_group_has_members():
 
 
 broker = BackedUpBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "offsets.retention.check.interval.ms=200",
-                                 "penstock.log.append.mode=write"], faults=True).start()
+                                 "offsets.retention.minutes=10080", "penstock.log.append.mode=write"], faults=True).start()
 fill_topics(broker.cli)
 members = start_members(broker.port)
 run(a_join_on_a_full_disk_changes_nothing, a_restore_keeps_the_group_and_its_offsets, the_offsets_of_inputs_stay_while_the_group_has_members,

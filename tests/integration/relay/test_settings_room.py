@@ -52,7 +52,7 @@ def the_settings_of_groups_that_are_gone_expire() -> None:
         ask(admin, "FindCoordinator", 3, {"key": group})
         wait_for(lambda: ask(admin, "OffsetCommit", 8, {"groupId": group, "generationIdOrMemberEpoch": -1, "topics": [
             {"name": "t", "partitions": [{"partitionIndex": 0}]}]})["topics"][0]["partitions"][0]["errorCode"] == 0, "the commit", 60)
-    short = TeamBroker("short", ["offsets.topic.num.partitions=3", "offsets.retention.check.interval.ms=50"]).start()
+    short = TeamBroker("short", ["offsets.topic.num.partitions=3", "offsets.retention.minutes=10080", "offsets.retention.check.interval.ms=50"]).start()
     admin = short.client(120)
     create(admin, "t")
     commit("used")

@@ -8,7 +8,6 @@ from tests.harness.admin import BROKER, alter, create, own_settings, replace
 from tests.harness.ageing import (DAY_MS, FREQUENT_CHECKS, NINETY_DAYS, confirm_as_the_status_says, days_ago, first_offset, let_retention_run,
                                   missing_defaults, write_aged)
 from tests.harness.batches import batch
-from tests.harness.groups import GroupClient
 from tests.harness.metrics import scrape
 from tests.harness.old_situations import left_by
 from tests.harness.penstock import TMP, Broker, run, wait_for
@@ -113,22 +112,10 @@ def a_reload_is_like_a_restart():
 
 def every_default_that_deletes_is_kept():
     values = {"log.cleanup.policy": "compact", "log.cleaner.delete.retention.ms": str(30 * DAY_MS),
-              "log.cleaner.min.compaction.lag.ms": str(100 * DAY_MS), "offsets.retention.minutes": "86400",
+              "log.cleaner.min.compaction.lag.ms": str(100 * DAY_MS),
               "penstock.tier.delete.delay.ms": str(30 * DAY_MS), "penstock.log.set.aside.retention.days": "-1"}
-    quick = ["offsets.retention.check.interval.ms=20", "offsets.topic.num.partitions=1"]
-    broker = with_history("all", *quick, *map("=".join, values.items()), faults=True)
-
-    def groups():
-        client = GroupClient(broker.port)
-        client.find_coordinator("any")
-        return client
-
-    assert groups().commit("witness", {("history", 0): 1}) == 0
-    broker.shift_clock(40 * DAY_MS)
-    assert groups().commit("billing", {("history", 0): 1}) == 0
-    restart_with(broker, *quick).shift_clock(70 * DAY_MS)
-    wait_for(lambda: not groups().committed("witness"), "the expiry after 60 days")
-    assert groups().committed("billing")
+    broker = with_history("all", *map("=".join, values.items()), faults=True)
+    restart_with(broker).shift_clock(70 * DAY_MS)
     assert {key: in_effect(broker, key) for key in values} == values | {"log.cleanup.policy": ""}
     del values["log.cleanup.policy"]
     assert all("%s=%s." % pair in missing_defaults(broker)[0] for pair in values.items())
@@ -137,7 +124,7 @@ def every_default_that_deletes_is_kept():
     wait_for(lambda: first_offset(broker, "deleted") == 1, "retention")
     assert first_offset(broker, "history") == 0
     confirm_as_the_status_says(broker)
-    wait_for(lambda: first_offset(broker, "history") == 3 and not groups().committed("billing"), "the built-in defaults")
+    wait_for(lambda: first_offset(broker, "history") == 3, "the built-in defaults")
     broker.stop()
 
 

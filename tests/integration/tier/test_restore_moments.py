@@ -182,7 +182,7 @@ def test_a_delivery_that_the_target_lacks_is_repeated_once():
 
 
 def test_offsets_do_not_expire_before_the_cleanup_resumes():
-    broker = BackedUpBroker("week", ["offsets.retention.check.interval.ms=20"], faults=True).start()
+    broker = BackedUpBroker("week", ["offsets.retention.minutes=10080", "offsets.retention.check.interval.ms=20"], faults=True).start()
     create(broker.client(), "orders")
     assert broker.groups().commit("billing", {("orders", 0): 0}) == 0
     broker.stop()

@@ -7,6 +7,9 @@
 
 #define EIGHTHS_PER_GROUP 3 /* of the limit for state; so one group never keeps another from starting */
 
+static const int eighths_for_growth[] = {
+    [STREAMS_NEW_GROUP] = 4, [STREAMS_NEW_WORK] = 6, [STREAMS_MORE_TASKS] = 7};
+
 /* A heartbeat that changes nothing does not take the lock. */
 static pthread_mutex_t streams_memory_lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t all_streams_bytes;
@@ -71,7 +74,6 @@ static int64_t bytes_of_streams_user(const struct streams_charge *charge, const 
 bool streams_memory_allows(const struct streams_charge *charge, const struct principal *user,
                            enum streams_growth growth, int64_t bytes)
 {
-    static const int eighths[] = {[STREAMS_NEW_GROUP] = 4, [STREAMS_NEW_WORK] = 6, [STREAMS_MORE_TASKS] = 7};
     static const struct streams_charge new_group;
     int64_t eighth = memory_state_limit() / 8;
     bool has_room;
@@ -80,7 +82,7 @@ bool streams_memory_allows(const struct streams_charge *charge, const struct pri
         charge = &new_group;
     pthread_mutex_lock(&streams_memory_lock);
     has_room =
-        all_streams_bytes + bytes < eighths[growth] * eighth ||
+        all_streams_bytes + bytes < eighths_for_growth[growth] * eighth ||
         (bytes_of_streams_user(charge, user) + bytes < small_user_bytes() && !is_state_far_past_limit());
     pthread_mutex_unlock(&streams_memory_lock);
     return has_room && charge->bytes + bytes < EIGHTHS_PER_GROUP * eighth;
@@ -92,4 +94,14 @@ bool streams_memory_allows_optional(struct streams_charge *charge, const struct 
     streams_charge_adopt(charge, user);
     return new_bytes <= old_bytes ||
            streams_memory_allows(charge, user, STREAMS_NEW_GROUP, (int64_t)(new_bytes - old_bytes));
+}
+
+int64_t streams_memory_excess(void)
+{
+    int64_t room = eighths_for_growth[STREAMS_NEW_GROUP] * (memory_state_limit() / 8), bytes;
+
+    pthread_mutex_lock(&streams_memory_lock);
+    bytes = all_streams_bytes;
+    pthread_mutex_unlock(&streams_memory_lock);
+    return bytes - room / 4 * 3;
 }

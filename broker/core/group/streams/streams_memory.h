@@ -23,6 +23,12 @@ enum streams_growth {
 
 /* Counts more bytes, or fewer. */
 void streams_charge_add(struct streams_charge *charge, int64_t bytes);
+
+static inline int64_t streams_charge_bytes(const struct streams_charge *charge)
+{
+    return charge->bytes;
+}
+
 /* Makes this user pay for the group, unless the group has one already. NULL is the anonymous user. */
 void streams_charge_adopt(struct streams_charge *charge, const struct principal *user);
 /* Releases the user of a charge that has no bytes any more. */
@@ -36,5 +42,8 @@ bool streams_memory_allows(const struct streams_charge *charge, const struct pri
  * `new_bytes`. The user adopts the group first, or else the growth of many groups would count for nobody. */
 bool streams_memory_allows_optional(struct streams_charge *charge, const struct principal *user,
                                     size_t old_bytes, size_t new_bytes);
+/* Returns how many bytes the groups must give up to leave a quarter of the room for new groups free; 0 or
+ * less if none. */
+int64_t streams_memory_excess(void);
 
 #endif

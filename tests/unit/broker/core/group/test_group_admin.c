@@ -206,6 +206,7 @@ static void offsets_of_a_deleted_topic_go_with_it(void **state)
 static void offsets_of_a_simple_group_expire_after_their_commit(void **state)
 {
     (void)state;
+    fixture.options.offsets_retention_minutes = WEEK_MS / 60000;
     commit("s", NULL, "t", 0, -1);
     commit("for-ever", NULL, "t", 0, INT64_MAX);
     group_fixture_wait(&fixture, 5 * DAY_MS);
@@ -226,6 +227,7 @@ static void the_log_names_the_group_whose_offsets_expire(void **state)
     char text[4096] = "";
 
     (void)state;
+    fixture.options.offsets_retention_minutes = WEEK_MS / 60000;
     assert_non_null(log);
     commit("a\"b", NULL, "t", 0, -1);
     logger_set_fd(fileno(log));
@@ -241,6 +243,7 @@ static void offsets_of_a_group_expire_after_it_became_empty(void **state)
     struct member members[1];
 
     (void)state;
+    fixture.options.offsets_retention_minutes = WEEK_MS / 60000;
     stable_group(&fixture, members, 1);
     commit("g", &members[0], "t", 0, -1);
     for (int64_t waited_ms = 0; waited_ms < 8 * DAY_MS; waited_ms += 9000) {
@@ -286,6 +289,7 @@ static void an_active_group_keeps_only_offsets_of_subscribed_topics(void **state
     struct member member = join_subscribed();
 
     (void)state;
+    fixture.options.offsets_retention_minutes = WEEK_MS / 60000;
     commit("g", &member, "t", 0, -1);
     commit("g", &member, "former", 0, -1);
     assert_int_equal(delete_offset("g", "t", 0), KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
@@ -300,6 +304,7 @@ static void an_active_group_keeps_only_offsets_of_subscribed_topics(void **state
 static void an_old_client_sets_the_retention_of_its_offsets(void **state)
 {
     (void)state;
+    fixture.options.offsets_retention_minutes = WEEK_MS / 60000;
     commit("s", NULL, "t", 0, DAY_MS);
     commit("s", NULL, "t", 1, 10 * DAY_MS);
     group_fixture_restart(&fixture);

@@ -1,7 +1,9 @@
 /* The rules of streams groups: heartbeats, timers, limits and offsets. */
+#include "broker/core/coordinator/for_each_shard.h"
 #include "broker/core/group/assigned.h"
 #include "broker/core/group/core/offset_requests.h"
 #include "broker/core/group/group_snapshot.h"
+#include "broker/core/group/idle_groups.h"
 #include "broker/core/quota/state_reserve.h"
 #include "common/os/memory_budget.h"
 #include "protocol/access/principal.h"
@@ -509,13 +511,14 @@ static void descriptions_count_for_their_user_after_a_load(void **state)
 #define IN_TXN 3 /* a version of TxnOffsetCommit */
 
 /* Commits for the lowest of the tasks. */
-static enum kafka_error commit(const char *member, int32_t epoch, unsigned tasks, int16_t version)
+static enum kafka_error commit_in(const char *group, const char *member, int32_t epoch, unsigned tasks,
+                                  int16_t version)
 {
     int task = __builtin_ctz(tasks);
     struct offset_commit_request_partition partition = {.partition_index = task % 8, .committed_offset = 5};
     struct offset_commit_request_topic topic = {
         .name = str_of(task < 8 ? "in" : "mid"), .partitions = &partition, .partitions_count = 1};
-    struct offset_commit_request request = {.group_id = STR_LITERAL("g"),
+    struct offset_commit_request request = {.group_id = str_of(group),
                                             .generation_id_or_member_epoch = epoch,
                                             .member_id = str_of(member),
                                             .retention_time_ms = -1,
@@ -530,6 +533,11 @@ static enum kafka_error commit(const char *member, int32_t epoch, unsigned tasks
 
     fixture_call_free(call);
     return error;
+}
+
+static enum kafka_error commit(const char *member, int32_t epoch, unsigned tasks, int16_t version)
+{
+    return commit_in("g", member, epoch, tasks, version);
 }
 
 static void an_older_epoch_commits_only_for_tasks_held_since_then(void **state)
@@ -593,6 +601,56 @@ static void offsets_expire_only_when_the_group_is_empty(void **state)
     assert_state("Dead");
 }
 
+/* Replaces the coordinator, whose only shard is the fixture's. */
+void coordinator_for_each_shard(struct coordinator *coordinator, void (*fn)(void *arg, struct shard *shard),
+                                void *arg)
+{
+    (void)coordinator;
+    fn(arg, fixture.shard);
+    shard_end_operation(fixture.shard);
+    assert_int_equal(shard_flush(fixture.shard), KAFKA_NONE);
+}
+
+static bool has_numbered_group(unsigned serial)
+{
+    char id[32];
+
+    snprintf(id, sizeof id, "group-%u", serial);
+    return group_find(fixture.shard, str_of(id)) != NULL;
+}
+
+static void the_longest_idle_groups_make_room_for_new_ones(void **state)
+{
+    unsigned first = group_serial, count, gone = 0;
+    char id[32];
+
+    (void)state;
+    memory_budget_set(4 << 20);
+    assert_int_equal(commit_in("simple", "", -1, 1, 9), KAFKA_NONE);
+    count = start_groups_as("alice");
+    group_fixture_wait(&fixture, 60000); /* the sessions expire */
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(id, sizeof id, "group-%u", first + i);
+        assert_int_equal(commit_in(id, "", -1, 1, 9), KAFKA_NONE);
+        group_fixture_wait(&fixture, 1);
+    }
+    memory_budget_set((size_t)memory_state_used() * 8); /* the empty groups fill the room for new ones */
+    idle_groups_make_room(NULL);
+    assert_true(has_numbered_group(first));
+    group_fixture_wait(&fixture, GROUP_IDLE_MS_MIN + 1);
+    assert_int_equal(start_groups_as("alice"), 0);
+    idle_groups_make_room(NULL);
+    assert_int_not_equal(start_groups_as("alice"), 0);
+    restart_with_topics(&fixture);
+    while (gone < count && !has_numbered_group(first + gone))
+        gone++;
+    assert_in_range(gone, 1, count / 2);
+    for (unsigned i = gone; i < count; i++)
+        assert_true(has_numbered_group(first + i));
+    assert_non_null(group_find(fixture.shard, str_of("simple")));
+    memory_budget_set(MEMORY_BUDGET_BYTES_MAX);
+}
+
 static void monitoring_sees_the_inputs_before_any_heartbeat(void **state)
 {
     const struct group *group;
@@ -637,6 +695,7 @@ int main(void)
         TEST(an_older_epoch_commits_only_for_tasks_held_since_then),
         TEST(a_member_fetches_offsets_only_with_its_epoch),
         TEST(offsets_expire_only_when_the_group_is_empty),
+        TEST(the_longest_idle_groups_make_room_for_new_ones),
         TEST(monitoring_sees_the_inputs_before_any_heartbeat),
     };
 
