@@ -193,7 +193,8 @@ def a_job_that_is_too_large_holds_up_no_other() -> None:
 
 
 def transactions_follow_the_groups_isolation_level() -> None:
-    worker, producer = new_queue(broker, "txn", {"share.isolation.level": "read_committed"}), Producer(client, "p")
+    worker, producer = new_queue(broker, "txn"), Producer(client, "p")
+    assert alter(client, GROUP, "eager", {"share.isolation.level": "read_uncommitted"})[0] == 0
     eager = replace(worker, group="eager").join()
     for value, commit in ((b"a", True), (b"aborted", False), (b"b", True), (b"open", None)):
         assert producer.send("txn", [value])[0] == 0
