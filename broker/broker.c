@@ -570,6 +570,7 @@ static void free_broker_parts(struct broker *broker)
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);
     partition_table_free(broker->api.partition_table);
+    replica_manager_free(&broker->replicas);
     shares_free(broker->api.shares);
     deletion_records_free(broker->api.deletions);
     fetch_sessions_free(broker->api.fetch_sessions);

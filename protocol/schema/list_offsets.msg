@@ -24,6 +24,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
     WantsLastWrite bool 6+ tag 1007 ignorable # for timestamp -3, a tiered log reports only the time of its last segment
     WantsBacklog bool 6+ tag 1008 ignorable # asks for the unfinished records of the share group that has the topic's name
     WantsGaps bool 6+ tag 1009 ignorable # asks for the gaps from FindFrom on (protocol/groups/offset_gaps.h)
+    WantsKeys bool 6+ tag 1010 ignorable # asks for HasKeys
 }
 
 message ListOffsetsResponse response 2 0-11 flexible 6+ {
@@ -69,6 +70,7 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
                 FirstOffset int64 6+
                 EndOffset int64 6+
             }
+            HasKeys bool 6+ tag 1020 ignorable # it would recognize the repeat of a job (protocol/idempotency_key.h)
         }
     }
 }

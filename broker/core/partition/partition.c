@@ -245,9 +245,11 @@ static void append_to_log(struct partition *partition, struct log_append *append
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
 
-    for (unsigned i = 0; i < count; i++)
+    for (unsigned i = 0; i < count; i++) {
+        appends[i].partition = partition->index;
         if (appends[i].leader_epoch == PARTITION_ANY_EPOCH)
             appends[i].leader_epoch = partition_leader_epoch(partition);
+    }
     if (!partition_is_led(partition) && (log != NULL || atomic_load(&partition->deleted))) {
         refusal = APPEND_STALE_LEADER;
     } else if (log != NULL && log_dir_appends_hang(log_dir_of(log)) && !atomic_load(&partition->deleted)) {

@@ -181,9 +181,6 @@ void cli_report_error(const struct cli *cli, const char *what, const struct pst_
 /* Asks at a terminal before a risky step.  True if the reply is yes, or if standard input or standard error
  * is not a terminal.  A dry run does not ask. */
 bool cli_confirm(const struct cli *cli, const char *prompt);
-/* The same for a step that scripts with a terminal also take.  Asks only in the foreground of a terminal that
- * has a size, and is also true after `seconds` without a reply. */
-bool cli_confirm_within(const struct cli *cli, const char *prompt, int seconds);
 /* Returns `execute`.  If it is false, tells the user that the command has only shown its plan. */
 bool cli_executes(const struct cli *cli, bool execute);
 /* Prints an error about the command line, and returns CLI_USAGE. */

@@ -143,7 +143,7 @@ static enum kafka_error send_scheduled_change(struct scheduled_walk *walk, struc
 {
     struct scheduled_command *command = CONTAINER_OF(walk, struct scheduled_command, walk);
     struct pst_record record = PST_RECORD_INIT;
-    struct pst_header copies[2];
+    struct pst_header copies[SCHEDULED_HEADERS_MAX];
     struct pst_error error;
 
     for (int32_t i = 0; i < count; i++)

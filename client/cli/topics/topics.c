@@ -1,5 +1,6 @@
 /* penstock topics: list, describe, create, delete, partitions. */
 #include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
 #include "client/cli/core/linked_topics.h"
 #include "client/cli/core/old_copies.h"
 #include "client/cli/core/print.h"
@@ -7,9 +8,11 @@
 
 #include "client/cli/core/queue_warnings.h"
 #include "client/cli/core/record_counts.h"
+#include "client/cli/ops/cli_sender.h"
 #include "client/cli/topics/topics_list.h"
 #include "protocol/error_codes.h"
 #include "protocol/error_texts.h"
+#include "protocol/ops/growth/growth.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +24,7 @@ static const char usage[] =
     "       penstock topics describe [TOPIC]...      (settings, replicas, offsets and sizes)\n"
     "       penstock topics create TOPIC... [-p PARTITIONS] [-r REPLICAS] [-c KEY=VALUE]...\n"
     "       penstock topics delete TOPIC...\n"
-    "       penstock topics partitions TOPIC COUNT\n";
+    "       penstock topics partitions TOPIC COUNT [--force]\n";
 
 static const char examples[] =
     "  penstock topics create orders -p 3 -c retention.ms=7d -c retention.bytes=10GB\n"
@@ -38,6 +41,7 @@ struct topics {
     size_t setting_count;
     bool if_not_exists;
     bool if_exists;
+    bool force;
 };
 
 static bool add_setting(void *arg, const char *pair)
@@ -70,6 +74,9 @@ static const struct cli_flag flags[] = {
      "succeed if the topic already exists"},
     {0, "if-exists", NULL, CLI_SWITCH(struct topics, if_exists), "delete",
      "succeed if the topic does not exist"},
+    {0, "force", NULL, CLI_SWITCH(struct topics, force), "partitions",
+     "add them even if compaction, an ordered share group, waiting ids or idempotency keys need the keys to "
+     "stay in their partitions"},
 };
 
 /* Reports the outcome for one topic; --if-exists and --if-not-exists excuse a failure. */
@@ -201,26 +208,66 @@ static int delete_topics(void *arg)
     return code;
 }
 
+/* `before` is 0 if it is unknown. */
+static void report_topic_growth(const struct cli *cli, const char *name, size_t before, int32_t count)
+{
+    const char *outcome = cli->validate_only ? "valid" : cli->dry_run ? "would change" : "changed";
+
+    if (cli->quiet && !cli->dry_run)
+        return;
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "topic", str_of(name));
+        json_put_text(json, "outcome", str_of(outcome));
+        json_put_known(json, "partitions_before", before > 0 ? (int64_t)before : -1);
+        json_put_number(json, "partitions", count);
+        if (cli->dry_run && !cli->validate_only)
+            json_put_bool(json, "dry_run", true);
+        json_line_end(stdout);
+        return;
+    }
+    cli_printf(stdout, "%s %s", outcome, name);
+    if (before > 0)
+        printf(" from %zu", before);
+    printf(" to %d partitions\nMany keys %s to another partition than their earlier records.\n", (int)count,
+           cli->dry_run ? "would go" : "now go");
+    topics_links_print_counts(cli, name);
+}
+
 static int partitions(void *arg)
 {
     struct topics *topics = arg;
-    struct pst_more_partitions more = {.topic = topics->cli.argv[1]};
+    struct cli *cli = &topics->cli;
+    struct cli_sender sender = cli_sender_of(cli, CLI_TIMEOUT_MS);
+    struct pst_more_partitions more = {.topic = cli->argv[1]};
+    char problem[GROWTH_PROBLEM_BYTES];
+    enum kafka_error refusal;
     struct pst_error error;
     int64_t count;
+    size_t before;
 
-    if (!cli_number(&topics->cli, "COUNT", topics->cli.argv[2], 1, 100000, &count))
+    if (!cli_number(cli, "COUNT", cli->argv[2], 1, 100000, &count))
         return CLI_USAGE;
-    if (!cli_connect(&topics->cli))
+    if (!cli_connect(cli))
         return CLI_FAILED;
     more.partitions = (int32_t)count;
-    if (pst_create_partitions(topics->cli.client, &more, 1, topics->cli.dry_run, CLI_TIMEOUT_MS, &error) !=
-        0) {
-        cli_report_error(&topics->cli, "partitions", &error);
+    refusal = topics->force ? KAFKA_NONE
+                            : topic_growth_check(&sender.base, str_of(more.topic), more.partitions, problem);
+    if (refusal != KAFKA_NONE) {
+        cli_report_code(cli, refusal, problem, "%s", more.topic);
         return CLI_FAILED;
     }
-    if (more.outcome.code == 0)
-        topics_links_warn_of_growth(&topics->cli, more.topic, (size_t)count, NULL);
-    return report_topic_outcome(topics, "change", "changed", more.topic, &more.outcome, false);
+    before = topics_partition_count(cli, more.topic);
+    if (pst_create_partitions(cli->client, &more, 1, cli->dry_run, CLI_TIMEOUT_MS, &error) != 0) {
+        cli_report_error(cli, "partitions", &error);
+        return CLI_FAILED;
+    }
+    if (more.outcome.code != 0)
+        return report_topic_outcome(topics, "change", "changed", more.topic, &more.outcome, false);
+    topics_links_warn_of_growth(cli, more.topic, (size_t)count, NULL);
+    report_topic_growth(cli, more.topic, before, more.partitions);
+    return CLI_OK;
 }
 
 static const struct cli_verb verbs[] = {{"list", "", topics_list},

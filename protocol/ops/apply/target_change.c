@@ -5,6 +5,7 @@
 #include "protocol/error_codes.h"
 #include "protocol/error_texts.h"
 #include "protocol/message_array.h"
+#include "protocol/ops/growth/growth.h"
 
 #include "msg/alter_client_quotas.h"
 #include "msg/create_acls.h"
@@ -66,7 +67,11 @@ static enum kafka_error send_topic_growth(struct apply_target *target, const str
                                                 .timeout_ms = target->timeout_ms,
                                                 .validate_only = target->validate_only};
     struct create_partitions_response response;
+    char problem[GROWTH_PROBLEM_BYTES];
+    enum kafka_error error = topic_growth_check(target->sender, item->topic, item->partitions, problem);
 
+    if (error != KAFKA_NONE)
+        return apply_target_note_error(target, error, str_of(problem));
     if (!apply_target_send(target, API_CREATE_PARTITIONS, 2, &request, &response))
         return NO_RESPONSE;
     return ERROR_OF_RESULT(target, response.results);

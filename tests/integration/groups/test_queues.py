@@ -155,12 +155,12 @@ def an_id_names_one_record_of_a_plain_delay_topic() -> None:
         assert post("plain.later", "penstock-id", "same")[0] == 201
         broker.cli("produce", "-t", "plain.later", "-H", "penstock-id=same", stdin="v\n")
         for name in ("by-api", "by-command"):
-            assert post("plain.later", "penstock-id", name, partition=partition)[0] == 201
+            assert post("plain.later", "penstock-id", name, partition=partition, key={"text": str(partition)})[0] == 201
     post("plain.later", "penstock-cancel-id", "by-api")
     broker.cli("produce", "-t", "plain.later", "-H", "penstock-cancel-id=by-command", stdin="v\n")
     assert [record["id"] for record in scheduled(broker, "plain.later")] == ["same"]
     status, problem = post("plain", "penstock-delay-ms", "5000")
-    assert status == 400 and "plain.later" in problem["detail"]
+    assert status == 422 and "send it to the delay topic" in problem["detail"]
 
 
 def a_creation_is_finished_after_any_failed_write_and_a_kill() -> None:

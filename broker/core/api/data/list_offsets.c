@@ -161,6 +161,8 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
         call->env->hooks.describe_delivery(call, partition, ret);
     if (ret->error_code == KAFKA_NONE && request->wants_gaps)
         ret->error_code = list_gaps(call, partition, want->find_from, ret);
+    if (ret->error_code == KAFKA_NONE && request->wants_keys)
+        ret->has_keys = partition_has_keys(partition);
     if (ret->error_code == KAFKA_NONE && call->version == 0)
         ret->error_code = list_old_style(call, partition, want, ret);
     if (ret->error_code == KAFKA_OFFSET_NOT_AVAILABLE && call->version < 5) /* older clients do not know it */
@@ -339,7 +341,7 @@ void api_handle_list_offsets(struct call *call)
         call_on_user_worker(call, api_handle_list_backlogs);
     else if (!begin_offset_listing(call))
         call_fail(call, "out of memory");
-    else if (needs_disk(request) || request->wants_delivery || request->wants_gaps)
+    else if (needs_disk(request) || request->wants_delivery || request->wants_gaps || request->wants_keys)
         call_on_user_worker(call, respond_offsets_in_steps);
     else
         respond_offsets(call);

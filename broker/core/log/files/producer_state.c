@@ -807,6 +807,19 @@ bool producer_state_expire(struct producer_state *state, int64_t now_ms, unsigne
     return state->expire_at != NULL;
 }
 
+bool producer_state_has_keys(const struct producer_state *state, int64_t now_ms)
+{
+    if (state->key_count == 0)
+        return false;
+    LIST_FOR_EACH (link, &state->producers) {
+        const struct producer *producer = CONTAINER_OF(link, const struct producer, link);
+
+        if (producer_id_is_key(producer->id) && !is_later_by(now_ms, producer, IDEMPOTENCY_WINDOW_MS))
+            return true;
+    }
+    return false;
+}
+
 enum pst_status producer_state_list(const struct producer_state *state, struct log_producer **ret,
                                     unsigned *ret_count)
 {

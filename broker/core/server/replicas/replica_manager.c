@@ -51,10 +51,14 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
 {
     const struct metadata_topic *own = metadata_topic_find(image, topic);
 
-    if (own != NULL)
+    if (own != NULL) {
         config->check.topic_id = own->id;
+        config->check.partition_count = own->partition_count;
+    }
     config->check.delay_max_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_MAX_DELAY_MS, topic);
     config->check.bytes_max = INT32_MAX;
+    if (hashmap_get(replicas->delay_targets, topic) != NULL)
+        topic_config_take_deliveries(config);
     if (topic_is_of_queue(image, topic, QUEUE_JOBS))
         topic_config_hold_jobs(config);
     if (topic_is_of_queue(image, topic, QUEUE_DEAD))
@@ -889,6 +893,31 @@ static void reconfigure_waiting_topics(struct replica_manager *replicas, const s
     hashmap_free(changed);
 }
 
+static void reconfigure_missing_from(struct replica_manager *replicas, const struct metadata_image *image,
+                                     const struct hashmap *names, const struct hashmap *others)
+{
+    struct str name;
+    void *unused;
+
+    for (size_t cursor = 0; hashmap_next(names, &cursor, &name, &unused);) {
+        if (hashmap_get(others, name) == NULL)
+            reconfigure_topic(replicas, image, name);
+    }
+}
+
+/* Without memory, the old list stays until the links change again. */
+static void follow_delay_targets(struct replica_manager *replicas, const struct metadata_image *image)
+{
+    struct hashmap *before = replicas->delay_targets, *now = delay_targets_list(image);
+
+    if (now == NULL)
+        return;
+    replicas->delay_targets = now;
+    reconfigure_missing_from(replicas, image, now, before);
+    reconfigure_missing_from(replicas, image, before, now);
+    hashmap_free(before);
+}
+
 static void topic_metadata_changed(void *arg, const struct metadata_image *image,
                                    const struct metadata_delta *delta)
 {
@@ -907,6 +936,8 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
         } else {
             update_replicas(replicas, image, change->before, change->after);
             added += add_replicas(replicas, image, change->after, change->before);
+            if (change->before != NULL && change->before->partition_count != change->after->partition_count)
+                reconfigure_topic(replicas, image, metadata_topic_name(change->after));
         }
     }
     if (has_deletion)
@@ -922,6 +953,8 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
         reconfigure_topic(replicas, image, name);
     if (delta->config_count + delta->topic_count > 0)
         reconfigure_waiting_topics(replicas, image, delta);
+    if (delta_may_change_delay_targets(image, delta))
+        follow_delay_targets(replicas, image);
 }
 
 static enum log_resolution resolve_log(void *arg, const struct log_identity *identity, struct log_known *ret)
@@ -1002,6 +1035,11 @@ void replica_manager_init(struct replica_manager *replicas, const struct api_env
     replicas->dirs.copy_again = copy_replica_again;
 }
 
+void replica_manager_free(struct replica_manager *replicas)
+{
+    hashmap_free(replicas->delay_targets);
+}
+
 void replica_manager_reconfigure(struct replica_manager *replicas, const struct metadata_image *image)
 {
     struct reconfiguring r = {replicas, image};
@@ -1014,8 +1052,10 @@ enum pst_status replica_manager_load(struct replica_manager *replicas)
     struct replica_load loading = {.replicas = replicas, .image = metadata_acquire(replicas->env->metadata)};
     struct log_resolver resolver = {
         .resolve = resolve_log, .failed = log_failed, .progress = log_progress, .arg = &loading};
-    enum pst_status status = log_manager_load(replicas->env->logs, &resolver);
+    enum pst_status status;
 
+    replicas->delay_targets = delay_targets_list(loading.image);
+    status = replicas->delay_targets == NULL ? PST_NOMEM : log_manager_load(replicas->env->logs, &resolver);
     if (replicas->partitions != NULL && loading.stray_count > 0 &&
         log_manager_count(replicas->env->logs) == 0)
         LOG_ERROR("partition.strays",
