@@ -1,5 +1,5 @@
 /* Decides whether one Avro schema reads the data of another, by the specification's rules of schema
- * resolution. The codes are those of Apache Avro's Java library, which also ignores logical types. */
+ * resolution. The codes are those of Apache Avro's Java library, except for LOGICAL_TYPE_MISMATCH. */
 #include "protocol/decode/avro_internal.h"
 
 #include "protocol/decode/base/schema_walk.h"
@@ -22,6 +22,37 @@ static bool avro_name_reads(const struct avro_type *reader, const struct avro_ty
     return str_is_null(reader->name) ||
            str_equal(avro_short_name(reader->name), avro_short_name(writer->name)) ||
            avro_find_alias(reader->aliases, writer->name) != NULL;
+}
+
+static bool is_avro_timestamp(const struct avro_type *type)
+{
+    return type->logical == AVRO_TIMESTAMP || type->logical == AVRO_LOCAL_TIMESTAMP;
+}
+
+/* A reader converts no value from the writer's unit or scale. A plain type says nothing about either. */
+static bool avro_unit_reads(const struct avro_type *reader, const struct avro_type *writer)
+{
+    if (reader->logical == AVRO_PLAIN || writer->logical == AVRO_PLAIN)
+        return true;
+    return reader->decimals == writer->decimals &&
+           (reader->logical == writer->logical || (is_avro_timestamp(reader) && is_avro_timestamp(writer)));
+}
+
+/* Returns the branch that a decoder takes for a primitive: that of its own kind, or else the first one that
+ * it can be promoted to, or NULL. */
+static const struct avro_type *avro_branch_for_primitive(const struct avro_type *reader, enum avro_kind kind)
+{
+    const struct avro_type *promoted = NULL;
+
+    for (size_t i = 0; i < reader->count; i++) {
+        const struct avro_type *branch = reader->members[i].type;
+
+        if (branch->kind == kind)
+            return branch;
+        if (promoted == NULL && avro_kind_reads(branch->kind, kind))
+            promoted = branch;
+    }
+    return promoted;
 }
 
 static bool avro_field_reads(struct schema_walk *walk, const struct field_path *at,
@@ -86,6 +117,10 @@ static bool avro_union_reads(struct schema_walk *walk, const struct field_path *
     const struct avro_type *closest = NULL;
     bool reads = false;
 
+    if (writer->logical != AVRO_PLAIN && writer->kind < AVRO_RECORD &&
+        schema_walk_step(walk, reader->count) &&
+        (closest = avro_branch_for_primitive(reader, writer->kind)) != NULL)
+        return avro_type_reads(walk, at, closest, writer);
     walk->trials++;
     for (size_t i = 0; !reads && !walk->is_stopped && i < reader->count; i++) {
         const struct avro_type *branch = reader->members[i].type;
@@ -144,6 +179,11 @@ static bool avro_type_reads(struct schema_walk *walk, const struct field_path *a
         reads = schema_walk_fail(walk, "TYPE_MISMATCH", at, "%s has the type %s, which %s cannot read as %s",
                                  walk->reasons->writer, avro_kind_names[writer->kind], walk->reasons->reader,
                                  avro_kind_names[reader->kind]);
+    } else if (!avro_unit_reads(reader, writer)) {
+        reads = schema_walk_fail(walk, "LOGICAL_TYPE_MISMATCH", at,
+                                 "%s has another unit, scale or logical type than %s, so it would read "
+                                 "wrong values; add a new field instead",
+                                 walk->reasons->reader, walk->reasons->writer);
     } else if (reader->items != NULL) {
         reads = avro_type_reads(walk, PATH_ITEM(at, -1), reader->items, writer->items);
     } else if (!str_is_null(reader->name)) {

@@ -70,9 +70,12 @@ def a_subject_inherits_the_policy() -> None:
     subject = subject_with(A | CLOSED)
     assert api.do("PUT", "/config", {"compatibilityPolicy": "lenient"}) == {"compatibilityPolicy": "LENIENT"}
     for config, passes in (({"compatibility": "FULL"}, True), ({"compatibilityPolicy": "STRICT"}, False), ({"compatibility": "FORWARD"}, False),
-                           ({"compatibilityPolicy": None}, True)):
+                           ({"compatibility": "FULL", "compatibilityPolicy": None}, False)):
         api.do("PUT", "/config/" + subject, config)
         assert (not reasons(subject, AB | CLOSED)) == passes, config
+    assert [api.error("PUT", "/config/" + subject, {"compatibilityPolicy": value}) for value in (None, False)] == [42203] * 2
+    api.do("DELETE", "/config/" + subject)
+    api.do("PUT", "/config/" + subject, {"compatibility": "FORWARD"})
     broker.restart()
     api.register(subject, compact(AB | CLOSED), schemaType="JSON")
     api.register("avro", avro_record("R", "a"))

@@ -197,15 +197,17 @@ bool schema_get_config(struct schema_call *call)
     return true;
 }
 
-/* *ret is the policy as JSON, or a null string if the request has none. JSON's null removes the policy. */
+/* *ret is the policy as JSON, or a null string if the request has none. */
 static bool read_requested_policy(struct schema_call *call, struct str *ret)
 {
-    json_find_members(call->body, (const char *const[]){POLICY_FIELD}, 1, ret);
-    if (is_json_word(*ret, "STRICT"))
+    *ret = schema_json_member(call->body, POLICY_FIELD);
+    if (schema_json_is_empty(*ret))
+        *ret = str_null();
+    else if (is_json_word(*ret, "STRICT"))
         *ret = STR_LITERAL("\"STRICT\"");
     else if (is_json_word(*ret, "LENIENT"))
         *ret = STR_LITERAL("\"LENIENT\"");
-    else if (!schema_json_is_empty(*ret) && json_kind(*ret) != 'f')
+    else
         return schema_fail(call, SR_BAD_CONFIG,
                            "Set the field " POLICY_FIELD
                            " to STRICT or LENIENT. Penstock supports no other policy.");

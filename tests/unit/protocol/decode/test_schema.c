@@ -126,6 +126,33 @@ static void references_are_compared_but_not_printed(void **state)
         "[1]: expected at most 1");
 }
 
+static void avro_keeps_its_units(void **state)
+{
+#define MILLIS         LOGICAL("long", "timestamp-millis")
+#define MICROS         LOGICAL("long", "timestamp-micros")
+#define DECIMAL(sizes) "{'type':'bytes','logicalType':'decimal'," sizes "}"
+#define MISMATCH       "LOGICAL_TYPE_MISMATCH"
+    static const char *const rows[][3] = {
+        {MILLIS, MICROS, MISMATCH},
+        {RECORD("A", FIELD("at", "['null'," MICROS "]")), RECORD("A", FIELD("at", "['null'," MILLIS "]")),
+         MISMATCH " at at"},
+        {MILLIS, "['double'," MICROS "]", MISMATCH},
+        {LOGICAL("int", "time-millis"), LOGICAL("long", "time-micros"), MISMATCH},
+        {LOGICAL("int", "date"), "[" MILLIS ",'double']", MISMATCH},
+        {"{'type':'long','connect.name':'io.debezium.time.MicroTimestamp'}", MILLIS, MISMATCH},
+        {MONEY, DECIMAL("'precision':4,'scale':3"), MISMATCH},
+        {MONEY, DECIMAL("'precision':9,'scale':2"), ""},
+        {MILLIS, LOGICAL("long", "local-timestamp-millis"), ""},
+        {MILLIS, "['null'," MILLIS "]", ""},
+        {"'long'", MICROS, ""},
+        {MICROS, "'long'", ""},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++)
+        assert_starts(reasons_of(parse(SCHEMA_AVRO, rows[i][1]), parse(SCHEMA_AVRO, rows[i][0])), rows[i][2]);
+}
+
 static void json_schema_may_only_be_loosened(void **state)
 {
     /* the wider schema, the narrower one, and why the narrower cannot read the wider */
@@ -223,6 +250,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_new_schemas_must_be_valid),
         cmocka_unit_test(references_are_compared_but_not_printed),
+        cmocka_unit_test(avro_keeps_its_units),
         cmocka_unit_test(json_schema_may_only_be_loosened),
         cmocka_unit_test(avro_is_encoded_exactly_or_refused),
         cmocka_unit_test(small_schemas_cannot_cost_much),
