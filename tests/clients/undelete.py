@@ -1,4 +1,5 @@
 """Follows the guide's steps for a deleted topic: stop its clients, undelete it, and start them again. See README.md."""
+import json
 import os
 import signal
 import subprocess
@@ -69,6 +70,10 @@ class Application(Processes):
         found = ask(GroupClient(coordinator["port"]), "OffsetFetch", 7, {"groupId": group, "topics": None})["topics"]
         return [one["committedOffset"] for topic in found for one in topic["partitions"]] == [self.end_offset] * PARTITIONS
 
+    def have_members_left(self) -> bool:
+        rows = self.suite.output([os.path.join(penstock.BUILD, "penstock"), "groups", "list", "-J", "-b", self.address], b"")
+        return all(json.loads(row)["state"] == "Empty" for row in rows.splitlines())
+
     def expect_each_record_once(self) -> None:
         wanted = sorted("%d %d %d" % (partition, offset, offset) for partition in range(PARTITIONS) for offset in range(self.end_offset))
         for group in (self.topic + "-" + name for name in CONSUMERS):
@@ -95,6 +100,7 @@ def groups_continue(suite, broker: penstock.Broker, url: str, replicas: int) -> 
                 application.cli(*creation)
                 application.stop_consumers()
                 application.stop_producers()
+            application.wait_for(application.have_members_left, "the consumers to leave their groups")
             application.cli("undelete", url, "orders")
             application.start_all()
             application.send()

@@ -267,32 +267,48 @@ static size_t count_group_members(const struct topic_import *import, const char 
     return count;
 }
 
-bool imported_positions_warn_of_members(const struct topic_import *import, bool *has_members)
+static bool check_group_is_stopped(const struct topic_import *import, const char *group)
+{
+    const struct pst_group_infos *found;
+    struct pst_error error;
+    bool is_stopped;
+
+    if (pst_describe_groups(import->cli->client, &group, 1, CLI_TIMEOUT_MS, &found, &error) != 0) {
+        cli_report_code(import->cli, error.code, error.text, "the members of the group %s", group);
+        return false;
+    }
+    is_stopped = found->groups->code == PST_KAFKA_GROUP_ID_NOT_FOUND ||
+                 (found->groups->code == 0 && found->groups->member_count == 0);
+    if (!is_stopped && found->groups->code != 0)
+        cli_report_code(import->cli, found->groups->code, NULL, "the members of the group %s", group);
+    else if (!is_stopped)
+        cli_error(import->cli, "the group %s has read %s, and still has members", group, import->name);
+    pst_result_free(found);
+    return is_stopped;
+}
+
+bool imported_positions_check_members(const struct topic_import *import)
 {
     struct hashmap *asked = hashmap_new();
-    bool has_memory = asked != NULL;
+    bool has_memory = asked != NULL, are_stopped = true;
     void *value;
 
     for (size_t cursor = 0; has_memory && hashmap_next(import->sources->positions, &cursor, NULL, &value);) {
         const struct old_position *old = value;
 
-        if (old->old_offset < 0 || hashmap_get(asked, old->key.group) != NULL)
+        /* A queue's workers start at its first job, and the finished ones do not come back. */
+        if (old->old_offset < 0 || hashmap_get(asked, old->key.group) != NULL ||
+            (import_is_of_queue(import) && old->key.is_share && str_equal(old->key.group, import->queue)))
             continue;
         has_memory = hashmap_put(asked, old->key.group, value) == PST_OK;
-        if (count_group_members(import, old->group, false) == 0)
-            continue;
-        *has_members = true;
-        cli_error(import->cli,
-                  "warning: the group %s has read %s, and still has members; stop them before the undelete, "
-                  "or restart them after it",
-                  old->group, import->name);
+        are_stopped &= check_group_is_stopped(import, old->group);
     }
     hashmap_free(asked);
-    return has_memory || bucket_lacks_memory(&import->sources->bucket);
+    return has_memory ? are_stopped : bucket_lacks_memory(&import->sources->bucket);
 }
 
-/* A running member has its position in memory, and would commit it over ours. Once it is removed, it joins
- * again and asks for the group's. */
+/* A member that has joined since the check has its position in memory, and would commit it over ours. Once it
+ * is removed, it joins again and asks for the group's. */
 static pst_err_t commit_imported_group(const struct topic_import *import, struct imported_group *group,
                                        struct pst_commit *commits, bool removes_members)
 {

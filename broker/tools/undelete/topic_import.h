@@ -104,9 +104,9 @@ bool imported_positions_commit(const struct topic_import *import);
 /* An empty topic that is replaced takes its groups' commits with it. This warns of those that are higher than
  * the groups' positions in the first source. */
 void imported_positions_warn_of_replacement(const struct topic_import *import);
-/* Warns of each group that has a position in the first source and has members now, and then sets
- * *has_members. */
-bool imported_positions_warn_of_members(const struct topic_import *import, bool *has_members);
+/* Reports each group with a position in the first source that has members, or may have some. Returns true if
+ * there is none. */
+bool imported_positions_check_members(const struct topic_import *import);
 /* For the dry run of a merge: adds the live topic as a source that has only its offsets and positions. */
 bool imported_positions_add_live(struct topic_import *import);
 

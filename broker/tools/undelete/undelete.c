@@ -13,11 +13,7 @@
 #include "protocol/ops/queue/names.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdlib.h>
-#include <unistd.h>
-
-#define REPLY_SECONDS 20
 
 static const char usage[] =
     "usage: penstock undelete [OPTION]... URL TOPIC\n"
@@ -27,7 +23,7 @@ static const char usage[] =
     "\n"
     "Stop the topic's clients, undelete the topic, and start them again; or use --as.  The topic gets a new\n"
     "id, and a client that keeps running can stall, or repeat or skip records.  If a group of the topic\n"
-    "has members, the command warns, and at a terminal it asks before it goes on.\n"
+    "has members, the command changes nothing.\n"
     "\n"
     "The committed records get their old offsets, and each group continues where it was.  The topic gets\n"
     "its old settings, except for those that the command prints.  A queue gets its unfinished, delayed and\n"
@@ -418,27 +414,21 @@ static bool changes_topic_id(const struct topic_import *import)
     return strcmp(import->name, import->sources->topic->name) == 0 || import->mark.count > 1;
 }
 
-/* Input from before the question is no reply to it, but a script's next command, or the end of its input. */
-static bool has_waiting_input(void)
-{
-    return poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0;
-}
-
 /* No broker can see an idle producer, or a consumer without a group, so this finds only some of
  * the clients. */
-static bool confirm_running_groups(const struct undelete *command)
+static bool check_groups_are_stopped(const struct undelete *command)
 {
-    bool has_members = false;
+    bool are_stopped = true;
 
     for (const struct topic_import *import = command->imports;
          import < command->imports + command->import_count; import++)
-        if (import->plan.step != STEP_NOTHING && changes_topic_id(import) &&
-            !imported_positions_warn_of_members(import, &has_members))
-            return false;
-    return !has_members || has_waiting_input() ||
-           cli_confirm_within(&command->cli,
-                              "Clients that keep running can stall, or repeat or skip records. Continue?",
-                              REPLY_SECONDS);
+        if (import->plan.step != STEP_NOTHING && changes_topic_id(import))
+            are_stopped &= imported_positions_check_members(import);
+    if (!are_stopped)
+        cli_error(&command->cli,
+                  "nothing was changed, because a consumer that keeps running can repeat or skip records; "
+                  "stop the consumers and run the command again, or choose another name with --as");
+    return are_stopped;
 }
 
 static bool print_undelete_plan(struct undelete *command)
@@ -547,10 +537,11 @@ static int run_undelete(struct undelete *command)
         cli_error(cli, "%s", pst_status_text(PST_NOMEM));
         return CLI_FAILED;
     }
-    return cli_connect(cli) && plan_undelete(command, cli->argv[1]) && confirm_running_groups(command) &&
-                   (cli->dry_run ? print_undelete_plan : execute_undelete)(command)
-               ? CLI_OK
-               : CLI_FAILED;
+    if (!cli_connect(cli) || !plan_undelete(command, cli->argv[1]) ||
+        (cli->dry_run && !print_undelete_plan(command)))
+        return CLI_FAILED;
+    return check_groups_are_stopped(command) && (cli->dry_run || execute_undelete(command)) ? CLI_OK
+                                                                                            : CLI_FAILED;
 }
 
 static const struct cli_syntax syntax = {

@@ -9,7 +9,6 @@
 #include "common/text/setting_mistakes.h"
 #include "protocol/error_codes.h"
 
-#include <poll.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -33,41 +32,17 @@ void cli_hint(const struct cli *cli, const char *text)
         cli_error(cli, "%s", text);
 }
 
-static bool can_ask_user(const struct cli *cli)
-{
-    return !cli->dry_run && isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1;
-}
-
-static bool read_confirmation(const struct cli *cli)
+bool cli_confirm(const struct cli *cli, const char *prompt)
 {
     char reply[16];
 
+    if (cli->dry_run || isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1)
+        return true;
+    cli_printf(stderr, "penstock %s: %s [y/N] ", cli->command, prompt);
     if (fgets(reply, sizeof reply, stdin) != NULL && (reply[0] == 'y' || reply[0] == 'Y'))
         return true;
     cli_error(cli, "nothing was changed");
     return false;
-}
-
-bool cli_confirm(const struct cli *cli, const char *prompt)
-{
-    if (!can_ask_user(cli))
-        return true;
-    cli_printf(stderr, "penstock %s: %s [y/N] ", cli->command, prompt);
-    return read_confirmation(cli);
-}
-
-bool cli_confirm_within(const struct cli *cli, const char *prompt, int seconds)
-{
-    pid_t foreground = tcgetpgrp(STDIN_FILENO); /* a read would suspend a process of another group */
-
-    if (!can_ask_user(cli) || cli_terminal_width(stderr) == 0 || (foreground > 0 && foreground != getpgrp()))
-        return true;
-    cli_printf(stderr, "penstock %s: %s [y/N; yes after %d seconds without a reply] ", cli->command, prompt,
-               seconds);
-    if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, seconds * 1000) > 0)
-        return read_confirmation(cli);
-    fputc('\n', stderr);
-    return true;
 }
 
 bool cli_executes(const struct cli *cli, bool execute)

@@ -218,7 +218,7 @@ class LifeOperator(Operator):
         self.start()
 
     def delete_and_undelete(self) -> None:
-        """The topic is deleted by mistake. Its consumer and its producer never rest, so they create it again and use it."""
+        """The topic is deleted by mistake. Its consumer and its producer create it again and use it. Only the consumer rests for the undelete."""
         def work() -> None:
             self.apps.keep_running()
             self.apps.run_batch_jobs()
@@ -234,10 +234,14 @@ class LifeOperator(Operator):
         self.site.wait(lambda: work() or self.committed().get(partition, 0) > 0, "the applications to go on")
         if self.head():  # the flag names one round, which must follow the deletion
             self.wait_for_round()
+        self.apps.stop([app for app in self.apps.services if app.group == "books"])
+        self.site.wait(lambda: all(row["state"] == "Empty" for row in self.objects("penstock groups list") if row["group"] == "books"),
+                       "the consumer to leave its group")
         with concurrent.futures.ThreadPoolExecutor() as pool:
             undelete = pool.submit(self.must, self.command_of("repair/undelete.md", "penstock undelete", receipts="invoices") + " --merge" + self.head())
             while not undelete.done():
-                work()
+                self.apps.run_batch_jobs()
+                time.sleep(0.1)
         self.history.listen()
         self.history[partition].note_merge(names)
         self.follow_printed(undelete.result())

@@ -100,11 +100,11 @@ def consuming(group, topic):
     try:
         yield lambda: output.read_text().split()
     finally:
-        member.kill()
+        member.terminate()
         member.wait()
 
 
-def test_a_running_group_goes_on_where_it_was():
+def test_a_restarted_group_goes_on_where_it_was():
     create(broker.client(), "busy", partitions=3)
     broker.cli("produce", "-t", "busy", "-p", "0", stdin="done\ndone\nwaiting\n")
     assert broker.groups().commit("app", {("busy", 0): 2}) == 0
@@ -114,7 +114,9 @@ def test_a_running_group_goes_on_where_it_was():
     create(broker.client(), "busy")
     with consuming("app", "busy") as got:
         wait_for(lambda: broker.positions("app") == {("busy", 0): 0}, "a commit on the new topic")
-        assert len(broker.undelete("busy").of("undeleted")) == 3
+        assert "still has members" in broker.undelete("busy", code=1).errors
+    assert len(broker.undelete("busy").of("undeleted")) == 3
+    with consuming("app", "busy") as got:
         broker.cli("produce", "-t", "busy", "-p", "0", stdin="new\n")
         wait_for(lambda: "new" in got(), "the new record")
         assert got() == ["waiting", "new"]
@@ -365,7 +367,7 @@ def test_an_empty_queue_of_that_name_gives_way():
 
 try:
     run(test_records_settings_and_groups_come_back, test_a_second_run_continues_the_first, test_a_producers_retry_is_a_duplicate,
-        test_a_running_group_goes_on_where_it_was, test_new_records_follow_the_old_ones, test_an_interrupted_merge_forgets_neither_topic,
+        test_a_restarted_group_goes_on_where_it_was, test_new_records_follow_the_old_ones, test_an_interrupted_merge_forgets_neither_topic,
         test_a_new_topic_of_that_name_is_left_alone, test_an_erased_topic_is_gone_from_every_round, test_a_compacted_topic_keeps_its_batches,
         test_a_new_waiting_topic_delivers_nothing_again, test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
         test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_comes_back_with_its_jobs,

@@ -16,7 +16,8 @@ from tests.harness.share_client import topic_id
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST, SMALL_SEGMENTS
 from tests.harness.transactions import Producer, patient, read_committed
 
-broker = BackedUpBroker("planned", [*FREQUENT, "log.cleaner.backoff.ms=20", "log.cleaner.dedupe.buffer.size=1048576"]).start()
+broker = BackedUpBroker("planned", [*FREQUENT, "log.cleaner.backoff.ms=20", "log.cleaner.dedupe.buffer.size=1048576",
+                                    "penstock.log.append.mode=write"], faults=True).start()
 
 
 def delete(topic: str) -> None:
@@ -59,9 +60,13 @@ def test_members_get_time_to_see_the_new_epoch() -> None:
     assert member.commit("watching", {("watched", 0): 1}) == 0
     delete("watched")
     broker.undelete("watched", "--dry-run")
-    assert member.join("watching", member.join("watching")[4], session=300000)[0] == 0
+    broker.fail("pwritev", "/watched-0/*.log", "HOLD")
     with ThreadPoolExecutor() as pool:
-        started, undelete = time.monotonic(), pool.submit(broker.undelete, "watched")
+        undelete = pool.submit(broker.undelete, "watched")
+        wait_for(lambda: "watched" in broker.cli("topics", "list", "-q").split(), "the command to pass its checks")
+        assert member.join("watching", member.join("watching")[4], session=300000)[0] == 0
+        started = time.monotonic()
+        broker.work()
         wait_for(lambda: broker.positions("watching"), "the position")
         waited = time.monotonic() - started
         assert member.join("watching", member.join("watching")[4])[0] == 0
