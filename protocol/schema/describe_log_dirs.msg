@@ -118,6 +118,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         Name string 2+
         Reason string 2+
         Kind int8 2+ tag 0 ignorable # enum mirror_refusal of protocol/mirror_state.h
+        DeliversTo string 2+ tag 1 ignorable # the target of a delay topic
     }
     # Each broker copies the offsets of the groups that it coordinates.
     MirrorGroupsAgeMs int64 2+ tag 1025 default -1 ignorable # of the last round in which nothing failed

@@ -157,7 +157,8 @@ static void describe_source(void *arg)
     }
 }
 
-static void add_refused_topic(void *arg, struct str topic, enum mirror_refusal kind, const char *reason)
+static void add_refused_topic(void *arg, struct str topic, enum mirror_refusal kind, const char *reason,
+                              const char *delivers_to)
 {
     struct mirror_description *description = arg;
     int32_t *count = &description->response->mirror_refused_topics_count;
@@ -169,7 +170,8 @@ static void add_refused_topic(void *arg, struct str topic, enum mirror_refusal k
     description->refused[(*count)++] = (struct describe_log_dirs_response_mirror_refused_topic){
         .name = keep_mirror_text(description, topic),
         .reason = keep_mirror_text(description, str_of(reason)),
-        .kind = (int8_t)kind};
+        .kind = (int8_t)kind,
+        .delivers_to = keep_mirror_text(description, str_of(delivers_to != NULL ? delivers_to : ""))};
     description->response->mirror_refused_topics = description->refused;
 }
 

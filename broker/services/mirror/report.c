@@ -80,8 +80,10 @@ static void report_task_health(const struct mirror_progress *task, bool has_buck
                          task->partition);
 }
 
-static void report_topic_health(void *health, struct str topic, enum mirror_refusal kind, const char *reason)
+static void report_topic_health(void *health, struct str topic, enum mirror_refusal kind, const char *reason,
+                                const char *delivers_to)
 {
+    (void)delivers_to;
     if (kind != MIRROR_REFUSAL_LEFT_OUT)
         node_problem_add(health,
                          kind == MIRROR_REFUSAL_GROWN ? CHECK_MIRROR_STOPPED : CHECK_MIRROR_INCOMPLETE,

@@ -72,8 +72,9 @@ static const enum config_id described[] = {TOPIC_MAX_MESSAGE_BYTES,
 
 /* What is remembered between passes about a topic of the source. Only the pass changes it. */
 struct topic_note {
-    char *problem; /* NULL if there is none. The lock guards this and the next five. */
+    char *problem; /* NULL if there is none. The lock guards this and the next six. */
     enum mirror_refusal refusal;
+    char *delivers_to;  /* NULL unless the source's topic is a delay topic */
     char *attach_value; /* NULL unless the local topic may be attached */
     bool is_related;    /* one of the two topics was promoted as a copy of the other */
     bool is_missing;    /* the local topic must be created before it is attached */
@@ -188,6 +189,15 @@ static struct str copying_value(const struct mirror_topics *topics, const struct
         &(struct mirror_setting){MIRROR_STAGE_COPYING, topics->cluster_id, listed->id}, room);
 }
 
+static struct str described_value(const struct topic_plan *plan, enum config_id which)
+{
+    for (size_t i = 0; i < DESCRIBED_COUNT; i++) {
+        if (described[i] == which)
+            return plan->values[i];
+    }
+    return str_null();
+}
+
 static void note_plan(struct mirror_topics *topics, const struct topic_plan *plan)
 {
     char room[MIRROR_SETTING_BYTES_MAX];
@@ -203,6 +213,7 @@ static void note_plan(struct mirror_topics *topics, const struct topic_plan *pla
         replace_noted_text(topics, &plan->note->objection, str_of(plan->objection));
     replace_noted_text(topics, &plan->note->attach_value,
                        plan->may_attach ? copying_value(topics, plan->listed, room) : str_null());
+    replace_noted_text(topics, &plan->note->delivers_to, described_value(plan, TOPIC_DELIVER_TO));
     if (!plan->keeps_note && replace_noted_text(topics, &plan->note->problem, str_of(plan->problem)) &&
         plan->problem[0] != '\0')
         LOG_WARN("mirror.topic_problem", "topic=%.*s reason=\"%s\"", STR_FORMAT(plan->name), plan->problem);
@@ -211,6 +222,7 @@ static void note_plan(struct mirror_topics *topics, const struct topic_plan *pla
 static void free_topic_note(struct topic_note *note)
 {
     free(note->problem);
+    free(note->delivers_to);
     free(note->objection);
     free(note->attach_value);
     free(note);
@@ -253,7 +265,7 @@ static void drop_old_topic_notes(struct mirror_topics *topics)
 
 void mirror_topics_each_problem(struct mirror_topics *topics,
                                 void (*fn)(void *arg, struct str topic, enum mirror_refusal kind,
-                                           const char *reason),
+                                           const char *reason, const char *delivers_to),
                                 void *arg)
 {
     size_t cursor = 0;
@@ -262,12 +274,12 @@ void mirror_topics_each_problem(struct mirror_topics *topics,
 
     pthread_mutex_lock(&topics->lock);
     if (topics->problem != NULL)
-        fn(arg, str_null(), MIRROR_REFUSAL_PROBLEM, topics->problem);
+        fn(arg, str_null(), MIRROR_REFUSAL_PROBLEM, topics->problem, NULL);
     while (hashmap_next(topics->notes, &cursor, &name, &value)) {
         const struct topic_note *note = value;
 
         if (note->problem != NULL)
-            fn(arg, name, note->refusal, note->problem);
+            fn(arg, name, note->refusal, note->problem, note->delivers_to);
     }
     pthread_mutex_unlock(&topics->lock);
 }
@@ -317,15 +329,6 @@ bool mirror_topics_list_attachable(struct mirror_topics *topics, struct arena *a
 }
 
 /* ---- the source's settings ---- */
-
-static struct str described_value(const struct topic_plan *plan, enum config_id which)
-{
-    for (size_t i = 0; i < DESCRIBED_COUNT; i++) {
-        if (described[i] == which)
-            return plan->values[i];
-    }
-    return str_null();
-}
 
 /* No producer waits for a copy, so it need not sync. Only for _schemas does flush.messages=1 say more: it
  * marks the topic as the built-in registry's. */

@@ -28,10 +28,11 @@ bool mirror_follows_setting(struct str name);
 
 /* Calls `fn` for each topic of the source that matches the pattern, and that is not copied or whose
  * partitions or settings do not follow the source. A null name stands for all topics. Other brokers than
- * the one with the lowest id report nothing. `fn` runs under a lock. Any thread. */
+ * the one with the lowest id report nothing. `delivers_to` is NULL except for a delay topic. `fn` runs under
+ * a lock. Any thread. */
 void mirror_topics_each_problem(struct mirror_topics *topics,
                                 void (*fn)(void *arg, struct str topic, enum mirror_refusal kind,
-                                           const char *reason),
+                                           const char *reason, const char *delivers_to),
                                 void *arg);
 /* Returns the age of the source's last listing that this broker has worked through, or -1. */
 int64_t mirror_topics_age_ms(const struct mirror_topics *topics);

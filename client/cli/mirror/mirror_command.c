@@ -43,6 +43,8 @@ static const struct cli_flag flags[] = {
      "are aborted; attach: also take a topic if neither side was a copy of the other"},
     {0, "allow-no-groups", NULL, CLI_SWITCH(struct mirror_command, allows_no_groups), "promote",
      "go on if the source shows no groups, although the mirror's user may only lack the permission"},
+    {0, "leave-jobs", NULL, CLI_SWITCH(struct mirror_command, leaves_jobs), "promote",
+     "go on although the source has queues or delay topics, whose jobs and waiting records stay there"},
     {0, "timeout", "DURATION", CLI_DURATION(struct mirror_command, timeout_ms, 0, INT32_MAX), "promote",
      "fail if the command still waits after this time (default: no limit)"},
 };

@@ -12,6 +12,7 @@ struct mirror_command {
     int64_t timeout_ms;      /* promote: 0 if not given */
     int64_t idle_ms;         /* promote: -1 if not given */
     bool allows_no_groups;   /* promote */
+    bool leaves_jobs;        /* promote */
     bool force;              /* promote and attach */
 };
 

@@ -329,6 +329,32 @@ static bool check_stopped_copies(const struct promotion *promotion)
     return !has_stopped;
 }
 
+/* Queues and delay topics have no copies. If the command names topics, only their own delay topics count.
+ * Returns false after printing an error. */
+static bool check_jobs_at_source(const struct promotion *promotion)
+{
+    const struct cli *cli = promotion->cli;
+    bool has_jobs = false;
+
+    for (size_t i = 0; i < promotion->view.broker_count && !promotion->command->leaves_jobs; i++) {
+        const struct describe_log_dirs_response *response = &promotion->view.brokers[i].response;
+
+        for (int32_t k = 0; k < response->mirror_refused_topics_count; k++) {
+            const struct describe_log_dirs_response_mirror_refused_topic *topic =
+                &response->mirror_refused_topics[k];
+
+            if (topic->kind != MIRROR_REFUSAL_LEFT_OUT || !mirror_names_topic(cli, topic->delivers_to))
+                continue;
+            cli_error(cli, "%.*s: %.*s", STR_FORMAT(topic->name), STR_FORMAT(topic->reason));
+            has_jobs = true;
+        }
+    }
+    if (has_jobs)
+        cli_error(cli, "the switch would leave the jobs and waiting records of these topics at the source; "
+                       "once they are finished there, or if you give them up, add --leave-jobs");
+    return !has_jobs;
+}
+
 /* No offset is copied after the promotion, and a group without one begins at the log's end by default. */
 static void find_hidden_groups(struct promotion *promotion)
 {
@@ -360,7 +386,7 @@ static enum view_outcome cut_copies(struct promotion *promotion)
     const struct mirror_command *command = promotion->command;
     enum view_outcome outcome;
 
-    if (!command->force && !check_stopped_copies(promotion))
+    if (!command->force && (!check_stopped_copies(promotion) || !check_jobs_at_source(promotion)))
         return VIEW_FAILED;
     if (!promotion->has_shown_plan) {
         outcome = mirror_view_set_stage(promotion->cli, &promotion->view, MIRROR_STAGE_PROMOTING, true);
@@ -447,7 +473,8 @@ static int preview_promotion(struct promotion *promotion)
     choose_stage(&promotion->view, MIRROR_STAGE_PROMOTING);
     print_topic_names(promotion, "would finish promoting");
     if (choose_stage(&promotion->view, MIRROR_STAGE_COPYING) > 0) {
-        if (!promotion->command->force && !check_stopped_copies(promotion))
+        if (!promotion->command->force &&
+            (!check_stopped_copies(promotion) || !check_jobs_at_source(promotion)))
             return CLI_FAILED;
         print_topic_names(promotion, "would promote");
         if (promotion->command->force) {

@@ -92,7 +92,7 @@ def switch(case: Case) -> None:
     await_caught_up(case, standby)
     case.report(late_commits(case, standby))
     await_copied(case, standby)
-    case.must("mirror", "promote", "--idle", "0s", "--timeout", "%ds" % PATIENCE_SECONDS, "--execute", site=standby)
+    case.must("mirror", "promote", "--leave-jobs", "--idle", "0s", "--timeout", "%ds" % PATIENCE_SECONDS, "--execute", site=standby)
     leave_behind(case)
     case.site.node.stop()
     move_applications(case, standby)

@@ -64,7 +64,7 @@ def the_plan_lists_what_stays_behind():
     follow(b, a)
     await_status(b, 0)
     assert b.get("/topics/orders")["retention_ms"] == a.get("/topics/orders")["retention_ms"] > 0
-    plan = mirror(b, "promote").stderr
+    plan = mirror(b, "promote", "--leave-jobs").stderr
     assert "jobs: it is part of a queue" in plan and "min.insync.replicas=1 of the topic orders" in plan and "marker" not in plan, plan
     assert "consumer.session.timeout.ms=59000 of the group slow" in plan and plan.count("not carried over") == 2, plan
     assert not own_settings(b.client(), GROUP, "workers")
@@ -83,7 +83,7 @@ def three_drills_keep_everything():
         assert groups_of(active).commit("billing", {("orders", 0): position}) == 0
         await_status(standby, 0)
         assert groups_of(standby).committed("billing") == {("orders", 0): (position, "")}
-        mirror(standby, "promote", *NOW)
+        mirror(standby, "promote", "--leave-jobs", *NOW)
         assert_nothing_is_dropped_or_invented(standby)
     assert own_settings(b.client(), GROUP, "slow") == {"consumer.heartbeat.interval.ms": "6000"} and not own_settings(b.client(), GROUP, "jobs")
 

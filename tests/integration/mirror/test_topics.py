@@ -202,7 +202,7 @@ def a_copy_stops_when_its_source_begins_to_hide_records():
     target.stop()
 
 
-def queues_and_delay_topics_are_refused_by_name():
+def queues_and_delay_topics_are_refused_and_stop_a_switch():
     source.cli("queues", "create", "d.jobs")
     create(source.client(), "d.due", {"penstock.ttl.ms": "0"})
     create(source.client(), "d.expiring", {"penstock.ttl.ms": "60000"})
@@ -212,6 +212,16 @@ def queues_and_delay_topics_are_refused_by_name():
                         ("d.expiring", "penstock.ttl.ms")):
         await_problem(target, name, words)
     assert names(target) == {"d.due"}
+    create(source.client(), "d.other")
+    await_copy(source, target, "d.other")
+    now = "--execute", "--idle", "0s", "--allow-no-groups", "--timeout", "60s"
+    for words in (), now:
+        errors = target.mirror("promote", *words, status=1).stderr
+        assert "d.jobs: it is part of a queue" in errors and "--leave-jobs" in errors, errors
+    errors = target.mirror("promote", "d.due", *now, status=1).stderr
+    assert "d.waiting: it is a delay topic" in errors and "d.jobs" not in errors, errors
+    assert "promoted d.other" in target.mirror("promote", "d.other", *now).stdout
+    assert "promoted d.due" in target.mirror("promote", "--leave-jobs", *now).stdout
     target.stop()
 
 
@@ -339,7 +349,7 @@ def the_copy_of_the_schemas_stays_the_registry_s_own():
 
 
 run(a_copy_has_the_settings_in_effect_and_follows_them, only_a_local_topic_that_never_had_records_is_closed, a_promoted_topic_is_left_alone,
-    no_producer_gets_into_a_new_copy, queues_and_delay_topics_are_refused_by_name, the_source_gets_no_topic_and_a_replaced_one_changes_no_copy,
+    no_producer_gets_into_a_new_copy, queues_and_delay_topics_are_refused_and_stop_a_switch, the_source_gets_no_topic_and_a_replaced_one_changes_no_copy,
     two_brokers_that_mirror_each_other_keep_the_original_open, the_copy_of_the_schemas_stays_the_registry_s_own,
     a_topic_that_is_replaced_just_after_the_listing_changes_no_copy, a_topic_that_this_broker_writes_to_is_not_closed,
     a_copy_that_never_got_its_size_limit_is_writable_after_the_promotion, a_name_that_no_topic_can_have_is_ignored,
