@@ -288,6 +288,15 @@ enum pst_status record_where_parse_properties(struct str text, struct record_whe
                        ret);
 }
 
+bool record_where_reads_only_key(const struct record_where *where)
+{
+    for (unsigned i = 0; i < where->term_count; i++) {
+        if (where->terms[i].kind >= WHERE_COMPARE && where->terms[i].field.source != FIELD_OF_KEY)
+            return false;
+    }
+    return true;
+}
+
 void record_where_free(struct record_where *where)
 {
     if (where == NULL)

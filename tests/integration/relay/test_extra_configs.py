@@ -74,6 +74,19 @@ def bad_values_are_refused(client: Client) -> None:
     assert own_settings(client, TOPIC, "v") == own_settings(client, GROUP, "v") == {}
 
 
+def a_compacted_topic_is_filtered_only_by_its_key(client: Client) -> None:
+    by_key, compact = {"penstock.copy.of": "rows", "penstock.copy.filter": "not (key = 'a' or key.id > 7)"}, {"cleanup.policy": "compact"}
+    create_known(client, "rows")
+    create_known(client, "by-key", by_key | compact)
+    create_known(client, "by-tag", by_key | {"penstock.copy.filter": "tag:a"})
+    for text in "tag:a", "key = 'a' and not header.tag exists":
+        assert "tombstones" in client.create_topic("stale", 1, list((by_key | compact | {"penstock.copy.filter": text}).items()))[1]
+        assert "tombstones" in alter(client, TOPIC, "by-key", {"penstock.copy.filter": text})[1]
+    assert alter(client, TOPIC, "by-tag", compact)[0] == alter(client, TOPIC, "by-tag", compact, operation=APPEND)[0] == INVALID_CONFIG
+    assert replace(client, TOPIC, "by-tag", compact) == INVALID_CONFIG
+    assert alter(client, TOPIC, "by-key", {"penstock.copy.filter": "tag:a", "cleanup.policy": None})[0] == 0
+
+
 def cycles_and_compacted_waiting_topics_are_refused(client: Client) -> None:
     create_known(client, "c")
     create_known(client, "b", {"penstock.deliver.to": "c"})
@@ -125,6 +138,7 @@ def a_link_needs_the_permissions_to_read_and_write(client: Client) -> None:
 
 
 SCENARIOS = (they_behave_like_other_settings, bad_values_are_refused, cycles_and_compacted_waiting_topics_are_refused,
+             a_compacted_topic_is_filtered_only_by_its_key,
              broker_settings_neither_show_nor_change_them, a_link_needs_the_permissions_to_read_and_write)
 
 

@@ -2,11 +2,13 @@
 #include "broker/core/api/admin/extra_changes_internal.h"
 #include "broker/core/api/admin/mirror_settings.h"
 #include "broker/core/api/admin/schemas_settings.h"
+#include "broker/core/metadata/configs/record_selector.h"
 #include "broker/core/metadata/configs/schemas_topic.h"
 #include "broker/core/metadata/configs/tier_configs.h"
 #include "broker/core/metadata/queue_guard.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/partition/topic_config.h"
 #include "broker/core/replication/copy_notes.h"
 #include "broker/core/request/lookup.h"
 #include "common/text/properties.h"
@@ -41,6 +43,39 @@ static bool would_be_compacted(const struct extra_changes *changes,
     return requests_policy(
         resource, "compact",
         str_list_has(metadata_config_get(own, STR_LITERAL("cleanup.policy")), STR_LITERAL("compact")));
+}
+
+/* `own` may be NULL. */
+static bool policy_compacts(const struct extra_changes *changes, const struct metadata_configs *own)
+{
+    struct log_config config;
+    int32_t min_in_sync;
+
+    topic_config_resolve(own, changes->call->env->options, &config, &min_in_sync);
+    return config.compact;
+}
+
+/* A filter on headers can withhold a key's tombstone or its newer value, so compaction would keep the old one
+ * for ever. A topic that is in this state already must go on taking other changes. */
+static bool would_keep_deleted_keys(const struct extra_changes *changes, const struct extra_change *change)
+{
+    const struct metadata_altered_resource *resource = change->resource;
+    const struct metadata_configs *own =
+        metadata_configs_find(changes->image, resource->type, resource->name);
+    bool is_compacted, will_be_compacted;
+
+    if (change->values[EXTRA_TOPIC_COPY_OF].length == 0 ||
+        record_selector_reads_only_key(change->values[EXTRA_TOPIC_COPY_FILTER]))
+        return false;
+    is_compacted = policy_compacts(changes, own);
+    will_be_compacted = resource->replace ? policy_compacts(changes, NULL) : is_compacted;
+    will_be_compacted = requests_policy(resource, "compact", will_be_compacted);
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        if (resource->changes[i].op == METADATA_CONFIG_DELETE &&
+            str_equal_text(resource->changes[i].name, "cleanup.policy"))
+            will_be_compacted = policy_compacts(changes, NULL);
+    }
+    return will_be_compacted && (!is_compacted || extras_change_selection(changes, change));
 }
 
 /* `is_on` applies if the request does not name the switch. */
@@ -117,6 +152,12 @@ bool extras_check_topic(struct extra_changes *changes, struct extra_change *chan
                              "Some records of this topic are only in the object store, and cannot be "
                              "delivered from there. Set penstock.deliver.to on a new topic, or delete those "
                              "records first.");
+    if (would_keep_deleted_keys(changes, change))
+        return extras_refuse(
+            resource, KAFKA_INVALID_CONFIG,
+            "A compacted topic cannot be filtered by headers, because it would keep the keys "
+            "whose tombstones lack them. Filter by the key alone, or set "
+            "cleanup.policy=delete.");
     if (is_changed[EXTRA_TOPIC_DELIVER_TO] &&
         !extras_check_topic_link(changes, change, EXTRA_TOPIC_DELIVER_TO))
         return false;

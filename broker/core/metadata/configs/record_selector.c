@@ -118,6 +118,17 @@ void record_selector_close(struct record_selector *selector)
     selector->where = NULL;
 }
 
+bool record_selector_reads_only_key(struct str text)
+{
+    struct record_selector selector;
+    bool reads_only_key =
+        record_selector_open(text, &selector, NULL) == PST_OK &&
+        (selector.where != NULL ? record_where_reads_only_key(selector.where) : text.length == 0);
+
+    record_selector_close(&selector);
+    return reads_only_key;
+}
+
 /* ---- testing ---- */
 
 static bool has_listed_tag(struct str tags, struct str raw_headers)

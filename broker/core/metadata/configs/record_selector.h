@@ -35,6 +35,8 @@ bool record_selector_is_valid(struct str text, struct buf *reason);
 /* For a new value that is valid, but probably not what its author means: returns a static text that continues
  * the setting's name, or NULL. */
 const char *record_selector_advice(struct str text);
+/* Returns true if the text selects either all records of a key or none, and false if that is unknown. */
+bool record_selector_reads_only_key(struct str text);
 
 /* Borrows the text; an empty one selects all records. Only a condition allocates memory. Parsing takes
  * microseconds, so callers keep no selector between their steps. Adds that work to `step`, which may be NULL.
