@@ -1,6 +1,7 @@
 """A user of the routes below /queues."""
 from typing import Any
 
+from tests.harness.admin import GROUP, alter
 from tests.harness.http_workers import Answer, HttpWorker, answer_of
 from tests.harness.messages import ask
 from tests.harness.penstock import Broker, wait_for
@@ -38,7 +39,9 @@ def create_queue(broker: Broker, name: str, login: str | None = None, **rules: A
 
 
 def tear_off(broker: Broker, topic: str) -> None:
-    """Deletes one topic of a queue, as an interrupted `penstock queues delete` does."""
-    client = broker.client()
+    """Deletes one topic of a ready queue, as a request straight to a controller or an earlier release can."""
+    client, queue = broker.client(), topic.rpartition(".")[0]
     request = {"topics": [{"name": None, "topicId": topic_id(client, topic)}], "timeoutMs": 30000}
+    assert alter(client, GROUP, queue, {"penstock.queue.state": "incomplete"})[0] == 0
     assert ask(client, "DeleteTopics", 6, request)["responses"][0]["errorCode"] == 0
+    assert alter(client, GROUP, queue, {"penstock.queue.state": "ready"})[0] == 0

@@ -319,9 +319,6 @@ void dispatch_call(struct call *call)
     enum kafka_error error;
 
     kafka3_configs_adapt(call);
-    if (call->row->key == API_DELETE_TOPICS)
-        call->is_of_other_software = call->session != NULL && call->session->software.length > 0 &&
-                                     !str_equal_text(call->session->software, "penstock");
     if ((call->row->flags & API_FORWARDED) != 0 && call->on_response == NULL)
         call->on_response = change_log_response;
     if (in_cluster(call->env->peers) && (call->row->flags & API_FORWARDED) != 0 &&

@@ -85,8 +85,6 @@ struct call {
     struct throttle throttle;     /* handlers record the client's quota usage here */
     bool exclusive;               /* no other call of its connection starts until this one has ended */
     _Atomic bool is_disconnected; /* tells other threads that `session` is NULL */
-    bool is_of_other_software;    /* only for DeleteTopics: the client has named its software, and it is
-                                   * not ours */
     /* set by a handler that knows its response has no error: skips the scan for errors */
     bool has_no_errors;
     /* called by call_respond; may be NULL */

@@ -424,12 +424,18 @@ bool live_topic_delete(struct topic_import *import)
     struct pst_outcome outcome = {0};
     enum kafka_error error;
 
-    error = sender.base.send(&sender.base, &(struct outgoing_request){.broker = TO_CONTROLLER,
-                                                                      .api_key = API_DELETE_TOPICS,
-                                                                      .version = 6,
-                                                                      .request = &request,
-                                                                      .response = &response,
-                                                                      .arena = import->arena});
+    /* In a cluster, a broker guards a queue's topics until it has heard that the queue is suspended. */
+    for (int pauses = 0;; cli_sender_wait(NULL, 100000)) {
+        error = sender.base.send(&sender.base, &(struct outgoing_request){.broker = TO_CONTROLLER,
+                                                                          .api_key = API_DELETE_TOPICS,
+                                                                          .version = 6,
+                                                                          .request = &request,
+                                                                          .response = &response,
+                                                                          .arena = import->arena});
+        if (error != KAFKA_NONE || response.responses_count != 1 || !import_is_of_queue(import) ||
+            response.responses->error_code != KAFKA_POLICY_VIOLATION || ++pauses == CLI_TIMEOUT_MS / 100)
+            break;
+    }
     if (error == KAFKA_NONE && response.responses_count == 1)
         outcome_set(&outcome, response.responses->error_code, response.responses->error_message);
     return check_live_call(import->cli, import->name, error, &sender.error, &outcome);

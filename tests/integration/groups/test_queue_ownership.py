@@ -74,7 +74,6 @@ def general_commands_name_the_command_to_use() -> None:
     client = broker.client()
     (result,) = ask(client, "DeleteGroups", 3, {"groupsNames": ["mail"]})["results"]
     assert result["errorCode"] == POLICY_VIOLATION and "penstock queues purge mail" in result["errorMessage"], result
-    ask(client, "ApiVersions", 3, {"clientSoftwareName": "apache-kafka-java", "clientSoftwareVersion": "4.3.1"})
     for topic in ("mail.later", "mail.dead"):
         by_id = {"topics": [{"name": None, "topicId": topic_id(client, topic)}], "timeoutMs": 30000}
         assert ask(client, "DeleteTopics", 6, by_id)["responses"][0]["errorCode"] == POLICY_VIOLATION

@@ -92,12 +92,6 @@ static bool is_deleted_with_its_queue(const struct call *call, const struct meta
     return false;
 }
 
-/* `penstock queues delete` has always named one topic at a time, and by its id. */
-static bool is_step_of_queue_deletion(const struct call *call, const struct metadata_deleted_topic *item)
-{
-    return str_is_null(item->name) && count_named_topics(call) == 1 && !call->is_of_other_software;
-}
-
 /* Returns NULL, or why the registry or a queue needs the topic. */
 static const char *refusal_of_deletion(const struct call *call, const struct metadata_image *image,
                                        const struct metadata_deleted_topic *item)
@@ -109,8 +103,6 @@ static const char *refusal_of_deletion(const struct call *call, const struct met
         return NULL;
     if (is_owned_schemas_topic(image, call->env->options, metadata_topic_name(topic)))
         return SCHEMAS_TOPIC_REFUSAL "It cannot be deleted.";
-    if (is_step_of_queue_deletion(call, item))
-        return NULL;
     refusal = queue_guard_topic_deletion(image, metadata_topic_name(topic), call->arena);
     return refusal == NULL || is_deleted_with_its_queue(call, image, metadata_topic_name(topic)) ? NULL
                                                                                                  : refusal;
