@@ -24,6 +24,7 @@ struct record_check {
     int64_t bytes_max;    /* the largest batch that the records' target accepts */
     int64_t delay_max_ms; /* -1: unlimited */
     bool needs_keys;      /* the target is compacted */
+    int32_t partition_count;
 
     /* find_fault sets these. */
     bool is_too_large; /* that is the kind of the fault */
@@ -31,6 +32,7 @@ struct record_check {
 
     /* The log sets these for each batch. */
     bool is_from_broker;
+    int32_t partition;
     int64_t now_ms;
 };
 

@@ -274,6 +274,7 @@ static bool run_topic_check(const struct log *log, const struct log_config *conf
     int32_t index = -1;
 
     check.now_ms = clock_wall_ms(log->env.clock);
+    check.partition = append->partition;
     check.is_from_broker = batch->info.producer_id >= PRODUCER_IDS_LASTING;
     record_stream_open_keys(&records, append->bytes, append->size_bytes);
     records.own_claim.granted_bytes = USUAL_APPEND_BYTES;

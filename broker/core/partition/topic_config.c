@@ -123,6 +123,11 @@ void topic_config_hold_jobs(struct log_config *config)
     config->check.find_fault = due_job_fault;
 }
 
+void topic_config_take_deliveries(struct log_config *config)
+{
+    config->check.find_fault = due_record_fault;
+}
+
 void topic_config_hold_scheduled(struct log_config *config)
 {
     config->compact = false;

@@ -15,5 +15,7 @@ void topic_config_resolve(const struct metadata_configs *own, const struct broke
  * off even if it is the broker's default, because it would remove waiting records. */
 void topic_config_hold_jobs(struct log_config *config);
 void topic_config_hold_scheduled(struct log_config *config);
+/* Gives the log the check of a delay topic's target. The two above replace it. */
+void topic_config_take_deliveries(struct log_config *config);
 
 #endif

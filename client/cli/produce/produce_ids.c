@@ -1,7 +1,6 @@
 #include "client/cli/produce/produce_ids.h"
 
 #include "protocol/error_codes.h"
-#include "protocol/ops/queue/names.h"
 #include "protocol/ops/scheduled/headers.h"
 
 bool may_be_delay_topic(const struct cli *cli, const char *name)
@@ -47,7 +46,7 @@ bool produce_ids_place(struct produce_ids *ids, const struct cli *cli, const str
         *ret_first = 0;
         *ret_end = count_delay_partitions(ids, cli, record->topic);
         if (*ret_end > 0 && str_equal_text(name, HEADER_ID)) {
-            *ret_first = queue_partition_of(str_of_bytes(header->value, header->value_bytes), *ret_end, 0);
+            *ret_first = schedule_partition_of_id(str_of_bytes(header->value, header->value_bytes), *ret_end);
             *ret_end = *ret_first + 1;
         }
         return *ret_end > 0;

@@ -44,6 +44,23 @@ static bool is_passed_on_by_broker(const struct record_check *check, const struc
     return is_dead_letter || check->is_from_broker;
 }
 
+/* An id counts only within its partition, and a producer sends a record without a key to any. */
+static bool may_miss_its_partition(const struct record_check *check, const struct record *record,
+                                   const struct record_schedule *schedule)
+{
+    struct str headers = record->raw_headers;
+
+    if (check->partition_count <= 1 || str_is_null(schedule->id) || !str_is_null(record->key))
+        return false;
+    if (schedule->action == SCHEDULE_DELIVER)
+        return check->partition != schedule_partition_of_id(schedule->id, check->partition_count);
+    for (struct record_header header; record_header_next(&headers, &header);) {
+        if (str_equal_text(header.key, HEADER_PLACED))
+            return false;
+    }
+    return true;
+}
+
 /* Finds what could be delivered, but is hardly what the producer wants. */
 static const char *find_likely_mistake(const struct record_check *check, const struct record *record,
                                        const struct record_schedule *schedule)
@@ -54,6 +71,9 @@ static const char *find_likely_mistake(const struct record_check *check, const s
         fault =
             "a header begins with \"penstock\" but is unknown; a delay topic takes " HEADER_DELAY_MS
             ", " HEADER_DELIVER_AT ", " HEADER_ID ", " HEADER_CANCEL "[-id] and " HEADER_RESCHEDULE "[-id]";
+    else if (may_miss_its_partition(check, record, schedule))
+        fault = "the delay topic has several partitions, and an id counts only within one; give a record "
+                "with an id and all its changes the same key";
     else if (schedule->time != SCHEDULE_DEFAULT)
         fault = due_time_fault(check, schedule, record->timestamp_ms);
     return fault;
@@ -97,18 +117,33 @@ const char *scheduled_record_fault(struct record_check *check, const struct reco
     return schedule.action == SCHEDULE_DELIVER ? find_target_refusal(check, record, bytes) : NULL;
 }
 
-const char *due_job_fault(struct record_check *check, const struct record *record, size_t bytes)
+static bool has_clients_instruction(const struct record_check *check, const struct record *record)
 {
     struct str headers = record->raw_headers;
-    bool has_instruction = false;
 
+    for (struct record_header header; record_header_next(&headers, &header);) {
+        if (schedule_header_is_instruction(header.key))
+            return !is_passed_on_by_broker(check, record);
+    }
+    return false;
+}
+
+const char *due_job_fault(struct record_check *check, const struct record *record, size_t bytes)
+{
     (void)bytes;
-    for (struct record_header header; !has_instruction && record_header_next(&headers, &header);)
-        has_instruction = schedule_header_is_instruction(header.key);
-    if (!has_instruction || is_passed_on_by_broker(check, record))
+    if (!has_clients_instruction(check, record))
         return NULL;
     return "a worker would get this record at once; to delay or cancel a job, send it to the queue's topic "
            "that ends in .later";
+}
+
+const char *due_record_fault(struct record_check *check, const struct record *record, size_t bytes)
+{
+    (void)bytes;
+    if (!has_clients_instruction(check, record))
+        return NULL;
+    return "consumers would get this record at once; to delay or cancel a record, send it to the delay topic "
+           "that delivers to this one, which penstock topics describe names";
 }
 
 enum pst_status scheduled_record_keep(const struct record_check *check, const struct record *record,

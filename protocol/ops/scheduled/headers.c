@@ -1,6 +1,7 @@
 #include "protocol/ops/scheduled/headers.h"
 
 #include "common/minmax.h"
+#include "common/murmur2.h"
 #include "protocol/record_batch.h"
 
 #include <strings.h>
@@ -58,6 +59,11 @@ static const struct header_row *find_header_row(struct str name)
             return &header_rows[i];
     }
     return strncasecmp(name.at, RESERVED_PREFIX, length) == 0 ? &unknown : &data;
+}
+
+int32_t schedule_partition_of_id(struct str id, int32_t partition_count)
+{
+    return (int32_t)((murmur2(id.at, id.length) & 0x7fffffff) % (uint32_t)partition_count);
 }
 
 bool schedule_header_has_id(struct str name)

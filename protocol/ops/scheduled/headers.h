@@ -13,6 +13,9 @@
 #define HEADER_CANCEL_BELOW     "penstock-cancel-below" /* spares a record from this offset on */
 #define HEADER_RESCHEDULE       "penstock-reschedule"   /* an offset, like that of HEADER_CANCEL */
 #define HEADER_RESCHEDULE_ID    "penstock-reschedule-id"
+/* Lets a change by id do without a key: its sender has found the record's partition, or sends it to all. The
+ * name lacks the usual prefix, with which a broker of 1.0.0 would refuse it. */
+#define HEADER_PLACED           "pst-placed"
 /* The broker adds these. */
 #define HEADER_ORIGIN           "penstock-origin"     /* "topic/partition/offset" */
 #define HEADER_MOVED_FROM       "penstock-moved-from" /* "offset/timestamp" of the record as it was produced */
@@ -50,13 +53,16 @@ bool schedule_is_of_topic(const struct record_schedule *schedule, const struct u
 /* Returns true if the broker has written the record, to move a waiting record of this topic forward. */
 bool schedule_is_moved(const struct record_schedule *schedule, const struct uuid *topic_id);
 
+/* Returns the partition for a record that has an id and no key. */
+int32_t schedule_partition_of_id(struct str id, int32_t partition_count);
+
 /* Returns true for HEADER_ID, HEADER_CANCEL_ID and HEADER_RESCHEDULE_ID. */
 bool schedule_header_has_id(struct str name);
 /* Returns true for HEADER_CANCEL and HEADER_RESCHEDULE. */
 bool schedule_header_names_offset(struct str name);
 /* Returns true for the headers whose values mean something only in their own partition. */
 bool schedule_header_is_local(struct str name);
-/* Returns true for all headers above but HEADER_ID and HEADER_ORIGIN. */
+/* Returns true for all headers above but HEADER_ID, HEADER_PLACED and HEADER_ORIGIN. */
 bool schedule_header_is_instruction(struct str name);
 
 #endif

@@ -10,6 +10,7 @@
 #include "protocol/record_batch.h"
 
 #define SCHEDULED_PLACE_BYTES 160
+#define SCHEDULED_HEADERS_MAX 3    /* of a change */
 #define SCHEDULED_CANCEL      (-1) /* instead of a due time */
 
 /* The caller sets the fields "in", and zeroes the rest. The strings are borrowed. */

@@ -271,7 +271,7 @@ class Comparison:
                 self.producers[producer] = Producer(self.client, producer, epochs=producer == "p", timeout_ms=NEVER_MS)
             error, offset = patient(lambda: self.producers[producer].send(log.topic.name, records, log.index, build, attributes), "the batch")
             self.in_transaction |= {producer} if error == 0 else set()
-        expected = self.model.error_of_produce(log.topic, records)
+        expected = self.model.error_of_produce(log, records)
         require(error == expected, "Produce has the wrong result", log, records, error, "instead of", expected)
         if error == 0:
             log.acknowledged[offset] = records, timestamp

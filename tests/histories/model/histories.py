@@ -78,6 +78,7 @@ class Generator:
             settings["retention.ms"] = str(WEEK_MS)
         if "cleanup.policy" in settings:
             settings["segment.ms"] = "1"
+            settings.pop("penstock.copy.filter", None)
         elif self.is_tiered and name not in TARGETS and self.chance(0.6):
             settings |= TIERED
         links = {key: settings.pop(key) for key in (DELIVER_TO, COPY_OF) if key in settings and settings[key] not in self.settings}

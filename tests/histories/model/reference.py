@@ -4,11 +4,27 @@ from collections import Counter
 from tests.harness.batches import Batch, Record, Sent
 from tests.histories.model.logs import CANCEL, Clock, Partition, Topic, header, require
 from tests.histories.model.queues import LETTER, LETTER_TOPIC, Queue
-from tests.histories.model.relays import DELAY, DELIVER_AT, ORIGIN, Copy, Delivery, is_change
+from tests.histories.model.relays import CANCEL_ID, DELAY, DELIVER_AT, ID, ORIGIN, RESCHEDULE_ID, Copy, Delivery, is_change
 
 INVALID_PARTITIONS, INVALID_CONFIG, INVALID_RECORD = 37, 40, 87
 DELIVER_TO, COPY_OF = "penstock.deliver.to", "penstock.copy.of"
 REMOTE = "remote.storage.enable"
+
+
+def partition_of_id(name: bytes, count: int) -> int:
+    """Kafka's murmur2, for the one byte that an id has here."""
+    (byte,) = name
+    value = (0x9747B28C ^ 1 ^ byte) * 0x5BD1E995 % 2**32
+    value = (value ^ value >> 13) * 0x5BD1E995 % 2**32
+    return (value ^ value >> 15) % 2**31 % count
+
+
+def may_miss_its_partition(log: Partition, record: Sent) -> bool:
+    count = len(log.topic.partitions)
+    if record.key is not None or count == 1:
+        return False
+    name = header(record, ID)
+    return partition_of_id(name, count) != log.index if name else bool(header(record, CANCEL_ID) or header(record, RESCHEDULE_ID))
 
 
 class Model:
@@ -43,16 +59,21 @@ class Model:
             reached |= {to for source, to in edges if source in reached and to is not None}
         has_cycle = any(source in reached and to == name for source, to in edges)
         is_missing = any(changes.get(link) is not None and changes[link] not in self.topics for link in (DELIVER_TO, COPY_OF))
-        return INVALID_CONFIG if has_cycle or is_missing or (DELIVER_TO in settings and settings.get("cleanup.policy") == "compact") else 0
+        forbids_compaction = DELIVER_TO in settings or {COPY_OF, "penstock.copy.filter"} <= settings.keys()  # each filter tests a header
+        return INVALID_CONFIG if has_cycle or is_missing or (forbids_compaction and settings.get("cleanup.policy") == "compact") else 0
 
     def error_of_growth(self, topic: Topic) -> int:
         source = self.linked(topic, COPY_OF)
         return INVALID_PARTITIONS if source is not None and len(topic.partitions) < len(source.partitions) else 0
 
-    def error_of_produce(self, topic: Topic, records: list[Sent]) -> int:
+    def error_of_produce(self, log: Partition, records: list[Sent]) -> int:
+        topic = log.topic
+        is_target = any(other.settings.get(DELIVER_TO) == topic.name for other in self.topics.values())
         for record in records:
             schedule = [value for name, value in record.headers if name in (DELAY, DELIVER_AT, CANCEL)]
             if DELIVER_TO in topic.settings and (len(schedule) > 1 or not all(value.isdigit() for value in schedule)):
+                return INVALID_RECORD
+            if may_miss_its_partition(log, record) if DELIVER_TO in topic.settings else is_target and (schedule or is_change(record)):
                 return INVALID_RECORD
             due_ms = int(header(record, DELIVER_AT) or 0)
             if DELIVER_TO in topic.settings and (header(record, "penstock-delay") or 10**9 <= due_ms < 10**11 or due_ms > 10**15):

@@ -112,20 +112,6 @@ def another_user_takes_over_from_a_creator_who_has_left() -> None:
         wait_for(lambda name=name: broker.get("/queues/%s/dead-letters" % name)["dead_letters"], "the dead letter", 60)
 
 
-def a_delay_header_is_refused_only_where_it_is_a_mistake() -> None:
-    def post(topic: str) -> int:
-        return broker.ask("POST", "/topics/%s/records" % topic, {"headers": [{"name": "penstock-delay-ms", "value": {"text": "5"}}]})[0]
-
-    client = broker.client()
-    create(client, "events")
-    create(client, "other-team", {"penstock.deliver.to": "events"})
-    assert post("events") == 201
-    create(client, "events.later", {"penstock.deliver.to": "events"})
-    assert post("events") == 400
-    create(client, "reminders", {"penstock.copy.of": "events"})  # a copy keeps the header, and may be delayed by it
-    assert post("events") == 201
-
-
 def only_users_of_both_topics_reach_a_redrives_progress() -> None:
     for rights, is_allowed in ((("READ Topic a.dead", "WRITE Topic a"), True), (("ALL Topic a.dead", "READ Topic a"), False),
                                (("WRITE Topic a.dead", "ALL Topic a"), False)):
@@ -137,5 +123,5 @@ def only_users_of_both_topics_reach_a_redrives_progress() -> None:
 broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0", "log.retention.ms=-1"]).start()
 run(a_producer_that_comes_first_loses_no_job, an_unfit_topic_cannot_become_a_part, a_tool_that_replaces_all_settings_keeps_the_queue,
     a_queue_that_lacks_a_topic_stays_visible, deleting_topics_by_a_file_spares_queues, another_user_takes_over_from_a_creator_who_has_left,
-    a_delay_header_is_refused_only_where_it_is_a_mistake, only_users_of_both_topics_reach_a_redrives_progress)
+    only_users_of_both_topics_reach_a_redrives_progress)
 broker.stop()

@@ -83,7 +83,45 @@ def an_offset_without_a_key_is_not_sent_to_a_random_partition() -> None:
         return done.returncode, broker.ask("POST", "/topics/%s/records" % topic, body)[0]
     later = pair("several", 2)
     assert results(later) == (2, 400), results(later)
-    assert results(later, partition=1) == results(later, key="k") == results("several") == results(pair("single")) == (0, 201)
+    create(client, "unlinked", partitions=2)
+    assert results(later, partition=1) == results(later, key="k") == results("unlinked") == results(pair("single")) == (0, 201)
+
+
+def a_target_refuses_delay_headers() -> None:
+    def errors() -> set[int]:
+        return {client.produce("direct", batch_of([record]))[0] for record in (at(b"v", YEAR_2100), cancel_id(b"a"), cancel(0))}
+    later = pair("direct")
+    assert errors() == {INVALID_RECORD}
+    restart()
+    assert errors() == {INVALID_RECORD}
+    send(client, "direct", [Sent(b"an id is only data", [("penstock-id", b"a")])])
+    status, problem = broker.ask("POST", "/topics/direct/records", {"headers": [{"name": "penstock-delay-ms", "value": {"text": "5"}}]})
+    assert status == 422 and "delay topic" in problem["detail"], problem
+    create(client, "direct.copy", {"penstock.copy.of": "direct"})
+    assert errors() == {INVALID_RECORD}
+    create(client, "direct.obeying", {"penstock.copy.of": "direct.copy", "penstock.deliver.to": pair("elsewhere")})
+    assert errors() == {0}
+    assert client.delete_topic("direct.obeying") == 0 and errors() == {INVALID_RECORD}
+    assert alter(client, TOPIC, later, {"penstock.deliver.to": None})[0] == 0 and errors() == {0}
+
+
+def with_several_partitions_an_id_needs_a_key() -> None:
+    def errors(record: Sent) -> list[int]:
+        return sorted(client.produce(later, batch_of([record]), index)[0] for index in range(3))
+    later, keyless = pair("spread"), named(b"a", YEAR_2100)._replace(key=None)
+    send(client, later, [keyless, cancel_id(b"a")])
+    broker.cli("topics", "partitions", later, "3")
+    assert errors(cancel_id(b"a")) == errors(reschedule_id(b"a", YEAR_2100)) == [INVALID_RECORD] * 3
+    assert errors(keyless) == [0, INVALID_RECORD, INVALID_RECORD]
+    assert errors(named(b"b", YEAR_2100)) == errors(cancel_id(b"b")._replace(key=b"k")) == [0] * 3
+    broker.cli("produce", "-t", later, "-H", "penstock-id=a", "--delay", "1h", stdin="replacement\n")
+    assert [one["due_ms"] < YEAR_2100 for one in scheduled(broker, later)] == [True]
+    broker.cli("produce", "-t", later, "-H", "penstock-cancel-id=a", stdin="x\n")
+    assert states(later) == []
+    for header, left in ("penstock-id", ["waiting"]), ("penstock-cancel-id", []):
+        headers = [(header, "c")] + [("penstock-delay-ms", str(HOUR))] * len(left)
+        body = {"headers": [{"name": name, "value": {"text": text}} for name, text in headers]}
+        assert broker.ask("POST", "/topics/%s/records" % later, body)[0] == 201 and states(later) == left
 
 
 def cancellations_of_earlier_releases_keep_their_effect() -> None:
@@ -248,6 +286,7 @@ if __name__ == "__main__":
     client = broker.client(120)
     run(ids_cancel_replace_and_reschedule_across_a_kill, an_offset_with_another_key_changes_nothing, cancellations_of_earlier_releases_keep_their_effect,
         an_offset_without_a_key_is_not_sent_to_a_random_partition, the_headers_of_a_job_do_not_block_dead_letters_or_chains,
+        a_target_refuses_delay_headers, with_several_partitions_an_id_needs_a_key,
         in_a_copy_only_ids_cancel, changes_count_behind_an_open_transaction, the_api_lists_and_changes_records_in_all_partitions,
         listing_needs_read_and_changing_also_write, the_command_line_lists_and_changes_records, wrong_units_and_misspelled_headers_are_refused,
         a_waiting_topic_gets_the_partitions_of_its_target, a_delivery_keeps_the_codec_if_that_saves_space,

@@ -112,3 +112,51 @@ void each_topic_delivering_to(const struct metadata_image *image, const struct h
     }
     hashmap_free(found);
 }
+
+/* ---- the targets of delay topics ---- */
+
+static void remove_copied_sources(const struct metadata_image *image, struct str topic,
+                                  struct hashmap *targets)
+{
+    for (int hop = 0; hop < DELIVERY_HOPS_MAX && topic.length > 0; hop++) {
+        topic = extra_config_text(image, EXTRA_TOPIC_COPY_OF, topic);
+        hashmap_remove(targets, topic);
+    }
+}
+
+struct hashmap *delay_targets_list(const struct metadata_image *image)
+{
+    struct hashmap *targets = hashmap_new();
+    struct extra_entry link;
+
+    for (unsigned cursor = 0; targets != NULL && extra_relay_link_next(image, &cursor, &link);) {
+        if (str_is_null(delay_topic_of(image, &link)) || link.value.length == 0 ||
+            hashmap_put(targets, link.value, targets) == PST_OK)
+            continue;
+        hashmap_free(targets);
+        return NULL;
+    }
+    for (unsigned cursor = 0; targets != NULL && extra_relay_link_next(image, &cursor, &link);) {
+        struct str filtered =
+            link.which == EXTRA_TOPIC_COPY_OF ? extra_entry_owner(image, &link) : str_null();
+
+        if (!str_is_null(filtered) && extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, filtered).length > 0)
+            remove_copied_sources(image, filtered, targets);
+    }
+    return targets;
+}
+
+bool delta_may_change_delay_targets(const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    struct config_diff diff = extra_diff_of(image, delta);
+
+    for (unsigned i = 0; i < delta->topic_count; i++) {
+        if (delta->topics[i].after == NULL)
+            return true;
+    }
+    for (struct extra_entry entry; extra_diff_next_entry(&diff, &entry);) {
+        if (entry.which == EXTRA_TOPIC_DELIVER_TO || entry.which == EXTRA_TOPIC_COPY_OF)
+            return true;
+    }
+    return false;
+}

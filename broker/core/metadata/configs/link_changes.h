@@ -15,4 +15,11 @@ bool delta_may_concern_links(const struct metadata_image *image, const struct me
 void each_topic_delivering_to(const struct metadata_image *image, const struct hashmap *topics,
                               void (*fn)(void *arg, struct str topic), void *arg);
 
+/* Returns the names of the delay topics' targets, as the keys of a map that the caller frees, or NULL if
+ * memory runs out. It leaves out a target whose records are copied into a delay topic, which obeys their
+ * headers. */
+struct hashmap *delay_targets_list(const struct metadata_image *image);
+/* Returns false only if the delta leaves that list as it is. */
+bool delta_may_change_delay_targets(const struct metadata_image *image, const struct metadata_delta *delta);
+
 #endif

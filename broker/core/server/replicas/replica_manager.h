@@ -13,6 +13,7 @@
 #include <stdbool.h>
 
 struct fetchers;
+struct hashmap;
 struct metadata_image;
 struct partition_env;
 
@@ -28,11 +29,14 @@ struct replica_manager {
     struct worker_job making;     /* queued while that list is not empty */
     struct list dropped;          /* partitions whose logs are deleted once they are unpinned */
     _Atomic bool has_postponed_drops; /* some of those wait for a hanging disk */
+    struct hashmap *delay_targets;    /* see delay_targets_list; NULL until the logs are loaded */
     struct topic_creation_progress progress;
     struct replica_dirs dirs;
 };
 
 void replica_manager_init(struct replica_manager *replicas, const struct api_env *env);
+/* Call it once the metadata no longer changes. */
+void replica_manager_free(struct replica_manager *replicas);
 /* Opens the logs in the log directories and subscribes to the metadata. Call it once, after the broker has
  * registered. */
 MUST_CHECK enum pst_status replica_manager_load(struct replica_manager *replicas);

@@ -14,7 +14,6 @@
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/ops/queue/names.h"
 #include "protocol/ops/scheduled/headers.h"
 #include "protocol/record_batch_builder.h"
 
@@ -45,11 +44,12 @@ static bool read_new_record(struct http_call *call, struct new_record *ret, stru
 {
     struct json_item body = api_body(call), key, value, headers, header;
 
-    *ret = (struct new_record){.partition = -1,
-                               .time_ms = clock_wall_ms(call->admin->api->clock),
-                               .key = str_null(),
-                               .value = str_null(),
-                               .headers = arena_array(call->arena, HEADERS_MAX, sizeof *ret->headers)};
+    *ret = (struct new_record){
+        .partition = -1,
+        .time_ms = clock_wall_ms(call->admin->api->clock),
+        .key = str_null(),
+        .value = str_null(),
+        .headers = arena_array(call->arena, HEADERS_MAX + 1 /* HEADER_PLACED */, sizeof *ret->headers)};
     if (ret->headers == NULL) {
         api_no_memory(call);
         return false;
@@ -212,50 +212,18 @@ static bool check_changed_offset(struct http_call *call, const struct metadata_t
 
 /* ---- the headers of delayed delivery ---- */
 
-static bool has_filtered_topic(const struct metadata_image *image, struct str topic)
-{
-    struct extra_entry entry;
-
-    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);)
-        if (entry.which == EXTRA_TOPIC_COPY_OF && str_equal(entry.value, topic) &&
-            !str_is_null(extra_entry_owner(image, &entry)))
-            return true;
-    return false;
-}
-
-/* For a topic that is no delay topic, where these headers are only data. They are a mistake if the sender has
- * just left out the suffix of TOPIC.later. A delay topic of any other name may be another team's, and a
- * filtered topic may obey the headers. This and the next two return false if they have ended the call. */
-static bool check_undelayed_record(struct http_call *call, const struct metadata_image *image,
-                                   const struct new_record *record)
-{
-    struct str topic = call->values[0], meant;
-    bool has_instruction = false;
-    char room[QUEUE_TOPIC_BYTES];
-
-    for (int32_t i = 0; i < record->header_count; i++)
-        has_instruction |= schedule_header_is_instruction(record->headers[i].key) &&
-                           !schedule_header_is_local(record->headers[i].key);
-    if (!has_instruction)
-        return true;
-    meant = queue_topic_name(topic, QUEUE_DELAYED, room);
-    if (!str_equal(extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, meant), topic) ||
-        has_filtered_topic(image, topic))
-        return true;
-    http_problem(call, 400, NULL, "headers",
-                 "this topic neither delays nor cancels, so consumers would get the record at once; send "
-                 "it to %.*s",
-                 STR_FORMAT(meant));
-    return false;
-}
-
-/* The record to change may have a key, or be older than some partitions. */
+/* The record to change may have a key, or be older than some partitions. This and the next function return
+ * false if they have ended the call. */
 static bool send_change_elsewhere(struct http_call *call, const struct metadata_topic *topic,
-                                  const struct new_record *record)
+                                  struct new_record *record)
 {
-    struct new_record copy = *record;
+    struct new_record copy;
     int64_t offset;
 
+    if (topic->partition_count > 1)
+        record->headers[record->header_count++] =
+            (struct record_header){.key = STR_LITERAL(HEADER_PLACED), .value = STR_LITERAL("")};
+    copy = *record;
     copy.value = str_null();
     for (copy.partition = 0; copy.partition < topic->partition_count; copy.partition++) {
         if (copy.partition != record->partition && !api_produce_record(call, topic, &copy, &offset))
@@ -273,13 +241,13 @@ static bool place_scheduled_record(struct http_call *call, const struct metadata
     if (image == NULL)
         return false;
     if (extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, metadata_topic_name(topic)).length == 0)
-        return check_undelayed_record(call, image, record);
+        return true;
     for (int32_t i = 0; i < record->header_count && record->partition < 0 && str_is_null(record->key); i++) {
         const struct record_header *header = &record->headers[i];
 
         if (!schedule_header_has_id(header->key))
             continue;
-        record->partition = queue_partition_of(header->value, topic->partition_count, 0);
+        record->partition = schedule_partition_of_id(header->value, topic->partition_count);
         return str_equal_text(header->key, HEADER_ID) || send_change_elsewhere(call, topic, record);
     }
     return true;
