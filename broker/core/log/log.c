@@ -683,6 +683,16 @@ void log_await(struct log *log, const struct log_append *append)
     pthread_mutex_unlock(&log->append_lock);
 }
 
+bool log_has_keys(struct log *log)
+{
+    bool has_keys;
+
+    pthread_mutex_lock(&log->append_lock);
+    has_keys = producer_state_has_keys(log->producers, clock_wall_ms(log->env.clock));
+    pthread_mutex_unlock(&log->append_lock);
+    return has_keys;
+}
+
 enum pst_status log_producers(struct log *log, struct log_producer **ret, unsigned *ret_count)
 {
     enum pst_status status;

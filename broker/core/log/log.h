@@ -242,6 +242,7 @@ struct log_append {
     uint32_t size_bytes; /* as received; must equal the length in the batch header */
     enum append_origin origin;
     int32_t leader_epoch;
+    int32_t partition; /* set by partition_append, for the topic's check */
     /* The coordinator has confirmed that the partition is part of the transaction. Without that, a
      * client's batch may not open a transaction, because no marker would ever end it. */
     bool txn_verified;
@@ -488,6 +489,8 @@ void log_expire_producers(struct log *log);
  * will send it again, and later batches of the same producer must not be accepted first. */
 void log_await(struct log *log, const struct log_append *append);
 
+/* As producer_state_has_keys. */
+bool log_has_keys(struct log *log);
 /* Lists the active producers, for DescribeProducers. *ret is malloc'ed. */
 MUST_CHECK enum pst_status log_producers(struct log *log, struct log_producer **ret, unsigned *ret_count);
 

@@ -531,6 +531,19 @@ bool partition_doubt_txn(struct partition *partition, const struct log_open_txn 
     return is_open;
 }
 
+bool partition_has_keys(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+    bool has_keys;
+
+    if (log == NULL)
+        return false;
+    has_keys = log_has_keys(log);
+    partition_unpin_log(partition, pin);
+    return has_keys;
+}
+
 enum pst_status partition_producers(struct partition *partition, struct log_producer **ret,
                                     unsigned *ret_count)
 {

@@ -118,6 +118,8 @@ int64_t partition_txn_floor(struct partition *partition, int64_t producer_id, in
 MUST_CHECK enum pst_status partition_open_txns(struct partition *partition, struct log_open_txn **ret,
                                                size_t *ret_count);
 bool partition_doubt_txn(struct partition *partition, const struct log_open_txn *txn, bool is_in_doubt);
+/* As log_has_keys; false without a log. */
+bool partition_has_keys(struct partition *partition);
 /* As log_producers. Succeeds for a log whose directory has failed too. */
 MUST_CHECK enum pst_status partition_producers(struct partition *partition, struct log_producer **ret,
                                                unsigned *ret_count);

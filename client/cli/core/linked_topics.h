@@ -17,5 +17,7 @@ size_t topics_partition_count(const struct cli *cli, const char *name);
  * `planned` is NULL, or the file of an apply that only shows its plan, in which those topics may grow too. */
 void topics_links_warn_of_growth(const struct cli *cli, const char *topic, size_t count,
                                  const struct apply_items *planned);
+/* Prints a line with the number of partitions for each topic that has a link with `topic`. */
+void topics_links_print_counts(const struct cli *cli, const char *topic);
 
 #endif

@@ -10,6 +10,7 @@
 #include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "protocol/api.h"
+#include "protocol/ops/growth/growth.h"
 #include "protocol/ops/queue/parts.h"
 #include "protocol/ops/queue/queue.h"
 
@@ -472,6 +473,19 @@ static bool check_queue_size(struct queue_attempt *attempt)
     return true;
 }
 
+static bool check_queue_growth(struct queue_attempt *attempt)
+{
+    int32_t partitions = (int32_t)queue_rule_number(attempt->rules, QUEUE_PARTITIONS);
+    const struct queue_part *jobs = &attempt->parts.at[QUEUE_JOBS];
+    char problem[GROWTH_PROBLEM_BYTES];
+    enum kafka_error error =
+        jobs->settings == NULL || partitions <= jobs->partitions
+            ? KAFKA_NONE
+            : topic_growth_check(attempt->client->sender, jobs->name, partitions, problem);
+
+    return error == KAFKA_NONE || queue_succeeded(attempt->client, jobs, error, str_of(problem));
+}
+
 static bool attempt_queue_check(struct queue_attempt *attempt)
 {
     if (!queue_parts_read(attempt->client, attempt->name, &attempt->parts) ||
@@ -481,7 +495,8 @@ static bool attempt_queue_check(struct queue_attempt *attempt)
     for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
         if (!put_queue_topic(attempt, which, true))
             return false;
-    return queue_is_complete(&attempt->parts) || check_group_is_free(attempt);
+    return (queue_is_complete(&attempt->parts) || check_group_is_free(attempt)) &&
+           check_queue_growth(attempt);
 }
 
 static bool shows_jobs_topic(const struct queue_attempt *attempt)
@@ -592,16 +607,32 @@ bool queue_set_paused(struct queue_client *client, struct str name, bool is_paus
 
 /* ---- deleting ---- */
 
-/* By its id, so that no newer topic of that name is hit. */
-static bool delete_queue_topic(struct queue_client *client, const struct queue_part *part)
+/* By their ids, so that no newer topic of such a name is hit. The broker deletes the other topics of a queue
+ * only together with that of the jobs. */
+static bool delete_queue_topics(struct queue_client *client, const struct queue_parts *parts)
 {
-    struct delete_topics_request_delete_topic_state topic = {.topic_id = part->id};
-    struct delete_topics_request request = {
-        .topics = &topic, .topics_count = 1, .timeout_ms = client->timeout_ms};
+    struct delete_topics_request_delete_topic_state topics[QUEUE_TOPIC_COUNT];
+    struct delete_topics_request request = {.topics = topics, .timeout_ms = client->timeout_ms};
     struct delete_topics_response response;
 
-    return queue_send(client, TO_CONTROLLER, API_DELETE_TOPICS, 6, &request, &response) &&
-           SUCCEEDED(client, part, response.responses);
+    for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
+        if (queue_owns_topic(parts, which))
+            topics[request.topics_count++] =
+                (struct delete_topics_request_delete_topic_state){.topic_id = parts->at[which].id};
+    if (request.topics_count == 0)
+        return true;
+    if (!queue_send(client, TO_CONTROLLER, API_DELETE_TOPICS, 6, &request, &response) ||
+        !queue_has_results(client, response.responses_count, request.topics_count))
+        return false;
+    for (int32_t i = 0; i < response.responses_count; i++) { /* in any order */
+        const struct delete_topics_response_deletable_topic_result *result = &response.responses[i];
+        const struct queue_part topic = {str_is_null(result->name) ? parts->name : result->name,
+                                         QUEUE_RESOURCE_TOPIC};
+
+        if (!queue_succeeded(client, &topic, result->error_code, result->error_message))
+            return false;
+    }
+    return true;
 }
 
 /* A group that still has workers stays, without offsets and settings. A new queue can use it. */
@@ -694,12 +725,8 @@ static bool attempt_queue_deletion(struct queue_attempt *attempt)
     if (!attempt_deletion_check(attempt))
         return attempt->has_begun && client->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     attempt->has_begun = true;
-    for (unsigned i = 1; i <= QUEUE_TOPIC_COUNT; i++) {
-        enum queue_topic which = (enum queue_topic)(i % QUEUE_TOPIC_COUNT); /* QUEUE_JOBS goes last */
-
-        if (queue_owns_topic(parts, which) && !delete_queue_topic(client, &parts->at[which]))
-            return false;
-    }
+    if (!delete_queue_topics(client, parts))
+        return false;
     if (delete_queue_groups(client, parts) && clear_group_settings(attempt, false))
         return await_queue_parts(attempt, shows_no_queue);
     if (client->error == KAFKA_POLICY_VIOLATION) /* a broker has not heard yet that the topics are gone */

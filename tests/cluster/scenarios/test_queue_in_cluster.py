@@ -26,6 +26,15 @@ def all_nodes_create_it_at_once() -> None:
         assert node.ask("POST", "/topics/mail.later/partitions", {"count": 2})[0] == 422
 
 
+def each_node_sees_the_idempotency_keys_of_all() -> None:
+    nodes[0].cli("queues", "create", "keyed", "-p", "1", "-r", "3")
+    nodes[1].cli("queues", "set", "keyed", "-p", "3")
+    nodes[2].cli("queues", "send", "keyed", "once", "--idempotency-key", "order-7")
+    for node in nodes:
+        assert "idempotency key" in node.ask("POST", "/topics/keyed/partitions", {"count": 4})[1]["detail"]
+    nodes[0].cli("queues", "delete", "keyed")
+
+
 def a_follower_deletes_no_waiting_job() -> None:
     nodes[0].cli("queues", "create", "kept", "-r", "3", "--finished-retention", "0", "--lock", "1h")
     nodes[0].cli("configs", "set", "-t", "kept", "retention.bytes=0")
@@ -92,5 +101,5 @@ with cluster:
     nodes = [cluster.add(node_id, SETTINGS) for node_id in (1, 2, 3)]
     for added in nodes:
         added.start()
-    run(all_nodes_create_it_at_once, a_follower_deletes_no_waiting_job, jobs_outlast_the_leader_of_the_delay_topic,
-        any_node_operates_it_and_refuses_damage)
+    run(all_nodes_create_it_at_once, each_node_sees_the_idempotency_keys_of_all, a_follower_deletes_no_waiting_job,
+        jobs_outlast_the_leader_of_the_delay_topic, any_node_operates_it_and_refuses_damage)

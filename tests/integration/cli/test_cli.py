@@ -385,14 +385,14 @@ def topics_are_created_and_deleted():
     name = topic("life", 2, "-c", "retention.ms=3600000")
     assert name.encode() in penstock("topics", "list", "-q").splitlines()
     assert (name, 2, False) in [(row["topic"], row["partitions"], row["internal"]) for row in objects("topics", "list")]
-    assert penstock("topics", "partitions", name, "4").strip() == b"changed " + name.encode()
+    assert penstock("topics", "partitions", name, "4").startswith(b"changed %s from 2 to 4 partitions\n" % name.encode())
     description = objects("topics", "describe", name)[0]
     assert [p["partition"] for p in description["partitions"]] == [0, 1, 2, 3], description
     assert b"4 partitions" in penstock("topics", "describe", name)
     assert b"TOPIC_ALREADY_EXISTS" in penstock("topics", "create", name, status=1)
     assert penstock("topics", "create", name, "--if-not-exists").strip() == b"unchanged " + name.encode()
     assert penstock("topics", "create", name + "x", "--validate-only").strip() == b"valid " + name.encode() + b"x"
-    assert penstock("topics", "partitions", name, "99", "--validate-only").strip() == b"valid " + name.encode()
+    assert penstock("topics", "partitions", name, "99", "--validate-only").startswith(b"valid %s from 4 to 99 partitions\n" % name.encode())
     assert penstock("topics", "delete", name).strip() == b"deleted " + name.encode()
     assert b"UNKNOWN_TOPIC" in penstock("topics", "delete", name, status=1)
     penstock("topics", "delete", name, "--if-exists")

@@ -56,7 +56,7 @@ BATCH = {"baseOffset": "int", "lastOffset": "int", "records": "int", "position":
 
 def topics_and_records():
     assert check({"topic": "str", **DONE}, "topics", "create", "orders", "-p", "2")[0] == {"topic": "orders", "outcome": "created"}
-    check({"topic": "str", **DONE}, "topics", "partitions", "orders", "3")
+    check({"topic": "str", **DONE, "partitions_before": "int", "partitions": "int"}, "topics", "partitions", "orders", "3")
     check({"topic": "str", "partitions": "int", "internal": "bool"}, "topics", "list")
     check({"topic": "str", "internal": "bool", "partitions": [{"partition": "int", "leader": "int", "epoch": "int",
                                                                 "replicas": ["int"], "isr": ["int"], "error": "str"}]},

@@ -127,6 +127,8 @@ bool producer_state_expire(struct producer_state *state, int64_t now_ms, unsigne
 
 /* ---- queries ---- */
 
+/* Returns whether a batch with an idempotency key could be a repeat now. */
+bool producer_state_has_keys(const struct producer_state *state, int64_t now_ms);
 /* Lists all producers, for DescribeProducers. *ret is malloc'ed, or NULL if there are none. Fails with
  * PST_NOMEM. */
 MUST_CHECK enum pst_status producer_state_list(const struct producer_state *state, struct log_producer **ret,

@@ -29,13 +29,15 @@ const columns = (alone, tiered) => [
 
 function Add({ topic, partitions, onDone, onClose }) {
   const [wanted, setWanted] = useState(String(partitions + 1));
+  const [force, setForce] = useState(false);
   const act = async () => {
-    await send('POST', api`topics/${topic}/partitions`, { count: Number(wanted) });
+    await send('POST', api`topics/${topic}/partitions`, { count: Number(wanted), force });
     onDone();
   };
   return html`<${FormDialog} title="Add partitions" button="Add" act=${act} onClose=${onClose}>
     <p class="note">A key may map to a different partition afterwards, so old and new records with that key are not ordered. Partitions cannot be removed. If filtered topics copy this topic, add partitions to them first, because they cannot grow afterwards.</p>
     <${Field} label="New partition count"><input type="number" required min=${partitions + 1} value=${wanted} onInput=${(e) => setWanted(e.target.value)} /><//>
+    <label class="check"><input type="checkbox" checked=${force} onChange=${() => setForce(!force)} /> Force, even if deleted keys can return or records can be reordered or repeated</label>
   <//>`;
 }
 

@@ -11,10 +11,12 @@
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
+#include "broker/services/http/other_brokers.h"
 #include "common/json/json_writer.h"
 #include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/growth/growth.h"
 
 #include "msg/alter_replica_log_dirs.h"
 #include "msg/create_partitions.h"
@@ -151,12 +153,48 @@ void handle_get_partitions(struct http_call *call)
 
 /* ---- adding partitions ---- */
 
-static bool read_wanted_count(struct http_call *call, int64_t *ret)
+struct growth_call {
+    struct request_sender sender;
+    struct http_call *call;
+};
+
+static enum kafka_error send_for_growth_call(struct request_sender *sender,
+                                             const struct outgoing_request *outgoing)
+{
+    struct http_call *call = CONTAINER_OF(sender, struct growth_call, sender)->call;
+    const struct broker_client client =
+        http_broker_client(call->admin, call->principal, outgoing->arena, TIMEOUT_MS);
+    enum pst_status status =
+        send_to_broker(&client, outgoing->broker < 0 ? client.api->node_id : outgoing->broker,
+                       outgoing->api_key, outgoing->version, outgoing->request, outgoing->response);
+
+    return error_of_send(client.api, outgoing->api_key, status);
+}
+
+static bool pause_growth_call(struct request_sender *sender, int64_t wait_us)
+{
+    return http_stream_wait(CONTAINER_OF(sender, struct growth_call, sender)->call, wait_us);
+}
+
+/* Returns false if it has ended the call. */
+static bool check_wanted_growth(struct http_call *call, int32_t count)
+{
+    struct growth_call growth = {{send_for_growth_call, pause_growth_call}, call};
+    char problem[GROWTH_PROBLEM_BYTES];
+    enum kafka_error error = topic_growth_check(&growth.sender, call->values[0], count, problem);
+
+    if (error != KAFKA_NONE)
+        http_kafka_problem(call, error, str_of(problem), "count");
+    return error == KAFKA_NONE;
+}
+
+static bool read_wanted_count(struct http_call *call, int64_t *ret, bool *ret_is_forced)
 {
     struct json_item body = api_body(call);
 
     *ret = -1;
-    JSON_READ_FIELDS(body, {"count", .number = ret});
+    *ret_is_forced = false;
+    JSON_READ_FIELDS(body, {"count", .number = ret}, {"force", .flag = ret_is_forced});
     if (*ret < 0 || *ret > INT32_MAX)
         json_fail(body, "\"count\" must be the new total number of partitions");
     return api_body_end(call);
@@ -175,8 +213,10 @@ void handle_post_partitions(struct http_call *call)
     struct create_partitions_request request;
     struct create_partitions_response response;
     int64_t count;
+    bool is_forced;
 
-    if (!read_wanted_count(call, &count))
+    if (!read_wanted_count(call, &count, &is_forced) ||
+        (!is_forced && !check_wanted_growth(call, (int32_t)count)))
         return;
     message_init(&create_partitions_request_topic_schema, &topic);
     topic.name = call->values[0];

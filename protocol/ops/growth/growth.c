@@ -1,0 +1,467 @@
+/* A function that returns a bool returns false if it has found keyed state, or has failed. */
+#include "protocol/ops/growth/growth.h"
+
+#include "common/list.h"
+#include "common/os/clock.h"
+#include "protocol/api.h"
+#include "protocol/link_entry.h"
+#include "protocol/offset_times.h"
+#include "protocol/ops/part_list.h"
+#include "protocol/ops/scheduled/walk.h"
+
+#include "msg/create_partitions.h"
+#include "msg/describe_configs.h"
+#include "msg/describe_share_group_offsets.h"
+#include "msg/list_groups.h"
+#include "msg/metadata.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define ARENA_BYTES     (64u << 20)
+#define PATIENCE_US     5000000 /* for new leaders and loading coordinators, and for the search for an id */
+#define PAUSE_US        200000
+#define VALIDATION_MS   10000
+#define POLICY_SETTING  "cleanup.policy"
+#define DELIVER_SETTING "penstock.deliver.to"
+#define ORDER_SETTING   "penstock.share.order"
+
+enum { GROWTH_RESOURCE_TOPIC = 2, GROWTH_RESOURCE_GROUP = 32 }; /* Kafka's resource types */
+
+typedef struct describe_configs_response_result described_resource;
+
+struct growth_check {
+    struct request_sender *sender;
+    struct arena *arena;
+    enum kafka_error error; /* KAFKA_NONE with a finding that is certain */
+    char finding[GROWTH_PROBLEM_BYTES / 2];
+};
+
+struct growth_topic {
+    struct str name;
+    struct metadata_response cluster;
+    int32_t count;    /* of partitions; 0: the topic does not exist */
+    int32_t *leaders; /* by partition */
+    const described_resource *settings;
+
+    /* from read_growth_logs */
+    int64_t *record_counts; /* by partition; they include markers and gaps */
+    bool has_records;
+    bool has_idempotency_keys;
+};
+
+/* ---- requests ---- */
+
+PRINTF_LIKE(2, 3) static bool note_keyed_state(struct growth_check *check, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(check->finding, sizeof check->finding, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+static bool growth_succeeded(struct growth_check *check, enum kafka_error error, const char *what,
+                             struct str name)
+{
+    check->error = error;
+    return error == KAFKA_NONE ||
+           note_keyed_state(check, "%s %.*s cannot be read (%s), so moving the keys may be unsafe", what,
+                            STR_FORMAT(name), kafka_error_text(error));
+}
+
+/* The lower version is for Apache Kafka's older releases. */
+static enum kafka_error send_for_growth(struct growth_check *check, int32_t broker, int16_t api_key,
+                                        int16_t version_min, int16_t version, void *request, void *response)
+{
+    const struct outgoing_request outgoing = {broker,   api_key,      version,    request,
+                                              response, check->arena, version_min};
+
+    return check->sender->send(check->sender, &outgoing);
+}
+
+static struct str described_setting(const described_resource *resource, const char *key)
+{
+    for (int32_t i = 0; i < resource->configs_count; i++) {
+        if (str_equal_text(resource->configs[i].name, key))
+            return resource->configs[i].value;
+    }
+    return str_null();
+}
+
+/* ---- a topic ---- */
+
+static enum kafka_error read_growth_leaders(struct growth_check *check, struct growth_topic *topic)
+{
+    struct metadata_request_topic wanted = {.name = topic->name};
+    struct metadata_request request = {.topics = &wanted, .topics_count = 1};
+    enum kafka_error error =
+        send_for_growth(check, TO_CONTROLLER, API_METADATA, 4, 12, &request, &topic->cluster);
+    const struct metadata_response_topic *found = topic->cluster.topics;
+
+    if (error != KAFKA_NONE || topic->cluster.topics_count != 1)
+        return error != KAFKA_NONE ? error : KAFKA_UNKNOWN_SERVER_ERROR;
+    if (found->error_code != KAFKA_NONE)
+        return found->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? KAFKA_NONE : found->error_code;
+    topic->leaders = arena_array(check->arena, (size_t)found->partitions_count, sizeof *topic->leaders);
+    if (topic->leaders == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    topic->count = found->partitions_count;
+    for (int32_t i = 0; i < topic->count; i++)
+        topic->leaders[i] = -1;
+    for (int32_t i = 0; i < topic->count; i++) {
+        if ((uint32_t)found->partitions[i].partition_index < (uint32_t)topic->count)
+            topic->leaders[found->partitions[i].partition_index] = found->partitions[i].leader_id;
+    }
+    return KAFKA_NONE;
+}
+
+static enum kafka_error read_growth_settings(struct growth_check *check, struct growth_topic *topic)
+{
+    struct str keys[] = {STR_LITERAL(POLICY_SETTING), STR_LITERAL(DELIVER_SETTING),
+                         STR_LITERAL(QUEUE_TOPIC_SETTING), STR_LITERAL(LINK_ENTRY_NAME)};
+    struct describe_configs_request_resource resource = {GROWTH_RESOURCE_TOPIC, topic->name, keys,
+                                                         sizeof keys / sizeof keys[0]};
+    struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct describe_configs_response response;
+    enum kafka_error error =
+        send_for_growth(check, TO_CONTROLLER, API_DESCRIBE_CONFIGS, 1, 3, &request, &response);
+
+    if (error != KAFKA_NONE || response.results_count != 1)
+        return error != KAFKA_NONE ? error : KAFKA_UNKNOWN_SERVER_ERROR;
+    topic->settings = response.results;
+    return KAFKA_NONE;
+}
+
+/* Adds the ends of the leader's partitions to record_counts, or subtracts their starts. Counts the partitions
+ * in *listed_count. */
+static enum kafka_error list_growth_offsets(struct growth_check *check, struct growth_topic *topic,
+                                            int32_t leader, int64_t time, int32_t *listed_count)
+{
+    struct list_offsets_request_topic wanted = {
+        .name = topic->name,
+        .partitions = arena_array(check->arena, (size_t)topic->count, sizeof *wanted.partitions)};
+    struct list_offsets_request request;
+    struct list_offsets_response response;
+    enum kafka_error error;
+
+    if (wanted.partitions == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    for (int32_t i = 0; i < topic->count; i++) {
+        if (topic->leaders[i] == leader)
+            wanted.partitions[wanted.partitions_count++] = (struct list_offsets_request_partition){
+                .partition_index = i, .current_leader_epoch = -1, .timestamp = time, .max_num_offsets = 1};
+    }
+    if (wanted.partitions_count == 0)
+        return KAFKA_NONE;
+    message_init(&list_offsets_request_schema, &request);
+    request.replica_id = -1;
+    request.topics = &wanted;
+    request.topics_count = 1;
+    request.wants_keys = time == TIME_LATEST;
+    error = send_for_growth(check, leader, API_LIST_OFFSETS, 1, 7, &request, &response);
+    if (error != KAFKA_NONE || response.topics_count != 1)
+        return error != KAFKA_NONE ? error : KAFKA_UNKNOWN_SERVER_ERROR;
+    for (int32_t i = 0; i < response.topics->partitions_count; i++) {
+        const struct list_offsets_response_partition_response *found = &response.topics->partitions[i];
+
+        if (found->error_code != KAFKA_NONE)
+            return found->error_code;
+        if ((uint32_t)found->partition_index >= (uint32_t)topic->count || found->offset < 0 ||
+            __builtin_add_overflow(topic->record_counts[found->partition_index],
+                                   time == TIME_LATEST ? found->offset : -found->offset,
+                                   &topic->record_counts[found->partition_index]))
+            return KAFKA_UNKNOWN_SERVER_ERROR;
+        topic->has_idempotency_keys |= found->has_keys;
+        ++*listed_count;
+    }
+    return KAFKA_NONE;
+}
+
+/* Only a topic that may have keyed state needs its leaders. */
+static bool read_growth_logs(struct growth_check *check, struct growth_topic *topic)
+{
+    enum kafka_error error = KAFKA_NONE;
+    int32_t listed_count = 0;
+
+    if (topic->record_counts != NULL)
+        return true;
+    topic->record_counts = arena_alloc_zero(check->arena, (size_t)topic->count * sizeof(int64_t));
+    if (topic->record_counts == NULL)
+        return growth_succeeded(check, KAFKA_UNKNOWN_SERVER_ERROR, "the offsets of", topic->name);
+    for (int32_t i = 0; i < 2 * topic->cluster.brokers_count && error == KAFKA_NONE; i++)
+        error = list_growth_offsets(check, topic, topic->cluster.brokers[i / 2].node_id,
+                                    i % 2 == 0 ? TIME_EARLIEST : TIME_LATEST, &listed_count);
+    if (error == KAFKA_NONE && listed_count < 2 * topic->count)
+        error = KAFKA_LEADER_NOT_AVAILABLE;
+    for (int32_t i = 0; i < topic->count; i++)
+        topic->has_records |= topic->record_counts[i] > 0;
+    return growth_succeeded(check, error, "the offsets of", topic->name);
+}
+
+/* The settings of a topic without records do not matter, so they may be missing. */
+static bool read_growth_topic(struct growth_check *check, struct growth_topic *topic)
+{
+    return growth_succeeded(check, read_growth_settings(check, topic), "the settings of", topic->name) &&
+           (topic->settings->error_code == KAFKA_NONE ||
+            (read_growth_logs(check, topic) &&
+             (!topic->has_records ||
+              growth_succeeded(check, topic->settings->error_code, "the settings of", topic->name))));
+}
+
+/* ---- compaction ---- */
+
+static bool check_compaction(struct growth_check *check, struct growth_topic *topic)
+{
+    if (!str_list_has(described_setting(topic->settings, POLICY_SETTING), STR_LITERAL("compact")))
+        return true;
+    return read_growth_logs(check, topic) &&
+           (!topic->has_records ||
+            note_keyed_state(check,
+                             "the compacted topic %.*s would keep the old values of the keys that move, even "
+                             "of deleted ones; copy its records into a new topic instead",
+                             STR_FORMAT(topic->name)));
+}
+
+/* A link keeps a record's partition, so the keys move in the other topic too. */
+static bool check_linked_topics(struct growth_check *check, const struct growth_topic *topic)
+{
+    for (int32_t i = 0; i < topic->settings->configs_count; i++) {
+        struct str fields[LINK_ENTRY_FIELDS];
+        struct growth_topic other = {0};
+
+        if (!link_entry_split(topic->settings->configs[i].name, topic->settings->configs[i].value, fields) ||
+            !str_equal_text(fields[LINK_ENTRY_DIRECTION], "out") || str_is_null(fields[LINK_ENTRY_OTHER]) ||
+            !str_starts_with(fields[LINK_ENTRY_SETTING], "penstock."))
+            continue;
+        other.name = fields[LINK_ENTRY_OTHER];
+        if (!growth_succeeded(check, read_growth_leaders(check, &other), "the partitions of", other.name) ||
+            (other.count > 1 && !(read_growth_topic(check, &other) && check_compaction(check, &other))))
+            return false;
+    }
+    return true;
+}
+
+/* ---- idempotency keys ---- */
+
+static bool check_idempotency_keys(struct growth_check *check, struct growth_topic *topic)
+{
+    if (!str_equal(described_setting(topic->settings, QUEUE_TOPIC_SETTING), topic->name))
+        return true;
+    return read_growth_logs(check, topic) &&
+           (!topic->has_idempotency_keys ||
+            note_keyed_state(check, "the queue would store a repeated job twice, because its idempotency key "
+                                    "would move; send no job with such a key for five minutes"));
+}
+
+/* ---- the ids of waiting records ---- */
+
+struct id_search {
+    struct scheduled_walk walk;
+    struct request_sender sender;
+    struct growth_check *check;
+    const struct growth_topic *topic;
+    bool has_id;
+};
+
+static enum kafka_error send_for_id_search(struct request_sender *sender,
+                                           const struct outgoing_request *outgoing)
+{
+    struct id_search *search = CONTAINER_OF(sender, struct id_search, sender);
+    struct outgoing_request to_leader = *outgoing;
+
+    to_leader.broker = search->topic->leaders[search->walk.partition];
+    if (to_leader.broker < 0)
+        return KAFKA_LEADER_NOT_AVAILABLE;
+    arena_clear(outgoing->arena);
+    return search->check->sender->send(search->check->sender, &to_leader);
+}
+
+static bool pause_id_search(struct request_sender *sender, int64_t wait_us)
+{
+    struct request_sender *own = CONTAINER_OF(sender, struct id_search, sender)->check->sender;
+
+    return own->wait(own, wait_us);
+}
+
+static void note_waiting_id(struct scheduled_walk *walk, const scheduled_record *record)
+{
+    CONTAINER_OF(walk, struct id_search, walk)->has_id |= !str_is_null(record->id);
+}
+
+static bool check_waiting_ids(struct growth_check *check, const struct growth_topic *topic)
+{
+    struct id_search search = {
+        .sender = {send_for_id_search, pause_id_search}, .check = check, .topic = topic};
+    struct scheduled_walk *walk = &search.walk;
+    int64_t began_us = clock_monotonic_us(&real_clock);
+    enum kafka_error error;
+
+    if (described_setting(topic->settings, DELIVER_SETTING).length == 0)
+        return true;
+    *walk = (struct scheduled_walk){.sender = &search.sender,
+                                    .arena = arena_new(ARENA_BYTES),
+                                    .show = note_waiting_id,
+                                    .topic = topic->name,
+                                    .end_partition = topic->count,
+                                    .offset = -1};
+    error = walk->arena == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_NONE;
+    while (error == KAFKA_NONE && !search.has_id && walk->partition < walk->end_partition)
+        error = clock_monotonic_us(&real_clock) - began_us > PATIENCE_US
+                    ? KAFKA_REQUEST_TIMED_OUT
+                    : scheduled_walk_read(walk, walk->count + SCHEDULED_RECORDS_MAX, PATIENCE_US);
+    arena_free(walk->arena);
+    if (search.has_id)
+        return note_keyed_state(check,
+                                "records with ids wait, and their cancellations and replacements would "
+                                "miss them; wait until they are delivered");
+    if (error == KAFKA_NONE && walk->is_incomplete)
+        error = KAFKA_OFFSET_NOT_AVAILABLE;
+    return growth_succeeded(check, error, "the waiting records of", topic->name);
+}
+
+/* ---- the order in share groups ---- */
+
+/* The lag is unknown in a partition that the group has not begun. */
+static bool check_ordered_group(struct growth_check *check, struct growth_topic *topic, int32_t coordinator,
+                                const described_resource *group)
+{
+    struct describe_share_group_offsets_request_group wanted = {.group_id = group->resource_name,
+                                                                .topics_count = -1};
+    struct describe_share_group_offsets_request request = {.groups = &wanted, .groups_count = 1};
+    struct describe_share_group_offsets_response response;
+    enum kafka_error error =
+        send_for_growth(check, coordinator, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, &request, &response);
+    bool is_behind = false;
+
+    if (error == KAFKA_NONE)
+        error = response.groups_count == 1 ? response.groups->error_code : KAFKA_UNKNOWN_SERVER_ERROR;
+    if (error == KAFKA_GROUP_ID_NOT_FOUND || error == KAFKA_GROUP_AUTHORIZATION_FAILED)
+        return true;
+    if (!growth_succeeded(check, error, "the offsets of the share group", wanted.group_id))
+        return false;
+    for (int32_t i = 0; i < response.groups->topics_count; i++) {
+        const struct describe_share_group_offsets_response_topic *read = &response.groups->topics[i];
+
+        for (int32_t k = 0; k < read->partitions_count && str_equal(read->topic_name, topic->name); k++) {
+            int32_t index = read->partitions[k].partition_index;
+
+            if (read->partitions[k].lag == 0 || (uint32_t)index >= (uint32_t)topic->count)
+                continue;
+            if (!read_growth_logs(check, topic))
+                return false;
+            is_behind |= topic->record_counts[index] > 0;
+        }
+    }
+    return !is_behind ||
+           (growth_succeeded(check, group->error_code, "the settings of the share group", wanted.group_id) &&
+            note_keyed_state(check,
+                             "new records could overtake older ones with their key in the share group %.*s; "
+                             "let it finish its records",
+                             STR_FORMAT(wanted.group_id)));
+}
+
+static bool check_groups_of_broker(struct growth_check *check, struct growth_topic *topic, int32_t broker)
+{
+    struct str key = STR_LITERAL(ORDER_SETTING);
+    struct list_groups_response listed;
+    struct describe_configs_request request = {0};
+    struct describe_configs_response response = {0};
+    enum kafka_error error =
+        send_for_growth(check, broker, API_LIST_GROUPS, 1, 5, &(struct list_groups_request){0}, &listed);
+
+    if (!growth_succeeded(check, error != KAFKA_NONE ? error : listed.error_code, "the groups of",
+                          topic->name))
+        return false;
+    if (listed.groups_count == 0)
+        return true;
+    request.resources = arena_array(check->arena, (size_t)listed.groups_count, sizeof *request.resources);
+    for (int32_t i = 0; i < listed.groups_count && request.resources != NULL; i++) {
+        if (str_equal_text(listed.groups[i].group_type, "share"))
+            request.resources[request.resources_count++] = (struct describe_configs_request_resource){
+                GROWTH_RESOURCE_GROUP, listed.groups[i].group_id, &key, 1};
+    }
+    if (request.resources == NULL)
+        error = KAFKA_UNKNOWN_SERVER_ERROR;
+    else if (request.resources_count > 0)
+        error = send_for_growth(check, TO_CONTROLLER, API_DESCRIBE_CONFIGS, 1, 3, &request, &response);
+    if (!growth_succeeded(check, error, "the groups of", topic->name))
+        return false;
+    for (int32_t i = 0; i < response.results_count; i++) {
+        const described_resource *group = &response.results[i];
+
+        if ((group->error_code != KAFKA_NONE ||
+             str_equal_text(described_setting(group, ORDER_SETTING), "key")) &&
+            !check_ordered_group(check, topic, broker, group))
+            return false;
+    }
+    return true;
+}
+
+/* ---- the whole check ---- */
+
+static bool check_keyed_state(struct growth_check *check, struct str name, int32_t count)
+{
+    struct growth_topic topic = {name};
+
+    arena_clear(check->arena);
+    if (!growth_succeeded(check, read_growth_leaders(check, &topic), "the partitions of", name))
+        return false;
+    if (topic.count == 0 || count <= topic.count) /* the broker refuses the request */
+        return true;
+    if (!read_growth_topic(check, &topic) || !check_compaction(check, &topic) ||
+        !check_linked_topics(check, &topic) || !check_idempotency_keys(check, &topic) ||
+        !check_waiting_ids(check, &topic))
+        return false;
+    for (int32_t i = 0; i < topic.cluster.brokers_count; i++) {
+        if (!check_groups_of_broker(check, &topic, topic.cluster.brokers[i].node_id))
+            return false;
+    }
+    return true;
+}
+
+/* The advice to use --force would be wrong if the broker refuses the partitions anyway. */
+static enum kafka_error word_growth_refusal(struct growth_check *check, struct str name, int32_t count,
+                                            char problem[GROWTH_PROBLEM_BYTES])
+{
+    struct create_partitions_request_topic topic = {.name = name, .count = count, .assignments_count = -1};
+    struct create_partitions_request request = {
+        .topics = &topic, .topics_count = 1, .timeout_ms = VALIDATION_MS, .validate_only = true};
+    struct create_partitions_response response;
+
+    if (send_for_growth(check, TO_CONTROLLER, API_CREATE_PARTITIONS, 1, 2, &request, &response) ==
+            KAFKA_NONE &&
+        response.results_count == 1 && response.results->error_code != KAFKA_NONE) {
+        struct str text = response.results->error_message;
+
+        if (text.length == 0)
+            text = str_of(kafka_error_text(response.results->error_code));
+        snprintf(problem, GROWTH_PROBLEM_BYTES, "%.*s", STR_FORMAT(text));
+        return response.results->error_code;
+    }
+    snprintf(problem, GROWTH_PROBLEM_BYTES,
+             "%s. To add the partitions anyway, run: penstock topics partitions %.*s %d --force",
+             check->finding, STR_FORMAT(name), (int)count);
+    return KAFKA_POLICY_VIOLATION;
+}
+
+enum kafka_error topic_growth_check(struct request_sender *sender, struct str topic, int32_t count,
+                                    char problem[GROWTH_PROBLEM_BYTES])
+{
+    struct growth_check check = {sender, arena_new(ARENA_BYTES)};
+    int64_t began_us = clock_monotonic_us(&real_clock);
+    enum kafka_error error = KAFKA_NONE;
+
+    if (check.arena == NULL) {
+        snprintf(problem, GROWTH_PROBLEM_BYTES, "out of memory");
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    }
+    while (error == KAFKA_NONE && !check_keyed_state(&check, topic, count)) {
+        if (!kafka_error_is_retriable(check.error) ||
+            clock_monotonic_us(&real_clock) - began_us >= PATIENCE_US || !sender->wait(sender, PAUSE_US))
+            error = word_growth_refusal(&check, topic, count, problem);
+    }
+    arena_free(check.arena);
+    return error;
+}
