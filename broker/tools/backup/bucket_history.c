@@ -14,6 +14,7 @@
 static bool begin_partition_history(struct partition_history *history)
 {
     history->complete_ms = -1;
+    history->unchanged_end = INT64_MAX;
     history->generation = TIER_FIRST_GENERATION;
     buf_init(&history->problems, PROBLEMS_BYTES_MAX);
     history->epochs = epoch_cache_new();
@@ -26,6 +27,7 @@ static void free_partition_history(struct partition_history *history)
     manifest_log_free(&history->log);
     epoch_cache_free(history->epochs);
     buf_free(&history->problems);
+    free(history->undone.txns);
 }
 
 static void count_diverged_objects(struct partition_history *history)

@@ -4,8 +4,6 @@
 
 #include "msg/transaction_log.h"
 
-#define VERSION_WITH_EPOCHS 2 /* from this transaction.version on, the decision raises the epoch */
-
 int64_t logged_txn_floor(const struct transaction_log_value *txn, const struct partition_history *history)
 {
     for (int32_t i = 0; i < txn->transaction_partitions_count; i++) {

@@ -1,11 +1,13 @@
 /* The transactions that a single node had decided to commit at the moment of a round, and whose markers it
- * may not have written yet. A cluster's coordinators are from other moments than the partitions, so they
- * decide nothing. */
+ * may not have written yet. A cluster's coordinators are from other moments than the partitions, so
+ * whole_txns.h decides there. */
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_DECIDED_TXNS_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_DECIDED_TXNS_H
 
 #include "broker/core/log/files/log_types.h"
 #include "broker/tools/backup/partition_history.h"
+
+#define VERSION_WITH_EPOCHS 2 /* from this transaction.version on, the decision raises the epoch */
 
 enum txn_outcome { OUTCOME_UNKNOWN, OUTCOME_PENDING, OUTCOME_COMMITTED, OUTCOME_ABORTED };
 
@@ -31,11 +33,11 @@ struct unfinished_txns { /* begins zeroed; the owner frees `at` */
 };
 
 struct decided_txns {               /* begins zeroed */
-    struct bucket_histories states; /* of __transaction_state; none unless the round is from one moment */
+    struct bucket_histories states; /* of __transaction_state; from one moment, or for whole_txns_plan */
     struct hashmap *commits;        /* a struct transaction_log_value by its producer id */
     struct arena *scratch;
-    struct unfinished_txns
-        unfinished; /* of a deleted topic, which gets no more markers; they override the rest */
+    /* Those of a deleted topic, which gets no more markers, or of whole_txns_plan. They override the rest. */
+    struct unfinished_txns unfinished;
 };
 
 /* The values of TransactionStatus in the coordinator's records. */

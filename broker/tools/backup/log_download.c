@@ -11,8 +11,10 @@
 #include "broker/core/log/log_tier.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "common/array.h"
+#include "common/bisect.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "protocol/txn_marker.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -65,6 +67,26 @@ static enum pst_status explain_local_write(const char *path, enum pst_status sta
 
 /* ---- the plan ---- */
 
+/* Whether all the partition's objects come to the disk. */
+static bool history_is_downloaded(const struct partition_history *history, bool downloads_all)
+{
+    return downloads_all || history->has_gap;
+}
+
+/* Returns the offset from which the records must come to the disk. */
+static int64_t first_downloaded_offset(const struct partition_history *history, bool downloads_all)
+{
+    return history_is_downloaded(history, downloads_all)
+               ? history->start
+               : min_i64(history_local_start(history), history->unchanged_end);
+}
+
+static bool downloads_objects(const struct partition_history *history, bool downloads_all)
+{
+    return history_is_downloaded(history, downloads_all) ||
+           history->unchanged_end < history_local_start(history);
+}
+
 /* Adds a segment before the one that `segment` describes. */
 static bool plan_earlier_segment(struct log_download *download, const char *folder,
                                  struct planned_segment *segment, int64_t base_offset)
@@ -104,7 +126,8 @@ static bool plan_partition(struct log_download *download, const struct partition
 {
     struct planned_segment segment = {.history = history,
                                       .entry = {.base_offset = LAST_SEGMENT, .damaged_offset = -1}};
-    bool takes_objects = history_is_downloaded(history, download->downloads_all);
+    bool takes_objects = downloads_objects(history, download->downloads_all);
+    int64_t first = first_downloaded_offset(history, download->downloads_all);
     char folder[PATH_MAX];
     bool has_room;
 
@@ -114,8 +137,8 @@ static bool plan_partition(struct log_download *download, const struct partition
         has_room &= plan_copied_segments(download, folder, &segment);
     else if (history->source == HISTORY_FROM_OBJECTS && takes_objects)
         has_room &= plan_earlier_segment(download, folder, &segment, history->end);
-    for (size_t i = history->log.object_count;
-         takes_objects && i > 0 && segment.entry.base_offset > history->start; i--) {
+    for (size_t i = history->log.object_count; takes_objects && i > 0 && segment.entry.base_offset > first;
+         i--) {
         segment.object = &history->log.objects[i - 1];
         if (segment.object->first_offset < segment.entry.base_offset)
             has_room &= plan_earlier_segment(download, folder, &segment, segment.object->first_offset);
@@ -164,7 +187,7 @@ static enum pst_status create_partition_folder(const struct log_download *downlo
     folder_of_history(download, history, folder);
     if (mkdir(folder, 0755) != 0 && errno != EEXIST)
         return pst_status_of_errno(errno);
-    if (history->source != HISTORY_FROM_OBJECTS || history_is_downloaded(history, download->downloads_all))
+    if (history->source != HISTORY_FROM_OBJECTS || downloads_objects(history, download->downloads_all))
         return PST_OK;
     return log_create_from_tail(&posix_files, folder, history->start, &history->tail);
 }
@@ -178,6 +201,22 @@ static int64_t free_bytes_at(const char *path)
                                                           : INT64_MAX;
 }
 
+static int64_t downloaded_object_bytes(const struct partition_history *history, bool downloads_all)
+{
+    int64_t covered = history_local_start(history), bytes = 0;
+
+    if (history_is_downloaded(history, downloads_all))
+        return history->object_bytes;
+    for (size_t i = history->log.object_count; i > 0 && covered > history->unchanged_end; i--) {
+        const struct tier_object *object = &history->log.objects[i - 1];
+
+        if (object->first_offset < covered)
+            bytes += object->log_bytes;
+        covered = min_i64(covered, object->first_offset);
+    }
+    return bytes;
+}
+
 int64_t logs_download_bytes(const struct bucket_histories *histories, bool downloads_all)
 {
     int64_t bytes = 0;
@@ -185,8 +224,7 @@ int64_t logs_download_bytes(const struct bucket_histories *histories, bool downl
     for (size_t i = 0; i < histories->count; i++) {
         const struct partition_history *history = &histories->at[i];
 
-        bytes +=
-            history->copy_bytes + (history_is_downloaded(history, downloads_all) ? history->object_bytes : 0);
+        bytes += history->copy_bytes + downloaded_object_bytes(history, downloads_all);
     }
     return bytes;
 }
@@ -262,6 +300,61 @@ static enum pst_status download_segment_bytes(const struct planned_segment *plan
     return status;
 }
 
+/* Returns the first undone commit whose marker is in this segment or a later one, and in *ret_end the first
+ * in a later one. */
+static const struct aborted_txn *undone_in_segment(const struct planned_segment *planned,
+                                                   const struct aborted_txn **ret_end)
+{
+    const struct txn_index_found *undone = &planned->history->undone;
+    size_t first, end;
+
+    *ret_end = NULL;
+    if (undone->count == 0 || !history_rewrites_markers(planned->history))
+        return NULL;
+    BISECT(first, undone->count, undone->txns[first].last_offset < planned->entry.base_offset);
+    BISECT(end, undone->count, undone->txns[end].last_offset < planned->next_base);
+    *ret_end = undone->txns + end;
+    return undone->txns + first;
+}
+
+/* The marker keeps its size, its offset and its leader epoch. */
+static enum pst_status overwrite_with_abort(const struct segment *segment, int64_t position,
+                                            const uint8_t *bytes, const struct record_batch_info *batch)
+{
+    struct txn_marker marker = {.producer_id = batch->producer_id, .producer_epoch = batch->producer_epoch};
+    const size_t kept_bytes = sizeof batch->base_offset + sizeof(int32_t) + sizeof batch->leader_epoch;
+    uint8_t aborting[TXN_MARKER_BYTES];
+
+    if (batch->size_bytes != sizeof aborting || !txn_marker_read(bytes, batch->size_bytes, &marker))
+        return PST_UNSUPPORTED;
+    marker.commit = false;
+    txn_marker_encode(&marker, batch->max_timestamp_ms, aborting);
+    memcpy(aborting, bytes, kept_bytes);
+    return file_write_all(&posix_files, segment->fd, aborting, sizeof aborting, position);
+}
+
+static enum pst_status abort_undone_commits(const struct planned_segment *planned,
+                                            const struct segment *segment)
+{
+    const struct aborted_txn *end, *txn = undone_in_segment(planned, &end);
+    enum pst_status status = PST_OK;
+    struct segment_reader reader;
+    struct record_batch_info batch;
+    const uint8_t *bytes;
+
+    segment_reader_init(&reader, READ_BUFFER_BYTES);
+    segment_reader_start(&reader, segment, 0, segment->size_bytes);
+    while (txn != end && status == PST_OK) {
+        status = segment_reader_next(&reader, &batch, &bytes);
+        if (status != PST_OK || batch.base_offset != txn->last_offset)
+            continue;
+        status = overwrite_with_abort(segment, reader.position - batch.size_bytes, bytes, &batch);
+        txn++;
+    }
+    segment_reader_free(&reader);
+    return status;
+}
+
 /* Without a time index, retention would count the segment's age from the restore. Objects of two leaders may
  * overlap, so this also finds the segment's end. */
 static enum pst_status index_downloaded(struct segment *segment, int64_t next_base)
@@ -292,11 +385,17 @@ static enum pst_status seal_downloaded(struct planned_segment *planned, struct s
     const struct txn_index_found *copied = &planned->history->log.copy.aborted;
     const struct aborted_txn *aborted = planned->object != NULL ? tail->aborted : copied->txns;
     unsigned count = planned->object != NULL ? tail->aborted_count : copied->count;
+    const struct aborted_txn *undone_end, *undone = undone_in_segment(planned, &undone_end);
     enum pst_status status = index_downloaded(segment, planned->next_base);
 
-    for (unsigned i = 0; i < count && aborted[i].last_offset < planned->next_base && status == PST_OK; i++)
-        if (aborted[i].last_offset >= segment->base_offset)
+    for (unsigned i = 0; i < count && aborted[i].last_offset < planned->next_base && status == PST_OK; i++) {
+        while (undone != undone_end && undone->last_offset < aborted[i].last_offset && status == PST_OK)
+            status = txn_index_append(segment->txns, undone++);
+        if (aborted[i].last_offset >= segment->base_offset && status == PST_OK)
             status = txn_index_append(segment->txns, &aborted[i]);
+    }
+    while (undone != undone_end && status == PST_OK)
+        status = txn_index_append(segment->txns, undone++);
     planned->entry.size_bytes = segment->size_bytes;
     planned->entry.aborted_count = txn_index_count(segment->txns);
     planned->summary = summary_entry_of(segment);
@@ -319,6 +418,8 @@ static enum pst_status download_planned_segment(void *arg, size_t index, struct 
     status = download_segment_bytes(planned, segment, &tail, error);
     if (bucket_is_damage(status))
         error->advice = "put back an intact object, or add --accept-loss and --download";
+    if (status == PST_OK)
+        status = explain_local_write(folder, abort_undone_commits(planned, segment), error);
     if (status == PST_OK && planned->next_base != LAST_SEGMENT)
         status = explain_local_write(folder, seal_downloaded(planned, segment, &tail), error);
     if (status == PST_OK && ftruncate(segment->fd, segment->size_bytes) != 0)
@@ -354,13 +455,14 @@ static enum pst_status write_log_manifest(const struct log_download *download,
     enum pst_status status;
     struct buf text;
 
-    manifest.start_offset = history_is_downloaded(history, download->downloads_all)
-                                ? history->start
-                                : history_local_start(history);
-    manifest.has_remote_start = history->start < manifest.start_offset;
     while (last + manifest.count < download->segments + download->count &&
            last[manifest.count].history == history)
         manifest.count++;
+    manifest.start_offset = first_downloaded_offset(history, download->downloads_all);
+    if (manifest.start_offset < history_local_start(history)) /* the objects of two leaders may overlap */
+        manifest.start_offset =
+            clamp_i64(last[manifest.count - 1].entry.base_offset, history->start, manifest.start_offset);
+    manifest.has_remote_start = history->start < manifest.start_offset;
     manifest.entries = calloc(manifest.count, sizeof *manifest.entries);
     if (manifest.entries == NULL)
         return PST_NOMEM;

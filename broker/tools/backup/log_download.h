@@ -4,12 +4,6 @@
 
 #include "broker/tools/backup/bucket_history.h"
 
-/* Whether the partition's objects come to the disk too. */
-static inline bool history_is_downloaded(const struct partition_history *history, bool downloads_all)
-{
-    return downloads_all || history->has_gap;
-}
-
 /* Returns the size of the records that come to the disk. */
 int64_t logs_download_bytes(const struct bucket_histories *histories, bool downloads_all);
 /* For a dry run: warns if those records are larger than the free space. The directory need not exist yet. */

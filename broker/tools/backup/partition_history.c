@@ -1,5 +1,12 @@
 #include "broker/tools/backup/partition_history.h"
 
+#include "protocol/decode/internal_records.h"
+
+bool history_rewrites_markers(const struct partition_history *history)
+{
+    return internal_topic_named(str_of(history->topic->name)) != INTERNAL_GROUPS;
+}
+
 void history_add_problem(struct partition_history *history, const char *text)
 {
     buf_append(&history->problems, text, strlen(text) + 1);

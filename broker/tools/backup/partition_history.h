@@ -36,6 +36,9 @@ struct partition_history {
     bool is_final;         /* the broker stopped cleanly then */
     bool is_unfinished;    /* a broker has reported that it was never complete */
     struct buf problems;   /* texts with a NUL after each */
+    /* whole_txns_plan sets these. */
+    struct txn_index_found undone; /* the commits that must not count, in the order of their markers */
+    int64_t unchanged_end;         /* the objects that end later may show the wrong outcomes; or INT64_MAX */
 };
 
 struct bucket_histories {
@@ -53,6 +56,8 @@ struct tier_key history_legacy_key(const struct partition_history *history,
 struct entry_reader history_reader(const struct partition_history *history, struct store_error *error);
 /* Returns the offset below which the records are only in the objects. */
 int64_t history_local_start(const struct partition_history *history);
+/* Whether undone commits get abort markers. The groups are set back instead, so that each has a position. */
+bool history_rewrites_markers(const struct partition_history *history);
 
 void history_add_problem(struct partition_history *history, const char *text);
 /* Notes damage as a problem, and then returns PST_OK. Returns any other status as it is. */

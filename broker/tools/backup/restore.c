@@ -10,6 +10,7 @@
 #include "broker/tools/backup/restore_dir.h"
 #include "broker/tools/backup/restore_files.h"
 #include "broker/tools/backup/restored_gaps.h"
+#include "broker/tools/backup/whole_txns.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
@@ -50,11 +51,13 @@ struct restore {
     int64_t node_id;   /* -1: not given */
     bool accepts_loss;
     bool takes_unknown_topics;
+    bool keeps_partial_txns;
     struct ownership ownership;
     struct restore_dir dir;
     struct bucket_contents bucket;
     struct bucket_histories histories;
     struct decided_txns decided;
+    struct whole_txns whole;
     struct restore_files files;
 };
 
@@ -84,6 +87,8 @@ static const struct cli_flag restore_flags[] = {
      "the new broker's node.id (default: the lowest of the old brokers)"},
     {0, "accept-loss", NULL, CLI_SWITCH(struct restore, accepts_loss), NULL,
      "leave out the records of missing and damaged objects"},
+    {0, "partial-transactions", NULL, CLI_SWITCH(struct restore, keeps_partial_txns), NULL,
+     "keep a cluster's last transactions, even if the backup lacks parts of them"},
     {0, "unknown-topics", NULL, CLI_SWITCH(struct restore, takes_unknown_topics), NULL,
      "also restore the topics that the backup's metadata lacks, with default settings"},
     {0, "timeline", "N", CLI_NUMBER(struct restore, flags.timeline, 0, INT32_MAX), NULL,
@@ -210,6 +215,16 @@ static void warn_of_reused_offsets(const struct restore *restore)
                   "outside the broker; otherwise they may skip new records");
 }
 
+static void print_undone_txns(const struct whole_txns *whole)
+{
+    char when[ROUND_TIME_BYTES];
+
+    if (whole->cut_ms != INT64_MAX)
+        printf("the transactions from %s on are aborted, because the backup may lack parts of them; "
+               "--partial-transactions keeps them\n",
+               bucket_round_time(whole->cut_ms, when));
+}
+
 static void print_restore_plan(const struct restore *restore)
 {
     bucket_report_partitions(&restore->bucket, &restore->histories);
@@ -223,6 +238,8 @@ static void print_restore_plan(const struct restore *restore)
     }
     if (!restore->cli.json && !restore->cli.quiet)
         print_topics_with_gaps(&restore->histories);
+    if (!restore->cli.json && restore->whole.is_planned)
+        print_undone_txns(&restore->whole);
     fflush(stdout);
     if (!restore->cli.quiet)
         warn_of_reused_offsets(restore);
@@ -236,6 +253,8 @@ static void print_restore_json(const struct restore *restore)
     json_put_bool(json, "isRehearsal", restore->files.is_rehearsal);
     json_put_number(json, "broker", restore->node_id);
     json_put_bool(json, "needsAuthorizer", restore->bucket.metadata.has_authorizer);
+    json_put_bool(json, "hasWholeTransactions", restore->files.is_one_moment || restore->whole.is_planned);
+    json_put_number(json, "undoneCommits", restore->whole.undone_count);
     if (!restore->cli.dry_run) {
         json_put_number(json, "committedTransactions", restore->files.committed_count);
         json_put_number(json, "abortedTransactions", restore->files.aborted_count);
@@ -265,7 +284,7 @@ static void print_steps_after_restore(const struct restore *restore)
                files->repeated_count);
     if (files->next_schema_id > 0)
         printf("new schemas get ids from %" PRId64 " on\n", files->next_schema_id);
-    if (!files->is_one_moment && !are_all_final(&restore->histories))
+    if (!files->is_one_moment && !files->has_whole_txns && !are_all_final(&restore->histories))
         puts("the partitions end at different moments, so transactions may be incomplete; rebuild any state "
              "that "
              "applications derive from them");
@@ -379,6 +398,16 @@ static bool read_restored_histories(struct restore *restore)
            (restore->files.is_rehearsal || restored_gaps_plan(&restore->bucket, &restore->histories));
 }
 
+static bool plan_whole_txns(struct restore *restore)
+{
+    if (bucket_is_one_moment(&restore->bucket) || restore->keeps_partial_txns)
+        return true;
+    if (!whole_txns_plan(&restore->bucket, &restore->histories, &restore->decided, &restore->whole))
+        return false;
+    restore->files.has_whole_txns = restore->whole.is_planned;
+    return true;
+}
+
 static bool lacks_round_of_leader(const struct partition_history *history)
 {
     const struct bucket_contents *bucket = history->bucket;
@@ -402,10 +431,11 @@ static const char *advice_for_unfinished(const struct restore *restore,
     return " yet; let its broker finish the first one";
 }
 
-static bool require_finished_partitions(const struct restore *restore)
+static bool require_finished_partitions(const struct restore *restore,
+                                        const struct bucket_histories *histories)
 {
-    for (size_t i = 0; i < restore->histories.count; i++) {
-        const struct partition_history *history = &restore->histories.at[i];
+    for (size_t i = 0; i < histories->count; i++) {
+        const struct partition_history *history = &histories->at[i];
 
         if (!history->is_unfinished)
             continue;
@@ -425,7 +455,7 @@ static bool plan_restore(struct restore *restore)
         (!bucket->metadata.has_backup && !accept_tiered_only(restore, had_backup)) ||
         !legacy_require_timeline(bucket) || !bucket_check_kept_original(bucket) ||
         !require_requested_topics(restore) || !check_restored_acls(restore) ||
-        !read_restored_histories(restore))
+        !read_restored_histories(restore) || !plan_whole_txns(restore))
         return false;
     restore->histories.damaged_count += restore->decided.states.damaged_count;
     restore->files.is_one_moment = bucket_is_one_moment(bucket) && restore->histories.damaged_count == 0;
@@ -433,7 +463,8 @@ static bool plan_restore(struct restore *restore)
     if (restore->accepts_loss)
         return true;
     if (restore->histories.damaged_count == 0)
-        return require_finished_partitions(restore);
+        return require_finished_partitions(restore, &restore->histories) &&
+               require_finished_partitions(restore, &restore->decided.states);
     cli_error(&restore->cli, "objects are missing or damaged; put them back, choose an earlier round with "
                              "--at, or add --accept-loss to restore the rest");
     return false;

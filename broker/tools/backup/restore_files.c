@@ -311,7 +311,7 @@ static enum restore_stage stage_of_history(const struct restore_writer *writer,
 static bool was_committed_later(const struct restore_files *files, const struct partition_history *history,
                                 const struct log_producer *producer)
 {
-    if (history->source != HISTORY_FROM_OBJECTS)
+    if (history->source != HISTORY_FROM_OBJECTS || files->has_whole_txns)
         return decided_txns_commits(files->decided, history, producer);
     for (unsigned i = 0; i < history->tail.aborted_count; i++) {
         const struct aborted_txn *txn = &history->tail.aborted[i];
@@ -362,7 +362,8 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
     if (internal_topic_named(str_of(topic)) == INTERNAL_SHARE_STATE)
         return restored_groups_fit_shares(&writer->groups, log);
     if (internal_topic_named(str_of(topic)) == INTERNAL_GROUPS)
-        return restored_groups_fit_offsets(&writer->groups, log, restored_cleaned_offset(history));
+        return restored_groups_fit_offsets(&writer->groups, log, restored_cleaned_offset(history),
+                                           &history->undone);
     if (stage_of_history(writer, history) == STAGE_WAITING)
         return files->is_one_moment ? PST_OK : repeat_lost_deliveries(writer, history, log);
     if (strcmp(topic, SCHEMAS_TOPIC) != 0 || history->index != 0)
@@ -536,7 +537,8 @@ static bool write_restored_bootstrap(struct restore_writer *writer)
     return check_restore_step(writer, path, status, text);
 }
 
-/* A log with a gap is on the disk, and the broker uploads it again with objects that span the gap. */
+/* A log with a gap is on the disk, and the broker uploads it again with objects that span the gap. It also
+ * uploads the segments of undone commits again. Their abort markers must repair no original log. */
 static bool add_restored_objects(struct bucket_manifest *manifest, const struct partition_history *history)
 {
     struct manifest_log *log = bucket_manifest_add_log(manifest, &history->topic->id, history->index);
@@ -544,9 +546,11 @@ static bool add_restored_objects(struct bucket_manifest *manifest, const struct 
     if (log == NULL)
         return false;
     log->start_offset = log->needed_from = history->start;
-    log->end_offset = history->end;
+    log->end_offset = history->undone.count > 0 && history_rewrites_markers(history)
+                          ? history->undone.txns[0].last_offset
+                          : history->end;
     for (size_t i = 0; i < history->log.object_count && !history->has_gap; i++)
-        if (history->log.objects[i].next_offset <= history->end &&
+        if (history->log.objects[i].next_offset <= min_i64(history->end, history->unchanged_end) &&
             !manifest_log_add_object(log, &history->log.objects[i]))
             return false;
     return true;
@@ -595,13 +599,15 @@ static enum pst_status prepare_restore_writer(struct restore_writer *writer)
     enum pst_status status = workers_new("restore", 1, &writer->env.workers);
 
     writer->env.syncers = writer->env.workers;
-    writer->groups = (struct restored_groups){
-        .complete_ms = writer->files->is_one_moment ? INT64_MAX : earliest_complete_ms(histories),
-        .start_of = restored_start_for_groups,
-        .end_of = restored_end_for_groups,
-        .moved = print_moved_position,
-        .arg = writer,
-        .share_keys = hashmap_new()};
+    writer->groups =
+        (struct restored_groups){.complete_ms = writer->files->is_one_moment || writer->files->has_whole_txns
+                                                    ? INT64_MAX
+                                                    : earliest_complete_ms(histories),
+                                 .start_of = restored_start_for_groups,
+                                 .end_of = restored_end_for_groups,
+                                 .moved = print_moved_position,
+                                 .arg = writer,
+                                 .share_keys = hashmap_new()};
     writer->first_histories = hashmap_new();
     writer->next_sequences = hashmap_new();
     if (writer->next_sequences == NULL || writer->groups.share_keys == NULL ||

@@ -9,7 +9,8 @@ struct restore_files {
     const struct bucket_contents *bucket;     /* its generation is the new one */
     const struct bucket_histories *histories; /* of the topics to restore */
     const struct decided_txns *decided;
-    bool is_one_moment; /* so the logs agree with each other */
+    bool is_one_moment;  /* so the logs agree with each other */
+    bool has_whole_txns; /* by whole_txns_plan */
     bool downloads_all;
     bool is_rehearsal;
     bool founds_cluster;

@@ -30,7 +30,8 @@ struct group_fitting {
     const struct restored_log *log;
     bool is_share_state;
     int64_t cleaned_offset; /* below it, compaction may have removed a record's predecessors */
-    struct hashmap *live;   /* struct live_record */
+    const struct txn_index_found *undone;
+    struct hashmap *live; /* struct live_record */
     struct hashmap
         *whole_txn_ends; /* by producer id: the offset (int64_t) of its last marker up to complete_ms */
     struct record_batch_info batch; /* that is being read */
@@ -91,6 +92,18 @@ static enum pst_status note_whole_txn(void *arg, const uint8_t *batch, const str
     return hashmap_put(fitting->whole_txn_ends, producer, end);
 }
 
+static void note_undone_txns(const struct group_fitting *fitting)
+{
+    for (unsigned i = 0; i < fitting->undone->count; i++) {
+        const struct aborted_txn *txn = &fitting->undone->txns[i];
+        int64_t *end =
+            hashmap_get(fitting->whole_txn_ends, str_of_bytes(&txn->producer_id, sizeof txn->producer_id));
+
+        if (end != NULL)
+            *end = min_i64(*end, txn->first_offset - 1);
+    }
+}
+
 static bool may_have_lost_output(const struct group_fitting *fitting)
 {
     const struct record_batch_info *batch = &fitting->batch;
@@ -133,8 +146,10 @@ static enum pst_status find_live_records(struct group_fitting *fitting)
     fitting->whole_txn_ends = hashmap_new();
     if (fitting->whole_txn_ends == NULL)
         return PST_NOMEM;
-    if (!fitting->is_share_state)
+    if (!fitting->is_share_state) {
         status = restored_log_read_control(fitting->log, note_whole_txn, fitting);
+        note_undone_txns(fitting);
+    }
     if (status == PST_OK)
         status = restored_log_read_in_batches(fitting->log, note_live_record, fitting, &fitting->batch);
     hashmap_free(fitting->whole_txn_ends);
@@ -421,8 +436,8 @@ enum pst_status restored_groups_fit_shares(struct restored_groups *groups, const
 }
 
 enum pst_status restored_groups_fit_offsets(struct restored_groups *groups, const struct restored_log *log,
-                                            int64_t cleaned_offset)
+                                            int64_t cleaned_offset, const struct txn_index_found *undone)
 {
-    return fit_coordinator_log(
-        &(struct group_fitting){.groups = groups, .log = log, .cleaned_offset = cleaned_offset});
+    return fit_coordinator_log(&(struct group_fitting){
+        .groups = groups, .log = log, .cleaned_offset = cleaned_offset, .undone = undone});
 }

@@ -3,6 +3,7 @@
 #ifndef PENSTOCK_BROKER_TOOLS_BACKUP_RESTORED_GROUPS_H
 #define PENSTOCK_BROKER_TOOLS_BACKUP_RESTORED_GROUPS_H
 
+#include "broker/core/log/files/txn_index.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/tools/backup/restored_log.h"
 #include "common/hashmap.h"
@@ -23,11 +24,11 @@ struct restored_groups {
 
 /* Both append corrections to one partition of a coordinator's topic. All partitions of __share_group_state
  * must come before those of __consumer_offsets. They fail with PST_CORRUPT, or as
- * restored_log_append does. */
+ * restored_log_append does. The transactions in `undone` count as having lost their records. */
 MUST_CHECK enum pst_status restored_groups_fit_shares(struct restored_groups *groups,
                                                       const struct restored_log *log);
 MUST_CHECK enum pst_status restored_groups_fit_offsets(struct restored_groups *groups,
-                                                       const struct restored_log *log,
-                                                       int64_t cleaned_offset);
+                                                       const struct restored_log *log, int64_t cleaned_offset,
+                                                       const struct txn_index_found *undone);
 
 #endif

@@ -1,8 +1,9 @@
 /* penstock recover --from a directory that penstock restore has made.
  *
  * A restore prepares its directory for a new broker: it ends open transactions, corrects or deletes the
- * groups' positions, and skips schema ids. Those records follow the ends that BUCKET_RESTORED_FILE names. The
- * broker under repair has never written them, so the repair must not take them for lost ones. */
+ * groups' positions, and skips schema ids. It also turns some of a cluster's commit markers into abort
+ * markers. Those records follow the ends that BUCKET_RESTORED_FILE names. The broker under repair has never
+ * written them, so the repair must not take them for lost ones. */
 #include "broker/tools/recover/recover.h"
 
 #include "broker/core/log/files/partition_metadata.h"
@@ -51,12 +52,10 @@ static bool is_own_file_backup(const struct recover *recover, const struct data_
     return has_same_restored_file(recover, backup);
 }
 
-/* A cluster's member needs no ends. It only replaces damaged batches by ones of the same leader epoch, and a
- * restore uses a new epoch. */
 bool recover_read_restores(struct recover *recover)
 {
     recover_free_restores(recover);
-    for (unsigned i = 0; i < recover->backups.count && !recover->is_member; i++) {
+    for (unsigned i = 0; i < recover->backups.count; i++) {
         const struct data_dir *backup = &recover->backups.at[i];
         enum pst_status status = PST_NOMEM;
 

@@ -2,6 +2,7 @@
 """A cluster with penstock.tier.backup stops in turn, stops at once, and loses every disk under load. Each time its bucket is restored.
 
 With --combined, each node runs its own controller, so the quorum ends during a stop."""
+import contextlib
 import os
 import shutil
 import signal
@@ -18,6 +19,7 @@ from tests.harness.penstock import TMP, run
 from tests.harness.relaying import now_ms
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.tiering import SMALL_SEGMENTS, TIERED
+from tests.harness.transactions import read_committed
 
 BUCKET = os.path.join(TMP, "bucket")
 TOPICS = {"plain": SMALL_SEGMENTS, "tiered": TIERED, "table": NEVER_CLEANED}
@@ -138,11 +140,42 @@ def the_nodes_stop_in_turn_with_an_open_transaction() -> None:
     check_clean_stop("in-turn")
 
 
-def every_disk_is_lost_under_load() -> None:
+def restored_transactions_are_whole() -> None:
+    """The bucket is copied under load, which leaves it as the loss of every disk would."""
+    def transact(producer: Producer, done: list[int]) -> None:
+        while not ended.is_set():
+            for index in range(3):
+                producer.send("ledger", index, [b"%s %d" % (producer.txn_id.encode(), len(done))])
+            producer.end(True)
+            done.append(now_ms())
+
     for daemon in bed.daemons.values():
         daemon.settings.append("penstock.tier.backup.interval.ms=500")
     start_again()
     Producer(bed.routes, "open")  # aborts the open transaction
+    bed.routes.create_topic("ledger", 3, 3, SMALL_SEGMENTS)
+    ended, done = threading.Event(), {"new": [], "old": []}
+    workers = [threading.Thread(target=transact, args=(Producer(Routes(bed.cluster), name, name == "new"), done[name]), daemon=True) for name in done]
+    for worker in workers:
+        worker.start()
+    bed.wait(lambda: min(map(len, done.values())) >= 10, "some transactions")
+    due_ms, viewer = now_ms(), BackedUpBroker("watcher", bucket=BUCKET)
+    bed.wait(lambda: all((line["completeUpTo"] or 0) > due_ms for line in viewer.look("show").of("partition")), "a round of each broker")
+    with contextlib.ExitStack() as stack:
+        for daemon in bed.daemons.values():
+            stack.enter_context(daemon.suspended())
+        broker = BackedUpBroker("whole", bucket=shutil.copytree(BUCKET, BUCKET + ".whole"))
+    ended.set()
+    for worker in workers:
+        worker.join()
+    broker.restore("--download")
+    client = broker.start().client()
+    values = [sorted(read_committed(client, "ledger", index)) for index in range(3)]
+    assert values[0] == values[1] == values[2] and {b"new 8", b"old 8"} <= set(values[0]), list(map(len, values))
+    broker.stop()
+
+
+def every_disk_is_lost_under_load() -> None:
     writer = Writer()
     bed.kill(3)
     writer.wait_for_turns(8)
@@ -179,7 +212,7 @@ if __name__ == "__main__":
         bed.build(1, False, False, False, None)
         for name, settings in TOPICS.items():
             bed.routes.create_topic(name, 3, 3, settings)
-        run(the_nodes_stop_at_once, the_nodes_stop_in_turn_with_an_open_transaction, every_disk_is_lost_under_load,
+        run(the_nodes_stop_at_once, the_nodes_stop_in_turn_with_an_open_transaction, restored_transactions_are_whole, every_disk_is_lost_under_load,
             the_oldest_listed_round_is_whole_after_one_brokers_rounds_have_expired)
     finally:
         bed.cluster.stop()

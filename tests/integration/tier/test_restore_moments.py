@@ -70,7 +70,7 @@ def test_open_transactions_end_as_they_did():
     broker.wait_for_offset("cut", EARLIEST_PENDING, 4)
     broker.stop()
     broker.edit_last_round("object", "cut")
-    summary = broker.come_back().lines[-1]
+    summary = broker.come_back("--partial-transactions").lines[-1]
     assert (summary["committedTransactions"], summary["abortedTransactions"]) == (1, 2), summary
     undecided.client = client = broker.client()
     successor = Producer(client, "a")

@@ -1,21 +1,22 @@
-"""A single node comes back from one moment: its transactions are whole, and its groups agree with their output."""
+"""Restored transactions are whole, and groups agree with their output, also if the partitions end at different moments, as a cluster's do."""
 import contextlib
 import itertools
 import threading
 
 from tests.harness.admin import create
+from tests.harness.batches import batch
 from tests.harness.client import Closed
-from tests.harness.copying import NEVER_CLEANED
+from tests.harness.copying import COMPACTED, NEVER_CLEANED
 from tests.harness.penstock import run, wait_for
-from tests.harness.restoring import FREQUENT, BackedUpBroker, commit_in_transaction
-from tests.harness.tiering import SMALL_SEGMENTS
+from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, value_at
 from tests.harness.transactions import Producer, read_committed
 
 INPUT_RECORDS = 100000
 
 
-def counting_broker(name, *settings):
-    broker = BackedUpBroker(name, settings).start()
+def counting_broker(name, *settings, **more):
+    broker = BackedUpBroker(name, settings, **more).start()
     create(broker.client(), "input")
     create(broker.client(), "counter", NEVER_CLEANED)
     create(broker.client(), "output", SMALL_SEGMENTS)
@@ -26,7 +27,7 @@ def counting_broker(name, *settings):
 def count(producer, number, commit=True):
     value = b"%d" % number if commit else b"aborted"
     assert producer.send("counter", [value])[0] == producer.send("output", [value])[0] == 0
-    commit_in_transaction(producer, "job", number, "input")
+    assert producer.send_position(producer.client, "job", "input", number) == 0
     assert producer.end(commit) == 0
 
 
@@ -93,5 +94,126 @@ def test_an_older_client_gets_its_marker_too():
     broker.kill()
 
 
+def count_around_a_round(name, epochs):
+    """Only the first three of six commits are in the remembered round."""
+    broker = counting_broker(name, *KEEP_ROUNDS)
+    for numbers in (1, 2, 3), (4, 5, 6):
+        if numbers[0] > 1:
+            broker.remember_bucket()
+        producer = Producer(broker.groups(), "job", epochs=epochs)
+        for number in numbers:
+            count(producer, number, commit=False)
+            count(producer, number)
+    broker.stop()
+    return broker
+
+
+def test_the_commits_that_one_partition_lacks_are_undone_in_all():
+    for epochs in True, False:
+        for behind in "output", "__consumer_offsets", "__transaction_state":
+            broker = count_around_a_round("behind-%s-%s" % (epochs, behind), epochs)
+            broker.turn_back(behind)
+            summary = broker.come_back().lines[-1]
+            assert agreed_count(broker) == 3 and summary["hasWholeTransactions"], (behind, epochs)
+            count(Producer(broker.groups(), "job"), 4)
+            assert agreed_count(broker.restart()) == 4
+            broker.kill()
+
+
+def test_a_commit_whose_marker_came_just_after_a_round_is_undone():
+    for epochs in True, False:
+        broker = count_around_a_round("unmarked-%s" % epochs, epochs)
+        broker.edit_last_round("batch", "output")  # drops the marker
+        broker.turn_back("input")  # it has not changed, but the round is no longer from one moment
+        broker.come_back()
+        assert agreed_count(broker) == 5
+        broker.kill()
+
+
+def test_a_commit_long_before_a_round_gets_its_missing_marker():
+    for epochs in True, False:
+        broker = counting_broker("slow-%s" % epochs, *KEEP_ROUNDS, faults=True)
+        broker.remember_bucket()
+        producer = Producer(broker.groups(), "job", epochs=epochs)
+        count(producer, 1)
+        count(producer, 2)
+        broker.shift_clock(60000)
+        broker.stop()
+        for topic in "__transaction_state", "output":  # the completion, and the marker
+            broker.edit_last_round("batch", topic)
+        broker.turn_back("input")
+        assert broker.come_back().lines[-1]["committedTransactions"] == 1 and agreed_count(broker) == 2
+        broker.kill()
+
+
+def test_undone_commits_in_uploaded_segments_stay_undone():
+    broker = BackedUpBroker("uploaded", KEEP_ROUNDS).start()
+    create(broker.client(), "behind")
+    create(broker.client(), "ahead", SMALL_SEGMENTS)
+    wanted = broker.fill("ahead", 9)
+    broker.remember_bucket()
+    late, aborting = Producer(broker.client(), "late"), Producer(broker.client(), "aborting")
+    for commit in range(2):
+        assert late.send("behind", [b"late"])[0] == late.send("ahead", [value_at(commit, b"late")])[0] == aborting.send("ahead", [b"no"])[0] == 0
+        wanted += broker.fill("ahead", 5)
+        assert late.end() == aborting.end(commit=False) == 0
+    wanted += broker.fill("ahead", 5)
+    broker.wait_for_offset("ahead", EARLIEST_PENDING, 28)
+    broker.stop()
+    broker.turn_back("behind")
+    broker.lose_disk()
+    assert "--partial-transactions keeps them" in broker.offline("restore", "--dry-run", broker.url, broker.dir).stdout
+    for flags, values in (("--rehearse", "--partial-transactions"), len(wanted) + 2), (("--rehearse", "--download"), len(wanted)):
+        broker.come_back(*flags)
+        broker.batches("ahead")  # downloads them
+        assert len(read_committed(broker.client(), "ahead")) == values
+    for undone in 2, 0:  # the second restore has the new broker's objects
+        assert broker.come_back().lines[-1]["undoneCommits"] == undone
+        broker.batches("ahead")
+        assert read_committed(broker.client(), "ahead") == wanted and broker.offset("ahead", EARLIEST_LOCAL) >= (8 if undone else 28)
+        broker.wait_for_offset("ahead", EARLIEST_PENDING, 28)
+        broker.stop()
+
+
+def test_a_commit_that_only_an_object_shows_in_part_is_undone():
+    broker = BackedUpBroker("object", KEEP_ROUNDS).start()
+    create(broker.client(), "cut", SMALL_SEGMENTS)
+    wanted, producer = broker.fill("cut", 2), Producer(broker.client(), "job")
+    assert all(producer.send("cut", [value_at(index, b"txn")])[0] == 0 for index in range(4)) and producer.end() == 0
+    broker.wait_for_offset("cut", EARLIEST_PENDING, 4)
+    broker.stop()
+    broker.edit_last_round("object", "cut")
+    broker.come_back()
+    broker.batches("cut")  # downloads them
+    assert read_committed(broker.client(), "cut") == wanted
+    broker.kill()
+
+
+def test_a_commit_on_which_compaction_has_relied_stops_the_restore():
+    def keyed(values, **more):
+        return batch(values, keys=[b"k"], **more)
+
+    broker = BackedUpBroker("compacted", [*KEEP_ROUNDS, "log.cleaner.backoff.ms=20", "log.cleaner.dedupe.buffer.size=1048576"]).start()
+    create(broker.client(), "behind")
+    create(broker.client(), "table", COMPACTED)
+    assert broker.client().produce("table", keyed([b"old"]))[0] == 0
+    broker.remember_bucket()
+    producer = Producer(broker.client(), "job")
+    assert producer.send("behind", [b"late"])[0] == producer.send("table", [b"new"], build=keyed)[0] == producer.end() == 0
+    for index in range(5):
+        assert broker.client().produce("table", batch([value_at(index)], keys=[b"%d" % index]))[0] == 0
+    wait_for(lambda: b"old" not in read_committed(broker.client(), "table"), "the compaction")
+    broker.stop()
+    broker.turn_back("behind")
+    broker.lose_disk()
+    assert "compaction has removed the values of table-0" in broker.restore(code=1).errors
+    assert not broker.come_back("--partial-transactions").lines[-1]["hasWholeTransactions"]
+    assert b"new" in read_committed(broker.client(), "table")
+    broker.kill()
+
+
 BackedUpBroker.keeps_gaps = True
-run(test_a_counter_survives_kills, test_a_decided_transaction_gets_its_missing_markers, test_an_older_client_gets_its_marker_too)
+run(test_a_counter_survives_kills, test_a_decided_transaction_gets_its_missing_markers, test_an_older_client_gets_its_marker_too,
+    test_the_commits_that_one_partition_lacks_are_undone_in_all, test_a_commit_whose_marker_came_just_after_a_round_is_undone,
+    test_undone_commits_in_uploaded_segments_stay_undone, test_a_commit_that_only_an_object_shows_in_part_is_undone,
+    test_a_commit_on_which_compaction_has_relied_stops_the_restore, test_a_commit_long_before_a_round_gets_its_missing_marker)
