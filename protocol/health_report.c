@@ -182,9 +182,6 @@ static const struct {
     [CHECK_DELIVERY_BLOCKED] = {"delivery_blocked", HEALTH_LEVEL_AT_RISK, NULL, NULL,
                                 "the records of a filtered topic or a delay topic wait: penstock cluster "
                                 "status names the topic and the cause"},
-    [CHECK_VOLUME_UNUSED] = {"volume_unused", HEALTH_LEVEL_AT_RISK, "broker does", "brokers do",
-                             "not use a mounted volume, so the records may be lost with the container: "
-                             "penstock cluster status names the volume"},
     [CHECK_DRAINED] = {"drained", HEALTH_LEVEL_AT_RISK, "broker gets", "brokers get",
                        "no new partitions after a drain: finish with `penstock cluster remove`, or go back "
                        "with `penstock cluster drain ID --undo --execute`"},
@@ -334,6 +331,11 @@ enum health_check health_of_partition(const struct isr_facts *partition)
     if (partition->in_sync + partition->adding >= partition->replicas)
         return CHECK_PASSED;
     return partition->in_sync < partition->min_in_sync ? CHECK_UNDER_MIN_ISR : CHECK_UNDER_REPLICATED;
+}
+
+bool health_expects_replicas(int64_t default_factor, bool is_factor_set, size_t broker_count)
+{
+    return default_factor > 1 || (!is_factor_set && broker_count > 1);
 }
 
 bool health_accepts_single_replica(bool is_internal, struct str own_minimum)

@@ -101,6 +101,7 @@ struct log_config {
     bool log_append_time;
     bool compact;              /* cleanup.policy has "compact": records need keys */
     bool delete_expired;       /* cleanup.policy has "delete" */
+    bool counts_from_arrival;  /* nobody has set retention_ms, so a segment's file must be that old too */
     bool cleanup_paused;       /* no compaction, and no retention by time or size */
     bool has_disk_limit;       /* the broker has one; see log_limit.h */
     bool is_exempt_from_limit; /* it has dead letters or the broker's own state */

@@ -21,6 +21,7 @@ struct log_upload {
     struct tier_tail tail;
     struct buf encoded_tail;
     uint32_t crc;           /* CRC-32C of the whole object */
+    int64_t written_ms;     /* the segment's modification time */
     int64_t damaged_offset; /* after PST_CORRUPT from log_upload_verify */
 };
 

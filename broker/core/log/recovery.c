@@ -237,6 +237,15 @@ static bool lacks_base_offset(const struct scan *scan)
            memcmp(&found, &zeros, length) == 0;
 }
 
+/* Whether the batches at which the scan has stopped may have been acknowledged. */
+static bool may_be_acknowledged(const struct scan *scan)
+{
+    const struct log_opening *opening = scan->opening;
+
+    return !ignores_unsynced_signs(scan) ||
+           scan->next_offset < max_i64(opening->recovery_point, opening->high_watermark_checkpoint);
+}
+
 /* Sets aside the batches after the bad bytes at which the scan of segment `index` has stopped, and the later
  * segments, if there is no other copy. A failure is only logged. */
 static void save_tail(struct scan *scan, unsigned index)
@@ -267,6 +276,8 @@ static void save_tail(struct scan *scan, unsigned index)
         return;
     if (save.kind == SET_ASIDE_COMMITTED || !ignores_unsynced_signs(scan))
         scan->named_offset = max_i64(scan->named_offset, save.end_offset);
+    if (may_be_acknowledged(scan))
+        save.kind = SET_ASIDE_COMMITTED;
     status = truncation_save_write(&save);
     if (status != PST_OK)
         LOG_WARN("log.recovery.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));

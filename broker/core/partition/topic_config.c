@@ -73,6 +73,12 @@ static void resolve_tiering(const struct metadata_configs *own, const struct bro
         ret->copy_lag_bytes = ret->local_retention_bytes;
 }
 
+static bool is_retention_time_set(const struct metadata_configs *own, const struct broker_options *options)
+{
+    return !str_is_null(config_own_value(TOPIC_RETENTION_MS, own)) ||
+           options_is_set_in_any_unit(options, options_find(config_rows[TOPIC_RETENTION_MS].option));
+}
+
 void topic_config_resolve(const struct metadata_configs *own, const struct broker_options *options,
                           struct log_config *ret, int32_t *ret_min_in_sync)
 {
@@ -91,6 +97,7 @@ void topic_config_resolve(const struct metadata_configs *own, const struct broke
     ret->max_message_bytes = config_number(TOPIC_MAX_MESSAGE_BYTES, own, options);
     ret->max_decompressed_bytes = config_number(TOPIC_MAX_DECOMPRESSED_MESSAGE_BYTES, own, options);
     ret->retention_ms = config_number(TOPIC_RETENTION_MS, own, options);
+    ret->counts_from_arrival = !is_retention_time_set(own, options);
     ret->retention_bytes = config_number(TOPIC_RETENTION_BYTES, own, options);
     ret->is_durable = options->log_durable;
     ret->flush_messages = config_number(TOPIC_FLUSH_MESSAGES, own, options);

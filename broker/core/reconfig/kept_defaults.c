@@ -23,7 +23,6 @@ static const char *const kept_keys[] = {
     "log.cleaner.delete.retention.ms",
     "log.cleaner.min.compaction.lag.ms",
     "penstock.tier.delete.delay.ms",
-    "penstock.log.set.aside.retention.days",
 };
 
 const char *kept_default_key(unsigned index)
@@ -126,18 +125,11 @@ static struct str dynamic_value_of_broker(const struct metadata_image *image, in
                                str_of(row->key));
 }
 
-static bool is_set_in_any_unit(const struct broker_options *file, const struct option_row *row)
-{
-    while (row != NULL && !options_is_set(file, row))
-        row = options_fallback(row);
-    return row != NULL;
-}
-
 bool kept_default_is_written(const struct kept_defaults *kept, const char *key)
 {
     const struct option_row *row = options_find(key);
 
-    return is_set_in_any_unit(kept->file, row) ||
+    return options_is_set_in_any_unit(kept->file, row) ||
            !str_is_null(dynamic_value_of_broker(kept->image, kept->node_id, row)) ||
            ((row->flags & DYNAMIC) == DYNAMIC &&
             !str_is_null(metadata_config_get(cluster_defaults_of(kept->image), str_of(key))));
@@ -166,7 +158,7 @@ enum own_default kept_default_of_broker(const struct kept_defaults *kept, const 
 
     if (!str_is_null(dynamic))
         buf_append_text(out, KEPT_DYNAMIC);
-    else if (is_set_in_any_unit(kept->file, row))
+    else if (options_is_set_in_any_unit(kept->file, row))
         options_format(kept->file, row, out);
     else
         return OWN_DEFAULT_NOT_SET;

@@ -159,16 +159,16 @@ static int64_t rewind_topic_copy(struct topic_copy *copy, int32_t epoch, int64_t
 
 /* ---- writing ---- */
 
-/* A copy keeps its timestamp, so retention may delete it before a consumer has read it. Queues and delay
- * topics keep their waiting records. */
+/* A copy keeps its timestamp, so a retention that is set may delete it before a consumer has read it. Queues
+ * and delay topics keep their waiting records. */
 static void warn_of_old_copies(struct topic_copy *copy, const struct log_config *config)
 {
     const struct partition *own = copy->task.own.partition;
     int64_t time_ms = copy->batch.earliest_ms;
 
     if (copy->has_warned_of_age || !config->delete_expired || config->retention_ms < 0 ||
-        config->log_append_time || config->floor != LOG_FLOOR_NONE || time_ms < 0 ||
-        clock_wall_ms(copy->task.context->env.clock) - time_ms <= config->retention_ms)
+        config->counts_from_arrival || config->log_append_time || config->floor != LOG_FLOOR_NONE ||
+        time_ms < 0 || clock_wall_ms(copy->task.context->env.clock) - time_ms <= config->retention_ms)
         return;
     copy->has_warned_of_age = true;
     LOG_WARN("relay.retention.short",

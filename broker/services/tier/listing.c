@@ -121,7 +121,8 @@ static bool trusts_listing(const struct tier_round *round)
     return round->tier->trusts_listings || round->task->owes_listing;
 }
 
-static void add_listed_object(struct object_listing *listing, const struct tier_object *object)
+static void add_listed_object(struct object_listing *listing, const struct tier_object *object,
+                              int64_t stored_ms)
 {
     struct catalog_entries *found = &listing->found;
     size_t index = catalog_first_above(found, object->next_offset);
@@ -131,7 +132,7 @@ static void add_listed_object(struct object_listing *listing, const struct tier_
         return;
     }
     memmove(found->at + index + 1, found->at + index, (found->count - index) * sizeof *found->at);
-    found->at[index] = (struct catalog_entry){.object = *object};
+    found->at[index] = (struct catalog_entry){.object = *object, .arrived_ms = stored_ms};
     found->count++;
 }
 
@@ -145,15 +146,15 @@ static void note_stray_flag(const struct object_listing *listing, const struct t
 
 /* The flag objects of earlier releases sort after the segments. An object of the wrong size counts as
  * missing. */
-static void visit_partition_key(void *arg, struct str name, int64_t size_bytes)
+static void visit_partition_key(void *arg, struct str name, const struct store_entry *entry)
 {
     struct object_listing *listing = arg;
     struct start_marker marker;
     struct tier_object object;
 
     if (tier_object_parse(name, &object)) {
-        if (object.next_offset > listing->above_offset && size_bytes == object.size_bytes)
-            add_listed_object(listing, &object);
+        if (object.next_offset > listing->above_offset && entry->size_bytes == object.size_bytes)
+            add_listed_object(listing, &object, entry->modified_ms);
     } else if (tier_parse_start(name, &marker) && marker.generation == listing->generation) {
         listing->marker = marker;
     } else if (str_take_prefix(&name, TIER_STRAY_PREFIX) && tier_object_parse(name, &object)) {
@@ -223,6 +224,8 @@ static enum pst_status adopt_listing(struct tier_round *round, const struct obje
         if (!remote_log_add(&task->remote, &entry->object, state))
             return tier_lack_memory(&round->error);
     }
+    for (size_t i = 0; i < listing->found.count; i++)
+        remote_log_note_arrival(&task->remote, &listing->found.at[i].object, listing->found.at[i].arrived_ms);
     if (shows_later_run && !task->is_compared && trusts_listing(round))
         tier_pause_cleanup(
             round->tier,
@@ -262,7 +265,7 @@ static bool needs_whole_listing(const struct tier_round *round, bool is_ready)
     struct tier_task *task = round->task;
     bool has_gap = catalog_covered_end(round->objects, round->offsets.start) < round->offsets.local_start;
 
-    if (remote_log_wants_listing(&task->remote) || (has_gap && !is_ready))
+    if (remote_log_wants_listing(&task->remote) || (has_gap && !is_ready) || tier_lacks_arrival_time(round))
         return true;
     if ((has_gap || task->listed.stray_bytes > 0) &&
         tier_now_us() - task->listed_us >= GAP_LISTING_TICKS * round->tier->interval_us)

@@ -77,7 +77,8 @@ struct tier_task {
     int64_t upload_from;
     int64_t upload_retry_us;
     struct tier_object uploaded;
-    struct list putting_link; /* guarded by tier.lock */
+    int64_t uploaded_written_ms; /* the modification time of its segment */
+    struct list putting_link;    /* guarded by tier.lock */
 
     bool was_tiered; /* owner: the tick */
 
@@ -128,8 +129,8 @@ bool tier_queue_round(struct tier_task *task);
 
 /* `visit` gets each key without the prefix. `after` is such a name or empty. */
 enum pst_status tier_list_names(struct tier *tier, const char *prefix, const char *after,
-                                void (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
-                                struct store_error *error);
+                                void (*visit)(void *arg, struct str name, const struct store_entry *entry),
+                                void *arg, struct store_error *error);
 enum pst_status tier_lack_memory(struct store_error *error);
 /* Updates *failed_us, and reports a failure. A failure while the store is cancelled changes nothing. */
 void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status,
@@ -157,6 +158,8 @@ void tier_submit_pause(struct tier *tier);
 /* ---- expiry.c: only for a leader that has listed ---- */
 
 void tier_apply_retention(struct tier_round *round);
+/* Whether the first object can expire only after a listing has shown when it was stored. */
+bool tier_lacks_arrival_time(const struct tier_round *round);
 
 /* ---- upload.c ---- */
 

@@ -122,6 +122,7 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
     if (status != PST_OK)
         return status;
     task->uploaded = object;
+    task->uploaded_written_ms = upload->written_ms;
     LOG_DEBUG("tier.uploaded", "key=%s", key.text);
     return PST_OK;
 }
@@ -183,6 +184,7 @@ void tier_collect_upload(struct tier_round *round)
     fits = partition_object_fits(round->partition, &task->uploaded, false);
     if (!remote_log_add(&task->remote, &task->uploaded, fits ? ENTRY_COUNTS : ENTRY_UNDECIDED))
         return;
+    remote_log_note_arrival(&task->remote, &task->uploaded, task->uploaded_written_ms);
     if (!fits)
         task->upload_retry_us = tier_now_us() + min_i64(UPLOAD_RETRY_US, round->tier->interval_us);
     task->upload_state = UPLOAD_IDLE;

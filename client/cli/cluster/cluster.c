@@ -171,6 +171,7 @@ struct cluster_command {
     int64_t throttle_bytes;
     bool address_only;
     bool alone;
+    bool force;
     bool undo;
 };
 
@@ -189,6 +190,8 @@ static bool take_join_setting(void *arg, const char *pair)
 static const struct cli_flag flags[] = {
     {0, "throttle", "SIZE", CLI_SIZE(struct cluster_command, throttle_bytes, 1000, INT64_MAX),
      "drain,promote", "the most that a broker copies per second, such as 50MB"},
+    {0, "force", NULL, CLI_SWITCH(struct cluster_command, force), "drain",
+     "move even if the brokers' settings cannot be compared"},
     {0, "undo", NULL, CLI_SWITCH(struct cluster_command, undo), "drain",
      "let the brokers get new partitions again; moves nothing"},
     {0, "dismiss", "DIGEST", CLI_TEXT(struct cluster_command, dismissed_digest), "losses",
@@ -284,7 +287,8 @@ static int run_drain(void *arg)
 {
     struct cluster_command *command = arg;
 
-    return cluster_drain(&command->cli, command->throttle_bytes, command->undo, command->cli.execute);
+    return cluster_drain(&command->cli, command->throttle_bytes, command->force, command->undo,
+                         command->cli.execute);
 }
 
 static int run_remove_node(void *arg)

@@ -80,7 +80,7 @@ static const struct cli_flag flags[] = {
     {0, "max-running", "N", RULE_FLAG(QUEUE_MAX_RUNNING),
      "how many jobs of a partition may run at once (default: the broker's, 2000)"},
     {0, "dead-retention", "DURATION", RULE_FLAG(QUEUE_DEAD_RETENTION_MS),
-     "how long a dead letter is kept (default: 30d)"},
+     "how long a dead letter is kept (default: -1, no limit)"},
     {'p', "partitions", "N", RULE_FLAG(QUEUE_PARTITIONS),
      "spreads the queue over brokers (default: the broker's)"},
     {'r', "replication-factor", "N", CLI_TEXT(struct queues_command, rules[QUEUE_REPLICAS]), "create",

@@ -24,16 +24,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define DEFAULT_BACKOFF_MS        "1000,10000,60000,600000"
-#define DEFAULT_RETENTION_MS      "1209600000" /* 14 days */
-#define DEFAULT_DEAD_RETENTION_MS "2592000000" /* 30 days */
-#define DEFAULT_FINISHED_MS       "86400000"
-#define DELAYED_RETENTION_MS      "86400000" /* retention never removes a job that is still delayed */
-#define DEAD_LETTER_HEADER_BYTES  16384
-#define USUAL_DEAD_LETTER_BYTES   "1064972" /* those and Kafka's default message.max.bytes */
-#define SETTINGS_MAX              48
+#define DEFAULT_BACKOFF_MS       "1000,10000,60000,600000"
+#define DEFAULT_RETENTION_MS     "1209600000" /* 14 days */
+#define DEFAULT_FINISHED_MS      "86400000"
+#define DELAYED_RETENTION_MS     "86400000" /* retention never removes a job that is still delayed */
+#define DEAD_LETTER_HEADER_BYTES 16384
+#define USUAL_DEAD_LETTER_BYTES  "1064972" /* those and Kafka's default message.max.bytes */
+#define SETTINGS_MAX             48
 
-#define CHANGE_NOT_SHOWN          "the broker does not show the change yet, or another one has replaced it; try again"
+#define CHANGE_NOT_SHOWN         "the broker does not show the change yet, or another one has replaced it; try again"
 
 #define SUCCEEDED(client, part, results)                                                                     \
     (queue_has_results(client, results##_count, 1) &&                                                        \
@@ -311,8 +310,8 @@ static void list_topic_settings(const struct queue_attempt *attempt, enum queue_
         if (!change->is_check) /* the target may not exist yet */
             require_moving_setting(attempt, change, "penstock.deliver.to", attempt->name);
     } else {
-        offer_retention(change, queue_rule_text(attempt->rules, QUEUE_DEAD_RETENTION_MS),
-                        DEFAULT_DEAD_RETENTION_MS);
+        offer_part_setting(change, "retention.ms", queue_rule_text(attempt->rules, QUEUE_DEAD_RETENTION_MS),
+                           "-1");
         require_part_setting(change, "errors.deadletterqueue.group.enable", STR_LITERAL("true"));
         make_room_for_copies(&attempt->parts.at[QUEUE_JOBS], change);
     }

@@ -5,8 +5,8 @@ import time
 from tests.clients.kafka import START_SECONDS
 from tests.cluster.nodes import Broker, Cluster, Node, eventually
 from tests.harness.admin import create
-from tests.harness.ageing import (FREQUENT_CHECKS, NINETY_DAYS, confirm_as_the_status_says, days_ago, first_offset, let_retention_run,
-                                  missing_defaults, write_aged)
+from tests.harness.ageing import (FREQUENT_CHECKS, NINETY_DAYS, arrive_long_ago, confirm_as_the_status_says, days_ago, first_offset,
+                                  let_retention_run, missing_defaults, write_aged)
 from tests.harness.batches import batch
 from tests.harness.client import Client, kafka_responds
 from tests.harness.messages import ask
@@ -33,6 +33,7 @@ def replay_expires(broker: Broker) -> None:
     topic = "replayed-%d" % time.monotonic_ns()
     create(broker.client(), topic, partitions=[[broker.node_id]])
     write_aged(broker, topic, 30)
+    arrive_long_ago(broker, topic)
     eventually(lambda: first_offset(broker, topic) == 1, what="the expiry of a record with an old timestamp")
     assert not warnings_of(broker)
 
@@ -104,7 +105,8 @@ def the_defaults_of_kafkas_broker_outlast_it() -> None:
     fill_and_move(apache.port, "history", 4, target, 7.5)
     apache.kill()
     assert ask(target.client(), "UnregisterBroker", 0, {"brokerId": 4})["errorCode"] == 0
-    let_retention_run(target.restart(), [[5]])
+    arrive_long_ago(target.restart(), "history")
+    let_retention_run(target, [[5]])
     assert first_offset(target, "history") == 0
     (line,) = warnings_of(target)
     assert "log.retention.ms=7776000000." in line and "log.cleaner.delete.retention.ms=864000000." in line

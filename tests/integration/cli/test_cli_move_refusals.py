@@ -219,7 +219,10 @@ def assert_refused(cluster: Cluster, words: str) -> None:
 
 
 def assert_moved(cluster: Cluster, unchecked: str = "") -> None:
-    errors = move(cluster)
+    """A move with settings that cannot be compared needs --force."""
+    if unchecked:
+        assert_refused(cluster, unchecked)
+    errors = move(cluster, *["--force"] * bool(unchecked))
     assert cluster.moves and unchecked in errors and ("not checked" in errors) == bool(unchecked), (cluster.own, errors)
 
 
@@ -286,6 +289,11 @@ def every_command_that_moves_replicas_compares() -> None:
         cluster.replicas = replicas
         result = penstock(cluster, *words.split(), "--execute")
         assert result.returncode == 1 and "would open t" in result.stderr and not cluster.moves and not cluster.set_names, result
+        assert "would open t" in penstock(cluster, *words.split(), "--execute", "--force").stderr and not cluster.moves
+        cluster.own[2] = {"authorizer.class.name": "Other"}
+        result = penstock(cluster, *words.split(), "--execute")
+        assert result.returncode == 1 and "add --force" in result.stderr and not cluster.moves and not cluster.set_names, result
+        assert penstock(cluster, *words.split(), "--force").returncode == 0
     cluster = differing(AUTHORIZER, {})
     cluster.replicas = [1, 2]
     assert penstock(cluster, "partitions", "move", "t", "--replicas", "1").returncode == 0  # the way off the open broker

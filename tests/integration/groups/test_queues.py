@@ -54,6 +54,14 @@ def assert_gone(name: str) -> None:
     assert own_settings(broker.client(), GROUP, name) == {} and broker.ask("GET", "/queues/" + name)[0] == 404
 
 
+def dead_letters_have_no_time_limit_unless_one_is_given() -> None:
+    for name, flags, expected in ("lasting", "", "-1"), ("brief", "--dead-retention 1h", str(HOUR)):
+        queues("create %s %s" % (name, flags))
+        queues("set %s --max-attempts 2" % name)
+        assert own_settings(broker.client(), TOPIC, name + ".dead")["retention.ms"] == expected
+        assert broker.ask("DELETE", "/queues/" + name)[0] < 300
+
+
 def a_job_is_retried_given_up_and_sent_back() -> None:
     assert queues("create mail --max-attempts 2 --backoff 1ms") == "created mail\n" and queues("create mail") == "unchanged mail\n"
     worker = QueueClient(broker, "mail", "mail")
@@ -251,7 +259,8 @@ def one_acl_command_gives_a_team_its_queues() -> None:
 
 
 broker = RelayBroker("data", QUICK).start()
-run(a_job_is_retried_given_up_and_sent_back, rules_change_together_or_not_at_all, other_topics_and_groups_are_left_alone,
+run(dead_letters_have_no_time_limit_unless_one_is_given,
+    a_job_is_retried_given_up_and_sent_back, rules_change_together_or_not_at_all, other_topics_and_groups_are_left_alone,
     an_id_names_one_job_whatever_its_key, delayed_jobs_reach_the_partition_of_their_key_once, an_id_names_one_record_of_a_plain_delay_topic,
     weeks_without_a_worker_lose_no_rule_and_no_job_silently)
 broker.stop()

@@ -112,14 +112,14 @@ def copies_past_their_retention_cause_a_warning() -> None:
                                    ("stamped", "history", "message.timestamp.type=LogAppendTime")):
         assert command("topics", "create", topic, "-c", COPY_OF + "=" + source, "-c", setting).stderr == ""
         broker.await_status(topic, "copy", copied=1)
-    warning = command("topics", "create", "short", "-c", COPY_OF + "=history").stderr
+    warning = command("topics", "create", "short", "-c", COPY_OF + "=history", "-c", "retention.ms=7d").stderr
     assert "older than the retention.ms of short" in warning
     wait_for(lambda: "relay.retention.short topic=short" in broker.text(), "the event", 60)
     assert broker.text().count("relay.retention.short") == 1
     assert "older than the retention.ms of short" in command("configs", "set", "-t", "short", COPY_OF + "=history").stderr
     broker.cli(*warning.split("run now: penstock ")[1].split())
     assert command("configs", "set", "-t", "short", COPY_OF + "=history").stderr == ""
-    Path(TMP, "topics.yaml").write_text("topics:\n  - name: applied\n    config:\n      penstock.copy.of: history\n")
+    Path(TMP, "topics.yaml").write_text("topics:\n  - name: applied\n    config:\n      penstock.copy.of: history\n      retention.ms: 7d\n")
     assert "older than the retention.ms of applied" in command("apply", os.path.join(TMP, "topics.yaml"), "--execute").stderr
 
 

@@ -5,8 +5,8 @@ import signal
 from pathlib import Path
 
 from tests.harness.admin import BROKER, alter, create, own_settings, replace
-from tests.harness.ageing import (DAY_MS, FREQUENT_CHECKS, NINETY_DAYS, confirm_as_the_status_says, days_ago, first_offset, let_retention_run,
-                                  missing_defaults, write_aged)
+from tests.harness.ageing import (DAY_MS, FREQUENT_CHECKS, NINETY_DAYS, arrive_long_ago, backdate, confirm_as_the_status_says, days_ago, first_offset,
+                                  let_retention_run, missing_defaults, write_aged)
 from tests.harness.batches import batch
 from tests.harness.metrics import scrape
 from tests.harness.old_situations import left_by
@@ -30,6 +30,7 @@ def restart_with(broker, *settings):
 
 
 def start_after_retention(broker):
+    arrive_long_ago(broker, "history")
     let_retention_run(broker)
     return first_offset(broker, "history")
 
@@ -113,7 +114,7 @@ def a_reload_is_like_a_restart():
 def every_default_that_deletes_is_kept():
     values = {"log.cleanup.policy": "compact", "log.cleaner.delete.retention.ms": str(30 * DAY_MS),
               "log.cleaner.min.compaction.lag.ms": str(100 * DAY_MS),
-              "penstock.tier.delete.delay.ms": str(30 * DAY_MS), "penstock.log.set.aside.retention.days": "-1"}
+              "penstock.tier.delete.delay.ms": str(30 * DAY_MS)}
     broker = with_history("all", *map("=".join, values.items()), faults=True)
     restart_with(broker).shift_clock(70 * DAY_MS)
     assert {key: in_effect(broker, key) for key in values} == values | {"log.cleanup.policy": ""}
@@ -171,7 +172,9 @@ def a_restore_brings_the_default_along():
     broker.wait_for_offset("history", EARLIEST_LOCAL, 8)
     broker.stop()
     broker.settings.remove(NINETY_DAYS)
+    backdate(broker.objects("history"), 30)
     broker.come_back()
+    arrive_long_ago(broker, "history")
     broker.resume_cleanup()
     broker.let_rounds_pass()
     assert broker.offset("history", EARLIEST) == 0
@@ -259,7 +262,7 @@ def a_user_who_set_nothing_sees_nothing():
     broker.shift_clock(14 * DAY_MS)
     broker.start()
     wait_for(lambda: first_offset(broker, "history") == 1, "retention after two weeks")
-    assert broker.client().produce("history", batch([b"old"], days_ago(400)))[0] == 0
+    assert broker.client().produce("history", batch([b"old"], days_ago(400)))[0] == 0  # its file has the real time
     wait_for(lambda: first_offset(broker, "history") == 2, "the expiry of a record that was sent with an old timestamp")
     assert not missing_defaults(broker) and "options.missing" not in broker.text()
     broker.stop()

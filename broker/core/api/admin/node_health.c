@@ -14,7 +14,6 @@
 #include "broker/core/metadata/image/record.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/net/listener.h"
-#include "broker/core/options/environment.h"
 #include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/health.h"
@@ -306,9 +305,6 @@ void node_health_read(const struct api_env *api, struct node_health *health)
     find_exceeded_limits(api->logs, health);
     find_unenforced_acls(api, health);
     find_own_drain(api, health);
-    if (api->options->unused_volume != NULL)
-        node_problem_add(health, CHECK_VOLUME_UNUSED, UNUSED_VOLUME_FORMAT, api->options->unused_volume,
-                         api->options->log_dirs);
     find_broken_queues(api, health);
     find_closed_topics(api, health);
     if (api->shares != NULL)

@@ -169,6 +169,17 @@ bool remote_log_add(struct remote_log *remote, const struct tier_object *uploade
     return fits;
 }
 
+void remote_log_note_arrival(struct remote_log *remote, const struct tier_object *object, int64_t time_ms)
+{
+    struct catalog_entry *known;
+
+    pthread_mutex_lock(&remote->lock);
+    known = catalog_find_object(&remote->objects, object);
+    if (known != NULL && (known->arrived_ms == 0 || time_ms < known->arrived_ms))
+        known->arrived_ms = time_ms > 0 ? time_ms : 1;
+    pthread_mutex_unlock(&remote->lock);
+}
+
 void remote_log_remove(struct remote_log *remote, size_t index, size_t count)
 {
     struct catalog_entries *objects = &remote->objects;

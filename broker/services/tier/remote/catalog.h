@@ -49,8 +49,9 @@ enum entry_state {
 
 struct catalog_entry {
     struct tier_object object;
-    uint8_t state;     /* enum entry_state; written under the lock once the entry is in a catalog */
-    bool is_published; /* a manifest of this run has it; likewise */
+    int64_t arrived_ms; /* wall clock; its records had arrived by then; 0: unknown. Only the writer uses it */
+    uint8_t state;      /* enum entry_state; written under the lock once the entry is in a catalog */
+    bool is_published;  /* a manifest of this run has it; likewise */
 };
 
 struct catalog_entries { /* sorted by next_offset; begins zeroed */
@@ -81,6 +82,8 @@ MUST_CHECK bool remote_log_take_news(struct remote_log *remote);
 /* Of the entries that exist already, it changes only the missing ones. */
 MUST_CHECK bool remote_log_add(struct remote_log *remote, const struct tier_object *uploaded,
                                enum entry_state state);
+/* Keeps the earliest time that is known for the object, if the catalog has it. */
+void remote_log_note_arrival(struct remote_log *remote, const struct tier_object *object, int64_t time_ms);
 void remote_log_remove(struct remote_log *remote, size_t index, size_t count);
 void remote_log_set_state(struct remote_log *remote, size_t index, enum entry_state state);
 
