@@ -297,11 +297,11 @@ static int undo_drain(struct cli *cli, struct broker_ids ids, bool execute)
     return is_done ? CLI_OK : CLI_FAILED;
 }
 
-int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool undoes, bool execute)
+int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool is_forced, bool undoes, bool execute)
 {
     const struct move_request request = {.cli = cli, .execute = execute, .throttle_bytes = throttle_bytes};
     int32_t ids[DRAINED_MAX];
-    struct move_goal goal = {.leaving = {ids, 0}};
+    struct move_goal goal = {.leaving = {ids, 0}, .is_forced = is_forced};
 
     if (cli->argc - 1 > DRAINED_MAX)
         return cli_usage(cli, "at most %d brokers can be drained at once", DRAINED_MAX);

@@ -11,7 +11,7 @@ int cluster_show_quorum(struct cli *cli);
 /* `directory_id` chooses among replicas with the same node id, and may be NULL. */
 int cluster_add_voter(struct cli *cli, const char *directory_id, bool execute);
 int cluster_remove_voter(struct cli *cli, bool execute);
-int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool undoes, bool execute);
+int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool is_forced, bool undoes, bool execute);
 int cluster_remove_node(struct cli *cli, bool execute);
 
 /* Always fills `text`.  Returns it, or NULL if the node has reported no directory id. */

@@ -261,7 +261,7 @@ static bool gains_from_move(const struct layout_row *row, size_t index)
 }
 
 /* Compares with the leader, because the leader's settings decide what consumers can read today.  Sets *ret
- * to the first difference that stops the moves, or else to the first one that is unknown. */
+ * to the first difference that is certain, or else to the first one that is unknown. */
 static void compare_move_targets(const struct layout *layout, struct broker_comparison *comparison,
                                  compare_brokers_fn compare, struct broker_difference *ret)
 {
@@ -279,19 +279,27 @@ static void compare_move_targets(const struct layout *layout, struct broker_comp
     }
 }
 
-/* Returns false if the difference stops the moves.  What the user cannot find out causes only a warning. */
-static bool report_move_difference(const struct cli *cli, const struct broker_difference *difference)
+/* Returns false if the difference stops the moves. */
+static bool report_move_difference(const struct cli *cli, const struct broker_difference *difference,
+                                   bool is_forced)
 {
-    if (difference->kind != DIFFERENCE_NONE)
-        cli_error(cli, "%s: %s",
-                  difference->kind == DIFFERENCE_UNKNOWN ? "warning: not checked" : "nothing is moved",
+    if (difference->kind == DIFFERENCE_NONE)
+        return true;
+    if (difference->kind != DIFFERENCE_UNKNOWN)
+        cli_error(cli, "nothing is moved: %s", difference->text);
+    else if (is_forced)
+        cli_error(cli, "warning: not checked: %s", difference->text);
+    else
+        cli_error(cli,
+                  "nothing is moved: cannot check %s; get the missing permission, or compare the brokers' "
+                  "files yourself and add --force",
                   difference->text);
-    return difference->kind <= DIFFERENCE_UNKNOWN;
+    return difference->kind == DIFFERENCE_UNKNOWN && is_forced;
 }
 
 /* Brokers learn of a new topic or setting at slightly different times, so such a difference counts only if it
  * lasts. */
-static bool keeps_records_and_access(const struct layout *layout)
+static bool keeps_records_and_access(const struct layout *layout, bool is_forced)
 {
     struct broker_difference access, cleanup;
     bool keeps_access;
@@ -308,8 +316,9 @@ static bool keeps_records_and_access(const struct layout *layout)
             break;
         usleep(COMPARISON_PAUSE_US);
     }
-    keeps_access = report_move_difference(layout->cli, &access);
-    return access.kind != DIFFERENCE_SILENT && report_move_difference(layout->cli, &cleanup) && keeps_access;
+    keeps_access = report_move_difference(layout->cli, &access, is_forced);
+    return access.kind != DIFFERENCE_SILENT && report_move_difference(layout->cli, &cleanup, is_forced) &&
+           keeps_access;
 }
 
 static void note_cordoned_brokers(const struct layout *layout, const struct move_goal *goal)
@@ -346,7 +355,7 @@ bool moves_plan(struct layout *layout, const struct move_goal *goal)
         if (layout->rows[i].is_selected)
             want_replicas(layout, &layout->rows[i], goal->exactly);
     return (goal->exactly.count > 0 || run_placement(layout, goal)) && is_plan_safe(layout) &&
-           keeps_records_and_access(layout);
+           keeps_records_and_access(layout, goal->is_forced);
 }
 
 /* ---- the preview ---- */

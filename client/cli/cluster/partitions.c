@@ -82,6 +82,8 @@ static const struct cli_flag flags[] = {
     {0, "to", "ID,...", CLI_CALL(take_target_brokers), "move", "the brokers that may hold the partitions"},
     {0, "replicas", "ID,...", CLI_CALL(take_exact_replicas), "move",
      "the exact replicas, with the preferred leader first"},
+    {0, "force", NULL, CLI_SWITCH(struct partitions_command, goal.is_forced), "rebalance,replicate,move",
+     "move even if the brokers' settings cannot be compared"},
     {0, "unclean", NULL, CLI_SWITCH(struct partitions_command, unclean), "elect",
      "give partitions without a leader the most complete replica that is online; an absent one may have "
      "more"},
