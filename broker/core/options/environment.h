@@ -9,11 +9,6 @@
 #include "broker/core/options/container.h"
 #include "broker/core/options/options.h"
 
-/* Takes options->unused_volume and log.dirs. */
-#define UNUSED_VOLUME_FORMAT                                                                                 \
-    "the volume at %s is not used, because the data is in %s. Stop the broker, move the data to the volume " \
-    "and name its path in KAFKA_LOG_DIRS, or remove the mount"
-
 struct environment;
 
 /* `variables` is a NULL-terminated array of NAME=VALUE. Borrows all three arguments. Returns NULL if out

@@ -50,7 +50,8 @@ void environment_apply_defaults(struct environment *environment);
 void environment_apply_bitnami(struct environment *environment, const struct listener_addresses *listeners);
 void environment_check_java(struct environment *environment, const struct listener_addresses *listeners);
 
-/* Sets log.dirs, and reports the choice and all volumes that stay unused. `own` is the image's directory. */
+/* Sets log.dirs, reports the choice, and refuses a volume that stays unused. `own` is the image's directory.
+ */
 void environment_choose_log_dirs(struct environment *environment, const char *own);
 
 /* Whether the variable holds JVM options. */

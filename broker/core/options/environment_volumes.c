@@ -62,20 +62,26 @@ static bool is_mount_point(struct environment *environment, const char *path)
            here.st_dev != parent.st_dev; /* for Linux before 5.8 */
 }
 
-static void warn_unless_on_volume(struct environment *environment, struct str dir)
+/* Returns the mount point at or above an absolute path, or NULL. */
+static const char *find_volume_of(struct environment *environment, struct str dir)
 {
     char *path = arena_str_dup(environment->arena, dir);
 
-    if (path == NULL || path[0] != '/')
-        return;
-    while (strlen(path) > strlen(environment->root) + 1) {
+    while (path != NULL && path[0] == '/' && strlen(path) > strlen(environment->root) + 1) {
         if (is_mount_point(environment, path))
-            return;
+            return path;
         *strrchr(path, '/') = '\0';
     }
-    buf_printf(environment->messages,
-               SEVERITY_WARNING "%.*s is not on a volume: its data is lost when the container is removed\n",
-               STR_FORMAT(dir));
+    return NULL;
+}
+
+static void warn_unless_on_volume(struct environment *environment, struct str dir)
+{
+    if (str_starts_with(dir, "/") && find_volume_of(environment, dir) == NULL)
+        buf_printf(environment->messages,
+                   SEVERITY_WARNING
+                   "%.*s is not on a volume: its data is lost when the container is removed\n",
+                   STR_FORMAT(dir));
 }
 
 static bool has_data_in_log_dirs(struct environment *environment)
@@ -149,21 +155,42 @@ static bool is_read_only_extra(const struct volume *volume)
     return volume->data == NULL && statvfs(volume->mount, &info) == 0 && (info.f_flag & ST_RDONLY) != 0;
 }
 
-static void report_volumes(struct environment *environment, const char *own, const struct volume *found)
+/* Returns the mount point of a volume that log.dirs has named in vain, or NULL. */
+static const char *find_bypassed_volume(struct environment *environment, const char *named)
+{
+    struct str dir;
+
+    for (struct str rest = str_items(str_of(named)); str_next_item(&rest, &dir);) {
+        const char *mount = find_volume_of(environment, dir);
+
+        if (mount != NULL && !is_folder_used(environment, mount, true))
+            return mount;
+    }
+    return NULL;
+}
+
+/* `named` is log.dirs as the user has set it. */
+static void report_volumes(struct environment *environment, const char *own, const char *named,
+                           const struct volume *found)
 {
     struct broker_options *options = environment->options;
+    const char *unused = named[0] != '\0' && strcmp(named, options->log_dirs) != 0
+                             ? find_bypassed_volume(environment, named)
+                             : NULL;
     struct str dir;
 
     warn_of_unused_data(environment, own);
     for (size_t i = 0; i < VOLUME_COUNT; i++) {
         warn_of_unused_data(environment, found[i].mount);
-        if (!found[i].is_mounted || is_read_only_extra(&found[i]) ||
-            is_folder_used(environment, found[i].mount, true))
-            continue;
-        buf_printf(environment->messages, SEVERITY_WARNING UNUSED_VOLUME_FORMAT "\n", volumes[i].mount,
-                   options->log_dirs);
-        options->unused_volume = volumes[i].mount;
+        if (found[i].is_mounted && !is_read_only_extra(&found[i]) &&
+            !is_folder_used(environment, found[i].mount, true))
+            unused = volumes[i].mount;
     }
+    if (unused != NULL)
+        environment_refuse(environment, "log.dirs",
+                           "the volume at %s is not used, because the data directory is %s. Move any data to "
+                           "the volume and name its path in KAFKA_LOG_DIRS, or remove the mount",
+                           unused, options->log_dirs);
     for (struct str rest = str_items(str_of(options->log_dirs)); str_next_item(&rest, &dir);)
         warn_unless_on_volume(environment, dir);
     warn_unless_on_volume(environment, str_of(options->metadata_log_dir));
@@ -171,7 +198,7 @@ static void report_volumes(struct environment *environment, const char *own, con
 
 void environment_choose_log_dirs(struct environment *environment, const char *own)
 {
-    const char *named = environment->options->log_dirs;
+    const char *named = environment_text(environment, "%s", environment->options->log_dirs);
     struct volume found[VOLUME_COUNT];
     struct dir_choice choice;
 
@@ -189,7 +216,7 @@ void environment_choose_log_dirs(struct environment *environment, const char *ow
     choice = choose_data_dirs(environment, own, found);
     buf_printf(environment->messages, SEVERITY_NOTE "the data directory is %s, because %s\n", choice.dirs,
                choice.reason);
-    if (choice.dirs != named) {
+    if (choice.dirs != environment->options->log_dirs) {
         if (named[0] != '\0')
             buf_printf(environment->messages,
                        SEVERITY_WARNING
@@ -198,5 +225,5 @@ void environment_choose_log_dirs(struct environment *environment, const char *ow
                        named, own);
         environment_set(environment, "log.dirs", choice.dirs, "the image");
     }
-    report_volumes(environment, own, found);
+    report_volumes(environment, own, named, found);
 }

@@ -184,19 +184,21 @@ def another_images_data_is_found_and_keeps_its_cluster_id():
     Container(CLUSTER_ID="a\nnode.id=5").is_refused("a cluster id")
 
 
-def an_unused_volume_is_in_the_log_and_in_the_status():
+def an_unused_volume_is_refused():
     """A link to /proc stands for a mount, which would need root."""
     container = Container().start()
     assert "the data directory is %s/var/lib/penstock" % container.dir in container.text()
-    assert "volume" not in container.cli("cluster", "status")
     container.stop()
     for path in "/var/lib/kafka/data", "/var/lib/redpanda/data", "/kafka", "/opt/kafka/data":
         os.makedirs(os.path.dirname(container.dir + path), exist_ok=True)
         os.symlink("/proc", container.dir + path)
-        warning = "the volume at %s is not used" % path
-        assert warning in container.start().text() and warning in container.cli("cluster", "status")
-        container.stop()
+        container.is_refused("the volume at %s is not used" % path)
         os.remove(container.dir + path)
+    container.environment["KAFKA_LOG_DIRS"] = container.dir + "/data/logs"
+    assert container.check().returncode == 0
+    os.symlink("/proc", container.dir + "/data")
+    container.is_refused("/data is not used")
+    assert container.launch().process.wait(60) == 2
 
 
 def an_ordinary_kraft_node_causes_no_warning():
@@ -400,7 +402,7 @@ def a_continued_jaas_value_has_its_backslashes_doubled():
 run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credentials_open_the_stores,
     bitnamis_users_authenticate_with_every_mechanism, bitnamis_certificates_are_found_and_clients_need_one,
     a_mounted_file_is_read_and_variables_override_it, another_images_data_is_found_and_keeps_its_cluster_id,
-    an_unused_volume_is_in_the_log_and_in_the_status,
+    an_unused_volume_is_refused,
     an_ordinary_kraft_node_causes_no_warning, several_nodes_never_start_as_separate_clusters, metadata_log_dir_holds_the_metadata,
     an_upgrade_keeps_the_data_in_the_images_directory, a_stale_metadata_log_is_not_used_while_a_directory_is_offline,
     only_bitnamis_key_stores_require_client_certificates, a_node_and_a_client_cannot_share_a_name_with_two_passwords,

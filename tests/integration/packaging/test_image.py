@@ -73,9 +73,9 @@ def any_user_keeps_data_on_the_volumes_of_other_images():
                                ("1001:0", "/bitnami", "/bitnami/kafka/data")):
         out = image.run(START + "start\nstop\nls $ROOT" + data, [volume] if volume else [], user)
         assert "meta.properties" in out and "not on a volume" not in out and "is not used" not in out, out
-    for variables in {}, {"KAFKA_LOG_DIRS": "/kafka/logs"}:
-        out = image.run(START + "start\nstop", ["/kafka"], **variables)
-        assert ("the volume at /kafka is not used" in out) == (not variables), out
+    assert "is not used" not in image.run(START + "start\nstop", ["/kafka"], KAFKA_LOG_DIRS="/kafka/logs")
+    out = image.run("$run penstockd --environment --check-config 2>&1 || echo status $?", ["/kafka"])
+    assert "the volume at /kafka is not used" in out and "status 2" in out, out
     out = image.run("mount -o remount,bind,ro $ROOT/kafka\n$run penstockd --environment --check-config 2>&1", ["/kafka"])
     assert "the data directory is" in out and "is not used" not in out, out
     out = image.run("$run penstockd --environment --check-config 2>&1", KAFKA_LOG_DIRS="/var/lib/kafka/data")
