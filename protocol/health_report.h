@@ -69,7 +69,6 @@ enum health_check {
     CHECK_TOPIC_CLOSED,
     CHECK_QUEUE_AT_LIMIT,
     CHECK_DELIVERY_BLOCKED,
-    CHECK_VOLUME_UNUSED,
     CHECK_DRAINED,
     CHECK_OPEN_FILES_HIGH,
     CHECK_DISK_LIMIT_EXCEEDED,
@@ -173,6 +172,9 @@ struct isr_facts {
 
 enum health_check health_of_partition(const struct isr_facts *partition);
 
+/* Returns whether a partition with one replica deserves a warning, given default.replication.factor.  An
+ * operator who has set that to 1 has chosen so. */
+bool health_expects_replicas(int64_t default_factor, bool is_factor_set, size_t broker_count);
 /* Returns whether a topic is meant to have one replica, which its own min.insync.replicas=1 says.
  * `own_minimum` is null or empty if the topic inherits that setting. */
 bool health_accepts_single_replica(bool is_internal, struct str own_minimum);

@@ -28,7 +28,8 @@ log.cleaner.dedupe.buffer.size=2097152
 """
 # few partitions, so that coordinators are found soon
 TOPICS = {"offsets.topic.num.partitions": 4, "transaction.state.log.num.partitions": 4, "transaction.state.log.min.isr": 2,
-          "share.coordinator.state.topic.num.partitions": 4, "group.initial.rebalance.delay.ms": 0}
+          "share.coordinator.state.topic.num.partitions": 4, "group.initial.rebalance.delay.ms": 0,
+          "default.replication.factor": 1}  # a test that wants more replicas says so
 
 RESERVED: list[socket.socket] = []
 

@@ -12,8 +12,10 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define SERVERS "controller.quorum.bootstrap.servers"
-#define VOTERS  "controller.quorum.voters"
+#define SAFE_REPLICAS    3
+#define SAFE_MIN_IN_SYNC 2
+#define SERVERS          "controller.quorum.bootstrap.servers"
+#define VOTERS           "controller.quorum.voters"
 #define ZOOKEEPER_CLUSTER                                                                                    \
     "with zookeeper.connect this suggests one of several brokers, but Penstock does not use ZooKeeper, so "  \
     "each would start a separate cluster. For a cluster, set process.roles=broker,controller and " VOTERS    \
@@ -303,12 +305,30 @@ void cluster_options_warn(const struct broker_options *options, struct buf *mess
                    options->default_replication_factor);
 }
 
+struct replica_defaults options_replica_defaults(const struct broker_options *options)
+{
+    struct replica_defaults defaults = {options->default_replication_factor, options->min_insync_replicas};
+    const char *voters = options->controller_quorum_voters;
+    struct str first;
+
+    if (!options_run_controller(options) ||
+        count_controllers(voters[0] != '\0' ? voters : options->controller_quorum_bootstrap_servers, &first) <
+            SAFE_REPLICAS)
+        return defaults;
+    if (!options_is_set(options, options_find("default.replication.factor")))
+        defaults.factor = SAFE_REPLICAS;
+    if (!options_is_set(options, options_find("min.insync.replicas")) && defaults.factor >= SAFE_REPLICAS)
+        defaults.min_in_sync = SAFE_MIN_IN_SYNC;
+    return defaults;
+}
+
 void cluster_options_normalize(struct broker_options *options)
 {
     if (!options_join_cluster(options)) {
         options->default_replication_factor = 1;
         return;
     }
+    options->default_replication_factor = options_replica_defaults(options).factor;
     if (!options_is_set(options, options_find("broker.heartbeat.interval.ms")))
         options->broker_heartbeat_interval_ms = CLUSTER_HEARTBEAT_MS;
     /* a broker that gave up would take its controller down, which the other nodes need for a quorum */

@@ -49,6 +49,16 @@ MUST_CHECK enum pst_status options_controllers(const struct broker_options *opti
 MUST_CHECK enum pst_status cluster_options_check(const struct broker_options *options, struct buf *reason);
 /* Warns of cluster settings that a standalone broker ignores. */
 void cluster_options_warn(const struct broker_options *options, struct buf *messages);
+
+struct replica_defaults {
+    int64_t factor;
+    int64_t min_in_sync;
+};
+
+/* Returns default.replication.factor and min.insync.replicas for this node's controller. Unless they are set,
+ * they are 3 and 2 among three or more controllers. The first leader of a new cluster stores its minimum in
+ * the metadata, from where the brokers take it. */
+struct replica_defaults options_replica_defaults(const struct broker_options *options);
 /* Sets default.replication.factor to 1 on a standalone broker, and the defaults that differ in a cluster. */
 void cluster_options_normalize(struct broker_options *options);
 

@@ -36,7 +36,6 @@ static const char *const shared_options[] = {
     "connections.max.reauth.ms",
     "controller.quorum.*.timeout.ms",
     "controller.quota.*",
-    "default.replication.factor",
     "delete.topic.enable",
     "group.consumer.*",
     "!group.share.max.share.sessions", /* Kafka refuses less than group.share.max.size */
@@ -45,7 +44,6 @@ static const char *const shared_options[] = {
     "log.*",
     "message.max.bytes",
     "metadata.log.max.*",
-    "min.insync.replicas",
     "num.partitions",
     "quota.window.*",
     "sasl.*",
@@ -263,6 +261,14 @@ static void put_converted_key(struct settings_writer *writer, const char *listen
         put_listener_property(writer, listener, "ssl.keystore.key");
 }
 
+static void put_replica_defaults(const struct broker_options *options, struct buf *out)
+{
+    struct replica_defaults defaults = options_replica_defaults(options);
+
+    buf_printf(out, "default.replication.factor=%" PRId64 "\nmin.insync.replicas=%" PRId64 "\n",
+               defaults.factor, defaults.min_in_sync);
+}
+
 /* The controller only validates the settings of tiered topics, for which it needs no plug-in. */
 static void put_tiering_properties(const struct broker_options *options, struct buf *out)
 {
@@ -297,6 +303,7 @@ enum pst_status controller_settings_write(const struct broker_options *options, 
                options->connection_failed_authentication_delay_ms < LOGIN_DELAY_MS_MAX
                    ? options->connection_failed_authentication_delay_ms
                    : LOGIN_DELAY_MS_MAX);
+    put_replica_defaults(options, out);
     put_tiering_properties(options, out);
     for (const struct listener_address *listener = listeners.bound.at;
          listener < listeners.bound.at + listeners.bound.count; listener++) {

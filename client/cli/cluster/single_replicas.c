@@ -38,13 +38,21 @@ static void count_unless_intended(void *arg, size_t index, const struct pst_reso
 }
 
 /* Returns false if the user may not read the broker's settings. */
-static bool replicates_new_topics(const struct cli *cli, int32_t broker)
+static bool expects_replicas(const struct cli *cli, const struct pst_cluster *cluster)
 {
-    char id[16], factor[QUIET_SETTING_BYTES];
-    const struct pst_resource resource = {PST_RESOURCE_BROKER, id};
+    const struct pst_config_value *factor;
+    const struct pst_configs *configs;
+    bool expects;
+    char id[16];
 
-    snprintf(id, sizeof id, "%d", broker);
-    return atoi(setting_fetch_quietly(cli, resource, "default.replication.factor", factor)) > 1;
+    snprintf(id, sizeof id, "%d", cluster->brokers[0].id);
+    configs = broker_settings_fetch(cli, id);
+    factor = configs != NULL ? topic_settings_find(configs->resources, "default.replication.factor") : NULL;
+    expects = factor != NULL && factor->value != NULL &&
+              health_expects_replicas(atoi(factor->value), factor->source != PST_SOURCE_DEFAULT,
+                                      cluster->broker_count);
+    pst_result_free(configs);
+    return expects;
 }
 
 size_t single_replicas_count(const struct cli *cli, const struct pst_cluster *cluster,
@@ -55,7 +63,7 @@ size_t single_replicas_count(const struct cli *cli, const struct pst_cluster *cl
 
     for (size_t i = 0; i < topics->count && !has_any; i++)
         has_any = count_single_replicas(&topics->topics[i], moving) > 0;
-    if (!has_any || cluster->broker_count == 0 || !replicates_new_topics(cli, cluster->brokers[0].id) ||
+    if (!has_any || cluster->broker_count == 0 || !expects_replicas(cli, cluster) ||
         !topic_settings_each(cli, topics, count_unless_intended, &found))
         return 0;
     return found.count;

@@ -1,5 +1,4 @@
-/* Finds the partitions that have one replica in a cluster whose new topics get more, as after a promotion.
- * Main thread. */
+/* Finds the partitions that have one replica in a cluster that should have more.  Main thread. */
 #ifndef PENSTOCK_CLIENT_CLI_CLUSTER_SINGLE_REPLICAS_H
 #define PENSTOCK_CLIENT_CLI_CLUSTER_SINGLE_REPLICAS_H
 

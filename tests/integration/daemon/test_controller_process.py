@@ -341,6 +341,17 @@ def settings_reach_the_controller_in_a_private_file() -> None:
     node.kill()
 
 
+def three_controllers_give_topics_three_replicas() -> None:
+    for count, settings, factor, minimum in ((3, [], 3, 2), (2, [], 1, 1), (3, ["default.replication.factor=1"], 1, 1),
+                                             (3, ["default.replication.factor=2"], 2, 1), (3, ["default.replication.factor=4"], 4, 2),
+                                             (3, ["min.insync.replicas=1"], 3, 1)):
+        node = Node(1, reserve_ports(count), *settings).launch()
+        node.logs(r" controller\.waits ")
+        lines = read(node.home, "controller.properties").splitlines()
+        assert {"default.replication.factor=%d" % factor, "min.insync.replicas=%d" % minimum} <= set(lines), (settings, lines)
+        node.kill()
+
+
 def a_cluster_begins_with_the_levels_that_its_controller_knows() -> None:
     for release, levels in ("4.3.1", [30, 1]), ("4.4.0", [33, 2]), ("4.10.0", [33, 2]), ("unknown", [30, 1]):
         home = install_fake_java(os.path.join(TMP, "kafka-" + release), JAVA, release)
@@ -469,7 +480,7 @@ try:
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
         a_start_waits_for_the_port_of_a_dying_controller, a_start_waits_for_the_lock_of_a_dying_controller,
         settings_reach_the_controller_in_a_private_file, the_controller_restarts_for_a_renewed_certificate_and_not_for_a_bad_one,
-        a_cluster_begins_with_the_levels_that_its_controller_knows,
+        a_cluster_begins_with_the_levels_that_its_controller_knows, three_controllers_give_topics_three_replicas,
         the_controller_gets_only_stores_that_it_can_read, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
 finally:
     kill_all()

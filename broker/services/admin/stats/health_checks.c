@@ -181,7 +181,11 @@ static void note_awaited_brokers(struct health_scan *scan, const struct metadata
 
 static bool needs_more_replicas(const struct health_scan *scan, const struct metadata_topic *topic)
 {
-    return scan->api->options->default_replication_factor > 1 &&
+    const struct broker_options *options = scan->api->options;
+
+    return health_expects_replicas(options->default_replication_factor,
+                                   options_is_set(options, options_find("default.replication.factor")),
+                                   in_cluster(scan->api->peers) ? metadata_broker_count(scan->image) : 1) &&
            !health_accepts_single_replica(
                topic->internal, config_own_value(TOPIC_MIN_INSYNC_REPLICAS,
                                                  metadata_configs_find(scan->image, METADATA_RESOURCE_TOPIC,
