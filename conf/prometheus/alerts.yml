@@ -481,7 +481,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The queue {{ $labels.queue }} has dead letters that nobody has dealt with"
-          action: Redrive or discard them before the queue's dead retention deletes them.
+          action: Redrive or discard them. If the queue has a dead retention, do so before it deletes them.
       - alert: PenstockJobsWaiting
         expr: >-
           max without (instance, pod) (penstock_queue_oldest_job_age_seconds) > 3600

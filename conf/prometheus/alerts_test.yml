@@ -412,15 +412,15 @@ tests:
           - exp_labels: {severity: ticket, queue: failing}
             exp_annotations:
               summary: The queue failing has dead letters that nobody has dealt with
-              action: Redrive or discard them before the queue's dead retention deletes them.
+              action: Redrive or discard them. If the queue has a dead retention, do so before it deletes them.
           - exp_labels: {severity: ticket, queue: steady}
             exp_annotations:
               summary: The queue steady has dead letters that nobody has dealt with
-              action: Redrive or discard them before the queue's dead retention deletes them.
+              action: Redrive or discard them. If the queue has a dead retention, do so before it deletes them.
           - exp_labels: {severity: ticket, queue: moved}
             exp_annotations:
               summary: The queue moved has dead letters that nobody has dealt with
-              action: Redrive or discard them before the queue's dead retention deletes them.
+              action: Redrive or discard them. If the queue has a dead retention, do so before it deletes them.
       - alertname: PenstockJobsWaiting
         eval_time: 60m
         exp_alerts:

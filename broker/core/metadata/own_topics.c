@@ -104,6 +104,7 @@ static void shape_own_topic(struct own_topic_creation *creation, const struct br
     case OWN_TOPIC_DEAD_LETTERS:
         creation->topic.partition_count = new_topic_partitions(options);
         creation->topic.replication_factor = new_topic_replicas(options);
+        add_own_config(creation, TOPIC_RETENTION_MS, "-1");
         break;
     }
 }

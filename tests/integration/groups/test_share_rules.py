@@ -5,7 +5,7 @@ import os
 import subprocess
 import time
 
-from tests.harness.admin import GROUP, TOPIC, alter
+from tests.harness.admin import GROUP, TOPIC, alter, own_settings
 from tests.harness.batches import batch
 from tests.harness.messages import ask
 from tests.harness.metrics import scrape
@@ -94,6 +94,7 @@ def a_missing_target_is_created_if_the_broker_allows_it() -> None:
         assert member.ack((offset, offset, REJECT)) == 0
         wait_for(lambda offset=offset: queue.stored()[0] == offset + 1, "the record to be archived", 60)
         assert [int(one.headers["__dlq.errors.offset"]) for one in dead_letters(queue, 1)] == [offset]
+        assert own_settings(client, TOPIC, "dlq.made")["retention.ms"] == "-1"
         assert client.delete_topic("dlq.made") == 0
     assert alter(client, BROKER, "", {option: None})[0] == 0 and member.ack((2, 2, REJECT)) == 0
     wait_for(lambda: gauge(queue, "dead_letters_failing_partitions") == 1, "the dead letter to wait", 60)

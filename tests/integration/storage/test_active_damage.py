@@ -109,10 +109,10 @@ def without_a_power_loss_a_changed_batch_is_damage():
     expect_damage(broker, segment, 1, 1, 3)
 
 
-def expect_last_batch_aside(broker, kind):
+def expect_last_batch_aside(broker):
     assert "t-0: set aside" in command("recover", "--dry-run", broker.dir)
     expect_gap(broker, 1, 3)
-    folder, = Path(broker.dir).glob("t-0.aside-%s-*" % kind)
+    folder, = Path(broker.dir).glob("t-0.aside-committed-*")
     assert VALUES[2].decode() in command("dump", "--export", folder)
 
 
@@ -120,17 +120,17 @@ def the_batches_after_a_cut_are_set_aside():
     for position in (9, BATCH_BYTES - 5):  # the length and a record
         broker, segment = written("cut%d" % position, "lose_power")
         flip(segment, BATCH_BYTES + position)
-        expect_last_batch_aside(broker, "committed")
+        expect_last_batch_aside(broker)
 
 
 def a_batch_that_was_copied_before_or_during_its_write_is_no_damage():
     broker, segment = written("zeros", "stop", "lose_power")
     segment.write_bytes(segment.read_bytes().replace(VALUES[1], bytes(len(VALUES[1]))))
-    expect_last_batch_aside(broker, "uncertain")
+    expect_last_batch_aside(broker)
     broker, segment = written("in-place", "stop", "kill")
     data = segment.read_bytes()
     segment.write_bytes(data[:BATCH_BYTES] + bytes(BATCH_BYTES) + data[2 * BATCH_BYTES:])
-    expect_last_batch_aside(broker, "uncertain")
+    expect_last_batch_aside(broker)
 
 
 run(the_only_segment_is_missing, the_active_segment_is_empty_or_short, the_operator_can_give_up_the_end_before_the_start,

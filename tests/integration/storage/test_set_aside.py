@@ -68,4 +68,15 @@ def the_broker_removes_only_expired_folders():
     assert " log.set_aside.expired path=%s " % expired[0] in broker.text()
 
 
-run(an_export_has_only_committed_records, an_export_reports_damage_and_goes_on, the_broker_removes_only_expired_folders)
+def committed_records_stay_by_default():
+    broker = Broker("default").start()
+    broker.stop()
+    kept, witness = (make_folder(broker.dir, kind, 400 * DAY, {0: [batch([b"v"])]}) for kind in ("committed", "obsolete"))
+    broker.start()
+    wait_for(lambda: not os.path.exists(witness), "a sweep")
+    broker.stop()
+    assert "log.set_aside.expired" not in broker.text() and os.listdir(kept) == ["%020d.log" % 0]
+
+
+run(an_export_has_only_committed_records, an_export_reports_damage_and_goes_on, the_broker_removes_only_expired_folders,
+    committed_records_stay_by_default)

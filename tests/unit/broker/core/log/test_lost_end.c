@@ -365,8 +365,26 @@ static void a_durable_log_ends_at_a_torn_page(void **state)
 {
     (void)state;
     expect_sign_to_count_unless_durable(leave_zeros_before_batches);
-    assert_true(has_set_aside("uncertain") && !has_set_aside("committed"));
     expect_whole_log_after_kill();
+}
+
+static void batches_after_a_torn_page_stay_aside_if_they_may_have_been_acknowledged(void **state)
+{
+    size_t length;
+    char *bytes = file_get(segment_path(), &length);
+
+    (void)state;
+    leave_segment(bytes, length);
+    leave_zeros_before_batches();
+    fixture.config.is_durable = true;
+    open_with((struct log_opening){.recovery_point = 3, .high_watermark_checkpoint = 6});
+    assert_true(has_set_aside("uncertain") && !has_set_aside("committed"));
+    leave_segment(bytes, length);
+    leave_zeros_before_batches();
+    fixture.config.is_durable = false;
+    open_with((struct log_opening){0});
+    assert_true(has_set_aside("committed"));
+    free(bytes);
 }
 
 static void a_durable_log_ends_before_the_name_of_an_unsynced_segment(void **state)
@@ -460,6 +478,7 @@ int main(void)
         TEST(aborted_records_do_not_outlive_their_damaged_marker),
         TEST(records_do_not_stay_above_the_recovery_point_for_long),
         TEST(a_durable_log_ends_at_a_torn_page),
+        TEST(batches_after_a_torn_page_stay_aside_if_they_may_have_been_acknowledged),
         TEST(a_durable_log_ends_before_the_name_of_an_unsynced_segment),
         TEST(a_durable_log_ends_before_the_start_of_an_unsynced_epoch),
         TEST(a_durable_log_reports_bad_bytes_that_no_torn_page_explains),
