@@ -1,4 +1,7 @@
 """Records of a given age, and what retention and the status make of them."""
+import contextlib
+import glob
+import os
 import re
 import shlex
 import subprocess
@@ -22,6 +25,17 @@ def write_aged(broker: Broker, topic: str, *ages_in_days: float) -> None:
     for days in ages_in_days:
         data = batch([b"%g" % days], days_ago(days))
         wait_for(lambda data=data: broker.client().produce(topic, data)[0] == 0, "a leader of " + topic)
+
+
+def backdate(paths: list[str], days: float) -> None:
+    for path in paths:
+        with contextlib.suppress(FileNotFoundError):  # retention has been faster
+            os.utime(path, (days_ago(days) / 1000,) * 2)
+
+
+def arrive_long_ago(broker: Broker, topic: str, days: float = 500) -> None:
+    """Makes the local records of partition 0 look as if they had arrived then, so that their timestamps alone decide."""
+    backdate(glob.glob("%s/%s-0/*.log" % (broker.dir, topic)), days)
 
 
 def first_offset(broker: Broker, topic: str) -> int:

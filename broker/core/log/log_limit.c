@@ -163,13 +163,13 @@ bool log_saves_deleted_records(struct log *log)
 /* ---- the age of segments ---- */
 
 /* A timestamp in the future must not shield a segment, so the file's time replaces it. A segment whose file
- * is lost has no time, and takes that of the next one. */
+ * is lost has no time, and takes that of the next one. So does one from before the clock was set back. */
 static int64_t newest_time_from(struct log *log, int64_t offset)
 {
     int64_t now_ms = clock_wall_ms(log->env.clock);
     int64_t newest_ms = INT64_MAX;
 
-    while (newest_ms == INT64_MAX && offset < log->end_offset) {
+    while (newest_ms > now_ms && offset < log->end_offset) {
         struct segment *segment = log_hold_segment(log, offset, &offset);
 
         if (segment->size_bytes > 0)
@@ -179,6 +179,15 @@ static int64_t newest_time_from(struct log *log, int64_t offset)
         segment_unref(segment);
     }
     return clamp_i64(newest_ms, 0, now_ms);
+}
+
+static bool is_past_retention_time(struct log *log, const struct segment *segment, int64_t newest_ms)
+{
+    struct log_config config = log_config_of(log);
+    int64_t due_ms = clock_wall_ms(log->env.clock) - config.retention_ms;
+
+    return config.retention_ms >= 0 && newest_ms < due_ms &&
+           (!config.counts_from_arrival || log_has_arrived_before(log, segment, due_ms));
 }
 
 bool log_limit_segment(struct log *log, int64_t offset, int64_t *read_bytes, struct limit_segment *ret)
@@ -195,6 +204,7 @@ bool log_limit_segment(struct log *log, int64_t offset, int64_t *read_bytes, str
         is_found = log_check_timestamp(log, segment, read_bytes);
     ret->is_gap = log_is_bare_gap(segment->base_offset, ret->end_offset, ret->size_bytes);
     ret->newest_ms = newest_time_from(log, segment->base_offset);
+    ret->has_expired = is_past_retention_time(log, segment, ret->newest_ms);
     segment_unref(segment);
     return is_found;
 }

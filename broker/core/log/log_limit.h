@@ -45,6 +45,7 @@ struct limit_segment {
     int64_t size_bytes;
     int64_t newest_ms; /* wall clock, from 0 to the present */
     bool is_gap;       /* it goes only together with the next segment */
+    bool has_expired;  /* by retention.ms */
 };
 
 /* Describes the local segment that holds `offset`, or else the first one. Returns false at the log's end.

@@ -14,7 +14,9 @@
 #include "common/text/disk_limit.h"
 #include "protocol/record_batch.h"
 
+#include <errno.h>
 #include <inttypes.h>
+#include <unistd.h>
 
 #define KEPT_ROLL_BYTES (1 << 20) /* a smaller segment is not closed for the sake of its waiting records */
 
@@ -75,10 +77,26 @@ static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_
     return newest_ms <= now_ms && now_ms - newest_ms > retention_ms;
 }
 
+/* A swap takes a segment's name away for a moment, under files_lock. A file that is still missing then has no
+ * records to keep. */
+bool log_has_arrived_before(struct log *log, const struct segment *segment, int64_t time_ms)
+{
+    int64_t written_ms = file_modified_ms(segment->path);
+    bool is_missing;
+
+    if (written_ms != INT64_MAX)
+        return written_ms < time_ms;
+    pthread_mutex_lock(&log->files_lock);
+    is_missing = !segment->replaced && access(segment->path, F_OK) != 0 && errno == ENOENT;
+    pthread_mutex_unlock(&log->files_lock);
+    return is_missing;
+}
+
 /* One search for the segments that have expired by time. */
 struct expiry_search {
     int64_t retention_ms;
-    bool is_local;      /* local retention loses nothing, so it ignores timestamps in the future */
+    bool is_local; /* local retention loses nothing, so it ignores timestamps in the future */
+    bool counts_from_arrival;
     bool is_estimate;   /* no record is deleted, so the time indexes are trusted */
     int64_t read_bytes; /* of the segments that had no summary */
 };
@@ -118,7 +136,9 @@ static int64_t first_unexpired(struct log *log, struct expiry_search *search)
         is_lost = segment->size_bytes == 0 || (segment->incomplete && newest_ms == INT64_MAX);
         active = segment == log_active(log);
         pthread_mutex_unlock(&log->state_lock);
-        expired = !(active && is_lost) && has_expired(segment, newest_ms, search->retention_ms, now_ms);
+        expired = !(active && is_lost) && has_expired(segment, newest_ms, search->retention_ms, now_ms) &&
+                  (!search->counts_from_arrival ||
+                   log_has_arrived_before(log, segment, now_ms - search->retention_ms));
         segment_unref(segment);
         if (expired)
             expired_end = offset;
@@ -225,7 +245,9 @@ int64_t log_deleted_bytes(struct log *log)
 
 int64_t log_expired_bytes(struct log *log, const struct log_config *config)
 {
-    struct expiry_search search = {.retention_ms = config->retention_ms, .is_estimate = true};
+    struct expiry_search search = {.retention_ms = config->retention_ms,
+                                   .counts_from_arrival = config->counts_from_arrival,
+                                   .is_estimate = true};
     int64_t high_watermark = log_offsets(log).high_watermark;
     int64_t unexpired_from = 0;
     int64_t bytes = 0;
@@ -351,6 +373,7 @@ static unsigned apply_total_retention(struct log *log, int64_t limit_end, bool *
     unsigned own_count, count;
 
     search.retention_ms = config.retention_ms;
+    search.counts_from_arrival = config.counts_from_arrival;
     if (config.delete_expired && !config.cleanup_paused && config.retention_ms >= 0)
         unexpired_from = first_unexpired(log, &search);
     *ret_has_more = search.read_bytes >= CHECKED_BYTES_PER_PASS;

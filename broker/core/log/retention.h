@@ -26,4 +26,9 @@ int64_t log_deleted_bytes(struct log *log);
  * Blocks. */
 bool segment_claims_future(const struct segment *segment, int64_t newest_ms, int64_t now_ms, int64_t age_ms);
 
+/* Whether the segment's last record arrived before this wall clock time. The file's modification time tells,
+ * which compaction and repairs preserve. Returns false if it cannot be read. The caller holds no lock.
+ * Blocks. */
+bool log_has_arrived_before(struct log *log, const struct segment *segment, int64_t time_ms);
+
 #endif

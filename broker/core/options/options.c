@@ -419,7 +419,6 @@ enum pst_status options_copy(struct broker_options *to, const struct broker_opti
     enum pst_status status = copy_written(to, from);
 
     to->has_two_hosts = from->has_two_hosts;
-    to->unused_volume = from->unused_volume;
     to->names_zookeeper = from->names_zookeeper;
     if (status == PST_OK)
         status = copy_listener_settings(to, from, 0);
@@ -454,6 +453,13 @@ void options_format_default(const struct option_row *row, struct buf *out)
 bool options_is_set(const struct broker_options *options, const struct option_row *row)
 {
     return (OPTION_NOW(options, set[(row - rows) / 8]) >> (row - rows) % 8 & 1) != 0;
+}
+
+bool options_is_set_in_any_unit(const struct broker_options *options, const struct option_row *row)
+{
+    while (row != NULL && !options_is_set(options, row))
+        row = options_fallback(row);
+    return row != NULL;
 }
 
 void options_write_sample(struct buf *out)

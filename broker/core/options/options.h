@@ -24,8 +24,7 @@ struct broker_options {
     uint8_t set_by_synonym; /* bit i: the value came from synonym i of options_set.c; not copied */
     bool names_zookeeper;   /* zookeeper.connect is set */
     bool has_two_hosts; /* PLAINTEXT is advertised as localhost to clients outside the container's network */
-    const char *unused_volume; /* a container's data path that is mounted but not used; static, or NULL */
-    bool strict_providers;     /* references are resolved only if config.providers is set */
+    bool strict_providers; /* references are resolved only if config.providers is set */
 };
 #undef OPTION
 
@@ -113,6 +112,8 @@ bool options_is_refused(const char *key, struct str value);
 MUST_CHECK enum pst_status options_check_ignored(const struct broker_options *options, bool uses_tls,
                                                  struct buf *reason);
 bool options_is_set(const struct broker_options *options, const struct option_row *row);
+/* Whether the row or one of its fallbacks is set. */
+bool options_is_set_in_any_unit(const struct broker_options *options, const struct option_row *row);
 /* Appends the sample configuration file. */
 void options_write_sample(struct buf *out);
 

@@ -11,7 +11,7 @@
 
 struct name_listing {
     size_t prefix_length;
-    void (*visit)(void *arg, struct str name, int64_t size_bytes);
+    void (*visit)(void *arg, struct str name, const struct store_entry *entry);
     void *arg;
 };
 
@@ -21,13 +21,13 @@ static enum pst_status visit_bucket_entry(void *context, const struct store_entr
     size_t skipped = min_size(names->prefix_length, entry->key.length);
     struct str name = str_of_bytes(entry->key.at + skipped, entry->key.length - skipped);
 
-    names->visit(names->arg, name, entry->size_bytes);
+    names->visit(names->arg, name, entry);
     return PST_OK;
 }
 
 enum pst_status tier_list_names(struct tier *tier, const char *prefix, const char *after,
-                                void (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
-                                struct store_error *error)
+                                void (*visit)(void *arg, struct str name, const struct store_entry *entry),
+                                void *arg, struct store_error *error)
 {
     struct name_listing names = {strlen(prefix), visit, arg};
     struct tier_key first = tier_key_of("%s%s", prefix, after);
@@ -39,12 +39,12 @@ enum pst_status tier_list_names(struct tier *tier, const char *prefix, const cha
     return store_list(tier->env.store, &listing, error);
 }
 
-static void note_any_key(void *arg, struct str name, int64_t size_bytes)
+static void note_any_key(void *arg, struct str name, const struct store_entry *entry)
 {
     bool *is_found = arg;
 
     (void)name;
-    (void)size_bytes;
+    (void)entry;
     *is_found = true;
 }
 

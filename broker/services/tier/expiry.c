@@ -23,13 +23,19 @@ static bool retention_applies(const struct log_config *config)
     return config->delete_expired && !config->cleanup_paused && config->floor != LOG_FLOOR_MOVES;
 }
 
-static bool is_past_retention(const struct tier_round *round, const struct tier_object *object)
+static bool is_older_than_retention(const struct tier_round *round, int64_t time_ms)
 {
     const struct log_config *config = &round->config;
 
-    if (!retention_applies(config) || config->retention_ms < 0)
-        return false;
-    return clock_wall_ms(round->tier->env.clock) - object->max_timestamp_ms > config->retention_ms;
+    return retention_applies(config) && config->retention_ms >= 0 &&
+           clock_wall_ms(round->tier->env.clock) - time_ms > config->retention_ms;
+}
+
+static bool is_past_retention(const struct tier_round *round, const struct catalog_entry *entry)
+{
+    return is_older_than_retention(round, entry->object.max_timestamp_ms) &&
+           (!round->config.counts_from_arrival ||
+            (entry->arrived_ms != 0 && is_older_than_retention(round, entry->arrived_ms)));
 }
 
 /* A walk through the part of the log that is only in the store. A gap expires with the next object. */
@@ -39,7 +45,7 @@ struct remote_walk {
     int64_t bytes;  /* of that share; estimated if other objects or local segments overlap it */
 };
 
-static const struct tier_object *walk_remote_part(const struct tier_round *round, struct remote_walk *walk)
+static const struct catalog_entry *walk_remote_part(const struct tier_round *round, struct remote_walk *walk)
 {
     while (walk->index < round->objects->count && walk->offset < round->offsets.local_start) {
         const struct catalog_entry *entry = &round->objects->at[walk->index++];
@@ -52,9 +58,18 @@ static const struct tier_object *walk_remote_part(const struct tier_round *round
             continue;
         walk->offset = to;
         walk->bytes = (int64_t)(share * (double)object->log_bytes);
-        return object;
+        return entry;
     }
     return NULL;
+}
+
+bool tier_lacks_arrival_time(const struct tier_round *round)
+{
+    struct remote_walk walk = {.offset = round->offsets.start};
+    const struct catalog_entry *first = walk_remote_part(round, &walk);
+
+    return round->leader_epoch >= 0 && round->config.counts_from_arrival && first != NULL &&
+           first->arrived_ms == 0 && is_older_than_retention(round, first->object.max_timestamp_ms);
 }
 
 /* Returns a negative number if the log is within retention.bytes. */
@@ -80,10 +95,12 @@ static int64_t first_retained_offset(struct tier_round *round)
     int64_t kept_from =
         round->config.floor != LOG_FLOOR_NONE ? partition_kept_from(round->partition) : INT64_MAX;
     struct remote_walk walk = {.offset = start};
-    const struct tier_object *object;
+    const struct catalog_entry *entry;
 
-    while ((object = walk_remote_part(round, &walk)) != NULL && walk.offset <= kept_from) {
-        if (excess_bytes < walk.bytes && !is_past_retention(round, object))
+    while ((entry = walk_remote_part(round, &walk)) != NULL && walk.offset <= kept_from) {
+        const struct tier_object *object = &entry->object;
+
+        if (excess_bytes < walk.bytes && !is_past_retention(round, entry))
             break;
         excess_bytes = max_i64(excess_bytes, 0) - max_i64(walk.bytes, 1);
         /* Unless more objects follow, a gap that stayed in the store would keep the local segments
@@ -108,11 +125,11 @@ static int64_t start_after_deleted_objects(const struct tier_round *round)
 static bool may_expire_objects(const struct tier_round *round)
 {
     struct remote_walk walk = {.offset = round->offsets.start};
-    const struct tier_object *first = walk_remote_part(round, &walk);
+    const struct catalog_entry *first = walk_remote_part(round, &walk);
 
     return tier_may_expire(round->tier) &&
            (first == NULL || round->tier->env.api == NULL ||
-            old_records_may_expire(round->tier->env.api, round->partition, first->max_timestamp_ms));
+            old_records_may_expire(round->tier->env.api, round->partition, first->object.max_timestamp_ms));
 }
 
 void tier_apply_retention(struct tier_round *round)

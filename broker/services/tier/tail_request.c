@@ -11,14 +11,14 @@ struct tail_search {
     bool is_named;     /* by a peer's manifest */
 };
 
-static void visit_tail_candidate(void *arg, struct str name, int64_t size_bytes)
+static void visit_tail_candidate(void *arg, struct str name, const struct store_entry *entry)
 {
     struct tail_search *search = arg;
     struct tail_request *request = search->request;
     struct tier_object object;
 
     if (search->is_named || !tier_object_parse(name, &object) || object.next_offset != request->next_offset ||
-        object.last_epoch != request->last_epoch || size_bytes != object.size_bytes)
+        object.last_epoch != request->last_epoch || entry->size_bytes != object.size_bytes)
         return;
     search->is_ambiguous |= request->status == PST_OK && request->object.last_crc != object.last_crc;
     search->is_named = catalog_find_object(&request->partition->remote->objects, &object) != NULL;

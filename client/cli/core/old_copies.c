@@ -71,6 +71,7 @@ void old_copies_warn(const struct cli *cli, struct str topic, struct str key, st
     own_ms = linked_topic_retention_ms(&found->resources[0]);
     source_ms = linked_topic_retention_ms(&found->resources[1]);
     if (own_ms < source_ms && expires_by_source_time(&found->resources[0]) &&
+        !retention_counts_from_arrival(cli, &found->resources[0]) &&
         begins_before_time(cli, source, clock_wall_ms(&real_clock) - own_ms))
         cli_error(cli,
                   "warning: %s has records that are older than the retention.ms of %s. Copies keep their "

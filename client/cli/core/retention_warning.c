@@ -22,6 +22,7 @@ struct setting_loss {
     const struct pst_resource_changes *resource;
     const char *key; /* as the user has named the setting */
     struct removing_setting setting;
+    bool is_set;                      /* the change gives the setting a value */
     int level;                        /* the enum pst_config_source that the resource stands for */
     const struct pst_log_dirs *sizes; /* NULL until they are needed */
     void (*count_topic)(struct setting_loss *loss, const struct pst_resource_configs *topic);
@@ -35,33 +36,12 @@ struct setting_loss {
     char old[SETTING_VALUE_BYTES], value[SETTING_VALUE_BYTES];
 };
 
-/* Returns the settings of this broker, or of any broker if the name is empty, or NULL.  The caller frees
- * them. */
-static const struct pst_configs *read_broker_settings(const struct cli *cli, const char *broker)
-{
-    const struct pst_configs *configs = NULL;
-    const struct pst_cluster *cluster;
-    char any[16];
-
-    if (broker[0] == '\0') {
-        if (pst_describe_cluster(cli->client, CLI_CONNECT_MS, &cluster, NULL) != 0)
-            return NULL;
-        snprintf(any, sizeof any, "%d", cluster->controller);
-        pst_result_free(cluster);
-        broker = any;
-    }
-    return pst_describe_configs(cli->client, &(struct pst_resource){PST_RESOURCE_BROKER, broker}, 1, true,
-                                false, CLI_CONNECT_MS, &configs, NULL) == 0
-               ? configs
-               : NULL;
-}
-
 /* A broker's file may give the retention in minutes or hours, and a topic's synonyms need not list those.
  * Leaves `ret` alone if the broker does not tell. */
 static void read_file_retention(const struct cli *cli, char ret[SETTING_VALUE_BYTES])
 {
     const struct pst_config_value *minutes, *given;
-    const struct pst_configs *configs = read_broker_settings(cli, "");
+    const struct pst_configs *configs = broker_settings_fetch(cli, "");
     int64_t number;
 
     if (configs == NULL)
@@ -173,6 +153,14 @@ static int64_t count_lost_records(struct setting_loss *loss, const struct pst_re
     return limits.age_ms < 0 && limits.bytes < 0 ? 0 : records_count(loss->cli, topic->name, &limits, NULL);
 }
 
+/* Even a longer retention deletes the records with old timestamps that the built-in one keeps. */
+static bool ends_built_in_retention(const struct setting_loss *loss, const struct pst_resource_configs *topic)
+{
+    return loss->is_set && strcmp(loss->setting.name, "retention.ms") == 0 &&
+           limit_after_changes(loss, topic, "retention.ms") >= 0 &&
+           retention_counts_from_arrival(loss->cli, topic);
+}
+
 static void compare_topic_setting(struct setting_loss *loss, const struct pst_resource_configs *topic)
 {
     const struct pst_config_value *now = topic_settings_find(topic, loss->setting.name);
@@ -181,7 +169,8 @@ static void compare_topic_setting(struct setting_loss *loss, const struct pst_re
     int64_t count;
 
     if (!loss->setting.keeps_fewer_records(str_of(loss->setting.name), str_of(old),
-                                           value_after_changes(loss, topic, loss->setting.name, value)))
+                                           value_after_changes(loss, topic, loss->setting.name, value)) &&
+        !ends_built_in_retention(loss, topic))
         return;
     loss->had_own_value = now != NULL && now->source == loss->level;
     snprintf(loss->old, sizeof loss->old, "%s", old);
@@ -272,7 +261,7 @@ static bool resumes_cleanup(const struct setting_loss *loss, const struct pst_co
     if (loss->level == PST_SOURCE_TOPIC || strcmp(change->name, CLEANUP_PAUSED_KEY) != 0 ||
         (change->op == PST_CONFIG_SET && strcasecmp(change->value, "true") == 0))
         return false;
-    configs = read_broker_settings(loss->cli, loss->resource->name);
+    configs = broker_settings_fetch(loss->cli, loss->resource->name);
     now = configs != NULL ? topic_settings_find(configs->resources, CLEANUP_PAUSED_KEY) : NULL;
     is_paused = now == NULL || now->value == NULL || strcasecmp(now->value, "true") == 0;
     if (now != NULL && change->op == PST_CONFIG_DELETE && now->source == loss->level)
@@ -295,6 +284,7 @@ static void print_overdue_records(struct setting_loss *loss, const struct pst_re
     if (count <= 0)
         return;
     loss->topic_count++;
+    loss->is_upper_bound |= retention_counts_from_arrival(loss->cli, topic);
     cli_error(loss->cli,
               "warning: resuming the cleanup deletes %s %" PRId64
               " record%s of %s, which has retention.ms=%" PRId64 " and retention.bytes=%" PRId64,
@@ -328,7 +318,7 @@ static void warn_of_resumed_cleanup(struct setting_loss *loss)
 static void find_next_disk_limit(const struct cli *cli, const char *broker, int level,
                                  const struct pst_config_change *change, char ret[SETTING_VALUE_BYTES])
 {
-    const struct pst_configs *configs = read_broker_settings(cli, broker);
+    const struct pst_configs *configs = broker_settings_fetch(cli, broker);
     const struct pst_config_value *now =
         configs != NULL ? topic_settings_find(configs->resources, DISK_LIMIT_KEY) : NULL;
 
@@ -381,6 +371,7 @@ bool warn_of_deleting_settings(const struct cli *cli, const struct pst_resource_
         struct setting_loss loss = {.cli = cli,
                                     .resource = resource,
                                     .key = resource->changes[i].name,
+                                    .is_set = resource->changes[i].op == PST_CONFIG_SET,
                                     .count_topic = compare_topic_setting};
 
         loss.level = resource->type == PST_RESOURCE_TOPIC ? PST_SOURCE_TOPIC

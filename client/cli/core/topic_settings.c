@@ -1,5 +1,6 @@
 #include "client/cli/core/topic_settings.h"
 
+#include "common/array_length.h"
 #include "common/str.h"
 
 #define TOPICS_PER_REQUEST 500u
@@ -68,4 +69,46 @@ const char *setting_fetch_quietly(const struct cli *cli, struct pst_resource res
     snprintf(to, QUIET_SETTING_BYTES, "%s", value != NULL && value->value != NULL ? value->value : "");
     pst_result_free(configs);
     return to;
+}
+
+const struct pst_configs *broker_settings_fetch(const struct cli *cli, const char *broker)
+{
+    const struct pst_configs *configs = NULL;
+    const struct pst_cluster *cluster;
+    char any[16];
+
+    if (broker[0] == '\0') {
+        if (pst_describe_cluster(cli->client, CLI_CONNECT_MS, &cluster, NULL) != 0)
+            return NULL;
+        snprintf(any, sizeof any, "%d", cluster->controller);
+        pst_result_free(cluster);
+        broker = any;
+    }
+    return pst_describe_configs(cli->client, &(struct pst_resource){PST_RESOURCE_BROKER, broker}, 1, true,
+                                false, CLI_CONNECT_MS, &configs, NULL) == 0
+               ? configs
+               : NULL;
+}
+
+static bool is_left_at_default(const struct pst_resource_configs *settings, const char *name)
+{
+    const struct pst_config_value *found = topic_settings_find(settings, name);
+
+    return found == NULL || found->source == PST_SOURCE_DEFAULT;
+}
+
+/* A topic's settings call a retention the default even if the broker's file gives it in hours or minutes.
+ * Apache Kafka and 1.0.0, which go by the timestamps alone, lack the option for durability. */
+bool retention_counts_from_arrival(const struct cli *cli, const struct pst_resource_configs *settings)
+{
+    static const char *const keys[] = {"log.retention.ms", "log.retention.minutes", "log.retention.hours"};
+    const struct pst_configs *broker =
+        is_left_at_default(settings, "retention.ms") ? broker_settings_fetch(cli, "") : NULL;
+    bool is_built_in =
+        broker != NULL && topic_settings_find(broker->resources, "penstock.log.durable") != NULL;
+
+    for (size_t i = 0; is_built_in && i < ARRAY_LENGTH(keys); i++)
+        is_built_in = is_left_at_default(broker->resources, keys[i]);
+    pst_result_free(broker);
+    return is_built_in;
 }

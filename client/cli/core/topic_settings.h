@@ -22,5 +22,11 @@ bool topic_settings_number(const struct cli *cli, const char *topic, const char 
  * empty if the setting has no value or cannot be read. */
 const char *setting_fetch_quietly(const struct cli *cli, struct pst_resource resource, const char *name,
                                   char to[QUIET_SETTING_BYTES]);
+/* Returns the settings of this broker, or of any broker if the name is empty, or NULL.  Prints no error.  The
+ * caller frees them. */
+const struct pst_configs *broker_settings_fetch(const struct cli *cli, const char *broker);
+/* Whether a topic with these settings has the built-in retention, which keeps records with old timestamps for
+ * a week too.  Asks a broker, and returns false if that does not tell. */
+bool retention_counts_from_arrival(const struct cli *cli, const struct pst_resource_configs *settings);
 
 #endif

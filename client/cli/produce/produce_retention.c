@@ -51,7 +51,7 @@ static bool read_retention_ms(const struct cli *cli, struct pst_resource resourc
     if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_CONNECT_MS, &found, NULL) != 0)
         return true;
     exists = found->count != 1 || found->resources[0].code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (found->count == 1)
+    if (found->count == 1 && exists && !retention_counts_from_arrival(cli, found->resources))
         *ret_ms = retention_ms_in(found->resources);
     pst_result_free(found);
     return exists;

@@ -207,7 +207,7 @@ def write_directory(broker):
     create(client, "events", {**SEGMENTED, "penstock.index": "key"})
     create(client, "ledger", {"segment.ms": "300000"})
     create(client, "table", {**SEGMENTED, "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01"})
-    create(client, "expiring")
+    create(client, "expiring", {"retention.ms": "86400000"})
     broker.create_tiered("tiered")
     for topic in "headless", "holed":
         create(client, topic, SEGMENTED)

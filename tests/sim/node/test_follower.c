@@ -436,6 +436,7 @@ static void nothing_is_set_aside_if_retention_reaches_the_start_of_a_new_leader(
     config = log_config_of(log);
     config.segment_bytes = 100;
     config.retention_ms = 4000;
+    config.counts_from_arrival = false;
     log_set_config(log, &config);
     RESPOND(2, .records = records_at(3, 1, "d"), .high_watermark = 4);
     RESPOND(2, .records = records_at(4, 1, "e"), .high_watermark = 5);

@@ -31,8 +31,6 @@ static void add_limit_choice(struct limit_plan *plan, struct manager_log *entry)
         .entry = entry,
         .node.index = HEAP_NOWHERE,
         .surplus_bytes = config.retention_bytes < 0 ? -1 : size_bytes - config.retention_bytes};
-    if (config.retention_ms >= 0)
-        choice->expired_before_ms = clock_wall_ms(plan->manager->env.clock) - config.retention_ms;
     if (!plan->is_preview && !log_manager_may_retain(plan->manager, entry))
         choice->bound = (struct limit_bound){.reason = "waits until its retention is confirmed"};
     if (plan->is_preview)
@@ -52,8 +50,7 @@ static int64_t rank_next_segment(const struct limit_choice *choice)
 {
     const struct limit_segment *next = &choice->next;
 
-    if (next->end_offset <= log_offsets(choice->log).local_start ||
-        next->newest_ms < choice->expired_before_ms ||
+    if (next->end_offset <= log_offsets(choice->log).local_start || next->has_expired ||
         choice->chosen_bytes + next->size_bytes <= choice->surplus_bytes)
         return RANK_EXPIRED;
     return choice->is_tiered ? RANK_TIERED + next->newest_ms : next->newest_ms;

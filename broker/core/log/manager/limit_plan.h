@@ -26,8 +26,7 @@ struct limit_choice {
     struct heap_node node;
     int64_t next_offset; /* beyond end_offset if segments wait for the floor */
     struct limit_segment next;
-    int64_t expired_before_ms; /* by retention.ms */
-    int64_t surplus_bytes;     /* above retention.bytes */
+    int64_t surplus_bytes; /* above retention.bytes */
 };
 
 struct limit_plan {

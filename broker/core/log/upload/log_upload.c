@@ -206,11 +206,11 @@ static enum pst_status finish_upload_object(struct log_upload *upload)
         object->max_timestamp_ms = max_i64(object->max_timestamp_ms, chunk->max_timestamp_ms);
         upload->crc = crc32c_combine(upload->crc, chunk->crc, chunk->size_bytes);
     }
-    if (object->max_timestamp_ms < 0) {
-        if (fstat(upload->fd, &info) != 0)
-            return PST_IO;
-        object->max_timestamp_ms = max_i64(info.st_mtim.tv_sec, 0) * 1000;
-    }
+    if (fstat(upload->fd, &info) != 0)
+        return PST_IO;
+    upload->written_ms = max_i64(info.st_mtim.tv_sec, 0) * 1000;
+    if (object->max_timestamp_ms < 0)
+        object->max_timestamp_ms = upload->written_ms;
     tier_tail_encode(&upload->tail, &upload->encoded_tail);
     if (upload->encoded_tail.status != PST_OK)
         return upload->encoded_tail.status;

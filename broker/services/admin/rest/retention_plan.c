@@ -50,7 +50,10 @@ static bool keeps_less(const struct log_config *wanted, const struct log_config 
     if (current->is_tiered && !wanted->is_tiered)
         return true;
     return wanted->delete_expired &&
-           (!current->delete_expired || is_limit_lower(wanted->retention_ms, current->retention_ms) ||
+           (!current->delete_expired ||
+            is_limit_lower(wanted->retention_ms, current->counts_from_arrival && !wanted->counts_from_arrival
+                                                     ? -1
+                                                     : current->retention_ms) ||
             is_limit_lower(wanted->retention_bytes, current->retention_bytes));
 }
 
@@ -65,7 +68,8 @@ static void add_expired(void *arg, struct partition *partition, const struct log
     config = current;
     config.cleanup_paused = false; /* the plan shows what goes once retention runs */
                                    /* a value that is not a number is rejected later */
-    (void)str_parse_i64(plan->retention_ms, &config.retention_ms);
+    if (str_parse_i64(plan->retention_ms, &config.retention_ms))
+        config.counts_from_arrival = false;
     (void)str_parse_i64(plan->retention_bytes, &config.retention_bytes);
     if (!str_is_null(plan->cleanup_policy))
         config.delete_expired = str_list_has(plan->cleanup_policy, STR_LITERAL("delete"));

@@ -210,6 +210,21 @@ static void a_timestamp_in_the_future_shields_nothing(void **state)
     assert_int_equal(log_offsets(future).start, 1);
 }
 
+static void segments_from_before_the_clock_was_set_back_go_before_later_ones(void **state)
+{
+    const struct timespec written = {.tv_sec = (FIXTURE_NOW_MS + HOUR_MS) / 1000};
+    struct log *earlier = open_log("earlier");
+
+    (void)state;
+    append_aged(earlier, -1, 1000);
+    append_aged(earlier, 30, 1000);
+    assert_int_equal(
+        utimensat(AT_FDCWD, earlier->segments[0]->path, (struct timespec[]){written, written}, 0), 0);
+    limit_to(9);
+    EXPECT_STARTS(0, 0);
+    assert_int_equal(log_offsets(earlier).start, 1);
+}
+
 static void a_wrong_time_index_deletes_nothing_early(void **state)
 {
     (void)state;
@@ -520,6 +535,8 @@ static void a_plan_counts_no_loss_for_what_retention_would_delete(void **state)
     expect_plan(7, false, "1 0, 20 h, older");
     config.retention_ms = 0;
     expect_plan(7, false, "1 0, 0 h, newer");
+    config.counts_from_arrival = true; /* the files have the real time, which is later */
+    expect_plan(7, false, "1 0, 20 h, older");
     config.retention_ms = -1;
     config.retention_bytes = 3 * segment_bytes;
     expect_plan(6, false, "2 0, 19 h, newer");
@@ -932,6 +949,8 @@ int main(void)
                                         stop),
         cmocka_unit_test_setup_teardown(what_has_expired_goes_first, start, stop),
         cmocka_unit_test_setup_teardown(a_timestamp_in_the_future_shields_nothing, start, stop),
+        cmocka_unit_test_setup_teardown(segments_from_before_the_clock_was_set_back_go_before_later_ones,
+                                        start, stop),
         cmocka_unit_test_setup_teardown(a_wrong_time_index_deletes_nothing_early, start, stop),
         cmocka_unit_test_setup_teardown(a_compacted_log_is_spared, start, stop),
         cmocka_unit_test_setup_teardown(dead_letters_are_spared, start, stop),
