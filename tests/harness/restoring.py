@@ -16,8 +16,9 @@ from tests.harness.store_driver import Store
 from tests.harness.tiering import TieredBroker
 from tests.harness.transactions import Producer, fetch, patient
 
-BACKUP = ["penstock.tier.backup=true", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-          "share.coordinator.state.topic.num.partitions=1"]
+# No regular round disturbs a test that has not asked for one.
+BACKUP = ["penstock.tier.backup=true", "penstock.tier.backup.interval.ms=600000", "offsets.topic.num.partitions=1",
+          "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]
 KEEP_ROUNDS = ["penstock.tier.delete.delay.ms=604800000"]
 FREQUENT = [*KEEP_ROUNDS, "penstock.tier.backup.interval.ms=100"]
 

@@ -82,7 +82,7 @@ static bool wait_for_next_rounds(struct erase_command *command, bool needs_one)
             after_ms = max_i64(after_ms, index->series[i].last->name.time_ms);
     if (needs_one && !bucket->cli->quiet)
         cli_error(bucket->cli,
-                  "waiting for the next round, which a running broker makes every ten minutes by default");
+                  "waiting for the next round, which a running broker makes every minute by default");
     for (;;) {
         bool is_missing = may_round_be_missing(command, after_ms);
 

@@ -34,7 +34,7 @@ CONDITIONS = {
     "creating": "The applications are busy, and create each topic and queue that is missing.",
     "mailing": "Thousands of delayed jobs fall due when the operation begins.",
     "uploading": "The broker is killed while it writes records to the bucket.",
-    "slow-backup": "The backup has its default interval of ten minutes, or one of five seconds if the case shortens the bucket's period.",
+    "slow-backup": "The backup has an interval of ten minutes, or one of five seconds if the case shortens the bucket's period.",
     "clone": "While the broker is stopped, a tester uses a copy of its directory.",
     "disk-image": "While the broker is stopped, a tester uses an image of its disk for longer than the bucket's period.",
 }
@@ -80,6 +80,8 @@ class Case:
             self.settings.append("penstock.tier.backup.interval.ms=250")
         elif has_short_period:  # The last round before a restart stays for three intervals, however short the period is.
             self.settings.append("penstock.tier.backup.interval.ms=5000")
+        else:
+            self.settings.append("penstock.tier.backup.interval.ms=600000")
         self.installations: list[Installation] = []
         self.apps = Applications(self.new_installation())
         self.standby: Installation | None = None

@@ -8,7 +8,6 @@ import subprocess
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.http_api import AUTHORIZER
-from tests.harness.manual import read
 from tests.harness.metrics import scrape
 from tests.harness.openapi import Description
 from tests.harness.penstock import BUILD, run, wait_for
@@ -167,9 +166,8 @@ def a_first_backup_that_does_not_end_is_behind():
     broker.kill()
 
 
-def the_production_guides_backup_is_behind_after_three_minutes():
-    interval, = re.findall(r"^penstock.tier.backup.interval.ms=.*", read("broker/docs/operate/production.md"), re.M)
-    broker = TieredBroker("minute", ["penstock.tier.backup=true", interval], http=True, faults=True).start()
+def a_backup_is_behind_after_three_minutes_by_default():
+    broker = TieredBroker("minute", ["penstock.tier.backup=true"], http=True, faults=True).start()
     create(broker.client(), "t")
     broker.restart()
     wait_for(lambda: "backup of broker 1  complete" in command(broker, "cluster", "status")[1], "the backup")
@@ -189,4 +187,4 @@ def the_production_guides_backup_is_behind_after_three_minutes():
 
 run(an_outage_shows_everywhere_and_leaves_the_node_ready, failing_downloads_are_reported, missing_objects_and_a_missing_store_are_reported,
     stray_objects_and_a_rival_are_reported, the_age_of_the_backup_grows_while_the_store_fails, permissions_apply_and_a_plan_warns_of_deletions,
-    a_first_backup_that_does_not_end_is_behind, the_production_guides_backup_is_behind_after_three_minutes)
+    a_first_backup_that_does_not_end_is_behind, a_backup_is_behind_after_three_minutes_by_default)
