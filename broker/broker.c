@@ -640,6 +640,8 @@ enum pst_status broker_stop(struct broker *broker)
         return PST_TIMEOUT;
     }
     status = broker->stop_status;
+    if (status == PST_OK && services_have_unfinished_work(&broker->services))
+        status = PST_AGAIN;
     free_broker_parts(broker);
     return status;
 }

@@ -22,8 +22,9 @@ void broker_note_settings_files(const struct broker *broker, const struct buf *p
 /* Logs the addresses on which the broker listens. */
 void broker_announce(const struct broker *broker);
 /* Stops serving, closes every log cleanly and frees everything. PST_IO means that the next start has to
- * recover a log. PST_TIMEOUT means that a disk does not respond: threads still run and use the options, so
- * the caller must end the process with _exit. */
+ * recover a log, and PST_AGAIN that it has to complete a service's work, such as the backup. PST_TIMEOUT
+ * means that a disk does not respond: threads still run and use the options, so the caller must end the
+ * process with _exit. */
 MUST_CHECK enum pst_status broker_stop(struct broker *broker);
 /* Does the periodic work. Returns the milliseconds until the next call is due. */
 int64_t broker_tick(struct broker *broker);

@@ -294,7 +294,7 @@ class Testbed:
         node.expected = False
         node.process.send_signal(signal.SIGTERM)
         self.wait(lambda: node.process.poll() is not None, "broker %d to stop" % node_id)
-        if node_id in self.daemons and node.process.returncode != 0:
+        if node_id in self.daemons and node.process.returncode not in (0, int(node.has_logged("backup.incomplete"))):
             raise Violation("broker %d has stopped with status %d: %s" % (node_id, node.process.returncode, tail(node.log, 3)))
 
     def restart_controller(self, index: int, seconds: float) -> None:

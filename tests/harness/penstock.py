@@ -162,7 +162,8 @@ class Broker:
     def stop(self):
         self.process.send_signal(signal.SIGTERM)
         code = self.process.wait(self.patience)
-        assert code == 0, "penstockd stopped with %s:\n%s" % (code, self.text()[-3000:])
+        assert code == 0 or (code == 1 and self.has_logged("backup.incomplete") and not self.has_logged("daemon.stop.stalled")), \
+            "penstockd stopped with %s:\n%s" % (code, self.text()[-3000:])
 
     def kill(self):
         self.process.kill()

@@ -38,6 +38,16 @@ void services_stop(const struct services *services, enum service_stop step)
     }
 }
 
+bool services_have_unfinished_work(const struct services *services)
+{
+    for (size_t i = 0; i < SERVICES_MAX; i++) {
+        if (services->states[i] != NULL && services->rows[i].service->has_unfinished_work != NULL &&
+            services->rows[i].service->has_unfinished_work(services->states[i]))
+            return true;
+    }
+    return false;
+}
+
 void services_announce(const struct services *services)
 {
     for (size_t i = 0; services->rows[i].name != NULL; i++) {

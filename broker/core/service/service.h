@@ -62,6 +62,9 @@ struct service {
 
     enum pst_status (*start[SERVICE_START_STEPS])(const struct service_host *host, void **state);
     void (*stop[SERVICE_STOP_STEPS])(void *state);
+    /* Whether SERVICE_FLUSH has left work undone, so that the stop fails. Thread: main, before SERVICE_FREE.
+     */
+    bool (*has_unfinished_work)(void *state);
 
     /* Logs the service's address when the daemon is ready. Thread: main. */
     void (*announce)(void *state);
@@ -113,6 +116,7 @@ const struct service_row *service_rows(const struct api_env *api);
 MUST_CHECK enum pst_status services_start(struct services *services, enum service_start step,
                                           const struct service_host *host);
 void services_stop(const struct services *services, enum service_stop step);
+bool services_have_unfinished_work(const struct services *services);
 void services_announce(const struct services *services);
 void services_tick(const struct services *services, const struct api_env *api);
 void services_apply_options(const struct services *services, const struct broker_options *options);

@@ -53,6 +53,7 @@ struct backup {
     struct bucket_repairs repairs;
     struct completion handed_over; /* a pass has run since backup_begin_handover */
     struct completion finished;
+    bool is_incomplete; /* set by backup_finish */
 
     /* control thread */
     int64_t next_producer_id;
@@ -490,16 +491,17 @@ void backup_begin_handover(struct backup *backup)
 }
 
 /* The caller holds the lock. */
-static void log_final_round(const struct backup *backup, bool has_finished, int64_t took_ms)
+static void report_final_round(struct backup *backup, bool has_finished, int64_t took_ms)
 {
     const char *reason = "the store has not taken everything within penstock.tier.stop.timeout.ms";
     bool is_uploaded = backup->last_pass.oldest_ms == INT64_MAX && backup->final_stage != FINAL_UPLOADING;
 
     if (backup->status.error[0] != '\0')
         reason = backup->status.error;
-    if (is_uploaded && has_finished && backup->status.error[0] == '\0')
+    backup->is_incomplete = !is_uploaded || (has_finished && backup->status.error[0] != '\0');
+    if (!backup->is_incomplete && has_finished)
         LOG_INFO("backup.complete", "took_ms=%" PRId64, took_ms);
-    else if (is_uploaded && !has_finished)
+    else if (!backup->is_incomplete)
         LOG_WARN("backup.unverified",
                  "partitions=%zu reason=\"all records were uploaded, but penstock.tier.stop.timeout.ms has "
                  "ended the check that the store still has them\" help=\"run penstock bucket verify\"",
@@ -526,8 +528,13 @@ void backup_finish(struct backup *backup)
     has_finished =
         completion_wait_for(&backup->finished, backup->settings.options->tier_stop_timeout_ms * 1000);
     pthread_mutex_lock(&backup->lock);
-    log_final_round(backup, has_finished, (clock_monotonic_us(&real_clock) - began_us) / 1000);
+    report_final_round(backup, has_finished, (clock_monotonic_us(&real_clock) - began_us) / 1000);
     pthread_mutex_unlock(&backup->lock);
+}
+
+bool backup_is_incomplete(const struct backup *backup)
+{
+    return backup->is_incomplete;
 }
 
 void backup_stop(struct backup *backup)

@@ -24,6 +24,9 @@ void backup_finish(struct backup *backup);
 void backup_stop(struct backup *backup);
 void backup_free(struct backup *backup);
 
+/* Whether backup_finish has left records or metadata out of the bucket. Call it after that function. */
+bool backup_is_incomplete(const struct backup *backup);
+
 struct backup_status {
     /* The age of this broker's oldest committed record or metadata change that is not in the bucket. 0: there
      * is none. -1: unknown. */

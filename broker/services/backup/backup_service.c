@@ -91,6 +91,11 @@ static void flush_backup_service(void *state)
     backup_finish(state);
 }
 
+static bool has_unfinished_backup(void *state)
+{
+    return backup_is_incomplete(state);
+}
+
 static void close_backup_service(void *state)
 {
     backup_stop(state);
@@ -162,6 +167,7 @@ const struct service backup_service = {
     .stop[SERVICE_FLUSH] = flush_backup_service,
     .stop[SERVICE_CLOSE] = close_backup_service,
     .stop[SERVICE_FREE] = free_backup_service,
+    .has_unfinished_work = has_unfinished_backup,
     .store_health = check_backup_health,
     .metrics = write_backup_metrics,
 };

@@ -103,7 +103,7 @@ def test_damage_does_not_replace_a_good_copy():
     assert "table-0 at offset 8" in broker.start().logged_lines(" backup.failed ")[0]
     assert broker.backup_age() is None
     broker.stop()
-    assert broker.has_logged("backup.incomplete") and not broker.has_logged("backup.complete")
+    assert broker.has_logged("backup.incomplete") and not broker.has_logged("backup.complete") and broker.process.returncode == 1
     assert not broker.come_back().partition("table")["isFinal"]
     assert broker.batches("table") == good
     broker.stop()

@@ -116,6 +116,7 @@ def test_the_age_grows_while_the_store_is_silent():
     assert time.time() - since - 0.01 < broker.backup_age()
     broker.stop()
     assert broker.has_logged("backup.incomplete partitions=1") and not broker.has_logged("backup.complete")
+    assert broker.process.returncode == 1
 
     broker.store.fail(DENIED)
     assert "AccessDenied" in broker.start().logged_lines(" backup.failed ")[0] and broker.backup_age() is None
