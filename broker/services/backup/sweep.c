@@ -24,6 +24,7 @@
  *   a deleted topic's recorded state           no manifest has the topic, and the topic is dropped    8
  *                                              or the object is older than the period
  *   a flag in dropped/ or erased/              its topic has no manifest and no object                8
+ *   a claim on a segment's key                 it is older than the period and a day
  *   anything else                              old_layout.c says so                                   9 */
 #include "broker/services/backup/sweep.h"
 
@@ -38,7 +39,7 @@
 #include <stdlib.h>
 
 #define FIRST_ROUND_MS  (7 * 86400000) /* for so long, a run may work on its first round */
-#define LATE_UPLOAD_MS  86400000       /* for so long, a dropped topic may still get an object */
+#define LATE_UPLOAD_MS  86400000       /* for so long, an upload may still arrive */
 #define GAPS_PER_PERIOD 4              /* a period needs at least so many gaps between manifests */
 
 /* All times are by the store's clock. */
@@ -338,7 +339,15 @@ static enum pst_status delete_expired_manifests(struct sweep *sweep)
 /* ---- the other objects ---- */
 
 struct swept_object {
-    enum { SWEPT_OTHER, SWEPT_PACK, SWEPT_SEGMENT, SWEPT_DELETION, SWEPT_DROPPED, SWEPT_ERASED } kind;
+    enum {
+        SWEPT_OTHER,
+        SWEPT_PACK,
+        SWEPT_SEGMENT,
+        SWEPT_DELETION,
+        SWEPT_DROPPED,
+        SWEPT_ERASED,
+        SWEPT_CLAIM
+    } kind;
     struct str key;
     struct partition_key place; /* a topic's flag has only the id */
     struct run_id pack;
@@ -361,6 +370,8 @@ static struct swept_object swept_object_of(const struct sweep *sweep, struct str
             object.kind = SWEPT_DROPPED;
         else if (str_take_prefix(&key, "/" ERASED_FOLDER) && uuid_parse(key, &object.place.id))
             object.kind = SWEPT_ERASED;
+        else if (str_starts_with(key, "/" TIER_CLAIMS_FOLDER))
+            object.kind = SWEPT_CLAIM;
     }
     return object;
 }
@@ -391,6 +402,8 @@ static bool is_object_garbage(const struct sweep *sweep, const struct swept_obje
 
     if (object->kind == SWEPT_PACK)
         return !is_pack_needed(sweep, object->pack);
+    if (object->kind == SWEPT_CLAIM)
+        return true;
     if (needs->has_every_segment)
         return false;
     if (object->kind == SWEPT_DELETION)
@@ -417,6 +430,8 @@ static bool is_spared_by_first_reading(const struct sweep *sweep, const struct s
     if (object->kind == SWEPT_PACK)
         return (stored_ms >= sweep->anchor_ms && stored_ms < sweep->now_ms + LATE_UPLOAD_MS) ||
                (series != NULL && !is_series_expired(sweep, series) && is_pack_needed(sweep, object->pack));
+    if (object->kind == SWEPT_CLAIM)
+        return stored_ms >= min_i64(sweep->horizon_ms, sweep->now_ms - LATE_UPLOAD_MS);
     if (object->kind == SWEPT_DELETION)
         return stored_ms >= min_i64(sweep->horizon_ms, sweep->anchor_ms) &&
                !topic_set_has(sweep->needs.dropped, &object->place.id);

@@ -8,6 +8,7 @@
 #include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
+#include "common/siphash.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -34,23 +35,71 @@ void tier_lower_priority(void)
                       getpriority(PRIO_PROCESS, (id_t)gettid()) + UPLOAD_NICENESS);
 }
 
-/* A name covers only the last batch, so another history may have used it for other records. The CRC that ends
- * the tail covers them all. A lower uploader's epoch gives another name, which counts just as well. */
-static enum pst_status avoid_rival_objects(struct tier_task *task, struct str tail,
-                                           struct tier_object *object, struct store_error *error)
+/* ---- choosing a key; see "Two histories with one key" in README.md ---- */
+
+struct key_claim {
+    struct tier_key key;
+    bool is_contested;
+};
+
+/* The rest of the tail changes with the log start, and a repeated upload must recognize its own claim. */
+static uint32_t crc_of_uploaded_records(const struct tier_tail *tail)
+{
+    uint32_t crc = 0;
+
+    for (unsigned i = 0; i < tail->chunk_count; i++)
+        crc = crc32c_combine(crc, tail->chunks[i].crc, tail->chunks[i].size_bytes);
+    for (unsigned i = 0; i < tail->aborted_count; i++)
+        crc = crc32c(crc, &tail->aborted[i].first_offset, sizeof(int64_t));
+    return crc;
+}
+
+static enum pst_status note_listed_claim(void *context, const struct store_entry *entry)
+{
+    struct key_claim *claim = context;
+
+    claim->is_contested |= !str_equal_text(entry->key, claim->key.text);
+    return PST_OK;
+}
+
+static enum pst_status claim_object_key(const struct tier *tier, const char *key,
+                                        const struct tier_tail *tail, struct key_claim *ret,
+                                        struct store_error *error)
+{
+    struct tier_key prefix = tier_key_of("%s/" TIER_CLAIMS_FOLDER "%016" PRIx64 "-", tier->env.cluster_id,
+                                         siphash128((const uint64_t[2]){0}, str_of(key)).low);
+    const struct store_listing listing = {.prefix = prefix.text, .visit = note_listed_claim, .context = ret};
+    enum pst_status status;
+
+    *ret = (struct key_claim){.key = tier_key_of("%s%08" PRIx32, prefix.text, crc_of_uploaded_records(tail))};
+    status = store_put_bytes(tier->env.store, ret->key.text, STR_LITERAL(""), error);
+    return status == PST_OK ? store_list(tier->env.store, &listing, error) : status;
+}
+
+/* A name covers only the last batch, so another history may use it for other records. The CRC that ends the
+ * tail covers them all. A lower uploader's epoch gives another name, which counts just as well. */
+static enum pst_status avoid_rival_objects(struct tier_task *task, const struct log_upload *upload,
+                                           struct tier_object *object, struct key_claim *claim,
+                                           struct store_error *error)
 {
     const int64_t crc_bytes = sizeof(uint32_t);
+    struct str tail = buf_view(&upload->encoded_tail);
     uint32_t own_crc = crc32c(0, tail.at + tail.length - crc_bytes, sizeof(uint32_t));
 
     for (; object->uploader_epoch >= -1; object->uploader_epoch--) {
+        struct tier_key key = remote_log_key(&task->remote, object);
         struct store_download end = {.may_be_absent = true,
                                      .position = object->size_bytes - crc_bytes,
                                      .length = crc_bytes,
                                      .fd = -1,
                                      .is_unmetered = true};
-        enum pst_status status =
-            store_get(task->tier->env.store, remote_log_key(&task->remote, object).text, &end, error);
+        enum pst_status status = claim_object_key(task->tier, key.text, &upload->tail, claim, error);
 
+        if (status != PST_OK)
+            return status;
+        if (claim->is_contested)
+            continue;
+        status = store_get(task->tier->env.store, key.text, &end, error);
         /* S3 may deny the read of an absent key if the access key may list only a part of the bucket. */
         if (status == PST_NOT_FOUND || status == PST_OUT_OF_RANGE || status == PST_DENIED)
             return PST_OK;
@@ -61,6 +110,8 @@ static enum pst_status avoid_rival_objects(struct tier_task *task, struct str ta
                       "other histories have taken all names for the segment %" PRId64 " of %s-%d",
                       object->first_offset, task->partition->topic, task->partition->index);
 }
+
+/* ---- uploading ---- */
 
 bool tier_uploads_deleted_topic(struct tier *tier)
 {
@@ -112,15 +163,18 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
                                     .is_withdrawn = &task->partition->deleted};
     struct tier_object object = upload->object;
     enum pst_status status = tier_check_store(task->tier, error);
+    struct key_claim claim;
+    struct store_error ignored;
     struct tier_key key;
 
     if (status == PST_OK)
-        status = avoid_rival_objects(task, body.tail, &object, error);
+        status = avoid_rival_objects(task, upload, &object, &claim, error);
     key = remote_log_key(&task->remote, &object);
     if (status == PST_OK)
         status = put_unless_deleted(task, key.text, &body, error);
     if (status != PST_OK)
         return status;
+    (void)!store_delete(task->tier->env.store, claim.key.text, &ignored); /* or else the sweep does */
     task->uploaded = object;
     task->uploaded_written_ms = upload->written_ms;
     LOG_DEBUG("tier.uploaded", "key=%s", key.text);

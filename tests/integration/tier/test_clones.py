@@ -7,6 +7,7 @@ from tests.harness.admin import TOPIC, alter, create
 from tests.harness.copying import NEVER_CLEANED, SELDOM, WEEK, CopyingBroker
 from tests.harness.old_buckets import state_of, unpack
 from tests.harness.penstock import run, wait_for
+from tests.harness.stores import HELD, S3Mock
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING
 
 
@@ -59,6 +60,27 @@ def a_clone_does_not_overwrite_a_segment_with_the_same_last_batch() -> None:
     assert original.values("t") == wanted and clone.restart().values("t") == cloned
     original.stop()
     clone.stop()
+
+
+def simultaneous_uploads_with_one_name_both_survive() -> None:
+    store = S3Mock()
+    original, clone = (CopyingBroker(name, [*store.settings(), WEEK], environment=store.environment()) for name in ("racing", "racing-copy"))
+    original.start().create_tiered("t")
+    original.stop_completely()
+    shutil.copytree(original.dir, clone.dir)
+    now_ms, values = int(time.time() * 1000), {}
+    store.fail(HELD, "PUT", ".seg")
+    for broker, tag in (original, b"o"), (clone, b"c"):
+        values[broker] = broker.start().fill("t", 2, tag=tag, timestamp=now_ms) + broker.fill("t", 3, timestamp=now_ms)
+        wait_for(lambda: store.count("PUT", ".seg") == len(values), "the upload")
+    store.release()
+    clone.resume_cleanup()
+    for broker in original, clone:
+        broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
+    for broker in original, clone:
+        assert broker.values("t") == values[broker]
+        broker.kill()
+    store.stop()
 
 
 def an_unreadable_head_is_not_called_a_copy() -> None:
@@ -189,4 +211,4 @@ run(a_clone_that_deletes_everything_harms_nobody, an_old_copy_undoes_mistakes_an
     a_rehearsal_changes_nothing, an_upgrade_serves_the_old_objects_and_sweeps_the_old_layout,
     a_period_below_the_interval_does_not_expose_a_running_original, an_upgrade_on_an_empty_disk_keeps_the_old_backup,
     an_old_copy_uploads_an_erased_topic_again, an_upgrade_completes_a_deletion_that_only_the_disk_knows,
-    a_clone_does_not_overwrite_a_segment_with_the_same_last_batch, an_unreadable_head_is_not_called_a_copy)
+    a_clone_does_not_overwrite_a_segment_with_the_same_last_batch, an_unreadable_head_is_not_called_a_copy, simultaneous_uploads_with_one_name_both_survive)

@@ -1,14 +1,14 @@
 /* The keys of a cluster's objects, relative to the store's URL:
  *
  *   CLUSTER/owner/GENERATION
- *   CLUSTER/deleted/GENERATION-TOPIC_ID
- *   CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/NAME                            see tier_object.h
+ *   CLUSTER/claims/HASH_OF_KEY-CRC                                          a segment is on its way to that
+ * key CLUSTER/deleted/GENERATION-TOPIC_ID CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/NAME see tier_object.h
  *   CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/start-GENERATION-EPOCH-OFFSET
  *   CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/stray-NAME
  *
- * Only the segments have content. A broker writes only those and the first owner; the other keys are from
- * releases without manifests. A parser takes the last part of a key, and returns false for another form. Any
- * thread; needs no broker. */
+ * Only the segments have content. A broker writes only those, their claims and the first owner; the other
+ * keys are from releases without manifests. A parser takes the last part of a key, and returns false for
+ * another form. Any thread; needs no broker. */
 #ifndef PENSTOCK_BROKER_SERVICES_TIER_REMOTE_KEYS_H
 #define PENSTOCK_BROKER_SERVICES_TIER_REMOTE_KEYS_H
 
@@ -19,6 +19,7 @@
 /* The cluster-wide broker setting that a restore raises. Without it, the generation is the first. */
 #define TIER_GENERATION_CONFIG "penstock.tier.generation"
 #define TIER_FIRST_GENERATION  1
+#define TIER_CLAIMS_FOLDER     "claims/"
 #define TIER_STRAY_PREFIX      "stray-"
 /* While this file exists beside the metadata's folder, the broker never changes the bucket. */
 #define BUCKET_REHEARSAL_FILE  "penstock-rehearsal"
