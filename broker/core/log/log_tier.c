@@ -127,6 +127,54 @@ bool log_has_compacted_object(struct log *log, const struct tier_object *object)
     return !is_same;
 }
 
+struct batch_place {
+    int64_t segment_base;
+    int64_t position_bytes;
+};
+
+/* Finds the first batch from this offset on, or the end of the log. */
+static bool find_batch_place(struct log *log, int64_t offset, int64_t end_offset, struct batch_place *ret)
+{
+    struct log_slice slice;
+    bool is_known;
+
+    pthread_mutex_lock(&log->state_lock);
+    *ret = (struct batch_place){log->segments[log_segment_index(log, offset)]->base_offset, 0};
+    is_known = ret->segment_base == offset;
+    if (!is_known && offset == log_offsets(log).end) {
+        ret->position_bytes = log_active(log)->size_bytes;
+        is_known = true;
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    if (is_known)
+        return true;
+    log_read_warm(log, offset, end_offset);
+    if (log_read(log, offset, end_offset, 0, true, &slice) != PST_OK || slice.length_bytes == 0)
+        return false;
+    *ret = (struct batch_place){slice.segment->base_offset, slice.position_bytes};
+    segment_unref(slice.segment);
+    return true;
+}
+
+bool log_has_bytes_of_object(struct log *log, const struct tier_object *object)
+{
+    struct log_offsets offsets = log_offsets(log);
+    struct batch_place first, next;
+    int64_t bytes;
+
+    if (object->first_offset < offsets.local_start || object->next_offset > offsets.end ||
+        !find_batch_place(log, object->first_offset, offsets.end, &first) ||
+        !find_batch_place(log, object->next_offset, offsets.end, &next))
+        return false;
+    bytes = next.position_bytes - first.position_bytes;
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = log_segment_index(log, first.segment_base);
+         i < log->segment_count && log->segments[i]->base_offset < next.segment_base; i++)
+        bytes += log->segments[i]->size_bytes;
+    pthread_mutex_unlock(&log->state_lock);
+    return bytes == object->log_bytes;
+}
+
 void log_set_tiered_end(struct log *log, int64_t offset)
 {
     atomic_store(&log->remote.tiered_end, offset);

@@ -63,6 +63,9 @@ bool log_object_fits(struct log *log, const struct tier_object *object, bool com
 /* Whether all the object's records are local, and compaction has left other segments in their place. Never
  * blocks. */
 bool log_has_compacted_object(struct log *log, const struct tier_object *object);
+/* Whether the object's offsets are local, and take as many bytes as in the object, wherever the segments end.
+ * Otherwise one of the two may be from before a compaction. Blocks. */
+bool log_has_bytes_of_object(struct log *log, const struct tier_object *object);
 
 /* Objects cover the log from its start up to the tiered end. Local retention deletes only up to the deletable
  * end. Both may be lowered, and are -1 after the log was opened or truncated below them. Never block. */

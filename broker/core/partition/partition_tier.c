@@ -125,6 +125,19 @@ bool partition_has_compacted_object(struct partition *partition, const struct ti
     return is_compacted;
 }
 
+bool partition_has_bytes_of_object(struct partition *partition, const struct tier_object *object)
+{
+    unsigned pin;
+    struct log *log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
+    bool has_bytes;
+
+    if (log == NULL)
+        return false;
+    has_bytes = log_has_bytes_of_object(log, object);
+    partition_unpin_log(partition, pin);
+    return has_bytes;
+}
+
 void partition_set_tiered_end(struct partition *partition, const struct tier_object *last,
                               int64_t deletable_end)
 {

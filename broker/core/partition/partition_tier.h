@@ -23,6 +23,8 @@ bool partition_object_fits(struct partition *partition, const struct tier_object
                            bool compares_batch);
 /* As log_has_compacted_object; false without a log. */
 bool partition_has_compacted_object(struct partition *partition, const struct tier_object *object);
+/* As log_has_bytes_of_object; false without a log. */
+bool partition_has_bytes_of_object(struct partition *partition, const struct tier_object *object);
 /* The uploads have reached the end of `last`, which may be NULL. */
 void partition_set_tiered_end(struct partition *partition, const struct tier_object *last,
                               int64_t deletable_end);

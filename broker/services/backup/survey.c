@@ -112,8 +112,7 @@ bool backup_describe_broker(const struct backup_settings *settings, const struct
 
 /* ---- objects for the tier ---- */
 
-/* A new replica has seen no compaction itself. So if a peer has fallen silent, the leader's objects replace
- * that peer's. Returns the offset up to which they do. */
+/* Returns the offset up to which the leader's objects replace those of another peer. */
 static int64_t replaced_end_of(const struct backup_writer *writer, struct partition *partition,
                                const struct bucket_manifest *peer)
 {
@@ -124,9 +123,29 @@ static int64_t replaced_end_of(const struct backup_writer *writer, struct partit
         if (writer->peers.at[i].manifest.header.node_id == partition_leader(partition))
             leader = &writer->peers.at[i].manifest;
     log = bucket_manifest_find(leader, &partition->topic_id, partition->index);
-    return log != NULL && leader->name.time_ms - peer->name.time_ms > peer->header.silence_ms
-               ? manifest_log_named_end(log)
-               : 0;
+    return log != NULL && leader != peer ? manifest_log_named_end(log) : 0;
+}
+
+/* A follower that has missed a compaction would otherwise mix its own objects, which have a deleted key's
+ * value, with the leader's, which lack the tombstone. False: out of memory. */
+static bool withdraw_replaced_objects(const struct backup_writer *writer, struct partition *partition,
+                                      const struct manifest_log *leaders)
+{
+    const struct manifest_log *own =
+        bucket_manifest_find(&writer->publisher.last, &partition->topic_id, partition->index);
+    int64_t named_end = manifest_log_named_end(leaders);
+    bool fits = true;
+
+    if (own == NULL || own->has_copy) /* a deposed leader's copy needs its objects */
+        return true;
+    for (size_t i = 0; i < own->object_count && fits; i++) {
+        const struct tier_object *object = &own->objects[i];
+
+        if (object->first_offset < named_end && object->next_offset > leaders->start_offset &&
+            !manifest_log_names_object(leaders, object))
+            fits = tier_withdraw_object(partition, object);
+    }
+    return fits;
 }
 
 /* An object from before a compaction may have values whose tombstones are gone. False: out of memory. */
@@ -137,6 +156,9 @@ static bool offer_current_objects(const struct backup_writer *writer, struct par
     struct manifest_log current = {0};
     bool fits = true;
 
+    if (manifest != &writer->publisher.last &&
+        tier_follows_manifest(partition, manifest->header.node_id, manifest->metadata_offset))
+        fits = withdraw_replaced_objects(writer, partition, log);
     for (size_t i = 0; i < log->object_count && fits; i++) {
         const struct tier_object *object = &log->objects[i];
         bool is_outdated = manifest == &writer->publisher.last

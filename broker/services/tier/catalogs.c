@@ -81,14 +81,59 @@ static bool post_catalog_news(struct remote_log *remote, const struct tier_objec
     return true;
 }
 
-/* Each replica compacts on its own, and one that was stopped or cut off from the store still names the
- * earlier objects. So only the leader says which objects hold the compacted part of a log. */
+bool tier_follows_manifest(struct partition *partition, int32_t node_id, int64_t metadata_offset)
+{
+    const struct tier_task *task = tier_task_of(partition);
+
+    return node_id == partition_leader(partition) &&
+           metadata_offset >= max_i64(task->dropped_offset, task->watched_offset);
+}
+
+/* A peer that was stopped or cut off from the store still names the objects from before a compaction, and a
+ * new replica cannot know that there was one. ../backup/README.md has these rules as a table. */
 bool tier_distrusts_peer_object(struct partition *partition, const struct tier_object *object,
                                 int32_t node_id, int64_t metadata_offset)
 {
-    return metadata_offset < tier_task_of(partition)->dropped_offset ||
-           (object->first_offset < partition_cleaned_offset(partition) &&
-            node_id != partition_leader(partition));
+    struct tier_task *task = tier_task_of(partition);
+    bool is_leaders = node_id == partition_leader(partition), is_known;
+    struct log_offsets offsets;
+    int64_t first, named_end;
+
+    if (metadata_offset < task->dropped_offset || !partition_offsets(partition, &offsets))
+        return true;
+    if (tier_follows_manifest(partition, node_id, metadata_offset))
+        return false;
+    first = max_i64(object->first_offset, offsets.start);
+    pthread_mutex_lock(&task->remote.lock);
+    is_known = catalog_find_object(&task->remote.objects, object) != NULL;
+    named_end = first < offsets.local_start ? catalog_named_end(&task->remote.objects, first) : first;
+    pthread_mutex_unlock(&task->remote.lock);
+    if (is_known || object->next_offset <= first)
+        return false;
+    if (first < offsets.local_start)
+        return !is_leaders && (named_end >= min_i64(object->next_offset, offsets.local_start) ||
+                               object->first_offset < partition_cleaned_offset(partition));
+    if (partition_is_led(partition) && object->next_offset > offsets.end)
+        return false; /* it will be reported as a stray */
+    return !(is_leaders || partition_is_led(partition)) || !partition_has_bytes_of_object(partition, object);
+}
+
+bool tier_withdraw_object(struct partition *partition, const struct tier_object *object)
+{
+    struct remote_log *remote = &tier_task_of(partition)->remote;
+    struct catalog_entries *news = &remote->news;
+    struct log_offsets offsets;
+    bool fits;
+
+    if (!partition_offsets(partition, &offsets) ||
+        max_i64(object->first_offset, offsets.start) < offsets.local_start)
+        return true;
+    pthread_mutex_lock(&remote->lock);
+    fits = ARRAY_RESERVE(news->at, news->capacity, news->count + 1);
+    if (fits)
+        news->at[news->count++] = (struct catalog_entry){.object = *object, .is_withdrawn = true};
+    pthread_mutex_unlock(&remote->lock);
+    return fits;
 }
 
 bool tier_offer_objects(struct partition *partition, const struct tier_object *objects, size_t count,

@@ -194,6 +194,10 @@ static bool may_adopt_object(const struct tier_round *round, const struct tier_o
     if (from < partition_cleaned_offset(round->partition) &&
         catalog_named_end(round->objects, from) >= object->next_offset)
         return false; /* it may be from before the compaction */
+    if (from >= round->offsets.local_start && !metadata_is_standalone(round->tier->env.metadata) &&
+        partition_object_fits(round->partition, object, true) &&
+        !partition_has_bytes_of_object(round->partition, object))
+        return false; /* likewise, of one that this replica has not seen */
     return trusts_listing(round) || (catalog_named_end(round->objects, from) <
                                          min_i64(object->next_offset, round->offsets.local_start) &&
                                      partition_object_fits(round->partition, object, true));

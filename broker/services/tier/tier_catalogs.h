@@ -24,8 +24,14 @@ void tier_end_survey(struct tier *tier, bool has_succeeded, bool trusts_listings
 MUST_CHECK bool tier_offer_objects(struct partition *partition, const struct tier_object *objects,
                                    size_t count, int64_t start_offset);
 
+/* Whether a peer's manifest is the leader's, and later than any compaction that this replica has seen or
+ * missed. Its objects then replace all others. The last two arguments are from that manifest. */
+bool tier_follows_manifest(struct partition *partition, int32_t node_id, int64_t metadata_offset);
+/* Takes an object out of the catalog if the local log has its offsets. Call tier_offer_objects afterwards.
+ * False: out of memory. */
+MUST_CHECK bool tier_withdraw_object(struct partition *partition, const struct tier_object *object);
 /* Whether an object in a peer's manifest may have values that compaction has removed since, and so must not
- * be offered. The other arguments are from that manifest. */
+ * be offered. The other arguments are from that manifest. Blocks. */
 bool tier_distrusts_peer_object(struct partition *partition, const struct tier_object *object,
                                 int32_t node_id, int64_t metadata_offset);
 

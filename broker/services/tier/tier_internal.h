@@ -51,6 +51,7 @@ struct tier_task {
     _Atomic bool is_turned_off; /* remote.log.delete.on.disable applies */
     _Atomic bool drops_objects; /* no backup needs the objects either, or they are older than a compaction */
     _Atomic int64_t dropped_offset; /* in the metadata; earlier manifests may name such objects */
+    _Atomic int64_t watched_offset; /* likewise; the replica has seen no compaction from before it */
     _Atomic bool may_upload;       /* a manifest has the topic and claims its offsets, so the sweep spares new
                                       objects and notices the topic's deletion */
     _Atomic int64_t offered_start; /* the highest start in a manifest; written under the catalog's lock */

@@ -81,12 +81,13 @@ static bool is_compacted_locally(struct partition *partition, const struct log_c
     return config->compact || (config->uploads && !partition_uploads_segments(partition, config));
 }
 
-static void distrust_earlier_manifests(struct tier_task *task)
+static int64_t current_metadata_offset(const struct tier *tier)
 {
-    const struct metadata_image *image = metadata_acquire(task->tier->env.metadata);
+    const struct metadata_image *image = metadata_acquire(tier->env.metadata);
+    int64_t offset = metadata_image_offset(image);
 
-    task->dropped_offset = metadata_image_offset(image);
     metadata_release(image);
+    return offset;
 }
 
 /* After a restore, a topic that was never tiered has records in the store too. There the setting alone is no
@@ -102,7 +103,7 @@ static void note_tier_settings(struct tier_task *task, const struct log_config *
     task->drops_objects =
         (task->is_turned_off && !config->uploads) || is_compacted_locally(task->partition, config, offsets);
     if (task->drops_objects)
-        distrust_earlier_manifests(task);
+        task->dropped_offset = current_metadata_offset(task->tier);
     task->uploads = !task->tier->env.is_rehearsal && partition_uploads_segments(task->partition, config);
     pthread_mutex_lock(&task->remote.lock);
     task->is_in_use = config->uploads || task->is_turned_off || offsets->start < offsets->local_start ||
@@ -117,11 +118,12 @@ void tier_begin_watching(struct tier_task *task)
 
     task->listed = unlisted;
     task->summary_epoch = -1;
+    task->watched_offset = current_metadata_offset(task->tier);
     if (!partition_offsets(task->partition, &offsets) || !partition_log_config(task->partition, &config))
         return;
     note_tier_settings(task, &config, &offsets);
     if (partition_cleaned_offset(task->partition) > offsets.start)
-        distrust_earlier_manifests(task);
+        task->dropped_offset = task->watched_offset;
 }
 
 static void drop_remote_part(struct partition *partition, const struct log_offsets *offsets)

@@ -488,6 +488,63 @@ static void a_leader_takes_no_object_from_before_a_compaction_from_its_peers(voi
     assert_int_equal(tiering_status().objects, 1);
 }
 
+/* The log is that of a replica that has copied a compacted one, so the earlier object has more bytes. */
+static void offer_object_from_before_an_unseen_compaction(void)
+{
+    struct tier_object earlier;
+
+    tiering_fill(1);
+    tiering_follow();
+    tiering_restart();
+    tiering_tick(1);
+    earlier = tiering_object(0, 2);
+    earlier.log_bytes += 70;
+    earlier.size_bytes += 70;
+    tiering_publish_peers(&earlier, 1);
+    tiering_put(earlier);
+    tiering_release();
+}
+
+static void a_new_follower_takes_no_object_from_before_a_compaction(void **state)
+{
+    (void)state;
+    offer_object_from_before_an_unseen_compaction();
+    tiering_tick(3);
+    assert_starts(0, 0);
+}
+
+static void a_new_leader_uploads_its_own_segment_instead_of_one_from_before_a_compaction(void **state)
+{
+    (void)state;
+    offer_object_from_before_an_unseen_compaction();
+    tiering_lead();
+    tiering_tick(3);
+    assert_starts(0, 2);
+    assert_int_equal(tiering_requests("PUT *.seg"), 1);
+    assert_int_equal(tiering_status().objects, 1);
+}
+
+static void a_follower_that_has_missed_a_compaction_takes_the_leaders_objects_instead_of_its_own(void **state)
+{
+    const struct bucket_manifest *own = &tiering.writer->publisher.last;
+    struct tier_object compacted;
+
+    (void)state;
+    tiering_tick(1);
+    tiering_fill(2);
+    tiering_tick(2);
+    assert_objects("0-2 2-4");
+    tiering_follow();
+    compacted = tiering_object(0, 4);
+    compacted.log_bytes /= 2;
+    tiering_put(compacted);
+    tiering.peers_metadata_offset = own->metadata_offset;
+    tiering_publish_peers(&compacted, 1);
+    tiering_tick(2);
+    assert_int_equal(own->logs[0].object_count, 1);
+    assert_true(catalog_same_object(&own->logs[0].objects[0], &compacted));
+}
+
 /* ---- deleted topics ---- */
 
 static void a_deleted_topic_waits_for_the_delay_across_a_restart(void **state)
@@ -692,6 +749,9 @@ int main(void)
         TIERING_CASE(a_restored_broker_must_see_tiering_being_turned_off),
         TIERING_CASE(the_objects_from_before_a_compaction_do_not_count_when_tiering_begins),
         TIERING_CASE(a_leader_takes_no_object_from_before_a_compaction_from_its_peers),
+        TIERING_CASE(a_new_follower_takes_no_object_from_before_a_compaction),
+        TIERING_CASE(a_new_leader_uploads_its_own_segment_instead_of_one_from_before_a_compaction),
+        TIERING_CASE(a_follower_that_has_missed_a_compaction_takes_the_leaders_objects_instead_of_its_own),
         TIERING_CASE(a_single_node_notices_a_compaction_that_no_manifest_shows),
         TIERING_CASE(a_deleted_topic_waits_for_the_delay_across_a_restart),
         TIERING_CASE(a_deleted_topic_is_remembered_while_a_step_fails),

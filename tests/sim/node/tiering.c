@@ -462,6 +462,16 @@ struct tier_object tiering_object(int64_t first_offset, int64_t next_offset)
                                  .last_epoch = log_epoch_at(tiering_log(), next_offset - 1)};
     struct log_offsets offsets = node_offsets("t", 0);
 
+    if (first_offset >= offsets.local_start && next_offset <= offsets.end) {
+        object.log_bytes = 0;
+        for (int64_t offset = first_offset; offset < next_offset;) {
+            struct record_batch_info batch = records_info(node_read_from("t", 0, offset));
+
+            object.log_bytes += batch.size_bytes;
+            offset = batch.last_offset + 1;
+        }
+        object.size_bytes = object.log_bytes + 100;
+    }
     if (next_offset > offsets.local_start && next_offset <= offsets.end)
         object.last_crc = records_info(node_read_from("t", 0, next_offset - 1)).crc;
     return object;
@@ -495,10 +505,13 @@ void tiering_publish_peers(const struct tier_object *objects, size_t count)
     static int64_t number;
 
     assert_true(peers->count > 0);
-    for (size_t i = 0; i < peers->count; i++) {
-        struct bucket_manifest manifest = {
-            .name = {{peers->at[i].run, ++number}, .time_ms = node_wall_ms()},
-            .header = {.node_id = (int32_t)peers->at[i].number, .generation = 1, .period_ms = HOUR_MS}};
+    for (size_t i = peers->count; i-- > 0;) { /* they share one run, so the node reads only that of peer 2 */
+        struct bucket_manifest manifest = {.name = {{peers->at[i].run, ++number}, .time_ms = node_wall_ms()},
+                                           .header = {.node_id = (int32_t)peers->at[i].number,
+                                                      .generation = 1,
+                                                      .period_ms = HOUR_MS,
+                                                      .silence_ms = HOUR_MS},
+                                           .metadata_offset = tiering.peers_metadata_offset};
         struct manifest_log *log = bucket_manifest_add_log(&manifest, &topic_id, 0);
         struct store_error error;
         struct tier_key key;

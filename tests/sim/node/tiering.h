@@ -28,9 +28,10 @@ extern struct tiering {
     struct store *view;        /* the test's own access to the bucket */
     bool sweeps_after_failure; /* of a round, as the backup's job does */
     bool is_standalone;
-    bool has_faulty_writer;    /* faults_sweep also strikes the manifests and the sweep */
-    void (*after_cut)(void);   /* runs once, before the logs are captured */
-    struct metadata_op *pause; /* the last attempt to store penstock.log.cleanup.paused */
+    int64_t peers_metadata_offset; /* for tiering_publish_peers */
+    bool has_faulty_writer;        /* faults_sweep also strikes the manifests and the sweep */
+    void (*after_cut)(void);       /* runs once, before the logs are captured */
+    struct metadata_op *pause;     /* the last attempt to store penstock.log.cleanup.paused */
 } tiering;
 
 /* These include node_open and node_close. */

@@ -142,9 +142,12 @@ bool remote_log_take_news(struct remote_log *remote)
         const struct catalog_entry *news = &remote->news.at[i];
         struct catalog_entry *known = catalog_find_object(&remote->objects, &news->object);
 
-        if (known != NULL)
+        if (known != NULL && news->is_withdrawn)
+            memmove(known, known + 1,
+                    (size_t)(remote->objects.at + --remote->objects.count - known) * sizeof *known);
+        else if (known != NULL)
             known->is_published |= news->is_published;
-        else if (!news->is_published)
+        else if (!news->is_published && !news->is_withdrawn)
             fits = insert_catalog_entry(&remote->objects, &news->object, ENTRY_UNDECIDED);
     }
     if (fits) {

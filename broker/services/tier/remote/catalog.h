@@ -52,6 +52,7 @@ struct catalog_entry {
     int64_t arrived_ms; /* wall clock; its records had arrived by then; 0: unknown. Only the writer uses it */
     uint8_t state;      /* enum entry_state; written under the lock once the entry is in a catalog */
     bool is_published;  /* a manifest of this run has it; likewise */
+    bool is_withdrawn;  /* only among the news */
 };
 
 struct catalog_entries { /* sorted by next_offset; begins zeroed */
@@ -77,7 +78,8 @@ struct remote_log {
 
 /* `remote` is zeroed. This and the next two return false if out of memory, and can then be repeated. */
 MUST_CHECK bool remote_log_init(struct remote_log *remote, const char *prefix);
-/* Marks the known objects among the news as published if they say so, and adds the others as undecided. */
+/* Removes the withdrawn objects among the news, marks the known ones as published if they say so, and adds
+ * the others as undecided. */
 MUST_CHECK bool remote_log_take_news(struct remote_log *remote);
 /* Of the entries that exist already, it changes only the missing ones. */
 MUST_CHECK bool remote_log_add(struct remote_log *remote, const struct tier_object *uploaded,
