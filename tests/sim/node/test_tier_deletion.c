@@ -545,6 +545,23 @@ static void a_follower_that_has_missed_a_compaction_takes_the_leaders_objects_in
     assert_true(catalog_same_object(&own->logs[0].objects[0], &compacted));
 }
 
+static void the_claim_of_a_failed_upload_goes_after_a_day(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    assert_int_equal(tiering_count("c/claims/*"), 0);
+    tiering.failing = "PUT *.seg";
+    tiering_fill(1);
+    tiering_tick(3);
+    node_set_topic("t", "remote.log.copy.disable", "true");
+    node_pass_ms(23 * HOUR_MS);
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(tiering_count("c/claims/*"), 1);
+    node_pass_ms(2 * HOUR_MS);
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(tiering_count("c/claims/*"), 0);
+}
+
 /* ---- deleted topics ---- */
 
 static void a_deleted_topic_waits_for_the_delay_across_a_restart(void **state)
@@ -752,6 +769,7 @@ int main(void)
         TIERING_CASE(a_new_follower_takes_no_object_from_before_a_compaction),
         TIERING_CASE(a_new_leader_uploads_its_own_segment_instead_of_one_from_before_a_compaction),
         TIERING_CASE(a_follower_that_has_missed_a_compaction_takes_the_leaders_objects_instead_of_its_own),
+        TIERING_CASE(the_claim_of_a_failed_upload_goes_after_a_day),
         TIERING_CASE(a_single_node_notices_a_compaction_that_no_manifest_shows),
         TIERING_CASE(a_deleted_topic_waits_for_the_delay_across_a_restart),
         TIERING_CASE(a_deleted_topic_is_remembered_while_a_step_fails),
