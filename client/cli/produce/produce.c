@@ -713,7 +713,8 @@ static bool send_file(struct produce *produce, const char *name)
     return sent;
 }
 
-/* The total stays unknown if any input is a pipe. */
+/* The total stays unknown if any input is a pipe.  What cannot be read counts as empty, so that the check
+ * finds a misspelt name before the other files are sent. */
 static void measure_input(struct produce *produce)
 {
     uint64_t bytes = 0;
@@ -724,7 +725,9 @@ static void measure_input(struct produce *produce)
         struct stat info;
 
         if ((is_input ? fstat(STDIN_FILENO, &info) : stat(produce->cli.argv[i], &info)) != 0 ||
-            !S_ISREG(info.st_mode))
+            S_ISDIR(info.st_mode))
+            continue;
+        if (!S_ISREG(info.st_mode))
             return;
         bytes += (uint64_t)info.st_size;
     }

@@ -65,13 +65,22 @@ def a_time_may_be_a_date_or_in_quotes() -> None:
     assert records("timed", "ts") == [[1714568400007], [1714568400008]]
 
 
+def the_headers_of_kaf_are_decoded() -> None:
+    fill("kaf")
+    line = b'{"headers":[%s],"key":"k","offset":0,"partition":0,"payload":"v","timestamp":"2024-05-01T13:00:00Z"}'
+    penstock("produce kaf -J", line % b'{"Key":"dHlwZQ==","Value":"bmV3"},{"Key":"YQ==","Value":null},{"Key":"Yg==","Value":""}')
+    for header in b'{"Key":"type","Value":"bmV3"}', b'{"Key":"trace-id","Value":"bmV3"}', b'{"key":"type","Value":"bmV3"}', b'{"Key":"YQ==","value":"x"}':
+        penstock("produce kaf -J", line % header, 1, "base64")
+    assert records("kaf", "headers") == [[["type", "new", "a", None, "b", ""]]]
+
+
 def a_file_is_checked_before_it_is_sent() -> None:
     fill("narrow")
     write("export", "".join('{"partition":%d,"payload":"%d"}\n' % (number // 100, number) for number in range(300)))
     write("broken", '{"payload":"1"}\n{"payload":tru}\n')
     write("long", "short\n" + "x" * 2000000 + "\n")
     write("pairs", "a\t1\nb\n")
-    for flags in "-J export", "-J < export", "-J broken", "-l long", "pairs long", r"-f '%k\t%s\n' pairs":
+    for flags in "-J export", "-J < export", "-J broken", "-l long", "pairs long", r"-f '%k\t%s\n' pairs", "-l pairs misspelt", "pairs .":
         penstock("produce narrow " + flags, status=1, says="nothing was sent")
     penstock("kafka-console-producer --topic narrow --property parse.key=true < pairs" + TOOL, status=1, says="nothing was sent")
     assert content("narrow") == b""
@@ -156,7 +165,7 @@ def a_replaced_password_is_reported() -> None:
 
 
 run(a_line_that_the_terminal_cuts_is_refused, an_undecoded_record_is_no_tombstone, a_time_may_be_a_date_or_in_quotes,
-    a_file_is_checked_before_it_is_sent, the_check_leaves_no_trace, a_large_file_gets_the_advice_to_send_its_lines,
+    the_headers_of_kaf_are_decoded, a_file_is_checked_before_it_is_sent, the_check_leaves_no_trace, a_large_file_gets_the_advice_to_send_its_lines,
     properties_are_read_as_by_kafkas_tools, flags_of_public_scripts_are_accepted, formats_and_settings_of_kcat_are_accepted,
     a_reset_says_what_it_cannot_do, a_replaced_password_is_reported)
 broker.stop()
