@@ -3,6 +3,7 @@
 #include "client/cli/core/when.h"
 #include "common/array.h"
 #include "common/json/json_reader.h"
+#include "common/utf8.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -25,19 +26,27 @@ static bool store_header(struct json_record *it, struct str name, struct str val
     return true;
 }
 
-/* Reads {"key": name, "value": value}, as rpk prints a header. */
+/* Reads {"key": name, "value": value}, as rpk prints a header, or {"Key": base64, "Value": base64}, as kaf
+ * does.  A plain name such as "type" is valid base64 too, but does not decode to text. */
 static bool read_header_object(struct json_item header, struct str *ret_name, struct str *ret_value)
 {
+    bool has_text = false, has_base64 = false;
     struct json_item field;
 
     while (json_next(&header, '{', &field)) {
         if (str_equal_text(field.name, "key"))
-            json_text(field, ret_name);
+            has_text |= json_text(field, ret_name);
         else if (str_equal_text(field.name, "value"))
-            json_text_or_json(field, ret_value);
+            has_text |= json_text_or_json(field, ret_value);
+        else if (str_equal_text(field.name, "Key"))
+            has_base64 |= json_bytes(field, ret_name);
+        else if (str_equal_text(field.name, "Value"))
+            has_base64 |= json_bytes(field, ret_value);
         else
             json_fail(header, "a header has the fields key and value");
     }
+    if (has_base64 && (has_text || !utf8_is_valid(*ret_name)))
+        json_fail(header, "a header has the fields key and value, or both Key and Value in base64");
     return header.reader->problem == NULL;
 }
 
