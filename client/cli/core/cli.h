@@ -151,6 +151,8 @@ pst_err_t cli_new_client(struct cli *cli, struct pst_error *error);
 /* Returns the timeout for the first response: the smaller of request.timeout.ms and max.block.ms, if the user
  * set either. */
 int64_t cli_connect_ms(const struct cli *cli);
+/* Prints why no broker has responded, and what to try. */
+void cli_report_no_connection(const struct cli *cli, const struct pst_error *error);
 /* Creates cli->client and waits for a broker to respond. Returns false after printing an error. */
 bool cli_connect(struct cli *cli);
 /* Includes an unreachable KDC, whose error has the code of a network failure. */

@@ -41,6 +41,18 @@ pst_err_t cli_new_client(struct cli *cli, struct pst_error *error)
     return pst_client_new(cli->config, &cli->client, error);
 }
 
+void cli_report_no_connection(const struct cli *cli, const struct pst_error *error)
+{
+    cli_error(cli, "%s", error->text);
+    if (error->code == PST_ERR_TLS || cli_is_login_failure(error))
+        fputs("For details, run penstock doctor with the same settings.\n", stderr);
+    else
+        fprintf(stderr,
+                "No broker responds at %s.  Is it running?  Choose another with -b HOST:PORT or "
+                "PENSTOCK_BROKER, or run penstock doctor.\n",
+                pst_config_get(cli->config, "bootstrap.servers"));
+}
+
 bool cli_connect(struct cli *cli)
 {
     const struct pst_api_versions *versions;
@@ -56,14 +68,7 @@ bool cli_connect(struct cli *cli)
     }
     if (pst_client_trouble(cli->client, &client_error) != 0)
         error = client_error;
-    cli_error(cli, "%s", error.text);
-    if (error.code == PST_ERR_TLS || cli_is_login_failure(&error))
-        fputs("For details, run penstock doctor with the same settings.\n", stderr);
-    else
-        fprintf(stderr,
-                "No broker responds at %s.  Is it running?  Choose another with -b HOST:PORT or "
-                "PENSTOCK_BROKER, or run penstock doctor.\n",
-                pst_config_get(cli->config, "bootstrap.servers"));
+    cli_report_no_connection(cli, &error);
     return false;
 }
 

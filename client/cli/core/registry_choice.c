@@ -21,6 +21,8 @@ struct registry_choice {
 
 /* Why the registry at the usual port was not chosen; empty if it was, or if nobody has looked for it. */
 static char default_refusal[1024];
+/* Why the broker could not be asked for its cluster id; the code is 0 otherwise. */
+static struct pst_error broker_failure;
 
 /* Removes the port and returns it. An IPv6 address keeps its brackets. */
 static struct str take_address_port(struct str *address)
@@ -203,7 +205,7 @@ static bool is_brokers_registry(const struct registry_choice *choice, const char
     if (pst_client_new(choice->cli->config, &client, &error) == 0 &&
         pst_describe_cluster(client, cli_connect_ms(choice->cli), &cluster, &error) == 0)
         is_same = is_registry_of_cluster(choice, url, cluster->cluster_id, reason);
-    else
+    else if (client == NULL || pst_client_trouble(client, &broker_failure) == 0)
         buf_printf(reason, "the broker's cluster id is unknown: %s", error.text);
     pst_result_free(cluster);
     pst_client_free(client);
@@ -238,7 +240,10 @@ int cli_report_missing_registry(const struct cli *cli)
     if (!cli_has_refused_registry())
         return cli_usage(
             cli, "this needs a schema registry; add --registry URL, as in -r http://HOST:9644/registry");
-    cli_error(cli, "%s; name the broker's schema registry with -r URL", default_refusal);
+    if (broker_failure.code != 0)
+        cli_report_no_connection(cli, &broker_failure);
+    else
+        cli_error(cli, "%s; name the broker's schema registry with -r URL", default_refusal);
     return CLI_FAILED;
 }
 

@@ -34,7 +34,8 @@ def another_brokers_registry_is_not_used() -> None:
     other.stop()
     penstock("schemas list", status=1, says="is not used: ")
     broker.stop()
-    penstock("schemas list -X max.block.ms=100", status=1, says="the broker's cluster id is unknown")
+    for line in "schemas list", "produce counts -s value=avro", "consume counts -s value=avro":
+        penstock(line + " -X max.block.ms=100", status=1, says="No broker responds at 127.0.0.1:9092")
 
 
 if not network.prepare():
