@@ -45,6 +45,8 @@ bool consume_take_offset(void *arg, const char *value)
     bool has_start = colon != value && !text_starts_with(value, "e@");
     bool has_end = colon != NULL ? colon[1] != '\0' : !has_start;
 
+    if (consume->start != NULL && strcmp(consume->start, value) == 0)
+        return true;
     if ((has_start && consume->start != NULL) || (has_end && consume->until != UNTIL_STOPPED)) {
         cli_error(&consume->cli, "-o gives more than one %s; give at most one start and one end",
                   has_start && consume->start != NULL ? "start" : "end");

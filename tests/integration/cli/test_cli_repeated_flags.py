@@ -33,7 +33,7 @@ def lists_add_up_and_a_value_may_be_confirmed() -> None:
     penstock("produce sum -p 0 -H a=1 -H b=2", b"x\n")
     penstock("produce sum -p 1", b"y\n")
     assert sorted(penstock("consume sum -p 0 -p 1 -o 0: -o :1 -s auto -s key=raw -s value=auto -f '%h;'").split(b";")) == [b"", b"", b"a=1,b=2"]
-    assert sorted(content("sum", "-p -1").split()) == [b"x", b"y"]
+    assert sorted(content("sum", "-p -1 -o beginning").split()) == [b"x", b"y"]
     for flags in "-p -1 -p 0", "-p 0 -p -1":
         penstock("consume sum -e " + flags, status=2, says="either that or a list")
 
