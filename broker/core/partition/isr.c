@@ -310,7 +310,7 @@ enum kafka_error isr_handle_fetch(struct replication *replication, const struct 
     note_progress(follower, fetch, log->end_offset, now_ms);
     if (replication->isr_state == ISR_COMMITTED && !follower->in_sync &&
         follower->end_offset >= replication->high_watermark &&
-        follower->end_offset >= replication->epoch_start && may_join(follower, env))
+        follower->end_offset >= replication->epoch_start && !log->bars_join && may_join(follower, env))
         propose_with(replication, follower);
     return KAFKA_NONE;
 }

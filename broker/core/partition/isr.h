@@ -144,6 +144,7 @@ struct leader_log {
     int64_t start_offset;
     int64_t end_offset;
     struct epoch_end last; /* log_epoch_end of the follower's last_epoch */
+    bool bars_join;        /* the follower must stay out of the ISR for now; see partition_bar_joins */
 };
 
 /* Handles a follower's fetch; call it once per request. Returns the error for the response, or KAFKA_NONE.

@@ -39,6 +39,7 @@ struct partition *partition_new(const struct partition_env *env, struct str topi
     list_init(&partition->pending_acks);
     pthread_mutex_init(&partition->waiters_lock, NULL);
     list_init(&partition->waiters);
+    list_init(&partition->join_bars);
     return partition;
 }
 

@@ -244,6 +244,19 @@ static void find_queues_on_kafka(const struct api_env *api, struct node_health *
     metadata_release(image);
 }
 
+static void find_unlinked_topics(const struct metadata_image *image, struct node_health *health)
+{
+    struct str key;
+
+    for (unsigned cursor = 0; link_mark_next(image, str_null(), &cursor, &key);) {
+        struct str name = link_mark_topic(key);
+
+        if (!str_is_null(name) && metadata_topic_find(image, name) != NULL && topic_awaits_link(image, name))
+            node_problem_add(health, CHECK_TOPIC_CLOSED,
+                             "the topic %.*s is closed, because " LINK_MARK_ADVICE, STR_FORMAT(name));
+    }
+}
+
 static void find_closed_topics(const struct api_env *api, struct node_health *health)
 {
     const struct metadata_image *image = metadata_acquire(api->metadata);
@@ -258,6 +271,7 @@ static void find_closed_topics(const struct api_env *api, struct node_health *he
                              "running, run it again",
                              STR_FORMAT(name));
     }
+    find_unlinked_topics(image, health);
     metadata_release(image);
 }
 
