@@ -164,6 +164,8 @@ enum pst_status log_save_manifest_for(struct log *log, const struct segment *rep
     if (status != PST_IO && (log->remote.start < 0 || log->remote.has_file) &&
         (status != PST_NOMEM || file_sync_dir(log->env.files, log->path) == PST_OK))
         return log_remove_manifest(log);
+    if (status == PST_NOMEM && replacement != NULL) /* nothing has changed yet, so the caller can give up */
+        return status;
     log_fail(log, "saving the manifest", status);
     return PST_OFFLINE;
 }

@@ -11,6 +11,7 @@
 #include "protocol/record_batch.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -60,7 +61,13 @@ struct swap_progress {
     bool has_begun; /* until then, nothing has changed that recovery would use */
     char *text;     /* for the file that cannot be renamed */
     size_t text_bytes;
+    int dir_fd; /* opened before the commit point, after which a lack of descriptors must not stop the swap */
 };
+
+static enum pst_status sync_swap_dir(const struct log *log, const struct swap_progress *progress)
+{
+    return log->env.files->fsync(progress->dir_fd) == 0 ? PST_OK : pst_status_of_errno(errno);
+}
 
 /* Renames the files of a source from segment_suffixes[next] on, and gives them their names back in reverse
  * order, because recovery expects no index without its .log. Returns PST_DENIED for a file that has to stay,
@@ -105,11 +112,10 @@ static enum pst_status try_source_files(const struct log *log, struct segment *c
 }
 
 /* Goes back before the commit point. The sources must have their names durably by then. */
-static bool undo_swap(const struct log *log, struct segment *cleaned)
+static bool undo_swap(const struct log *log, struct segment *cleaned, const struct swap_progress *progress)
 {
-    return file_sync_dir(log->env.files, log->path) == PST_OK &&
-           segment_rename(cleaned, CLEANED_FILE_SUFFIX) == PST_OK &&
-           file_sync_dir(log->env.files, log->path) == PST_OK;
+    return sync_swap_dir(log, progress) == PST_OK && segment_rename(cleaned, CLEANED_FILE_SUFFIX) == PST_OK &&
+           sync_swap_dir(log, progress) == PST_OK;
 }
 
 static enum pst_status swap_files(struct log *log, struct segment *const *sources, unsigned count,
@@ -120,11 +126,11 @@ static enum pst_status swap_files(struct log *log, struct segment *const *source
     BUG_ON(ticket_is_below(log, sources[count - 1]->base_offset + 1));
     status = segment_rename(cleaned, SWAP_FILE_SUFFIX);
     if (status == PST_OK)
-        status = file_sync_dir(log->env.files, log->path);
+        status = sync_swap_dir(log, progress);
     if (status != PST_OK)
         return status;
     status = try_source_files(log, sources, count, progress);
-    progress->has_begun = status != PST_DENIED || !undo_swap(log, cleaned);
+    progress->has_begun = status != PST_DENIED || !undo_swap(log, cleaned, progress);
     if (status != PST_OK)
         return status;
     for (unsigned i = 0; i < count; i++) {
@@ -134,7 +140,7 @@ static enum pst_status swap_files(struct log *log, struct segment *const *source
             log_discard_file(log, sources[i]->base_offset, ".snapshot");
     }
     status = segment_rename(cleaned, "");
-    return status == PST_OK ? file_sync_dir(log->env.files, log->path) : status;
+    return status == PST_OK ? sync_swap_dir(log, progress) : status;
 }
 
 /* Removes the cleaned segment, whose files may have either suffix. */
@@ -163,8 +169,13 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
     pthread_mutex_unlock(&log->state_lock);
     if (listed)
         status = log_save_manifest_for(log, cleaned, count);
-    if (status == PST_OK)
+    if (status == PST_OK &&
+        (progress.dir_fd = log->env.files->open(log->path, O_RDONLY | O_DIRECTORY, 0)) < 0)
+        status = pst_status_of_errno(errno);
+    if (status == PST_OK) {
         status = swap_files(log, sources, count, cleaned, &progress);
+        log->env.files->close(progress.dir_fd);
+    }
     if (status == PST_OK) {
         pthread_mutex_lock(&log->append_lock);
         pthread_mutex_lock(&log->state_lock);
