@@ -149,18 +149,34 @@ static void check_source_files(struct worker_job *job)
 
 /* ---- on the reactor ---- */
 
+static bool is_certificate_overdue(const struct tls_context *tls, int64_t now_s)
+{
+    return tls != NULL && now_s > tls_context_expiry(tls).certificate_overdue_s;
+}
+
+static const char *certificate_fate(const struct tls_context *tls, int64_t now_s)
+{
+    return now_s > tls_context_expiry(tls).certificate_s ? "has expired" : "expires soon";
+}
+
 static void report_source_certificate_expiry(struct mirror_renewal *renewal)
 {
-    const struct tls_context *tls = renewal->in_use->settings.tls;
+    struct mirror_source *source = renewal->mirror->source;
+    const struct tls_context *tls = renewal->in_use->settings.tls, *former = source->former.tls;
     int64_t now_s = clock_wall_ms(&real_clock) / 1000;
 
-    if (tls == NULL || now_s <= tls_context_expiry(tls).certificate_overdue_s)
-        condition_clear(&renewal->expiring);
-    else
+    if (is_certificate_overdue(tls, now_s))
         condition_raise(&renewal->expiring, CHECK_CERTIFICATE_EXPIRING,
                         "the mirror's certificate %s: replace the one that %s names",
-                        now_s > tls_context_expiry(tls).certificate_s ? "has expired" : "expires soon",
-                        renewal->in_use->path);
+                        certificate_fate(tls, now_s), renewal->in_use->path);
+    else if (is_certificate_overdue(former, now_s))
+        condition_raise(&renewal->expiring, CHECK_CERTIFICATE_EXPIRING,
+                        "the mirror's former certificate %s, and no connection with the new one has "
+                        "succeeded yet: let the source accept it",
+                        certificate_fate(former, now_s));
+    else
+        condition_clear(&renewal->expiring);
+    source_try_newest_security(source, is_certificate_overdue(former, now_s));
 }
 
 static void begin_source_files_check(struct timer *timer)

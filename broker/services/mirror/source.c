@@ -144,7 +144,8 @@ static void choose_next_security(struct channel_env *env, const char *address, i
 {
     const struct mirror_source *source = CONTAINER_OF(env, struct source_link, env)->source;
     bool tries_former = (code == LINK_ERR_AUTHENTICATION || code == LINK_ERR_TLS) &&
-                        has_former_security(source) && uses_newest_security(source, env);
+                        env != &source->trial.env && has_former_security(source) &&
+                        uses_newest_security(source, env);
 
     (void)address, (void)failing_until_us, (void)text;
     env->settings = tries_former ? source->former : source->file.settings;
@@ -196,11 +197,24 @@ static bool open_source_link(struct mirror_source *source, const struct source_b
     return link->channel != NULL;
 }
 
+void source_try_newest_security(struct mirror_source *source, bool is_wanted)
+{
+    struct source_link *trial = &source->trial;
+
+    if (!is_wanted) {
+        channel_free(trial->channel);
+        trial->channel = NULL;
+    } else if (open_source_link(source, source->brokers[source->preferred], trial)) {
+        channel_open(trial->channel);
+    }
+}
+
 /* An open connection, and a login that is under way, have references of their own. */
 void source_take_security(struct mirror_source *source, struct link_settings *renewed)
 {
     struct link_settings *settings = &source->file.settings;
 
+    source_try_newest_security(source, false);
     if (has_former_security(source))
         security_close(settings);
     else
@@ -468,6 +482,7 @@ const char *source_address(const struct mirror_source *source)
 void source_stop(struct mirror_source *source)
 {
     source->is_stopped = true;
+    source_try_newest_security(source, false);
     for (size_t i = 0; i < source->broker_count; i++) {
         for (int lane = 0; lane < SOURCE_LANES; lane++) {
             struct source_link *link = &source->brokers[i]->links[lane];

@@ -40,6 +40,7 @@ struct mirror_source {
     /* The TLS context and the credentials from before a renewal, until a connection with the new ones is up.
      * Otherwise both are NULL. */
     struct link_settings former;
+    struct source_link trial; /* see source_try_newest_security */
     struct list calls;
     struct list failed_calls; /* whose on_response is still due */
     struct timer failure_timer;
@@ -70,6 +71,9 @@ struct source_broker *source_note_broker(struct mirror_source *source, int32_t i
 void source_prefer_next(struct mirror_source *source);
 /* Moves the TLS context and the credentials out of `renewed`, for all later connections and logins. */
 void source_take_security(struct mirror_source *source, struct link_settings *renewed);
+/* Open connections keep the former certificate. So while `is_wanted`, each call tries a connection of its own
+ * with the newest one, whose success ends source->former. Not to be called from a channel's callback. */
+void source_try_newest_security(struct mirror_source *source, bool is_wanted);
 
 MUST_CHECK bool source_metadata_init(struct mirror_source *source);
 void source_metadata_free(struct mirror_source *source);

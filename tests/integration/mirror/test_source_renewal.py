@@ -132,6 +132,24 @@ def emptied_files_do_not_take_the_certificate_away():
     target.stop()
 
 
+def the_old_certificate_is_reported_until_the_source_accepts_a_new_one():
+    target, certificate, key = start_with_two_files("refused")
+    await_copy(source, target, "orders")
+
+    def install(authority: Path) -> None:
+        for path, made in zip((certificate, key), make_dated(authority, time.time() - DAY, time.time() + 900 * DAY), strict=True):
+            replace_file(path, Path(made).read_text())
+
+    subprocess.run([Path(BUILD, "penstock"), "certs", "-q", "-H", "127.0.0.1", Path(TMP, "unknown-tls")], check=True)
+    install(Path(TMP, "unknown-tls"))
+    await_status(target, "the mirror's former certificate expires soon")
+    assert_copies_on_new_connections(target)
+    await_status(target, "the mirror's former certificate expires soon")
+    install(CERTS)
+    await_status(target, "expires soon", False)
+    target.stop()
+
+
 def a_certificate_that_is_installed_early_replaces_the_one_beside_the_key():
     target, certificate, key = start_with_two_files("early")
     replace_file(key, key.read_text() + certificate.read_text())
@@ -146,5 +164,5 @@ def a_certificate_that_is_installed_early_replaces_the_one_beside_the_key():
 
 run(a_new_password_goes_only_to_the_same_source, the_file_may_get_a_password_before_the_source, the_files_may_get_another_authority_before_the_source,
     a_certificate_is_replaced_only_by_a_valid_one, emptied_files_do_not_take_the_certificate_away,
-    a_certificate_that_is_installed_early_replaces_the_one_beside_the_key)
+    the_old_certificate_is_reported_until_the_source_accepts_a_new_one, a_certificate_that_is_installed_early_replaces_the_one_beside_the_key)
 source.stop()
