@@ -246,6 +246,7 @@ struct share_copy {
     bool was_used_here; /* this and the next two are from struct share_group */
     int32_t assignment_epoch;
     int64_t assignment_record_ms;
+    bool *was_reset_here; /* for each item of the first summary */
     struct share_change_run reset;
     struct completion done;
     enum kafka_error error;
@@ -278,6 +279,12 @@ static void run_member_check(struct shard *shard, struct shard_request *request)
     const struct share_group *share = share_group_find(shard, copy->summary.group_id);
 
     copy->was_used_here = share != NULL && share->was_used_here;
+    for (uint32_t i = 0; i < copy->summary.item_count; i++) {
+        const struct share_state_item *item = &copy->summary.items[i];
+
+        copy->was_reset_here[i] =
+            share != NULL && partition_set_find(&share->reset_here, &item->topic_id, item->partition) != NULL;
+    }
     if (copy->was_used_here) {
         copy->assignment_epoch = share->epochs.assignment;
         copy->assignment_record_ms = share->assignment_record_ms;
@@ -374,6 +381,7 @@ static enum kafka_error write_share_offsets(struct group_round *round, struct co
                     .items = here,
                     .timeout_ms = SHARE_READ_MS,
                     .done = share_summary_ended},
+        .was_reset_here = arena_array(round->batch_arena, group->count, sizeof(bool)),
         .reset = {.change = {.kind = SHARE_CHANGE_RESET, .group_id = group->id, .is_mirrored = true},
                   .env = api,
                   .arena = round->batch_arena,
@@ -381,7 +389,7 @@ static enum kafka_error write_share_offsets(struct group_round *round, struct co
     struct share_change *change = &copy.reset.change;
     enum kafka_error error;
 
-    if (here == NULL)
+    if (here == NULL || copy.was_reset_here == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
     for (size_t i = 0; i < group->count; i++)
         if (group->offsets[i].wanted >= 0)
@@ -402,13 +410,15 @@ static enum kafka_error write_share_offsets(struct group_round *round, struct co
         struct copied_offset *offset = &group->offsets[i];
 
         if (offset->wanted >= 0) {
+            bool was_reset_here = copy.was_reset_here[item];
             const struct share_state_item *state = &here[item++];
             bool is_own = is_own_share_offset(offset, state, &copy);
 
-            /* The assignment of a client's reset has the epoch after the state's. A later one is a member's,
-             * and if no member has done anything here, a higher offset means a rewind at the source. */
+            /* If neither a client's reset nor a member has moved the group here, a higher offset means a
+             * rewind at the source. Release 1.0.0 did not list such a reset, but its assignment has the epoch
+             * after the state's. */
             if (is_own && offset->history.source < 0 && state->start_offset > offset->source &&
-                copy.assignment_epoch - 1 > state->state_epoch)
+                !was_reset_here && copy.assignment_epoch - 1 > state->state_epoch)
                 error = check_share_progress(api, &copy, state, &is_own);
             if (error != KAFKA_NONE)
                 return error;

@@ -262,6 +262,22 @@ def a_share_group_whose_members_did_nothing_here_follows_a_rewind():
     assert (start_here("tried"), start_here("reset-here")) == (10, 40)
 
 
+def a_reset_that_skips_jobs_outlasts_an_idle_member_and_a_restart():
+    for group in "skipped", "overtaken":
+        set_start(source, 20, group)
+        assert start_here(group) == 20
+        set_start(target, 40, group)
+    set_start(source, 60, "overtaken")
+    assert start_here("overtaken") == 60
+    for group in "skipped", "overtaken":
+        for epoch in 0, -1:
+            beat_here(group, epoch)
+    target.kill()
+    set_start(source, 50, "overtaken")
+    restart_until_copying()
+    assert (start_here("skipped"), start_here("overtaken")) == (40, 50)
+
+
 def a_share_offset_from_before_an_attach_follows_the_source():
     new = Broker("new-primary", FAST_GROUPS).start()
     old = Target(new, "old-primary", FAST_GROUPS, properties=FAST_SOURCE).start()
@@ -360,7 +376,7 @@ run(offsets_arrive_with_their_metadata_and_without_an_epoch, offsets_follow_the_
     a_commit_with_its_own_expiry_time_stays_after_a_restart, a_commit_keeps_its_own_expiry_time_after_a_restart,
     the_offsets_of_an_open_transaction_are_awaited, a_transaction_that_is_left_open_here_is_no_move,
     share_groups_get_their_start_offset, a_share_group_whose_members_did_nothing_here_follows_a_rewind,
-    a_share_offset_from_before_an_attach_follows_the_source,
+    a_reset_that_skips_jobs_outlasts_an_idle_member_and_a_restart, a_share_offset_from_before_an_attach_follows_the_source,
     a_restart_tells_a_share_groups_own_offset_from_the_mirrors,
     many_groups_are_written_only_when_they_change, a_promoted_topic_gets_no_more_offsets,
     offsets_are_committed_again_before_they_expire, missing_permissions_are_reported)

@@ -130,6 +130,7 @@ static void forget_deleted_share_topics(struct shard *shard, struct group *group
 
     changed |= drop_deleted_share_topics(shard->image, &share->initialized);
     changed |= drop_deleted_share_topics(shard->image, &share->deleting);
+    changed |= drop_deleted_share_topics(shard->image, &share->reset_here);
     if (!changed)
         return;
     share_write_partitions(shard, share);

@@ -221,6 +221,7 @@ static void record_intention(struct shard *shard, struct share_group *share, str
     if (deletes_state(change)) {
         share_set_remove_topics(&share->initializing, &set);
         share_set_remove_topics(&share->initialized, &set);
+        share_set_remove_topics(&share->reset_here, &set);
         share_set_add(shard, &share->deleting, set.items, set.count);
     } else {
         record_new_share_topics(shard, share, &set);
@@ -229,6 +230,8 @@ static void record_intention(struct shard *shard, struct share_group *share, str
     share_update_epoch(shard, share, true);
     share_write_partitions(shard, share);
     for (uint32_t i = 0; i < change->item_count; i++) {
+        change->replaces_state |= partition_set_find(&share->initialized, &change->items[i].topic_id,
+                                                     change->items[i].partition) != NULL;
         change->items[i].state_epoch = share->epochs.group;
         change->items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
@@ -308,6 +311,8 @@ static void record_initialized(struct shard *shard, struct share_group *share,
     struct partition_set done = set_of_items(shard, change, ITEMS_SUCCEEDED, false);
     struct partition_set topics = set_of_items(shard, change, ITEMS_SUCCEEDED, true);
     enum kafka_error error = first_item_error(shard, change);
+    bool overrides_mirror =
+        change->kind == SHARE_CHANGE_RESET && !change->is_mirrored && includes_mirror_copy(shard, &topics);
     struct audit_text name;
 
     if (error != KAFKA_NONE && change->kind == SHARE_CHANGE_INITIALIZE) {
@@ -321,14 +326,17 @@ static void record_initialized(struct shard *shard, struct share_group *share,
     share_set_remove(&share->initializing, &done);
     share_set_add(shard, &share->initialized, done.items, done.count);
     share_set_remove(&share->deleting, &topics);
+    if (overrides_mirror)
+        share_set_add(shard, &share->reset_here, done.items, done.count);
+    else
+        share_set_remove(&share->reset_here, &done);
     shard->wants_sync = true;
     share->epochs.assignment_ms = 0;
     share_update_epoch(shard, share, true);
     share_write_partitions(shard, share);
     /* A client may reset a group that has moved to a standby. The mirror keeps those offsets only if an
      * assignment follows them. */
-    if (change->kind == SHARE_CHANGE_RESET && !change->is_mirrored && includes_mirror_copy(shard, &topics) &&
-        group_settle_if_empty(&share->epochs, share->member_count)) {
+    if (overrides_mirror && group_settle_if_empty(&share->epochs, share->member_count)) {
         share->was_used_here = true;
         share_write_assignment(shard, share);
     }

@@ -38,6 +38,7 @@ struct share_change {
     uint32_t item_count;
     /* Set by share_change_begin. If it is true, the owner must run share_change_end whatever else fails. */
     bool has_begun;
+    bool replaces_state; /* set by share_change_begin: some of the items were initialized before */
 };
 
 /* The body of both is the struct share_change, and both end without a response. share_change_begin fails with

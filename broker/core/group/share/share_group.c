@@ -39,6 +39,7 @@ void share_group_free(struct shard *shard, struct share_group *share)
     partition_set_free(&share->initializing);
     partition_set_free(&share->initialized);
     partition_set_free(&share->deleting);
+    partition_set_free(&share->reset_here);
     free(share);
 }
 

@@ -49,6 +49,7 @@ struct share_group {
     struct partition_set initializing;
     struct partition_set initialized;  /* have state, and may be assigned */
     struct partition_set deleting;     /* topics whose partitions may still have state; the index is 0 */
+    struct partition_set reset_here;   /* a mirror's copies whose last reset was a client's */
     bool lacks_state;                  /* a subscribed partition is not initialized */
     const struct share_change *change; /* the one that is under way, or NULL */
     bool change_bars_joins;            /* `change` is a reset or a deletion */

@@ -54,7 +54,8 @@ void share_write_partitions(struct shard *shard, const struct share_group *share
 
     if (value.deleting_topics == NULL ||
         !PARTITION_SET_TO_FIELD(&share->initializing, shard->scratch, value.initializing_topics) ||
-        !PARTITION_SET_TO_FIELD(&share->initialized, shard->scratch, value.initialized_topics)) {
+        !PARTITION_SET_TO_FIELD(&share->initialized, shard->scratch, value.initialized_topics) ||
+        !PARTITION_SET_TO_FIELD(&share->reset_here, shard->scratch, value.reset_topics)) {
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
@@ -67,6 +68,7 @@ void share_write_partitions(struct shard *shard, const struct share_group *share
     }
     name_stored_topics(shard, value.initializing_topics, value.initializing_topics_count);
     name_stored_topics(shard, value.initialized_topics, value.initialized_topics_count);
+    name_stored_topics(shard, value.reset_topics, value.reset_topics_count);
     group_write_record(shard, share->group, RECORD_SHARE_PARTITIONS,
                        &share_group_state_partition_metadata_value_schema, &value);
 }
@@ -135,13 +137,14 @@ union share_value {
 static enum pst_status replay_share_partitions(struct shard *shard, struct share_group *share,
                                                const struct share_group_state_partition_metadata_value *value)
 {
-    struct partition_set initializing, initialized;
+    struct partition_set initializing, initialized, reset_here;
     struct partition_set deleting = {
         arena_array(shard->scratch, (size_t)value->deleting_topics_count, sizeof *deleting.items), 0};
 
     if (deleting.items == NULL ||
         !PARTITION_SET_OF_FIELD(value->initializing_topics, shard->scratch, &initializing) ||
-        !PARTITION_SET_OF_FIELD(value->initialized_topics, shard->scratch, &initialized))
+        !PARTITION_SET_OF_FIELD(value->initialized_topics, shard->scratch, &initialized) ||
+        !PARTITION_SET_OF_FIELD(value->reset_topics, shard->scratch, &reset_here))
         return PST_NOMEM;
     for (int32_t i = 0; i < value->deleting_topics_count; i++)
         deleting.items[deleting.count++].topic_id = value->deleting_topics[i].topic_id;
@@ -149,6 +152,7 @@ static enum pst_status replay_share_partitions(struct shard *shard, struct share
     store_partition_set(shard, &share->initializing, &initializing);
     store_partition_set(shard, &share->initialized, &initialized);
     store_partition_set(shard, &share->deleting, &deleting);
+    store_partition_set(shard, &share->reset_here, &reset_here);
     shard->wants_sync = true; /* the previous coordinator may have ended before its sync (share_change.h) */
     return PST_OK;
 }
@@ -249,6 +253,7 @@ static void replay_share_tombstone(struct shard *shard, enum group_record type,
         partition_set_free(&share->initializing);
         partition_set_free(&share->initialized);
         partition_set_free(&share->deleting);
+        partition_set_free(&share->reset_here);
     } else if (member != NULL && type == RECORD_SHARE_MEMBER) {
         share_member_remove(shard, member);
     } else if (member != NULL && type == RECORD_SHARE_TARGET_MEMBER) {
