@@ -14,7 +14,7 @@ void offset_gaps_add(struct offset_gaps *gaps, struct offset_gap gap)
 
 struct offset_gaps offset_gaps_listed(const struct list_offsets_response_partition_response *listed)
 {
-    struct offset_gaps gaps = {0};
+    struct offset_gaps gaps = {.is_partial = listed->may_lack_gaps};
 
     for (int32_t i = 0; i < listed->gaps_count; i++)
         offset_gaps_add(&gaps, (struct offset_gap){.first = listed->gaps[i].first_offset,

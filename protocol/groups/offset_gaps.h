@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_PROTOCOL_GROUPS_OFFSET_GAPS_H
 #define PENSTOCK_PROTOCOL_GROUPS_OFFSET_GAPS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define OFFSET_GAPS_MAX 64
@@ -16,6 +17,7 @@ struct offset_gap {
 struct offset_gaps {
     int32_t count;
     struct offset_gap at[OFFSET_GAPS_MAX]; /* the newest comes first */
+    bool is_partial;                       /* the search has not finished, so there may be older gaps */
 };
 
 struct list_offsets_response_partition_response;

@@ -25,6 +25,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
     WantsBacklog bool 6+ tag 1008 ignorable # asks for the unfinished records of the share group that has the topic's name
     WantsGaps bool 6+ tag 1009 ignorable # asks for the gaps from FindFrom on (protocol/groups/offset_gaps.h)
     WantsKeys bool 6+ tag 1010 ignorable # asks for HasKeys
+    KeepsJobs bool 6+ tag 1011 ignorable # from a broker that has reset these partitions of queues (broker/core/api/group/queue_reset.h)
 }
 
 message ListOffsetsResponse response 2 0-11 flexible 6+ {
@@ -71,6 +72,7 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
                 EndOffset int64 6+
             }
             HasKeys bool 6+ tag 1020 ignorable # it would recognize the repeat of a job (protocol/idempotency_key.h)
+            MayLackGaps bool 6+ tag 1021 ignorable # the search has not reached FindFrom
         }
     }
 }

@@ -1,6 +1,7 @@
 #include "broker/core/partition/partition_gaps.h"
 
 #include "broker/core/log/lost_end.h"
+#include "broker/core/log/upload/remote_source.h"
 #include "broker/core/partition/batch_reader.h"
 #include "broker/core/partition/partition_log.h"
 #include "common/minmax.h"
@@ -46,19 +47,57 @@ static bool ends_gap_at(const struct record_batch_info *batch, int64_t end)
            batch->producer_id == NO_PRODUCER_ID;
 }
 
-/* Returns PST_OK if the offset lies in a gap that ends at `end`, and PST_NOT_FOUND if it does not. */
-static enum pst_status probe_for_gap(struct partition *partition, int64_t offset, int64_t end)
+static enum pst_status read_first_header(struct partition *partition, enum partition_view view,
+                                         int64_t offset, struct record_batch_info *ret)
 {
-    struct batch_reader reader = BATCH_READER(.partition = partition, .view = VIEW_END, .shows_expired = true,
+    struct batch_reader reader = BATCH_READER(.partition = partition, .view = view, .shows_expired = true,
                                               .may_block = true, .reads_headers = true, .offset = offset);
     enum pst_status status = batch_reader_open(&reader, 1);
 
     if (status == PST_OK)
         status = batch_reader_next(&reader);
-    if (status == PST_EOF || status == PST_CORRUPT || (status == PST_OK && !ends_gap_at(&reader.batch, end)))
-        status = PST_NOT_FOUND;
+    *ret = reader.batch;
     batch_reader_free(&reader);
-    return status;
+    return status == PST_EOF || status == PST_CORRUPT ? PST_NOT_FOUND : status;
+}
+
+/* Returns PST_OK if the offset lies in a gap that ends at `end`, and PST_NOT_FOUND if it does not. */
+static enum pst_status probe_for_gap(struct partition *partition, int64_t offset, int64_t end)
+{
+    struct record_batch_info batch;
+    enum pst_status status = read_first_header(partition, VIEW_END, offset, &batch);
+
+    return status == PST_OK && !ends_gap_at(&batch, end) ? PST_NOT_FOUND : status;
+}
+
+static int64_t round_to_gap_end(int64_t offset)
+{
+    return offset / LOG_GAP_MIN_OFFSETS * LOG_GAP_MIN_OFFSETS;
+}
+
+/* Like lower_gap_search, for the object below the search's bottom. */
+static bool lower_remote_gap_search(struct partition *partition, struct gap_search *search, int64_t start)
+{
+    struct tier_object object = {.first_offset = search->bottom - 1};
+    struct record_batch_info batch;
+    enum pst_status status =
+        partition->remote == NULL
+            ? PST_NOT_FOUND
+            : partition->remote_source->find_object(partition->remote, search->bottom - 1, &object);
+    struct offset_gap gap = {.first = max_i64(object.first_offset, start)};
+
+    if (status == PST_OK && log_offset_after_gap(object.first_offset) > search->bottom)
+        status = PST_NOT_FOUND;
+    if (status == PST_OK)
+        status = read_first_header(partition, VIEW_WITH_EXPIRED, gap.first, &batch);
+    if (status == PST_OK)
+        gap.end = min_i64(round_to_gap_end(batch.last_offset + 1), search->bottom);
+    else if (status != PST_NOT_FOUND && status != PST_CORRUPT)
+        return false;
+    if (status == PST_OK && ends_gap_at(&batch, gap.end))
+        offset_gaps_add(&search->gaps, gap);
+    search->bottom = round_to_gap_end(gap.first);
+    return true;
 }
 
 /* Looks for a gap that ends at the search's bottom, and lowers the bottom. Returns false if a read fails. */
@@ -78,16 +117,18 @@ static bool lower_gap_search(struct partition *partition, struct gap_search *sea
             return false;
     }
     offset_gaps_add(&search->gaps, gap);
-    search->bottom = min_i64(gap.first, gap.end - 1) / LOG_GAP_MIN_OFFSETS * LOG_GAP_MIN_OFFSETS;
+    search->bottom = round_to_gap_end(min_i64(gap.first, gap.end - 1));
     return true;
 }
 
 /* Returns whether the search has reached `offset`. */
 static bool continue_gap_search(struct partition *partition, struct gap_search *search, int64_t offset,
-                                int64_t local_start)
+                                const struct log_offsets *offsets)
 {
-    for (unsigned step = 0; search->bottom > max_i64(offset, local_start); step++) {
-        if (step == SEARCH_STEPS_MAX || !lower_gap_search(partition, search, local_start))
+    for (unsigned step = 0; search->bottom > max_i64(offset, offsets->start); step++) {
+        if (step == SEARCH_STEPS_MAX || !(search->bottom > offsets->local_start
+                                              ? lower_gap_search(partition, search, offsets->local_start)
+                                              : lower_remote_gap_search(partition, search, offsets->start)))
             return false;
     }
     return true;
@@ -101,17 +142,19 @@ struct offset_gaps partition_find_gaps(struct partition *partition, int64_t offs
     if (!partition_offsets(partition, &offsets) || offsets.high_watermark < LOG_GAP_MIN_OFFSETS)
         return search.gaps;
     last = last_gap_search(partition);
-    if (partition_is_stalled(partition))
+    if (partition_is_stalled(partition)) {
+        last.gaps.is_partial |= last.top == 0;
         return last.gaps;
-    search.bottom = search.top = offsets.high_watermark / LOG_GAP_MIN_OFFSETS * LOG_GAP_MIN_OFFSETS;
+    }
+    search.bottom = search.top = round_to_gap_end(offsets.high_watermark);
     /* If the log has only grown since the last search, this one takes over that result when it gets there. */
     if (last.top > 0 && last.top <= search.top &&
-        continue_gap_search(partition, &search, last.top, offsets.local_start)) {
+        continue_gap_search(partition, &search, last.top, &offsets)) {
         search.bottom = min_i64(search.bottom, last.bottom);
         for (int32_t i = 0; i < last.gaps.count; i++)
             offset_gaps_add(&search.gaps, last.gaps.at[i]);
     }
-    (void)continue_gap_search(partition, &search, offset, offsets.local_start);
+    search.gaps.is_partial = !continue_gap_search(partition, &search, offset, &offsets);
     keep_gap_search(partition, &search);
     return search.gaps;
 }

@@ -269,6 +269,8 @@ static int64_t count_unsent_in_partition(const struct status_survey *survey, siz
                     starts->partitions[index].listed->offset);
     end = ends->partitions[index].listed->offset;
     gaps = offset_gaps_listed(ends->partitions[index].listed);
+    if (gaps.is_partial)
+        return QUEUE_UNKNOWN;
     return max_i64(
         end - first - offset_gaps_within(&gaps, first, end) - progress_count_runs(&progress, first), 0);
 }

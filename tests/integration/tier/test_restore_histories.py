@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.batches import raw_batches
 from tests.harness.copying import NEVER_CLEANED
-from tests.harness.penstock import run
+from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
 from tests.harness.tables import assert_json_has_table
 from tests.harness.teams import AUTHORIZER
@@ -263,6 +263,20 @@ def test_a_later_round_without_the_logs_end_does_not_widen_the_gap():
     broker.kill()
 
 
+def test_gaps_in_the_bucket_count_as_no_dead_letters():
+    broker = BackedUpBroker("counted", FREQUENT, http=True).start()
+    broker.keeps_gaps = True
+    broker.cli("queues", "create", "mail")
+    for count in 1, 2, 3:
+        broker.fill("mail.dead", 1)
+        broker.wait_for_round()
+        broker.come_back()
+        assert count < 3 or broker.offset("mail.dead", EARLIEST_LOCAL) >= 2000000
+        dead = wait_for(lambda: broker.get("/queues/mail")["status"]["dead"], "the count", 60)
+        assert dead == count, dead
+    broker.kill()
+
+
 def test_a_queue_is_restored_with_all_its_topics():
     broker, _ = with_orders("parts")
     broker.cli("queues", "create", "mail")
@@ -273,7 +287,7 @@ def test_a_queue_is_restored_with_all_its_topics():
 
 run(test_a_later_round_without_the_logs_end_does_not_widen_the_gap, test_an_empty_partition_gets_a_gap_if_its_topic_has_records,
     test_a_topic_whose_records_are_all_gone_gives_out_no_offset_twice,
-    test_a_second_restore_gives_out_no_offset_twice, test_a_queue_is_restored_with_all_its_topics,
+    test_a_second_restore_gives_out_no_offset_twice, test_gaps_in_the_bucket_count_as_no_dead_letters, test_a_queue_is_restored_with_all_its_topics,
     test_a_rehearsal_changes_nothing_in_the_bucket, test_a_trial_on_a_second_bucket_does_not_freeze_it, test_an_original_outlives_its_clone,
     test_a_mistake_that_was_undone_is_not_repeated, test_an_earlier_round_undoes_mistakes, test_a_kept_round_has_what_a_lost_folder_held,
     test_an_emptied_bucket_is_filled_again, test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_tiered_records_come_back_without_a_backup)
