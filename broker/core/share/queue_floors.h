@@ -1,6 +1,6 @@
 /* Keeps the floors of queues up to date for the disk limit of a broker in a cluster.
  *
- * A reset of a queue's offsets reaches only the coordinators. So a broker at its limit asks them for the
+ * A replica may miss the notice of a reset. So a broker at its limit asks the coordinators for the
  * stored start offset of each of its replicas that has finished jobs, and passes the result to
  * log_confirm_floor.
  *

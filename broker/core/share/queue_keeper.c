@@ -211,10 +211,12 @@ static void release_finished_jobs(const struct keeper_round *round, const struct
         return;
     if (finished_end > partition_kept_from(item->source) && !sync_dead_letters_and_state(round, item))
         return;
-    if (!set_floor_unless_reset(round, item->source, finished_end) || finished_end <= offsets.start)
-        return;
-    start = min_i64(finished_end, find_end_of_older(round, item->source, &config, age_ms));
-    if (start > offsets.start) /* after a failure, the next round tries again */
+    /* The search may wait for the disk, so it comes before the last look for a reset. */
+    start = finished_end <= offsets.start
+                ? 0
+                : min_i64(finished_end, find_end_of_older(round, item->source, &config, age_ms));
+    /* After a failure, the next round tries again. */
+    if (set_floor_unless_reset(round, item->source, finished_end) && start > offsets.start)
         (void)partition_raise_start(item->source, start, &start);
 }
 
@@ -276,8 +278,8 @@ static void end_start_check(struct share_state_call *call)
     free(check);
 }
 
-/* A coordinator on another broker does not report a reset, so a share partition that has stayed in memory may
- * have an outdated start offset. There is one attempt, because the next round asks again. */
+/* After a reset on another broker, a share partition that has stayed in memory has an outdated
+ * start offset. There is one attempt, because the next round asks again. */
 static void begin_start_check(struct keeper_round *round, struct share_backlog *item)
 {
     struct start_check *check = malloc(sizeof *check);

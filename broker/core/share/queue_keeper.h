@@ -38,7 +38,7 @@ void queue_keeper_hurry(struct shares *shares, const struct partition *source);
  * wait again, the log keeps them from now on. Does nothing for other groups. Thread: any. */
 void queue_keeper_note_start(struct shares *shares, struct str group, const struct partition_key *key,
                              int64_t start);
-/* This broker has replaced or deleted the group's state. The running round then releases no more jobs,
+/* A broker has replaced or deleted the group's state. The running round then releases no more jobs,
  * because it may have read the old state. Does nothing for a group that is not a queue. Thread: any. */
 void queue_keeper_note_reset(struct shares *shares, struct str group, const struct partition_key *key);
 

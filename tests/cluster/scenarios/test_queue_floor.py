@@ -10,6 +10,7 @@ from tests.cluster.scenarios.kafka_source import elect
 from tests.harness.disk_limit import KEY, fill, start_of
 from tests.harness.penstock import run, wait_for
 
+REQUEST_TIMED_OUT = 7
 KEPT_FROM_TAG = b"\xe8\x07\x08"  # 1000, and the size
 SETTINGS = [KEY + "=10MB", "log.segment.bytes=1048576", "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]
 
@@ -56,8 +57,28 @@ def delete_topics(*names: str) -> None:
 def jobs_stay_after_a_reset_at_another_node() -> None:
     start_with_finished_jobs("again")
     cluster.brokers[3].cli("groups", "reset-offsets", "again", "-t", "again", "--to-earliest", "--execute")
+    assert not names_floor("again", 8)
     assert [exceed_limit(node_id, "again") for node_id in (2, 1)] == [(0, 2), (0, 2)]
     delete_topics("again", "beside-again-1", "beside-again-2")
+
+
+def a_reset_fails_until_the_leader_has_confirmed_it() -> None:
+    def reset() -> int:
+        request = {"groupId": "frozen", "topics": [{"topicName": "frozen", "partitions": [{"partitionIndex": 0, "startOffset": 0}]}]}
+        response = routes.ask(3, "AlterShareGroupOffsets", 0, request)
+        return response["errorCode"] or response["responses"][0]["partitions"][0]["errorCode"]
+
+    start_with_finished_jobs("frozen")
+    for topic in ("__consumer_offsets", "__share_group_state"):
+        routes.ask_any("IncrementalAlterConfigs", 1, {"resources": [
+            {"resourceType": 2, "resourceName": topic, "configs": [{"name": "min.insync.replicas", "configOperation": 0, "value": "1"}]}]})
+        routes.ask_any("AlterPartitionReassignments", 0, {"timeoutMs": 60000, "topics": [
+            {"name": topic, "partitions": [{"partitionIndex": 0, "replicas": [3]}]}]})
+        wait_for_replicas(routes, topic, 1)
+    eventually(lambda: reset() == 0)
+    with cluster.brokers[1].suspended():
+        assert reset() == REQUEST_TIMED_OUT
+    eventually(lambda: reset() == 0)
 
 
 def finished_jobs_go_first_after_an_election() -> None:
@@ -69,4 +90,4 @@ def finished_jobs_go_first_after_an_election() -> None:
 if __name__ == "__main__":
     with CombinedCluster(SETTINGS) as cluster:
         routes = Routes(cluster)
-        run(jobs_stay_after_a_reset_at_another_node, finished_jobs_go_first_after_an_election)
+        run(jobs_stay_after_a_reset_at_another_node, finished_jobs_go_first_after_an_election, a_reset_fails_until_the_leader_has_confirmed_it)

@@ -6,6 +6,8 @@
 #include "broker/core/request/call.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/handlers.h"
+#include "broker/core/share/queue_keeper.h"
+#include "broker/core/share/served_group.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 #include "protocol/offset_times.h"
@@ -111,11 +113,16 @@ static enum kafka_error list_old_style(struct call *call, struct partition *part
     return KAFKA_NONE;
 }
 
+#define GAP_SEARCH_US 1000000 /* half of what another broker waits for the response */
+
 static enum kafka_error list_gaps(struct call *call, struct partition *partition, int64_t from,
                                   struct list_offsets_response_partition_response *ret)
 {
     const struct offset_gaps gaps = partition_find_gaps(partition, from);
 
+    if (gaps.is_partial && clock_monotonic_us(call->env->clock) - call->begun_us < GAP_SEARCH_US)
+        return KAFKA_REQUEST_TIMED_OUT; /* it goes on as a struct pending_search */
+    ret->may_lack_gaps = gaps.is_partial;
     if (gaps.count == 0)
         return KAFKA_NONE;
     ret->gaps = arena_array(call->arena, (size_t)gaps.count, sizeof *ret->gaps);
@@ -126,6 +133,16 @@ static enum kafka_error list_gaps(struct call *call, struct partition *partition
         ret->gaps[i] = (struct list_offsets_response_gap){.first_offset = gaps.at[i].first,
                                                           .end_offset = gaps.at[i].end};
     return KAFKA_NONE;
+}
+
+static enum kafka_error keep_reset_jobs(const struct call *call, const struct partition *partition)
+{
+    enum kafka_error error = call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+
+    if (error == KAFKA_NONE && call->env->shares != NULL)
+        queue_keeper_note_reset(call->env->shares, partition_topic(partition),
+                                &(struct partition_key){partition->topic_id, partition->index});
+    return error;
 }
 
 static void fill_partition_offset(struct call *call, const struct list_offsets_request *request,
@@ -151,6 +168,8 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
     ret->error_code = partition_check_leader(partition, want->current_leader_epoch);
     if (ret->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER && request->replica_id == DEBUGGER)
         ret->error_code = KAFKA_NONE;
+    if (ret->error_code == KAFKA_NONE && request->keeps_jobs)
+        ret->error_code = keep_reset_jobs(call, partition);
     /* These come here only if the service is missing. The error is that of a topic without its setting. */
     if (ret->error_code == KAFKA_NONE && (request->scheduled_mode != 0 || request->find_field.length > 0))
         ret->error_code = KAFKA_INVALID_CONFIG;

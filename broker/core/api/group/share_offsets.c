@@ -1,6 +1,7 @@
 /* AlterShareGroupOffsets, DeleteShareGroupOffsets: changes to the start offsets of a share group without
  * members. */
 #include "broker/core/api/group/group_feature.h"
+#include "broker/core/api/group/queue_reset.h"
 #include "broker/core/api/group/share_change_run.h"
 #include "broker/core/metadata/queue_guard.h"
 #include "broker/core/request/handlers.h"
@@ -21,6 +22,7 @@ struct offsets_change {
     struct share_change_run run;
     struct call *call;
     void *topics; /* of the response, one for each topic of the request */
+    struct leaders leaders;
 };
 
 static struct str share_error_text(enum kafka_error error)
@@ -74,7 +76,7 @@ static void start_offsets_change(struct offsets_change *change)
 /* ---- AlterShareGroupOffsets ---- */
 
 /* The items are in the order of the response's partitions that have no error yet. */
-static void share_offsets_altered(struct share_change_run *run, enum kafka_error error)
+static void respond_with_altered_offsets(struct share_change_run *run, enum kafka_error error)
 {
     const struct offsets_change *change = CONTAINER_OF(run, struct offsets_change, run);
     const struct alter_share_group_offsets_request *request = change->call->request;
@@ -96,7 +98,11 @@ static void share_offsets_altered(struct share_change_run *run, enum kafka_error
             if (partition->error_code == KAFKA_NONE)
                 partition->error_code = item++->error;
             partition->error_message = share_error_text(partition->error_code);
-            if (partition->error_code == KAFKA_NONE)
+            if (partition->error_code == QUEUE_RESET_UNCONFIRMED)
+                partition->error_message = STR_LITERAL(
+                    "The reset may be stored, but the partition's leader has not confirmed it, and "
+                    "can still delete the jobs as finished. Repeat the reset.");
+            if (partition->error_code == KAFKA_NONE || partition->error_code == QUEUE_RESET_UNCONFIRMED)
                 altered++;
         }
         if (altered > 0)
@@ -105,6 +111,20 @@ static void share_offsets_altered(struct share_change_run *run, enum kafka_error
                          audit_escape(topic->topic_name, &name), altered);
     }
     call_respond(change->call, &response);
+}
+
+static void end_confirmed_reset(void *run)
+{
+    respond_with_altered_offsets(run, KAFKA_NONE);
+}
+
+static void share_offsets_altered(struct share_change_run *run, enum kafka_error error)
+{
+    if (error == KAFKA_NONE)
+        queue_reset_confirm(&CONTAINER_OF(run, struct offsets_change, run)->leaders, run->env, &run->change,
+                            end_confirmed_reset, run);
+    else
+        respond_with_altered_offsets(run, error);
 }
 
 /* Fills the response's topic, and adds an item for each partition without an error. Returns false if memory
