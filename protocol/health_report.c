@@ -173,9 +173,10 @@ static const struct {
     [CHECK_REMOVAL_FAILED] =
         {"removal_failed", HEALTH_LEVEL_AT_RISK, "broker fails", "brokers fail",
          "to remove deleted files, which keep their space: penstock cluster status names one and the error"},
-    [CHECK_TOPIC_CLOSED] = {"topic_closed", HEALTH_LEVEL_AT_RISK, NULL, NULL,
-                            "a topic is closed to its clients until penstock undelete has finished: penstock "
-                            "cluster status names the topic"},
+    [CHECK_TOPIC_CLOSED] =
+        {"topic_closed", HEALTH_LEVEL_AT_RISK, NULL, NULL,
+         "a topic is closed to its clients until penstock undelete or its creation has finished: penstock "
+         "cluster status names the topic"},
     [CHECK_QUEUE_AT_LIMIT] = {"queue_at_limit", HEALTH_LEVEL_AT_RISK, NULL, NULL,
                               "a queue runs as many jobs as it may, so further workers get none: penstock "
                               "cluster status names the queue and the remedy"},

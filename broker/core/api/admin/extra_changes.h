@@ -19,7 +19,7 @@ struct extra_change {
     bool is_changed[EXTRA_CONFIG_COUNT];
     int growth;                           /* how many more settings the resource has after the change */
     struct str users[EXTRA_CONFIG_COUNT]; /* the EXTRA_NOTE_USER of each changed value; null: none */
-    const char *warning;                  /* static; see filter_wait.h; NULL: none */
+    struct str link_mark;                 /* the key of the request's own (closed_topics.h); null: none */
 };
 
 struct extra_changes { /* begins zeroed, except for `call` and `is_check` */

@@ -3,11 +3,14 @@
 #include "broker/core/api/admin/config_entries.h"
 #include "broker/core/api/admin/extra_changes.h"
 #include "broker/core/api/admin/image_wait.h"
+#include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/peers/in_cluster.h"
+#include "broker/core/request/call_access.h"
 #include "broker/core/request/forward.h"
 #include "broker/core/request/refusals.h"
 #include "broker/core/request/sliced.h"
 #include "common/os/logger.h"
+#include "protocol/access/topic_name.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/error_texts.h"
@@ -25,6 +28,7 @@ struct extra_topic {
     struct extra_change *change; /* NULL: nothing to store */
     topic_result *result;        /* set if the topic was created */
     topic_result *existing;      /* set if a topic had its name already */
+    bool is_foreign;             /* this request has certainly not created it */
 };
 
 struct extra_creation {
@@ -35,7 +39,9 @@ struct extra_creation {
     uint32_t count;
     struct create_topics_response *response;
     struct forwarding forwarding;
-    struct image_wait links; /* of the existing topics */
+    struct image_wait links;       /* of the existing topics */
+    struct metadata_config *marks; /* room for one for each topic; see closed_topics.h */
+    struct metadata_op op;
 };
 
 static bool is_extra_topic_config(struct str name)
@@ -207,8 +213,40 @@ static void warn_of_unlinked_topic(const struct metadata_image *image, const str
         STR_LITERAL(UNLINKED_TOPIC_TEXT
                     ". A client may have created it, or its creation was interrupted. "
                     "Give it all its penstock.* settings with penstock configs set, or choose another name.");
-    LOG_WARN("relay.unlinked", "topic=%.*s effect=\"it accepts records and delivers none\"",
+    LOG_WARN("relay.unlinked", "topic=%.*s effect=\"it delivers no records\"",
              STR_FORMAT(topic->resource.name));
+}
+
+static void respond_to_creation(struct metadata_op *op)
+{
+    struct extra_creation *creation = CONTAINER_OF(op, struct extra_creation, op);
+
+    call_respond(creation->changes.call, creation->response);
+}
+
+/* A topic that has appeared after the mark keeps it until it has a link. The controllers may have executed
+ * this request twice, and then report its own topic as existing. */
+static void remove_needless_marks(struct call *call)
+{
+    struct extra_creation *creation = call->state;
+    const struct metadata_image *image = metadata_acquire(call->env->metadata);
+    unsigned count = 0;
+
+    for (uint32_t i = 0; i < creation->count; i++) {
+        const struct extra_topic *topic = &creation->topics[i];
+
+        if (topic->change != NULL && !str_is_null(topic->change->link_mark) && topic->result == NULL &&
+            (topic->is_foreign ||
+             (topic->existing != NULL && !topic_awaits_link(image, topic->resource.name))))
+            creation->marks[count++] =
+                (struct metadata_config){.name = topic->change->link_mark, .value = str_null()};
+    }
+    metadata_release(image);
+    creation->op = (struct metadata_op){.done = respond_to_creation};
+    if (count == 0)
+        respond_to_creation(&creation->op);
+    else
+        metadata_store_extra_configs(call->env->metadata, creation->marks, count, call->arena, &creation->op);
 }
 
 static void respond_with_extras(struct image_wait *wait, const struct metadata_image *image)
@@ -229,7 +267,11 @@ static void respond_with_extras(struct image_wait *wait, const struct metadata_i
             topic->result->error_message = str_of(topic->resource.error_text);
         }
     }
-    call_respond(changes->call, creation->response);
+    changes->call->state = creation;
+    if (creation->marks == NULL)
+        call_respond(changes->call, creation->response);
+    else
+        call_on_control(changes->call, remove_needless_marks);
 }
 
 static void await_existing_links(struct extra_changes *changes)
@@ -256,6 +298,10 @@ void extra_creation_end(struct extra_creation *creation, struct create_topics_re
                          sizeof *result, str_compare_elements);
         if (result != NULL && result->error_code == KAFKA_TOPIC_ALREADY_EXISTS)
             topic->existing = result;
+        else if (result != NULL && result->error_code != KAFKA_NONE)
+            topic->is_foreign |= result->error_code != KAFKA_REQUEST_TIMED_OUT &&
+                                 result->error_code != KAFKA_NOT_CONTROLLER &&
+                                 result->error_code != KAFKA_UNKNOWN_SERVER_ERROR;
         if (result == NULL || result->error_code != KAFKA_NONE) {
             topic->resource.error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* so that nothing is stored */
             continue;
@@ -319,18 +365,38 @@ static void topics_forwarded(struct forwarding *forwarding, enum kafka_error err
         call_on_control(call, end_forwarded_creation);
 }
 
-void extra_creation_forward(struct call *call, struct extra_creation *creation)
+/* This broker's image has the marks now, and so also the topics that are older. */
+static void note_older_topics(struct extra_creation *creation)
 {
+    const struct metadata_image *image = metadata_acquire(creation->changes.call->env->metadata);
+
+    for (uint32_t i = 0; i < creation->count; i++) {
+        struct extra_topic *topic = &creation->topics[i];
+
+        topic->is_foreign = topic->change != NULL && metadata_topic_find(image, topic->resource.name) != NULL;
+    }
+    metadata_release(image);
+}
+
+static void forward_marked_creation(struct metadata_op *op)
+{
+    struct extra_creation *creation = CONTAINER_OF(op, struct extra_creation, op);
+    struct call *call = creation->changes.call;
     const struct create_topics_request *request = call->request;
     struct create_topics_request *body = arena_alloc(call->arena, sizeof *body);
     struct create_topics_request_creatable_topic *topics =
         arena_array(call->arena, creation->count, sizeof *topics);
 
     creation->response = arena_alloc_zero(call->arena, sizeof *creation->response);
+    if (op->error != KAFKA_NONE) {
+        refuse_request(call, op->error);
+        return;
+    }
     if (body == NULL || topics == NULL || creation->response == NULL) {
         call_fail(call, "out of memory");
         return;
     }
+    note_older_topics(creation);
     *body = *request;
     body->topics = topics;
     body->topics_count = 0;
@@ -350,4 +416,54 @@ void extra_creation_forward(struct call *call, struct extra_creation *creation)
         end_forwarded_creation(call);
     else
         forward_request(&creation->forwarding);
+}
+
+/* A mark must not close the topic of a user who may not create it. */
+static bool needs_link_mark(const struct extra_creation *creation, const struct extra_topic *topic)
+{
+    const struct call *call = creation->changes.call;
+
+    return topic->change != NULL && topic->change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 &&
+           !((const struct create_topics_request *)call->request)->validate_only &&
+           topic_name_is_valid(topic->resource.name) &&
+           metadata_topic_find(creation->changes.image, topic->resource.name) == NULL &&
+           call_may(call, call_operation(call), ACL_TOPIC, topic->resource.name);
+}
+
+/* Returns false if out of memory. */
+static bool list_link_marks(struct extra_creation *creation, unsigned *ret_count)
+{
+    struct arena *arena = creation->changes.call->arena;
+
+    creation->marks = arena_array(arena, creation->count, sizeof *creation->marks);
+    for (uint32_t i = 0; i < creation->count && creation->marks != NULL; i++) {
+        const struct extra_topic *topic = &creation->topics[i];
+        char text[UUID_TEXT_LENGTH + 1];
+        struct uuid id;
+
+        if (!needs_link_mark(creation, topic))
+            continue;
+        id = uuid_random();
+        uuid_format(&id, text);
+        topic->change->link_mark =
+            str_of(arena_printf(arena, LINK_MARK_PREFIX "%.*s/%s", STR_FORMAT(topic->resource.name), text));
+        if (str_is_null(topic->change->link_mark))
+            return false;
+        creation->marks[(*ret_count)++] =
+            (struct metadata_config){.name = topic->change->link_mark, .value = STR_LITERAL("true")};
+    }
+    return creation->marks != NULL;
+}
+
+void extra_creation_forward(struct call *call, struct extra_creation *creation)
+{
+    unsigned count = 0;
+
+    creation->op = (struct metadata_op){.done = forward_marked_creation};
+    if (!list_link_marks(creation, &count))
+        call_fail(call, "out of memory");
+    else if (count == 0)
+        forward_marked_creation(&creation->op);
+    else
+        metadata_store_extra_configs(call->env->metadata, creation->marks, count, call->arena, &creation->op);
 }

@@ -1,6 +1,6 @@
 /* CreateTopics with extra settings. Their keys contain the topic id, so in a cluster they are stored after
- * the controller has created the topic, and before the response. Thread: control, except for
- * extra_creation_is_needed. */
+ * the controller has created the topic, and before the response. A delay topic is closed in between
+ * (metadata/configs/closed_topics.h). Thread: control, except for extra_creation_is_needed. */
 #ifndef PENSTOCK_BROKER_CORE_API_ADMIN_EXTRA_CREATION_H
 #define PENSTOCK_BROKER_CORE_API_ADMIN_EXTRA_CREATION_H
 

@@ -1,5 +1,6 @@
 /* Stores and logs the changes of extra settings that have passed their checks. */
 #include "broker/core/api/admin/extra_changes_internal.h"
+#include "broker/core/metadata/configs/closed_topics.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/replication/copy_notes.h"
 #include "broker/core/request/change_log.h"
@@ -123,6 +124,33 @@ static bool list_unlink(const struct extra_changes *changes, const struct extra_
            unlink_note_build(&change->topic_id, source, changes->call->arena, &writes->at[writes->count++]);
 }
 
+/* Returns the number of marks that the change removes, and adds those removals unless `writes` is NULL. The
+ * image is older than the request's own mark. */
+static size_t list_link_mark_removals(const struct extra_changes *changes, const struct extra_change *change,
+                                      struct extra_writes *writes)
+{
+    struct str key = change->link_mark;
+    unsigned cursor = 0;
+    size_t count = 0;
+
+    if (!change->is_changed[EXTRA_TOPIC_DELIVER_TO])
+        return 0;
+    while (!str_is_null(key) || link_mark_next(changes->image, change->resource->name, &cursor, &key)) {
+        if (writes != NULL)
+            writes->at[writes->count++] = (struct metadata_config){.name = key, .value = str_null()};
+        key = str_null();
+        count++;
+    }
+    return count;
+}
+
+static size_t count_resource_writes(const struct extra_changes *changes, const struct extra_change *change)
+{
+    size_t count = extras_count_writes(change) * WRITES_PER_SETTING;
+
+    return count == 0 ? 0 : count + list_link_mark_removals(changes, change, NULL);
+}
+
 /* Returns false if out of memory. */
 static bool list_resource_writes(const struct extra_changes *changes, const struct extra_change *change,
                                  struct extra_writes *writes)
@@ -131,6 +159,7 @@ static bool list_resource_writes(const struct extra_changes *changes, const stru
         if (change->is_changed[i] && !list_setting_writes(changes, change, (enum extra_config)i, writes))
             return false;
     }
+    (void)list_link_mark_removals(changes, change, writes);
     return list_filter_change(changes, change, writes) && list_unlink(changes, change, writes);
 }
 
@@ -146,9 +175,8 @@ static bool list_extra_writes(const struct extra_changes *changes, struct extra_
 bool extra_changes_attach(struct extra_changes *changes, struct extra_change *change,
                           struct metadata_new_topic *topic)
 {
-    struct extra_writes writes = {.at = arena_array(changes->call->arena,
-                                                    extras_count_writes(change) * WRITES_PER_SETTING,
-                                                    sizeof *writes.at)};
+    struct extra_writes writes = {
+        .at = arena_array(changes->call->arena, count_resource_writes(changes, change), sizeof *writes.at)};
 
     changes->are_attached = true;
     change->topic_id = topic->chosen_id = uuid_random();
@@ -165,7 +193,7 @@ void extra_changes_store(struct extra_changes *changes)
     size_t count = 0;
 
     for (const struct extra_change *change = changes->first; change != NULL; change = change->next)
-        count += extras_count_writes(change);
+        count += count_resource_writes(changes, change);
     if (count == 0) {
         changes->stored(changes);
         return;
@@ -175,7 +203,7 @@ void extra_changes_store(struct extra_changes *changes)
         return;
     }
     changes->op.done = end_extra_store;
-    writes.at = arena_array(changes->call->arena, count * WRITES_PER_SETTING, sizeof *writes.at);
+    writes.at = arena_array(changes->call->arena, count, sizeof *writes.at);
     if (writes.at != NULL && list_extra_writes(changes, &writes)) {
         metadata_store_extra_configs(changes->call->env->metadata, writes.at, writes.count,
                                      changes->call->arena, &changes->op);

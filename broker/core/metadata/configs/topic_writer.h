@@ -20,7 +20,7 @@ static inline void topic_writer_resolve(enum mirror_stage stage, struct log_conf
     if (mirror_stage_is_copy(stage))
         config->refusal = "the topic is a copy of another cluster's topic: write to that cluster, or run "
                           "penstock mirror promote";
-    else if (config->is_closed)
+    else if (config->is_closed && config->refusal == NULL)
         config->refusal = "the topic is closed until penstock undelete has finished";
 }
 

@@ -124,6 +124,10 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
         ret->delete_expired = false;
     } else if (!metadata_name_is_internal(topic)) {
         ret->is_closed = extra_topic_is_closed(image, topic);
+        if (topic_awaits_link(image, topic)) {
+            ret->is_closed = true;
+            ret->refusal = "the topic is closed, because " LINK_MARK_ADVICE;
+        }
         ret->is_being_filled = extra_topic_is_being_filled(image, topic);
         ret->cleanup_paused |= ret->is_closed;
         if (ret->is_closed) /* it has no readers, and may need the space of its uploaded segments */
@@ -951,6 +955,11 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
     }
     for (struct str name; next_topic_with_other_extras(image, &diff, &name);)
         reconfigure_topic(replicas, image, name);
+    diff = extra_diff_of(image, delta);
+    for (struct str key; config_diff_next(&diff, &key);) {
+        if (!str_is_null(link_mark_topic(key)))
+            reconfigure_topic(replicas, image, link_mark_topic(key));
+    }
     if (delta->config_count + delta->topic_count > 0)
         reconfigure_waiting_topics(replicas, image, delta);
     if (delta_may_change_delay_targets(image, delta))
