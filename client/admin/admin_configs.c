@@ -271,9 +271,6 @@ static void take_alter(struct pst_resource_changes *resource,
         if (result->resource_type != resource->type || !str_equal_text(result->resource_name, resource->name))
             continue;
         outcome_set(&resource->outcome, result->error_code, result->error_message);
-        if (result->error_code == PST_ERR_NONE && result->warning.length > 0)
-            snprintf(resource->outcome.text, sizeof resource->outcome.text, "%.*s",
-                     STR_FORMAT(result->warning));
     }
 }
 
@@ -336,20 +333,7 @@ pst_err_t pst_alter_configs(struct pst_client *client, struct pst_resource_chang
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)
         code = check_resource_changes(&resources[i], i, error);
     deadline_us = call_deadline_us(client, timeout_ms);
-    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) {
+    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)
         code = alter_resource_configs(client, &resources[i], validate_only, deadline_us, error);
-        if (code == PST_ERR_NONE && resources[i].outcome.code == PST_ERR_NONE)
-            resources[i].outcome.text[0] = '\0'; /* the public API promises that */
-    }
     return code;
-}
-
-pst_err_t admin_alter_configs(struct pst_client *client, struct pst_resource_changes *resource,
-                              bool validate_only, int64_t timeout_ms, struct pst_error *error)
-{
-    pst_err_t code = check_resource_changes(resource, 0, error);
-
-    return code != PST_ERR_NONE ? code
-                                : alter_resource_configs(client, resource, validate_only,
-                                                         call_deadline_us(client, timeout_ms), error);
 }

@@ -23,11 +23,6 @@ struct config_query {
 pst_err_t admin_query_configs(struct pst_client *client, const struct config_query *query, int64_t timeout_ms,
                               const struct pst_configs **ret, struct pst_error *error);
 
-/* Like pst_alter_configs for one resource, but after a success outcome.text has the broker's warning,
- * if any. */
-pst_err_t admin_alter_configs(struct pst_client *client, struct pst_resource_changes *resource,
-                              bool validate_only, int64_t timeout_ms, struct pst_error *error);
-
 /* Returns a call to any broker, which borrows the request. */
 struct client_call describe_configs_call(struct describe_configs_request *request, int64_t deadline_us);
 

@@ -1,5 +1,4 @@
 /* penstock configs: describe and alter the settings of topics, groups and brokers. */
-#include "client/admin/admin_configs.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/old_copies.h"
@@ -211,7 +210,7 @@ static int alter(struct configs *configs, int op)
         cli_error(&configs->cli, "nothing was changed: add --execute to apply this disk limit");
         return CLI_FAILED;
     }
-    if (admin_alter_configs(configs->cli.client, &all, configs->cli.dry_run, CLI_TIMEOUT_MS, &error) != 0) {
+    if (pst_alter_configs(configs->cli.client, &all, 1, configs->cli.dry_run, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&configs->cli, "alter", &error);
         return CLI_FAILED;
     }
@@ -223,8 +222,6 @@ static int alter(struct configs *configs, int op)
         cli_print_done(&configs->cli, "valid for", kind, resource_label(configs));
     else
         cli_print_change(&configs->cli, "change", "changed", kind, resource_label(configs));
-    if (all.outcome.text[0] != '\0')
-        cli_error(&configs->cli, "warning: %s", all.outcome.text);
     for (size_t i = 0; i < all.change_count && configs->topic != NULL && !configs->cli.dry_run; i++)
         old_copies_warn(&configs->cli, str_of(all.name), str_of(changes[i].name), str_of(changes[i].value));
     return CLI_OK;

@@ -18,6 +18,5 @@ message IncrementalAlterConfigsResponse response 44 0-1 flexible 1+ {
         ErrorMessage string 0+ null 0+
         ResourceType int8 0+
         ResourceName string 0+
-        Warning string 1+ null 1+ default null tag 1000 ignorable # a Penstock extension, about a change that has succeeded
     }
 }

@@ -1,7 +1,6 @@
 /* kafka-configs: the flags, and the settings of topics, brokers and groups. */
 #include "client/cli/kafka/kafka_configs.h"
 
-#include "client/admin/admin_configs.h"
 #include "client/cli/cluster/layout.h"
 #include "client/cli/core/print.h"
 #include "protocol/error_codes.h"
@@ -257,9 +256,7 @@ static int alter_entity_configs(const struct config_tool *tool)
                                            tool->change_count};
     struct pst_error error;
 
-    error.code = admin_alter_configs(tool->cli.client, &changes, false, CLI_TIMEOUT_MS, &error);
-    if (error.code == 0 && changes.outcome.code == 0 && changes.outcome.text[0] != '\0')
-        cli_error(&tool->cli, "warning: %s", changes.outcome.text);
+    error.code = pst_alter_configs(tool->cli.client, &changes, 1, false, CLI_TIMEOUT_MS, &error);
     return kafka_configs_report(tool, &error, &changes.outcome);
 }
 

@@ -141,12 +141,6 @@ static void print_change_outcome(struct apply_target *target, const struct apply
         old_copies_warn(&command->cli, change->item->topic, change->item->key, change->item->value);
 }
 
-static void print_change_warning(struct apply_target *target, struct str topic, struct str text)
-{
-    cli_error(&CONTAINER_OF(target, struct apply_command, target)->cli, "warning: %.*s: %.*s",
-              STR_FORMAT(topic), STR_FORMAT(text));
-}
-
 static void print_problem_lines(const struct cli *cli, const char *subject, const struct buf *lines)
 {
     for (struct str rest = buf_view(lines), line; str_next_part(&rest, '\n', &line);)
@@ -366,8 +360,8 @@ static int export_cluster_items(struct apply_command *command)
 static int run_file_command(const struct cli_syntax *syntax, int (*run)(struct apply_command *), int argc,
                             char **argv)
 {
-    struct apply_command command = {.target = {&command.sender.base, print_change_outcome, CLI_TIMEOUT_MS,
-                                               arena_new(APPLY_ARENA_BYTES), .warn = print_change_warning}};
+    struct apply_command command = {
+        .target = {&command.sender.base, print_change_outcome, CLI_TIMEOUT_MS, arena_new(APPLY_ARENA_BYTES)}};
     int code =
         command.target.arena == NULL ? CLI_FAILED : cli_read(&command.cli, syntax, argc, argv, &command);
 

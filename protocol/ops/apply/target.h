@@ -21,8 +21,6 @@ struct apply_target {
     bool validate_only;      /* set during apply_target_validate */
     unsigned optional_kinds; /* reading leaves out what the user may not describe of these */
     unsigned omitted_kinds;  /* and notes that here */
-    /* May be NULL.  Passes on the broker's warning about a change that has succeeded. */
-    void (*warn)(struct apply_target *target, struct str topic, struct str text);
 };
 
 /* Fills and sorts an empty list with what the cluster has of `kinds`.  If `wanted` is not NULL, only its

@@ -109,8 +109,6 @@ static enum kafka_error send_setting_changes(struct apply_target *target, const 
     }
     if (!apply_target_send(target, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
         return NO_RESPONSE;
-    if (response.responses_count == 1 && response.responses[0].warning.length > 0 && target->warn != NULL)
-        target->warn(target, resource.resource_name, response.responses[0].warning);
     return ERROR_OF_RESULT(target, response.responses);
 }
 

@@ -67,11 +67,12 @@ def partitions_are_added_only_once_the_positions_are_stored() -> None:
     broker.await_status("narrow", "copy", lag=0, copied=1)
     broker.fail("fdatasync", "/narrow-0/*.log", "HOLD")
     removal = command("configs", "delete", "-t", "narrow", COPY_OF)
+    broker.wait_for_event("relay.unconfirmed topic=narrow ")
     broker.kill()
     broker.work()
     broker.start()
     assert "has not stored how far" in str(grow("narrow"))
-    assert removal.returncode == 0 and "not all partitions have confirmed" in removal.stderr
+    assert removal.returncode == 0, "a single node has stopped copying"
     link("narrow", "wide")
     broker.await_status("narrow", "copy", lag=0, partitions=2)
     link("narrow", None)

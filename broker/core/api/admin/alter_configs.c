@@ -240,9 +240,6 @@ static void respond_to_alteration(struct extra_changes *extras)
             whole.responses[i] = (struct alter_configs_response_resource_response){
                 resource->error, message, (int8_t)resource->type, resource->name};
     }
-    for (const struct extra_change *change = extras->first; change != NULL && is_incremental(call);
-         change = change->next)
-        incremental.responses[change->resource - alteration->resources].warning = str_of(change->warning);
     call_respond(call, is_incremental(call) ? (const void *)&incremental : (const void *)&whole);
 }
 

@@ -1,5 +1,6 @@
 #include "broker/core/api/admin/filter_wait.h"
 
+#include "broker/core/api/admin/extra_changes_internal.h"
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/replication/copy_notes.h"
@@ -7,13 +8,13 @@
 
 static const char unconfirmed_filter[] =
     "the change is stored, but not all partitions have confirmed it, so the old filter may still decide new "
-    "records. Repeat the change until this warning ends; penstock topics describe shows what stops a "
+    "records. Repeat penstock configs set until it succeeds; penstock topics describe shows what stops a "
     "partition";
 static const char unconfirmed_stop[] =
     "the change is stored, but not all partitions have confirmed that they have stopped copying from the old "
     "source. Check that each partition has a leader";
 
-/* Returns NULL, or the warning. A single node applies a change before it responds, so it waits only for the
+/* Returns NULL, or the reason. A single node applies a change before it responds, so it waits only for the
  * notes that added partitions would need. */
 static const char *find_unconfirmed_part(const struct extra_changes *changes,
                                          const struct extra_change *change,
@@ -54,11 +55,14 @@ static void end_filter_wait(struct image_wait *base, const struct metadata_image
 {
     struct filter_wait *wait = CONTAINER_OF(base, struct filter_wait, wait);
 
-    for (struct extra_change *change = wait->changes->first; change != NULL; change = change->next) {
-        change->warning = find_unconfirmed_part(wait->changes, change, image);
-        if (change->warning != NULL)
-            LOG_WARN("relay.unconfirmed", "topic=%.*s reason=\"%s\"", STR_FORMAT(change->resource->name),
-                     change->warning);
+    for (const struct extra_change *change = wait->changes->first; change != NULL; change = change->next) {
+        const char *reason = find_unconfirmed_part(wait->changes, change, image);
+
+        if (reason == NULL)
+            continue;
+        LOG_WARN("relay.unconfirmed", "topic=%.*s reason=\"%s\"", STR_FORMAT(change->resource->name), reason);
+        if (in_cluster(wait->changes->call->env->peers))
+            extras_refuse(change->resource, KAFKA_REQUEST_TIMED_OUT, reason);
     }
     wait->done(wait->changes);
 }

@@ -14,8 +14,8 @@ struct filter_wait {
     void (*done)(struct extra_changes *changes);
 };
 
-/* Call it once the changes are stored. Each change that is not confirmed in time is logged, and gets a
- * `warning`. Then `done` runs, perhaps before this function returns. */
+/* Call it once the changes are stored. Each change that is not confirmed in time is logged, and in a
+ * cluster its resource gets REQUEST_TIMED_OUT. Then `done` runs, perhaps before this function returns. */
 void filter_wait_begin(struct filter_wait *wait, struct extra_changes *changes,
                        void (*done)(struct extra_changes *changes));
 

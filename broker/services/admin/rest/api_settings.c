@@ -215,8 +215,7 @@ struct wanted_changes {
     change at[CHANGES_MAX];
     bool reset_for_all[CHANGES_MAX]; /* the change removes the cluster-wide default */
     int32_t count;
-    bool execute;       /* false for a dry run */
-    struct str warning; /* of the broker that has made the changes; null: none */
+    bool execute; /* false for a dry run */
 };
 
 /* Reads "set", an object of strings, or "reset", an array of names. */
@@ -322,7 +321,6 @@ static bool send_config_changes(struct http_call *call, struct owner owner, stru
     for (int32_t i = 0; i < response.responses_count; i++) {
         struct str text = response.responses[i].error_message;
 
-        wanted->warning = response.responses[i].warning;
         if (response.responses[i].error_code != KAFKA_NONE) {
             http_kafka_problem(call, response.responses[i].error_code, text,
                                blamed_field(call, wanted, text));
@@ -430,8 +428,6 @@ static void change_settings(struct http_call *call, struct owner owner)
     json_close(&call->response_body, ']');
     json_open(&call->response_body, "warnings", '[');
     retention_plan_warn(&plan, &call->response_body);
-    if (wanted->warning.length > 0)
-        json_put_text(&call->response_body, NULL, wanted->warning);
     json_close(&call->response_body, ']');
     json_close(&call->response_body, '}');
     api_respond(call);
