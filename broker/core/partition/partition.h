@@ -73,9 +73,12 @@ struct partition {
     int32_t verdict_epoch;             /* to which `verdict` applies; control thread only */
     struct remote_log *_Atomic remote; /* its objects in the store; NULL without a store */
     const struct remote_source *remote_source; /* reads `remote`, and is set with it */
-    /* While the relay holds a batch of this partition's records for another topic, this is above 0, and the
-     * batch has no offset below this value minus 1. */
-    _Atomic int64_t outgoing_from;
+    /* The relay sets this while it builds and sends a batch of this partition's records, and a queue's purge
+     * while it deletes them. Each waits until the other has cleared it. */
+    _Atomic bool is_outlet_held;
+    /* 1 + the leader epoch, while the relay knows that no batch which it has stopped waiting for can still
+     * reach its target. That includes the batches of earlier leaders. Written by the relay. */
+    _Atomic int64_t settled_epoch;
 
     /* private */
     _Atomic int32_t leader; /* this and the next five are read without a lock, written under `lock` */
@@ -111,6 +114,7 @@ struct partition {
     _Atomic unsigned waiter_count; /* lets an append skip the lock if there is no waiter */
     bool dismissed;                /* guarded by waiters_lock */
     int64_t notified_start;        /* the log start offset at the last tick; guarded by `lock` */
+    struct list join_bars;         /* struct join_bar; guarded by `lock` */
     struct gap_search *gap_search; /* of partition_gaps.c, or NULL; guarded by `lock` */
 };
 
@@ -321,6 +325,17 @@ struct log *partition_exchange_log(struct partition *partition, struct log *log)
 enum kafka_error partition_handle_follower_fetch(struct partition *partition,
                                                  const struct follower_fetch *fetch,
                                                  struct epoch_end *ret_diverging);
+
+/* The owner embeds it zeroed, and holds a reference to the partition while the bar is set. */
+struct join_bar {
+    struct list link;
+    int64_t offset;
+    bool is_set;
+};
+
+/* Keeps followers whose log starts above `offset` from joining the ISR, because they lack producer state that
+ * a leader needs. With INT64_MAX it removes the bar. One thread uses each bar. Never waits for the disk. */
+void partition_bar_joins(struct partition *partition, struct join_bar *bar, int64_t offset);
 /* Returns true if the follower on that broker is in the ISR. */
 bool partition_has_in_sync(struct partition *partition, int32_t broker_id);
 /* Returns the in-sync follower with the longest log among those that have this offset and that `fits`

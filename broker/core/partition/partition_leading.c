@@ -468,6 +468,8 @@ static enum kafka_error handle_follower_fetch_locked(struct partition *partition
     if (fetch->last_epoch >= 0)
         log_epoch_end(log, fetch->last_epoch, replication->leader_epoch, &ours.last.epoch,
                       &ours.last.end_offset);
+    LIST_FOR_EACH (link, &partition->join_bars)
+        ours.bars_join |= fetch->log_start_offset > CONTAINER_OF(link, struct join_bar, link)->offset;
     error = isr_handle_fetch(replication, &partition->env->replicas, fetch, &ours,
                              partition_now_ms(partition), ret_diverging);
     if (replication->isr_change != change)
@@ -506,6 +508,21 @@ enum kafka_error partition_handle_follower_fetch(struct partition *partition,
     if (moved)
         partition_wake(partition, EVENT_FOR_CONSUMERS);
     return error;
+}
+
+void partition_bar_joins(struct partition *partition, struct join_bar *bar, int64_t offset)
+{
+    if (offset == (bar->is_set ? bar->offset : INT64_MAX))
+        return;
+    pthread_mutex_lock(&partition->lock);
+    if (bar->is_set)
+        list_remove(&bar->link);
+    bar->offset = offset;
+    bar->is_set = offset != INT64_MAX;
+    if (bar->is_set)
+        list_push_back(&partition->join_bars, &bar->link);
+    pthread_mutex_unlock(&partition->lock);
+    partition_wake(partition, EVENT_WITHOUT_WAKEUP); /* a follower must fetch to join the ISR */
 }
 
 bool partition_isr_proposal(struct partition *partition, struct isr_proposal *ret)

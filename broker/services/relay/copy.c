@@ -515,8 +515,10 @@ static int64_t advance_topic_copy(struct relay_task *task)
 /* Only a cluster adds replicas. An idle task may still owe a note, so it takes steps too. */
 static int64_t step_topic_copy(struct relay_task *task)
 {
-    if (!in_cluster(task->context->env.peers) || task->route.problem != NULL)
+    if (!in_cluster(task->context->env.peers) || task->route.problem != NULL) {
+        partition_bar_joins(task->own.partition, &task->join_bar, INT64_MAX);
         return advance_topic_copy(task);
+    }
     examined_note_deleted_copy(&CONTAINER_OF(task, struct topic_copy, task)->examined, task);
     return min_i64(advance_topic_copy(task), DELETED_COPY_CHECK_MS);
 }

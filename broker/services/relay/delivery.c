@@ -36,7 +36,8 @@
 #define SAVE_AFTER_BYTES   (64 << 20) /* bounds the search for the last progress record */
 #define POSTPONED_MS       5000 /* a record that the target would refuse is tried again after this time */
 #define POSTPONED_MAX      4096 /* in one step */
-#define MOVED_HEADER_BYTES 64   /* the least that a moved record loses when it is delivered */
+#define PURGE_WAIT_MS      10
+#define MOVED_HEADER_BYTES 64 /* the least that a moved record loses when it is delivered */
 
 enum delivery_state {
     DELIVERY_CLOSED,
@@ -81,6 +82,7 @@ struct delivery {
     struct gathering *gathering; /* NULL unless the batch's records are being read */
     struct spread spread;
     int32_t sent_count;
+    bool is_in_doubt; /* an attempt without a response, perhaps an earlier leader's, may still arrive */
     struct internal_produce produce;
 };
 
@@ -105,26 +107,25 @@ static struct relay_origin origin_of_delivery(const struct delivery *delivery)
                                  delivery->task.own.partition->index};
 }
 
-/* A purge raises the log start and then waits for outgoing_from. This function does the two in the other
- * order, so either the purge waits for the batch, or the batch lacks the purged records. */
-static void hold_outgoing_batch(struct delivery *delivery)
+/* Returns false during a purge. Afterwards the reader may have records that the purge has deleted. */
+static bool hold_outlet(struct delivery *delivery)
 {
     struct relay_task *task = &delivery->task;
     struct log_offsets offsets;
 
-    if (task->holds_outgoing)
-        return;
-    task->holds_outgoing = true;
-    (void)atomic_exchange(&task->own.partition->outgoing_from, task->log.offsets.start + 1);
+    if (task->holds_outlet)
+        return true;
+    task->holds_outlet = !atomic_exchange(&task->own.partition->is_outlet_held, true);
     if (!partition_offsets(task->own.partition, &offsets) || task->due_reader.offset < offsets.start)
         batch_reader_close(&task->due_reader);
+    return task->holds_outlet;
 }
 
 static void close_delivery(struct relay_task *task)
 {
     struct delivery *delivery = delivery_of(task);
 
-    relay_task_release_outgoing(task);
+    relay_task_release_outlet(task, false);
     timetable_free(&delivery->table);
     gathering_free(delivery->gathering);
     batch_reader_free(&task->reader);
@@ -236,6 +237,7 @@ static int64_t confirm_delivery(struct delivery *delivery)
         partition_leader_epoch(partition) != delivery->task.leader_epoch)
         return SAVE_AFTER_MS; /* a new high watermark ends the wait earlier */
     release_delivered(delivery);
+    delivery->is_in_doubt = delivery->state == DELIVERY_ANNOUNCED;
     if (delivery->kept_from < offsets.start)
         delivery->kept_from = offsets.start;
     return TASK_NOW;
@@ -525,6 +527,7 @@ static int64_t finish_batch_delivery(struct delivery *delivery)
         waiting_records_remove(&delivery->table.records, batch->offsets[i]);
     offset_set_free(&delivery->table.records.leaving);
     batch->count = 0;
+    delivery->is_in_doubt = false;
     delivery->has_unrecorded_arrival = true;
     delivery->save_at_us = delivery_clock_us(delivery) + SAVE_AFTER_MS * 1000;
     delivery->state = DELIVERY_IDLE;
@@ -603,9 +606,10 @@ static int64_t judge_sent_batch(struct delivery *delivery)
         (is_out_of_order && (uint32_t)delivery->sent_count < delivery->table.last.count))
         return finish_batch_delivery(delivery);
     delivery->state = DELIVERY_ANNOUNCED;
+    delivery->is_in_doubt |= error == KAFKA_NETWORK_EXCEPTION;
     if (is_out_of_order || error == KAFKA_UNKNOWN_TOPIC_ID) {
         /* The target has lost earlier batches, or is gone. No attempt can have arrived, or still arrive. */
-        delivery->has_producer = false;
+        delivery->has_producer = delivery->is_in_doubt = false;
         delivery->state = DELIVERY_CHOSEN;
     }
     return relay_task_retry(&delivery->task, relay_target_problem(error));
@@ -718,8 +722,7 @@ static int64_t advance_delivery(struct delivery *delivery)
     case DELIVERY_CHOSEN:
         return announce_batch(delivery);
     case DELIVERY_ANNOUNCED:
-        hold_outgoing_batch(delivery);
-        return send_announced_batch(delivery);
+        return hold_outlet(delivery) ? send_announced_batch(delivery) : PURGE_WAIT_MS;
     case DELIVERY_SENDING:
         return judge_sent_batch(delivery);
     case DELIVERY_MOVING:
@@ -752,7 +755,7 @@ static int64_t step_delivery(struct relay_task *task)
         return scan_wait_ms;
     wait_ms = advance_delivery(delivery);
     if (delivery->state != DELIVERY_SENDING && delivery->gathering == NULL)
-        relay_task_release_outgoing(task);
+        relay_task_release_outlet(task, delivery->state != DELIVERY_CLOSED && !delivery->is_in_doubt);
     if (delivery->state == DELIVERY_CLOSED)
         return wait_ms;
     if (delivery->cleared_ms >= 0)

@@ -143,7 +143,7 @@ void examined_note_stop(struct examined *examined, struct relay_task *task, stru
     examined->next_write_us = 0;
 }
 
-void examined_note_deleted_copy(struct examined *examined, struct relay_task *task)
+static void check_deleted_copy(struct examined *examined, struct relay_task *task)
 {
     struct partition *own = task->own.partition;
     struct copy_source source = examined_source(task);
@@ -164,11 +164,18 @@ void examined_note_deleted_copy(struct examined *examined, struct relay_task *ta
                !has_copy_since_note(task, &note, copied);
     is_changed = filter_change_next(image, &own->topic_id, &source, note.change_number, &change);
     metadata_release(image);
+    examined->needed_from = is_noted || copied.offset < 0 ? task->log.offsets.end : newest.of_source;
     if (is_noted || copied.offset < 0 || newest.of_source >= task->log.offsets.start)
         examined->checked_start = task->log.offsets.start;
     else if (!is_changed) /* otherwise this note could replace that of the change */
         submit_position_note(examined, task,
                              (struct position_note){.change_number = note.change_number, .examined = copied});
+}
+
+void examined_note_deleted_copy(struct examined *examined, struct relay_task *task)
+{
+    check_deleted_copy(examined, task);
+    partition_bar_joins(task->own.partition, &task->join_bar, examined->needed_from);
 }
 
 int64_t examined_follow_filter(struct examined *examined, struct relay_task *task,

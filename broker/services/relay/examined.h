@@ -20,6 +20,7 @@ struct examined {
     int64_t waits_since_us; /* for the note of that change; 0: it does not */
     int64_t next_write_us;  /* when to repeat a note that has not arrived */
     int64_t checked_start;  /* the log start of the filtered partition that is known to need no note */
+    int64_t needed_from;    /* a replica that starts above this offset may not know the position */
     int64_t next_check_us;  /* until then, the last note may still be on its way */
 };
 
@@ -36,7 +37,8 @@ int64_t examined_follow_filter(struct examined *examined, struct relay_task *tas
 /* Notes that the copying stays here until a user acts. May wait for the disk. */
 void examined_note_stop(struct examined *examined, struct relay_task *task, struct copy_position at);
 /* A new replica learns the position from the copies. So once the last copy is deleted, this notes its
- * position. Call it in each step, and at least every DELETED_COPY_CHECK_MS. May wait for the disk. */
+ * position, and keeps such replicas out of the ISR until the note is stored. Call it in each step, and at
+ * least every DELETED_COPY_CHECK_MS. May wait for the disk. */
 #define DELETED_COPY_CHECK_MS 5000
 void examined_note_deleted_copy(struct examined *examined, struct relay_task *task);
 /* Reports a loss if the source's records up to `end_offset` are deleted and were not examined. Call it in a

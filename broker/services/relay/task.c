@@ -58,17 +58,28 @@ static void wake_relay_task(struct partition_waiter *waiter)
         mailbox_post(task->context->mailbox, &task->woken);
 }
 
-void relay_task_release_outgoing(struct relay_task *task)
+void relay_task_release_outlet(struct relay_task *task, bool is_settled)
 {
-    if (task->holds_outgoing)
-        atomic_store(&task->own.partition->outgoing_from, 0);
-    task->holds_outgoing = false;
+    struct partition *own = task->own.partition;
+    int64_t epoch = task->leader_epoch + INT64_C(1);
+
+    if (own == NULL)
+        return;
+    if (is_settled)
+        atomic_store(&own->settled_epoch, epoch);
+    else
+        atomic_compare_exchange_strong(&own->settled_epoch, &epoch, 0);
+    if (task->holds_outlet)
+        atomic_store(&own->is_outlet_held, false);
+    task->holds_outlet = false;
 }
 
 void relay_watch_set(struct relay_watch *watch, struct partition *partition)
 {
-    if (watch->partition != NULL && watch == &watch->task->own)
-        relay_task_release_outgoing(watch->task);
+    if (watch->partition != NULL && watch == &watch->task->own) {
+        relay_task_release_outlet(watch->task, false);
+        partition_bar_joins(watch->partition, &watch->task->join_bar, INT64_MAX);
+    }
     if (watch->partition != NULL) {
         partition_wait_end(watch->partition, &watch->waiter);
         partition_unref(watch->partition);

@@ -78,12 +78,13 @@ struct relay_task {
     struct relay_route route;
     struct relay_watch own;
     struct relay_watch source; /* of a copy, while this broker leads it */
+    struct join_bar join_bar;  /* of a copy, in `own` */
     struct log_hold log;       /* of `own`; valid during a step */
     int32_t leader_epoch;
     enum kafka_error error; /* the result of the last operation */
     bool has_ended;
-    bool holds_outgoing; /* it has set outgoing_from in its own partition */
-    bool awaits_plan;    /* it has seen settings that are newer than its route, so the next plan hurries it */
+    bool holds_outlet; /* it has set is_outlet_held in its own partition */
+    bool awaits_plan;  /* it has seen settings that are newer than its route, so the next plan hurries it */
     struct work_account *account; /* a reference */
     struct work_account *writer;  /* a reference; only its disk_pause is used */
     /* After a step, these are suspended if the task goes on at once or after an operation, and freed
@@ -141,8 +142,8 @@ int64_t relay_tasks_run(struct relay_context *context);
 
 /* Watches another partition instead, or none. Takes over the reference. */
 void relay_watch_set(struct relay_watch *watch, struct partition *partition);
-/* Clears outgoing_from if this task has set it. */
-void relay_task_release_outgoing(struct relay_task *task);
+/* Updates settled_epoch of the task's partition, and then clears is_outlet_held if this task has set it. */
+void relay_task_release_outlet(struct relay_task *task, bool is_settled);
 /* Begins an operation, which any thread ends with relay_task_complete. */
 void relay_task_begin(struct relay_task *task);
 void relay_task_complete(struct relay_task *task, enum kafka_error error);

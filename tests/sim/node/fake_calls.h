@@ -13,6 +13,9 @@ static struct fake_calls {
     const char *actions;
     struct call *waiting; /* for next_step */
     api_handler next_step;
+    struct call *paused; /* for paused_step, until end_pause */
+    api_handler paused_step;
+    int32_t pause_ms;
     bool is_stopping;
     int step_length, step_checks; /* call_step_is_over is true at each check of this number; 0: never */
 } calls;
@@ -28,6 +31,25 @@ static inline void fake_handoff(const char *thread, struct call *call, api_handl
     note_action(thread);
     calls.waiting = call;
     calls.next_step = handler;
+}
+
+static inline void fake_pause(struct call *call, int32_t ms, api_handler handler)
+{
+    assert_null(calls.paused);
+    note_action("pause");
+    calls.paused = call;
+    calls.paused_step = handler;
+    calls.pause_ms = ms;
+}
+
+static inline void end_pause(void)
+{
+    struct call *call = calls.paused;
+
+    assert_non_null(call);
+    calls.paused = NULL;
+    node_pass_ms(calls.pause_ms);
+    calls.paused_step(call);
 }
 
 static inline enum kafka_error fake_partition(struct str topic, int32_t index, struct partition **ret)
@@ -83,7 +105,8 @@ static inline struct call *new_call(void *request, int16_t version)
 #define call_on_loop(call, handler)                        fake_handoff("loop", call, handler)
 #define call_on_worker(call, handler)                      fake_handoff("worker", call, handler)
 #define call_on_user_worker(call, handler)                 fake_handoff("user worker", call, handler)
-#define call_partition(call, operation, topic, index, ret) fake_partition(topic, index, ret)
+#define call_on_user_worker_after(call, ms, handler)       fake_pause(call, ms, handler)
+#define call_partition(call, operation, topic, index, ret) ((void)(call), fake_partition(topic, index, ret))
 #define call_step_is_over(call)                            (calls.step_length > 0 && ++calls.step_checks % calls.step_length == 0)
 #define call_fail(call, why)                               note_action(script_text("fail: %.18s", why))
 #define user_workers_are_stopping(workers)                 calls.is_stopping

@@ -12,8 +12,9 @@
 
 #include <errno.h>
 
-#define RETRY_MS     10
-#define RETRY_MS_MAX 1000
+#define RETRY_MS      10
+#define RETRY_MS_MAX  1000
+#define NOTE_CHECK_MS 5000
 #define RESPOND(broker, ...)                                                                                 \
     network_respond_fetch(broker, (struct fetch_response_partition_data){__VA_ARGS__})
 
@@ -284,6 +285,53 @@ static void a_replica_without_a_position_skips_what_retention_has_removed(void *
     }
 }
 
+/* Broker 2 has caught up with d-0 from this offset on. */
+static bool may_join_from(int64_t start_offset)
+{
+    struct follower_fetch fetch = {2, -1, -1, BROKER_EPOCH(2), node_offsets("d", 0).end, start_offset};
+    struct isr_proposal proposal;
+    struct epoch_end diverging;
+
+    assert_int_equal(partition_handle_follower_fetch(node_partition("d", 0), &fetch, &diverging), KAFKA_NONE);
+    return partition_isr_proposal(node_partition("d", 0), &proposal);
+}
+
+static void a_replica_without_the_last_copy_joins_only_once_its_position_is_noted(void **state)
+{
+    (void)state;
+    node_produce("s", 0, "a b");
+    node_assign("d", 0, "12", "1");
+    node_delete_records("d", 0, 2);
+    assert_false(may_join_from(2));
+    node_pass_ms(NOTE_CHECK_MS);
+    assert_false(may_join_from(2));
+    relaying_publish_note();
+    node_pass_ms(NOTE_CHECK_MS);
+    assert_true(may_join_from(2));
+}
+
+static void a_replica_with_the_last_copy_needs_no_note(void **state)
+{
+    (void)state;
+    node_produce("s", 0, "a");
+    node_produce("s", 0, "b");
+    node_assign("d", 0, "12", "1");
+    node_delete_records("d", 0, 1);
+    node_pass_ms(NOTE_CHECK_MS);
+    assert_true(may_join_from(1));
+    assert_false(relaying_has_note());
+}
+
+static void a_removed_link_keeps_no_replica_out(void **state)
+{
+    (void)state;
+    node_produce("s", 0, "a");
+    node_assign("d", 0, "12", "1");
+    node_delete_records("d", 0, 1);
+    node_set_topic("d", "penstock.copy.of", NULL);
+    assert_true(may_join_from(1));
+}
+
 static void copies_obey_the_settings_of_their_topic(void **state)
 {
     (void)state;
@@ -498,6 +546,9 @@ int main(void)
         TEST(the_source_may_leave_this_broker_and_come_back_shorter),
         TEST(an_abort_hides_only_its_own_transaction),
         TEST(a_replica_without_a_position_skips_what_retention_has_removed),
+        TEST(a_replica_without_the_last_copy_joins_only_once_its_position_is_noted),
+        TEST(a_replica_with_the_last_copy_needs_no_note),
+        TEST(a_removed_link_keeps_no_replica_out),
         TEST(copies_obey_the_settings_of_their_topic),
         TEST(a_record_that_is_too_large_stops_the_copy),
         TEST(slow_compression_is_left_to_another_thread),

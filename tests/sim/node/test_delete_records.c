@@ -208,27 +208,16 @@ static void only_the_deletion_of_unfinished_jobs_causes_a_warning(void **state)
     }
 }
 
-static void a_purge_waits_for_the_jobs_that_the_relay_is_delivering(void **state)
+static void a_purge_deletes_all_records_of_one_delay_partition(void **state)
 {
     (void)state;
-    node_partition("t", 0)->outgoing_from = 1;
-    delete_below(0, 1);
-    assert_actions("audit, loop, t-0 NONE 1");
-    calls.env.peers = NULL;
     sent.purges_queue = true;
     delete_below(0, 0);
     assert_actions("purge jobs");
     is_queue = true;
-    node_partition("t", 0)->outgoing_from = 3; /* the offset plus 1 */
-    delete_below(0, 0);
-    assert_actions("audit, loop");
-    node_partition("t", 0)->outgoing_from = 4;
-    poll_after(0);
-    assert_actions("t-0 NONE 3 purged");
-    assert_int_equal(node_logged("queue.records_deleted"), 0);
-    node_partition("t", 0)->outgoing_from = 0;
     delete_below(0, 0);
     assert_actions("audit, loop, t-0 NONE 3 purged");
+    assert_int_equal(node_logged("queue.records_deleted"), 0);
     delete_below(2, 0);
     assert_actions("loop, t-2 NOT_LEADER_OR_FOLLOWER -1");
     for (sent.topics_count = 1; sent.topics_count <= 2; sent.topics_count++) {
@@ -291,7 +280,7 @@ int main(void)
         TEST(each_partition_has_its_own_result),
         TEST(a_refusal_deletes_nothing),
         TEST(only_the_deletion_of_unfinished_jobs_causes_a_warning),
-        TEST(a_purge_waits_for_the_jobs_that_the_relay_is_delivering),
+        TEST(a_purge_deletes_all_records_of_one_delay_partition),
         TEST(a_partition_that_is_done_keeps_its_result),
         TEST(a_topic_without_a_cleanup_policy_allows_a_deletion),
         TEST(a_request_ends_once_whichever_allocation_fails),

@@ -221,25 +221,16 @@ static void a_record_that_is_deleted_while_it_moves_stays_deleted(void **state)
     assert_log("t", 0, "moved1");
 }
 
-static int64_t outgoing_from(void)
-{
-    return atomic_load(&node_partition("w", 0)->outgoing_from);
-}
-
-static void a_purge_can_see_a_batch_until_it_has_arrived_or_its_task_has_ended(void **state)
+static void no_batch_is_built_while_a_purge_deletes_its_records(void **state)
 {
     (void)state;
-    node_assign("t", 0, "2", "2");
+    node_partition("w", 0)->is_outlet_held = true;
     node_produce("w", 0, "a");
     node_delete_records("w", 0, -1);
-    assert_int_equal(outgoing_from(), 1);
-    receive("a", KAFKA_NONE);
-    assert_int_equal(outgoing_from(), 0);
+    node_partition("w", 0)->is_outlet_held = false;
     node_produce("w", 0, "b");
-    assert_int_equal(outgoing_from(), node_offsets("w", 0).start + 1);
-    node_set_topic("w", "penstock.deliver.to", NULL);
-    receive("b", KAFKA_NONE);
-    assert_int_equal(outgoing_from(), 0);
+    node_pass_ms(RETRY_MS);
+    assert_log("t", 0, "b");
 }
 
 static void records_follow_the_target_when_it_is_replaced_or_grows(void **state)
@@ -550,7 +541,7 @@ int main(void)
         TEST(a_failed_batch_keeps_its_sequence_unless_the_target_cannot_have_it),
         TEST(deleted_records_are_left_out_even_of_an_announced_batch),
         TEST(a_record_that_is_deleted_while_it_moves_stays_deleted),
-        TEST(a_purge_can_see_a_batch_until_it_has_arrived_or_its_task_has_ended),
+        TEST(no_batch_is_built_while_a_purge_deletes_its_records),
         TEST(records_follow_the_target_when_it_is_replaced_or_grows),
         TEST(a_record_that_the_target_refuses_does_not_hold_up_the_others),
         TEST(progress_is_saved_once_after_a_second_and_lets_retention_go_on),

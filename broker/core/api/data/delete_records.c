@@ -61,13 +61,25 @@ static bool is_copy_of_source(const struct log_config *config, struct str *ret_r
     return true;
 }
 
-/* While the first deletion syncs the log, the relay may move old jobs to its end. The second one deletes
- * those copies, and the relay ignores any later ones. */
-static enum pst_status purge_delayed_jobs(struct partition *partition, int64_t *ret_start)
+/* A batch whose records are deleted can never be sent again, so nobody could learn whether it has arrived.
+ * The purge therefore fails with REQUEST_TIMED_OUT while a batch is on its way. On a single node, no attempt
+ * outlasts the relay's wait. */
+static enum kafka_error purge_delayed_jobs(const struct call *call, struct partition *partition,
+                                           const struct log_config *config, int64_t *ret_start)
 {
-    enum pst_status status = partition_raise_start(partition, -1, ret_start);
+    bool needs_relay = in_cluster(call->env->peers) && config->floor == LOG_FLOOR_MOVES;
+    enum kafka_error error = KAFKA_REQUEST_TIMED_OUT;
 
-    return status == PST_OK ? partition_raise_start(partition, -1, ret_start) : status;
+    if (atomic_exchange(&partition->is_outlet_held, true))
+        return error;
+    if (!needs_relay || atomic_load(&partition->settled_epoch) - 1 == partition_leader_epoch(partition))
+        error = error_of_status(partition_raise_start(partition, -1, ret_start));
+    /* While the first deletion has synced the log, the relay may have moved old jobs to its end. The second
+     * one deletes those copies, and the relay ignores any later ones. */
+    if (error == KAFKA_NONE)
+        error = error_of_status(partition_raise_start(partition, -1, ret_start));
+    atomic_store(&partition->is_outlet_held, false);
+    return error;
 }
 
 static enum kafka_error delete_from(struct call *call, struct str topic,
@@ -94,8 +106,8 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
     else if (is_copy_of_source(&config, &result->refusal) || (config.compact && !config.delete_expired))
         error = KAFKA_POLICY_VIOLATION;
     else
-        error = error_of_status(purges ? purge_delayed_jobs(partition, ret_start)
-                                       : partition_raise_start(partition, want->offset, ret_start));
+        error = purges ? purge_delayed_jobs(call, partition, &config, ret_start)
+                       : error_of_status(partition_raise_start(partition, want->offset, ret_start));
     result->is_purged = purges && error == KAFKA_NONE;
     if (error == KAFKA_NONE) {
         audit_change(call->principal, "records.deleted", "topic=\"%.*s\" partition=%d before_offset=%" PRId64,
@@ -107,34 +119,23 @@ static enum kafka_error delete_from(struct call *call, struct str topic,
     return error;
 }
 
-/* ---- waiting for the replicas and the relay ---- */
-
-/* The addition orders this read with the relay's exchange, which a load would not do. */
-static bool has_outgoing_below(struct partition *partition, int64_t offset)
-{
-    int64_t from = atomic_fetch_add(&partition->outgoing_from, 0);
-
-    return from > 0 && from - 1 < offset;
-}
+/* ---- waiting for the replicas ---- */
 
 /* Returns true if the partition needs no more waiting. The call holds no reference while it waits, because
  * the partition may be deleted meanwhile. */
 static bool has_reached_start(struct call *call, const struct raised_start *raised)
 {
-    const struct delete_records_request *request = call->request;
     struct delete_records_response_partition_result *result = raised->result;
     struct partition *partition;
-    bool awaits_relay;
 
     result->error_code =
         call_partition(call, ACL_NOTHING, raised->topic, result->partition_index, &partition);
     result->low_watermark = -1;
     if (result->error_code != KAFKA_NONE)
         return true;
-    awaits_relay = request->purges_queue && has_outgoing_below(partition, raised->offset);
     result->error_code = partition_low_watermark(partition, &result->low_watermark);
     partition_unref(partition);
-    return result->error_code != KAFKA_NONE || (result->low_watermark >= raised->offset && !awaits_relay);
+    return result->error_code != KAFKA_NONE || result->low_watermark >= raised->offset;
 }
 
 static void poll_replica_starts(struct loop_timer *timer)
@@ -177,6 +178,13 @@ static void await_replicas(struct call *call)
 
 /* ---- the request ---- */
 
+static void set_deletion_deadline(struct record_deletion *deletion,
+                                  const struct delete_records_request *request)
+{
+    deletion->deadline_us =
+        clock_monotonic_us(deletion->call->env->clock) + (int64_t)request->timeout_ms * 1000;
+}
+
 static void delete_from_next_partition(struct record_deletion *deletion,
                                        const struct delete_records_request_topic *topic)
 {
@@ -209,6 +217,24 @@ static bool delete_for_one_step(struct record_deletion *deletion,
     return true;
 }
 
+/* Returns true if a purge has to wait for the relay, and has time left. */
+static bool rewinds_purge(struct record_deletion *deletion, const struct delete_records_request *request)
+{
+    struct delete_records_response_partition_result *result;
+
+    if (!request->purges_queue ||
+        deletion->response.topics->partitions->error_code != KAFKA_REQUEST_TIMED_OUT)
+        return false;
+    result = deletion->response.topics->partitions;
+    if (clock_monotonic_us(deletion->call->env->clock) < deletion->deadline_us) {
+        deletion->next_topic = 0;
+        return true;
+    }
+    result->refusal = STR_LITERAL("Delayed jobs may be on their way into the queue. Repeat the purge when "
+                                  "`penstock cluster status` shows no problem with its partitions.");
+    return false;
+}
+
 static void delete_records_in_steps(struct call *call)
 {
     const struct delete_records_request *request = call->request;
@@ -218,10 +244,13 @@ static void delete_records_in_steps(struct call *call)
         call_refuse(call, KAFKA_REQUEST_TIMED_OUT);
     } else if (!delete_for_one_step(deletion, request)) {
         call_on_user_worker(call, delete_records_in_steps);
-    } else if (!in_cluster(call->env->peers) && !request->purges_queue) {
+    } else if (rewinds_purge(deletion, request)) {
+        call_on_user_worker_after(call, POLL_INTERVAL_MS, delete_records_in_steps);
+    } else if (!in_cluster(call->env->peers)) {
         call_respond(call, &deletion->response);
     } else {
-        deletion->deadline_us = clock_monotonic_us(call->env->clock) + (int64_t)request->timeout_ms * 1000;
+        if (!request->purges_queue)
+            set_deletion_deadline(deletion, request);
         call_on_loop(call, await_replicas);
     }
 }
@@ -263,6 +292,7 @@ static void begin_record_deletion(struct call *call)
         return;
     }
     call->state = deletion;
+    set_deletion_deadline(deletion, request);
     delete_records_in_steps(call);
 }
 

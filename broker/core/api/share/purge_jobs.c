@@ -11,11 +11,16 @@
 
 #include <inttypes.h>
 
+#define COMMIT_POLL_MS 10
+
 /* Owner: the call. */
 struct job_purge {
     struct call *call;
     struct backlog_call backlogs;
     struct share_backlog backlog;
+    bool is_queue;
+    int64_t end_offset; /* of the log when the request arrived; -1: not read yet */
+    int64_t deadline_us;
 };
 
 static void respond_to_purge(struct call *call, enum kafka_error error, int64_t count)
@@ -41,6 +46,10 @@ static void respond_to_purge(struct call *call, enum kafka_error error, int64_t 
         result.refusal = STR_LITERAL(
             "The broker cannot store the queue's progress; `penstock cluster status` shows why. If a disk is "
             "full, free some space, or give up the jobs with `penstock records delete`.");
+    if (error == KAFKA_REQUEST_TIMED_OUT)
+        result.refusal =
+            STR_LITERAL("The newest jobs still wait for a disk or a replica. Repeat the purge when "
+                        "`penstock cluster status` shows no problem with the queue's partitions.");
     call_respond(call, &response);
 }
 
@@ -60,33 +69,66 @@ static void end_job_purge(struct backlog_call *backlogs)
     respond_to_purge(purge->call, error, backlog->purged);
 }
 
-void api_handle_purge_jobs(struct call *call)
+/* The share group knows only committed jobs. A job whose send has timed out can be committed later, so the
+ * purge waits for it, and returns REQUEST_TIMED_OUT until then. */
+static enum kafka_error check_purged_partition(struct job_purge *purge, struct partition *source)
+{
+    enum kafka_error error = partition_check_leader(source, -1);
+    struct log_offsets offsets;
+
+    if (error != KAFKA_NONE)
+        return error;
+    if (!partition_offsets(source, &offsets))
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    if (purge->end_offset < 0)
+        purge->end_offset = offsets.end;
+    return offsets.high_watermark < purge->end_offset ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NONE;
+}
+
+/* The call holds no reference while it waits, because the partition may be deleted meanwhile. */
+static void attempt_job_purge(struct call *call)
 {
     const struct delete_records_request_topic *wanted =
         ((const struct delete_records_request *)call->request)->topics;
+    struct job_purge *purge = call->state;
+    struct partition *source = NULL;
+    enum kafka_error error =
+        call_partition(call, ACL_DELETE, wanted->name, wanted->partitions->partition_index, &source);
+
+    if (error != KAFKA_NONE) {
+        respond_to_purge(call, error, 0);
+        return;
+    }
+    error = purge->is_queue ? check_purged_partition(purge, source) : KAFKA_INVALID_TOPIC_EXCEPTION;
+    if (error == KAFKA_NONE) {
+        purge->backlog = (struct share_backlog){.group = wanted->name, .source = source, .purges = true};
+        share_backlog_submit(call->env->shares, &purge->backlogs);
+        return;
+    }
+    partition_unref(source);
+    if (error == KAFKA_REQUEST_TIMED_OUT && clock_monotonic_us(call->env->clock) < purge->deadline_us &&
+        !call->is_disconnected && !user_workers_are_stopping(call->env->user_workers))
+        call_on_user_worker_after(call, COMMIT_POLL_MS, attempt_job_purge);
+    else
+        respond_to_purge(call, error, 0);
+}
+
+void api_handle_purge_jobs(struct call *call)
+{
+    const struct delete_records_request *request = call->request;
     const struct metadata_image *image = call_image(call);
     struct job_purge *purge = arena_alloc(call->arena, sizeof *purge);
-    struct partition *source = NULL;
-    enum kafka_error error;
 
     if (image == NULL || purge == NULL) {
         call_fail(call, "out of memory");
         return;
     }
-    error = call_partition(call, ACL_DELETE, wanted->name, wanted->partitions->partition_index, &source);
-    if (error != KAFKA_NONE) {
-        respond_to_purge(call, error, 0);
-        return;
-    }
-    error = topic_is_of_queue(image, wanted->name, QUEUE_JOBS) ? partition_check_leader(source, -1)
-                                                               : KAFKA_INVALID_TOPIC_EXCEPTION;
-    if (error != KAFKA_NONE) {
-        partition_unref(source);
-        respond_to_purge(call, error, 0);
-        return;
-    }
     *purge = (struct job_purge){.call = call,
                                 .backlogs = {.items = &purge->backlog, .count = 1, .done = end_job_purge},
-                                .backlog = {.group = wanted->name, .source = source, .purges = true}};
-    share_backlog_submit(call->env->shares, &purge->backlogs);
+                                .is_queue = topic_is_of_queue(image, request->topics->name, QUEUE_JOBS),
+                                .end_offset = -1,
+                                .deadline_us = clock_monotonic_us(call->env->clock) +
+                                               (int64_t)request->timeout_ms * 1000};
+    call->state = purge;
+    attempt_job_purge(call);
 }
