@@ -33,7 +33,9 @@ VARYING = {
     "/api/v1/connections": "connections total", "/api/v1/errors": "errors total totals", "*/settings": "text",
     "/api/v1/topics": "id bytes", "/api/v1/topics/t": "id", "/api/v1/groups*": "word trend digest", "/api/v1/queues": "status"}
 RIGHT = {"GET /api/v1/settings": {"body": {"settings": {"errors.deadletterqueue.topic.name.prefix": {"read_only": False, "dynamic": True},
-                                                        "penstock.log.map.landing.enable": "(missing)"}}}}
+                                                        "penstock.log.map.landing.enable": "(missing)",
+                                                        "offsets.retention.minutes": {"value": "2147483647", "default": "2147483647"}}}},
+         "GET /api/v1/groups/jobs/delivery": {"body": {"rules": {"delivery_limit": None, "backoff_ms": "0,0,0,0,1000,10000,60000,600000"}}}}
 
 
 def parse_body(text):

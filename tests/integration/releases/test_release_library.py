@@ -11,7 +11,8 @@ from tests.integration.releases.comparison import compare, observe, skip
 from tests.integration.releases.installation import PATIENCE, Installation, programs_of
 
 NUMBERS = [b"%02d" % number for number in range(50)]
-RIGHT = {"library_calls": {"status": 0}, "producer": {"status": 0, "stored": [{"value": b"a"}, {"value": b""}, {"value": b"b"}]},
+RIGHT = {"library_calls": {"status": 0, "output": {"default of auto.offset.reset": "earliest", "default of isolation.level": "read_committed"}},
+         "producer": {"status": 0, "stored": [{"value": b"a"}, {"value": b""}, {"value": b"b"}]},
          "event_loop": {"status": 0, "output": NUMBERS, "committed": [50]}, "worker_pool": {"status": 0, "output": NUMBERS, "committed": [50]},
          "exactly_once": {"status": 0, "copied": NUMBERS, "committed": [50]}}
 
