@@ -13,7 +13,7 @@ from tests.harness.share_client import RELEASE, SETTINGS, Queue
 from tests.harness.teams import TeamBroker
 from tests.harness.transactions import Producer
 
-TOPIC_AUTHORIZATION_FAILED = 29
+TOPIC_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED = 29, 31
 INVALID_RECORD_STATE = 121
 
 
@@ -206,6 +206,8 @@ def workers_and_senders_see_their_queue_but_cannot_empty_it() -> None:
             purge = {"topics": [{"name": topic, "partitions": [{"partitionIndex": 0, "offset": 0}]}], "timeoutMs": 30000, "purgesQueue": True}
             result = ask(broker.client_of(user), "DeleteRecords", 2, purge)["topics"][0]["partitions"][0]
             assert result["errorCode"] == TOPIC_AUTHORIZATION_FAILED, (user, topic, result)
+        notice = {"replicaId": -1, "keepsJobs": True, "topics": [{"name": "team", "partitions": [{"partitionIndex": 0, "timestamp": -2}]}]}
+        assert ask(broker.client_of(user), "ListOffsets", 7, notice)["topics"][0]["partitions"][0]["errorCode"] == CLUSTER_AUTHORIZATION_FAILED
     await_counts(broker, "team", [1, 0, 0, 1])
     broker.cli("acls", "allow", "alice", "all", "queue", "team")
     for line in ("purge team", "pause team", "discard team --all"):
