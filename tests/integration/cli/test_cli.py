@@ -145,7 +145,7 @@ def an_invalid_json_line_is_rejected():
     for line, why in ((b"text", b"an object"), (b'{"key":"k"}', b"payload"), (b'{"key":"k","vlaue":"v"}', b"unknown field"),
                       (b'{"payload":"v"', b"comma"), (b'{"payload":"v"} x', b"follows"), (b'{"payload":"\\ud800"}', b"surrogate"),
                       (b'{"payload":one}', b"JSON value"), (b'{"payload":"v","headers":["a"]}', b"headers"),
-                      (b'{"payload":"","payload_base64":"a"}', b"base64"), (b'{"payload":"v","ts":"now"}', b"number"),
+                      (b'{"payload":"","payload_base64":"a"}', b"base64"), (b'{"payload":"v","ts":"now"}', b"milliseconds"),
                       (b'{"payload":"\\x"}', b"escape"), (b'{"payload":"', b"end"), (b"[", b"an object")):
         text = penstock("produce", "-J", "-t", name, data=b'{"payload":"good"}\n' + line + b"\n", status=1)
         assert b"line 2: " in text and why in text, (line, text)
@@ -351,7 +351,7 @@ def group_offsets_are_reset_only_with_execute():
     assert offsets() == [10, 0]
     reset("-t", name + ":0", "--shift-by", "-3", "--execute")
     assert offsets() == [7, 0]
-    reset("-t", name, "--to-offset", "100", "--execute")
+    assert b"offset 100 is beyond the end" in reset("-t", name, "--to-offset", "100", "--execute", status=None)
     assert offsets() == [10, 0]
     reset("-t", name, "--by-duration", "PT1H", "--execute")
     assert offsets() == [0, 0]
