@@ -10,7 +10,7 @@ REPLACED := $(addprefix broker/core/coordinator/,deletion_records.c for_each_sha
             common/arena.c $(addprefix common/os/,logger.c mailbox.c memory.c page_cache.c reserve.c workers.c) protocol/access/principal.c \
     $(addprefix broker/core/api/data/,produce.c produce_outcome.c produce_txn.c) \
     $(addprefix broker/core/log/,files/segment.c files/sync_batch.c upload/log_capture.c) \
-    $(addprefix broker/core/metadata/,image/image.c image/image_entries.c metadata.c own_topics.c quorum.c quorum_state.c) \
+    $(addprefix broker/core/metadata/,files/last_boot.c image/image.c image/image_entries.c metadata.c own_topics.c quorum.c quorum_state.c) \
     $(addprefix broker/core/peers/,connection.c controller.c peers.c) \
     $(addprefix broker/core/request/,call.c call_access.c forward.c) \
     broker/core/partition/partition_following.c broker/core/txn/producer_ids.c common/text/disk_limit.c \

@@ -1,5 +1,6 @@
 #include "tests/sim/broker/machine.h"
 
+#include "broker/core/metadata/files/last_boot.h"
 #include "common/os/logger.h"
 #include "common/os/memory.h"
 #include "common/os/page_cache.h"
@@ -21,6 +22,7 @@ REDIRECTED(memory_size_bytes);
 REDIRECTED(cpu_count_allowed);
 REDIRECTED(page_cache_holds);
 REDIRECTED(page_cache_has_pages);
+REDIRECTED(last_boot_append_dir);
 
 static unsigned *boot_count;
 LASTING(boot_count)
@@ -74,6 +76,13 @@ FILE *__wrap_fopen(const char *path, const char *mode)
         return __real_fopen(path, mode);
     snprintf(boot_id, sizeof boot_id, "boot-%u\n", *boot_count);
     return fmemopen(boot_id, strlen(boot_id), "r");
+}
+
+/* A simulated power cut replaces the data directories with an image. Their new inodes must not make them look
+ * like copies, so a directory is known by the last character of its path. */
+void __wrap_last_boot_append_dir(struct buf *out, const char *path)
+{
+    buf_printf(out, "directory %d mount 0\n", path[strlen(path) - 1]);
 }
 
 static void judge_event(const char *event)
