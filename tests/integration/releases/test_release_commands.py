@@ -176,6 +176,7 @@ RIGHT = {"topics list -q -F kcat.conf": {"status": 0, "output": b"__transaction_
          "topics list | wc -l": {"output": b"5\n"},
          "offsets orders": {"output": b"TOPIC   PARTITION  START  END  RECORDS\norders          0      0    5        5\n"},
          "topics partitions spare 4 --validate-only -J": {"output": [{"outcome": "valid"}]},
+         "queues describe mail -J": {"output": [{"rules": {"dead_retention_ms": -1}}]},
          "export topics": {"output": EXPORTED}}
 
 

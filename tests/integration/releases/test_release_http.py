@@ -32,9 +32,15 @@ VARYING = {
     "/api/v1/series*": "series", "/api/v1/dirs": "*_bytes topics", "/api/v1/cluster": "address bytes",
     "/api/v1/connections": "connections total", "/api/v1/errors": "errors total totals", "*/settings": "text",
     "/api/v1/topics": "id bytes", "/api/v1/topics/t": "id", "/api/v1/groups*": "word trend digest", "/api/v1/queues": "status"}
+KEEPS_DEAD_LETTERS = {"rules": {"dead_retention_ms": -1}}
 RIGHT = {"GET /api/v1/settings": {"body": {"settings": {"errors.deadletterqueue.topic.name.prefix": {"read_only": False, "dynamic": True},
                                                         "penstock.log.map.landing.enable": "(missing)",
+                                                        "penstock.log.set.aside.retention.days": {"value": "-1", "default": "-1"},
+                                                        "penstock.tier.backup.interval.ms": {"value": "60000", "default": "60000"},
                                                         "offsets.retention.minutes": {"value": "2147483647", "default": "2147483647"}}}},
+         "PUT /api/v1/queues/made": {"body": KEEPS_DEAD_LETTERS}, "GET /api/v1/queues/made": {"body": KEEPS_DEAD_LETTERS},
+         "GET /api/v1/queues": {"body": {"queues": [KEEPS_DEAD_LETTERS] * 2}},
+         "GET /api/v1/topics": {"body": {"topics": [*[{}] * 6, {"name": "work.dead", "retention_ms": -1}, *[{}] * 2]}},
          "GET /api/v1/groups/jobs/delivery": {"body": {"rules": {"delivery_limit": None, "backoff_ms": "0,0,0,0,1000,10000,60000,600000"}}}}
 
 
