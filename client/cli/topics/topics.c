@@ -57,6 +57,13 @@ static bool add_setting(void *arg, const char *pair)
         return false;
     }
     *equals = '\0';
+    for (const struct pst_setting *earlier = topics->settings; earlier < setting; earlier++) {
+        if (strcmp(earlier->name, copy) == 0) {
+            cli_error(&topics->cli, "the setting %s is given more than once; keep one -c for it", copy);
+            free(copy);
+            return false;
+        }
+    }
     setting->name = copy;
     setting->value =
         cli_setting_value(&topics->cli, copy, equals + 1, topics->numbers[topics->setting_count++]);

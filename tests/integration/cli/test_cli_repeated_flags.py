@@ -16,7 +16,8 @@ def a_second_value_is_refused() -> None:
     before = penstock("export"), penstock("offsets a")
     for line in ("acls deny ann read topic a -G g1 -G g2", "configs set -t a --topic=b retention.ms=10d", "records delete a -p 0 -p1 -o all",
                  "offsets a -p 0 -p 1", "quotas set --user ann --user bob producer_byte_rate=1000", "produce -t a -t b", "produce a -z gzip -z lz4",
-                 "topics create c -p 1 -p 2", "consume a -e -G g1 -G g2", "dump -o 1 -o 2 x",
+                 "topics create c -c retention.ms=1d -c retention.ms=9d", "topics create c -p 1 -p 2",
+                 "consume a -e -G g1 -G g2", "dump -o 1 -o 2 x",
                  "-b localhost:%d topics list -b %s" % (broker.port, ADDRESS)):
         penstock(line, status=2, says="is given more than once")
     for line in ("topics --create --topic c --topic d", "topics --delete --topic a --topic b", "console-consumer --topic a --topic b --timeout-ms 1",
