@@ -88,7 +88,8 @@ AREAS = {
     "lookup": Area("broker/services/lookup", "integration/*/test_lookup*"),
     "mirror": Area("broker/services/mirror protocol/ops/mirror client/cli/mirror",
                    "integration/mirror fuzz/fuzz_mirror_note.c fuzz/fuzz_mirror_setting.c"),
-    "queue": Area("broker/services/queue protocol/ops/*.[ch] protocol/ops/growth protocol/ops/queue protocol/ops/redrive protocol/ops/scheduled client/cli/ops",
+    "queue": Area("""broker/services/queue protocol/ops/*.[ch] protocol/ops/growth protocol/ops/queue protocol/ops/redrive protocol/ops/scheduled
+                  client/cli/ops""",
                   """*/test_http_queue* */test_queue* */test_redrive* */test_scheduled.py */test_route_* */test_apply.py fuzz/fuzz_receipt.c
                   fuzz/fuzz_redrive.c */test_release_http.py */test_job_cost.py */test_repeated_sends.py"""),
     "relay": Area("broker/services/relay", "integration/relay sim/broker */test_relay_parts.c */test_copying.c */test_scheduling.c fuzz/fuzz_relay.c"),
