@@ -214,11 +214,11 @@ def test_a_second_restore_gives_out_no_offset_twice():
     content = mark.read_bytes()
     for _ in range(2):
         mark.write_bytes(content)
-        assert (broker.start().offset("orders", LATEST), broker.offset("empty", LATEST)) == (5000000, 2000000) and not broker.has_logged("log.loss")
+        assert (broker.start().offset("orders", LATEST), broker.offset("empty", LATEST)) == (5000000, 3000000) and not broker.has_logged("log.loss")
         broker.kill()
 
 
-def test_an_empty_partition_gets_a_gap_if_its_topic_has_records():
+def test_an_empty_partition_gets_a_gap_unless_the_broker_stopped_cleanly():
     broker = BackedUpBroker("sparse", FREQUENT).start()
     broker.keeps_gaps = True
     create(broker.client(), "sparse", partitions=3)
@@ -230,7 +230,7 @@ def test_an_empty_partition_gets_a_gap_if_its_topic_has_records():
     broker.wait_for_round()
     broker.come_back()
     assert [broker.offset("sparse", LATEST, index) for index in range(3)] == [1000000, 2000000, 1000000]
-    assert broker.offset("unused", LATEST) == 0 and not broker.has_logged("log.loss")
+    assert broker.offset("unused", LATEST) == 1000000 and not broker.has_logged("log.loss")
     broker.kill()
 
 
@@ -285,7 +285,7 @@ def test_a_queue_is_restored_with_all_its_topics():
     assert {line["topic"] for line in broker.restore("--topic", "mail").of("partition") if line["topic"][0] != "_"} == {"mail", "mail.later", "mail.dead"}
 
 
-run(test_a_later_round_without_the_logs_end_does_not_widen_the_gap, test_an_empty_partition_gets_a_gap_if_its_topic_has_records,
+run(test_a_later_round_without_the_logs_end_does_not_widen_the_gap, test_an_empty_partition_gets_a_gap_unless_the_broker_stopped_cleanly,
     test_a_topic_whose_records_are_all_gone_gives_out_no_offset_twice,
     test_a_second_restore_gives_out_no_offset_twice, test_gaps_in_the_bucket_count_as_no_dead_letters, test_a_queue_is_restored_with_all_its_topics,
     test_a_rehearsal_changes_nothing_in_the_bucket, test_a_trial_on_a_second_bucket_does_not_freeze_it, test_an_original_outlives_its_clone,
