@@ -1,6 +1,7 @@
 #include "common/os/reserve.h"
 
 #include "common/minmax.h"
+#include "common/os/disk_space.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -10,7 +11,6 @@
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define RESERVE_PERCENT     2
@@ -30,18 +30,18 @@ static const char *reserve_path(const struct reserve *reserve, int number, char 
 enum pst_status reserve_measure(const struct reserve *reserve, struct reserve_space *ret)
 {
     char path[PATH_MAX];
-    struct statvfs info;
+    struct disk_space disk;
     struct stat file;
+    enum pst_status status = disk_space_measure(reserve->dir, &disk);
 
     *ret = (struct reserve_space){0};
-    if (statvfs(reserve->dir, &info) != 0)
-        return pst_status_of_errno(errno);
-    ret->total_bytes = (int64_t)info.f_blocks * (int64_t)info.f_frsize;
-    ret->free_bytes = (int64_t)info.f_bavail * (int64_t)info.f_frsize;
-    ret->free_inodes =
-        (int64_t)info.f_files > 0 && (int64_t)info.f_favail >= 0 ? (int64_t)info.f_favail : INT64_MAX;
-    ret->wanted_bytes =
-        min_i64((int64_t)info.f_blocks / 100 * RESERVE_PERCENT * (int64_t)info.f_frsize, reserve->bytes_max);
+    if (status != PST_OK)
+        return status;
+    ret->total_bytes = disk.total_bytes;
+    ret->free_bytes = disk.free_bytes;
+    ret->free_inodes = disk.free_inodes;
+    ret->wanted_bytes = min_i64(
+        disk.total_bytes / disk.block_bytes / 100 * RESERVE_PERCENT * disk.block_bytes, reserve->bytes_max);
     ret->held_bytes = stat(reserve_path(reserve, 0, path), &file) == 0 ? file.st_size : 0;
     /* A copy of the directory may have a sparse file, which holds nothing. */
     if (ret->held_bytes > 0)

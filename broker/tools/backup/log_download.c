@@ -14,6 +14,7 @@
 #include "common/bisect.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "common/os/disk_space.h"
 #include "protocol/txn_marker.h"
 
 #include <dirent.h>
@@ -23,7 +24,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define READ_BUFFER_BYTES   (64u << 10)
@@ -195,10 +195,9 @@ static enum pst_status create_partition_folder(const struct log_download *downlo
 /* Returns INT64_MAX if the file system does not tell. */
 static int64_t free_bytes_at(const char *path)
 {
-    struct statvfs disk;
+    struct disk_space disk;
 
-    return statvfs(path, &disk) == 0 && disk.f_blocks > 0 ? (int64_t)((uint64_t)disk.f_bavail * disk.f_frsize)
-                                                          : INT64_MAX;
+    return disk_space_measure(path, &disk) == PST_OK ? disk.free_bytes : INT64_MAX;
 }
 
 static int64_t downloaded_object_bytes(const struct partition_history *history, bool downloads_all)

@@ -21,11 +21,11 @@
 #include "broker/core/share/share_thread.h"
 #include "common/meter/histogram.h"
 #include "common/os/conditions.h"
+#include "common/os/disk_space.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <sys/statvfs.h>
 
 #define NODE_DETAIL_BYTES     2048
 #define HOUR_MS               3600000
@@ -51,12 +51,13 @@ void node_problem_add(struct node_health *health, enum health_check check, const
 
 bool node_count_inodes(struct log_dir *dir, struct inode_counts *ret)
 {
-    struct statvfs info;
+    struct disk_space disk;
 
-    if (log_dir_is_offline(dir) || log_dir_is_stalled(dir) || statvfs(log_dir_path(dir), &info) != 0)
+    if (log_dir_is_offline(dir) || log_dir_is_stalled(dir) ||
+        disk_space_measure(log_dir_path(dir), &disk) != PST_OK)
         return false;
-    *ret = (struct inode_counts){.total = (int64_t)info.f_files, .free = (int64_t)info.f_favail};
-    return ret->total > 0 && ret->free >= 0;
+    *ret = (struct inode_counts){.total = disk.total_inodes, .free = disk.free_inodes};
+    return disk.total_inodes < INT64_MAX;
 }
 
 static void find_dir_problems(struct log_dir *dir, struct node_health *health)

@@ -1,14 +1,18 @@
 /* An online directory can also be full, stalled or cordoned, in any combination. log_dir_watch_space makes
  * it full when writes have reached the reserve, and ends that once there is room for another tenth of the
- * reserve. Other modules set and clear the other two states. */
+ * reserve. It also makes it full while the file system refuses writes although it reports room, as under a
+ * quota. Appends are still tried then, because only they can show that the room is back. Other modules set
+ * and clear the other two states. */
 #include "broker/core/log/files/log_dir.h"
 
 #include "broker/core/log/files/log_types.h"
+#include "broker/core/log/files/text_file.h"
 #include "common/array_length.h"
 #include "common/bug.h"
 #include "common/bytes.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
+#include "common/os/disk_space.h"
 #include "common/os/logger.h"
 #include "common/os/memory.h"
 #include "common/os/workers.h"
@@ -23,19 +27,22 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 /* With more room than this, appends are not counted: they cannot fill it before the next check. */
-#define COUNTED_ROOM_BYTES    (INT64_C(8) << 30)
-#define LIMIT_CHECK_BYTES     (INT64_C(16) << 20)
-#define AMPLE_ROOM            INT64_MAX
+#define COUNTED_ROOM_BYTES          (INT64_C(8) << 30)
+#define LIMIT_CHECK_BYTES           (INT64_C(16) << 20)
+#define AMPLE_ROOM                  INT64_MAX
 /* A combined node's controller releases its reserve in steps, after which at most 3 MiB are free. */
-#define CONTROLLER_ROOM_BYTES (INT64_C(4) << 20)
+#define CONTROLLER_ROOM_BYTES       (INT64_C(4) << 20)
 /* The checks are a second apart, so a deletion has this many seconds to reach its last partition. */
-#define RECLAIM_CHECKS        300
-#define TMPFS_TYPE            0x01021994
+#define RECLAIM_CHECKS              300
+/* After a refusal that the free space does not explain, the directory is full for so many checks. An append
+ * that succeeds shortens that time, but leaves a refused producer the time to retry. */
+#define REFUSAL_CHECKS              60
+#define REFUSAL_CHECKS_AFTER_APPEND 3
+#define TMPFS_TYPE                  0x01021994
 
 struct log_dir {
     const struct file_ops *files;
@@ -49,9 +56,11 @@ struct log_dir {
     void (*failed)(struct log_dir *dir, const char *text, void *arg);
     void *failed_arg;
     _Atomic bool offline;
-    char *_Atomic reason; /* NULL: online, or the reason is unknown */
-    _Atomic bool full;    /* written by log_dir_watch_space */
-    _Atomic bool ran_out; /* a write has run out of space since log_dir_take_no_space */
+    char *_Atomic reason;       /* NULL: online, or the reason is unknown */
+    _Atomic bool full;          /* written by log_dir_watch_space */
+    _Atomic bool is_in_margin;  /* likewise; the free space is the reason */
+    _Atomic int refusal_checks; /* see REFUSAL_CHECKS */
+    _Atomic bool ran_out;       /* a write has run out of space since log_dir_take_no_space */
     _Atomic int64_t reserve_bytes;
     _Atomic int64_t room_bytes;  /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
     _Atomic int64_t free_inodes; /* at the last check */
@@ -270,6 +279,17 @@ const struct meta_properties *log_dir_meta(const struct log_dir *dir)
     return dir->has_meta ? &dir->meta : NULL;
 }
 
+static void explain_unsaved_meta(char **ret_text, const struct log_dir *dir, enum pst_status status)
+{
+    if ((status == PST_INVALID || status == PST_UNSUPPORTED) &&
+        file_sync_dir(dir->files, dir->path) == status)
+        explain_log_dir(ret_text, dir->path,
+                        "the file system cannot sync a directory, so a power failure could take new files",
+                        "put the directory on another file system, such as ext4 or XFS");
+    else
+        explain_log_dir(ret_text, dir->path, "cannot write " META_PROPERTIES_FILE, pst_status_text(status));
+}
+
 enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluster_id, int32_t node_id, char **ret_text)
 {
     struct meta_properties meta = dir->meta;
@@ -304,7 +324,9 @@ enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluster_id, int32
         meta.directory_id = uuid_random();
     status = meta_properties_save(dir->files, dir->path, &meta);
     if (status != PST_OK) {
-        explain_log_dir(ret_text, dir->path, "cannot write " META_PROPERTIES_FILE, pst_status_text(status));
+        explain_unsaved_meta(ret_text, dir, status);
+        if (!dir->has_meta) /* it may not be durable, and the next start would go on without this check */
+            (void)!text_file_remove(dir->files, dir->path, META_PROPERTIES_FILE);
         return status;
     }
     dir->meta = meta;
@@ -380,12 +402,12 @@ struct journal *log_dir_journal(const struct log_dir *dir)
 
 enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_bytes, int64_t *ret_free_bytes)
 {
-    struct statvfs info;
+    struct disk_space disk;
 
-    if (statvfs(dir->path, &info) != 0)
+    if (disk_space_measure(dir->path, &disk) != PST_OK)
         return PST_IO;
-    *ret_total_bytes = (int64_t)info.f_blocks * (int64_t)info.f_frsize;
-    *ret_free_bytes = (int64_t)info.f_bavail * (int64_t)info.f_frsize;
+    *ret_total_bytes = disk.total_bytes;
+    *ret_free_bytes = disk.free_bytes;
     return PST_OK;
 }
 
@@ -414,21 +436,37 @@ static bool measure_log_dir(const struct log_dir *dir, struct reserve_space *ret
     return log_dir_reserve(dir) != NULL && reserve_measure(&dir->reserve, ret) == PST_OK;
 }
 
+static void judge_fullness(struct log_dir *dir, const struct reserve_space *space, int64_t room_bytes)
+{
+    bool is_refused = dir->refusal_checks > 0;
+
+    if (is_refused)
+        dir->refusal_checks--;
+    if (room_bytes < 0 || room_bytes >= dir->reserve_bytes / 10)
+        dir->is_in_margin = room_bytes < 0;
+    if (atomic_exchange(&dir->full, dir->is_in_margin || is_refused) == (dir->is_in_margin || is_refused))
+        return;
+    if (dir->is_in_margin)
+        LOG_ERROR("log.dir.full", "dir=%s free_bytes=%" PRId64 " reserve_bytes=%" PRId64, dir->path,
+                  space->free_bytes, space->free_bytes - room_bytes);
+    else if (is_refused)
+        LOG_ERROR("log.dir.full",
+                  "dir=%s free_bytes=%" PRId64 " reason=\"the file system refuses writes although it reports "
+                                               "free space\" help=\"check its quota\"",
+                  dir->path, space->free_bytes);
+    else
+        LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, space->free_bytes);
+}
+
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max)
 {
     struct reserve_space space;
-    int64_t room_bytes;
 
     if (!measure_log_dir(dir, &space))
         return;
     dir->disk_bytes = max_i64(dir->disk_bytes, space.total_bytes);
     dir->reserve_bytes = min_i64(reserve_bytes, space.total_bytes / 100 * percent_max);
-    room_bytes = set_room(dir, &space);
-    if (room_bytes < 0 && !atomic_exchange(&dir->full, true))
-        LOG_ERROR("log.dir.full", "dir=%s free_bytes=%" PRId64 " reserve_bytes=%" PRId64, dir->path,
-                  space.free_bytes, space.free_bytes - room_bytes);
-    if (room_bytes >= dir->reserve_bytes / 10 && atomic_exchange(&dir->full, false))
-        LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, space.free_bytes);
+    judge_fullness(dir, &space, set_room(dir, &space));
     if (log_dir_is_full(dir)) {
         dir->recent_checks = RECLAIM_CHECKS;
         dir->reclaim_checks = RECLAIM_CHECKS;
@@ -448,7 +486,7 @@ bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
         return true;
     room_bytes = atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
     if (claim == LOG_CLAIM_CLIENT)
-        return room_bytes >= 0 && !log_dir_is_full(dir);
+        return room_bytes >= 0 && !atomic_load_explicit(&dir->is_in_margin, memory_order_relaxed);
     if (claim == LOG_CLAIM_FOLLOWER)
         return room_bytes >= -dir->reserve_bytes / 4;
     return room_bytes >= min_i64(dir->reserve_bytes / 4, CONTROLLER_ROOM_BYTES) - dir->reserve_bytes;
@@ -476,8 +514,12 @@ static void take_counted_room(struct log_dir *dir, int64_t size_bytes)
 
 void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes)
 {
-    if (dir != NULL && atomic_load_explicit(&dir->room_bytes, memory_order_relaxed) <= COUNTED_ROOM_BYTES)
+    if (dir == NULL)
+        return;
+    if (atomic_load_explicit(&dir->room_bytes, memory_order_relaxed) <= COUNTED_ROOM_BYTES)
         take_counted_room(dir, size_bytes);
+    if (atomic_load_explicit(&dir->refusal_checks, memory_order_relaxed) > REFUSAL_CHECKS_AFTER_APPEND)
+        dir->refusal_checks = REFUSAL_CHECKS_AFTER_APPEND;
 }
 
 void log_dir_note_no_space(struct log_dir *dir)
@@ -487,8 +529,8 @@ void log_dir_note_no_space(struct log_dir *dir)
     if (dir != NULL)
         atomic_store(&dir->ran_out, true);
     /* Another program may have filled the disk. Appends must not take what a controller releases now. */
-    if (measure_log_dir(dir, &space))
-        set_room(dir, &space);
+    if (measure_log_dir(dir, &space) && set_room(dir, &space) >= 0 && space.free_inodes >= LOG_DIR_INODES_MIN)
+        dir->refusal_checks = REFUSAL_CHECKS;
 }
 
 bool log_dir_take_no_space(struct log_dir *dir)
@@ -516,7 +558,7 @@ int64_t log_dir_spare_bytes(const struct log_dir *dir)
 {
     struct reserve_space space;
 
-    if (!measure_log_dir(dir, &space) || space.total_bytes == 0)
+    if (!measure_log_dir(dir, &space))
         return INT64_MAX;
     if (log_dir_is_full(dir))
         return space.free_bytes / 10 * 9 + reserve_usable_bytes(&space, RESERVE_FOR_PREPARATION);

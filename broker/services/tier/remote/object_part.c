@@ -5,6 +5,9 @@
 #include "common/array.h"
 #include "common/bisect.h"
 #include "common/minmax.h"
+#include "common/os/disk_space.h"
+#include "common/os/folder.h"
+#include "common/uuid.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
@@ -12,11 +15,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
-#define LEFT_FREE_BYTES (UINT64_C(1) << 30) /* the logs may be on the same disk */
-#define HEADERS_BYTES   16384u              /* one read gets the headers of many small batches */
+#define LEFT_FREE_BYTES (INT64_C(1) << 30) /* the logs may be on the same disk */
+#define HEADERS_BYTES   16384u             /* one read gets the headers of many small batches */
 #define DAMAGE_ADVICE                                                                                        \
     "run `penstock bucket verify`; put back an intact copy of the object, or delete the records up to its "  \
     "end"
@@ -34,15 +36,28 @@ static const struct file_ops memory_files = {.open = open_memory_file, .close = 
 
 static bool has_room_for_chunk(const char *dir, uint32_t size_bytes)
 {
-    struct statvfs disk;
-    uint64_t left_bytes;
+    struct disk_space disk;
 
-    if (statvfs(dir, &disk) != 0)
+    if (disk_space_measure(dir, &disk) != PST_OK)
         return true; /* opening the file gives the reason */
-    left_bytes = (uint64_t)disk.f_blocks * disk.f_frsize / 10;
-    if (left_bytes > LEFT_FREE_BYTES)
-        left_bytes = LEFT_FREE_BYTES;
-    return (uint64_t)disk.f_bavail * disk.f_frsize >= left_bytes + size_bytes;
+    return disk.free_bytes >= min_i64(disk.total_bytes / 10, LEFT_FREE_BYTES) + size_bytes;
+}
+
+/* NFS, FUSE and gVisor lack O_TMPFILE. A kill before the unlink leaves only an empty file. */
+static enum pst_status open_unnamed_file(const struct file_ops *files, const char *dir, _Atomic int *fd)
+{
+    char path[PATH_BYTES], name[UUID_TEXT_LENGTH + 1];
+    struct uuid id;
+
+    if (open_files_get(files, dir, O_TMPFILE, fd) >= 0)
+        return PST_OK;
+    if (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL)
+        return pst_status_of_errno(errno);
+    id = uuid_random();
+    uuid_format(&id, name);
+    if (open_files_get(files, path_printf(path, "%s/.chunk.%s", dir, name), O_CREAT | O_EXCL, fd) < 0)
+        return pst_status_of_errno(errno);
+    return file_unlink(files, path);
 }
 
 enum pst_status object_part_create_file(struct object_part *part, const struct file_ops *files,
@@ -60,9 +75,7 @@ enum pst_status object_part_create_file(struct object_part *part, const struct f
         return PST_NOSPACE;
     }
     status = segment_new_listed(files, dir, &listed, 0, &part->file);
-    if (status == PST_OK && open_files_get(files, dir, O_TMPFILE, &part->file->fd) < 0)
-        status = pst_status_of_errno(errno);
-    return status;
+    return status == PST_OK ? open_unnamed_file(files, dir, &part->file->fd) : status;
 }
 
 enum pst_status object_part_probe_file(const struct object_part *part)
