@@ -15,6 +15,7 @@
 #include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/list.h"
+#include "common/minmax.h"
 #include "protocol/idempotency_key.h"
 
 #include <stdlib.h>
@@ -68,6 +69,13 @@ struct awaited_batch {
     int16_t epoch;
 };
 
+/* Stands for the refused batches that found no memory for an entry. It may cover other producers too. */
+struct awaited_range {
+    bool exists;
+    int32_t sequence; /* the lowest */
+    int64_t first_id, last_id;
+};
+
 struct producer_state {
     int64_t expiration_ms;
     struct producer **buckets; /* bucket_count of them, a power of two */
@@ -83,6 +91,7 @@ struct producer_state {
     struct log_txn *spare_txn;
     struct awaited_batch *awaited; /* ring of AWAITED_MAX entries; NULL until first needed */
     unsigned awaited_next;
+    struct awaited_range unlisted;
 };
 
 /* ---- table ---- */
@@ -402,6 +411,15 @@ static struct awaited_batch *find_awaited(const struct producer_state *state, in
     return NULL;
 }
 
+static void widen_awaited_range(struct awaited_range *range, const struct record_batch_info *batch)
+{
+    if (!range->exists)
+        *range = (struct awaited_range){true, batch->base_sequence, batch->producer_id, batch->producer_id};
+    range->sequence = (int32_t)min_i64(range->sequence, batch->base_sequence);
+    range->first_id = min_i64(range->first_id, batch->producer_id);
+    range->last_id = max_i64(range->last_id, batch->producer_id);
+}
+
 void producer_state_await(struct producer_state *state, const struct record_batch_info *batch)
 {
     struct awaited_batch *awaited = find_awaited(state, batch->producer_id);
@@ -414,8 +432,11 @@ void producer_state_await(struct producer_state *state, const struct record_batc
         return;
     if (state->awaited == NULL) {
         state->awaited = malloc(AWAITED_MAX * sizeof *state->awaited);
-        if (state->awaited == NULL)
+        if (state->awaited == NULL) {
+            if (batch->producer_id >= 0)
+                widen_awaited_range(&state->unlisted, batch);
             return;
+        }
         for (unsigned i = 0; i < AWAITED_MAX; i++)
             state->awaited[i].producer_id = NO_PRODUCER_ID;
     }
@@ -432,6 +453,9 @@ static bool may_begin(const struct producer_state *state, const struct record_ba
 
     if (batch_is_transactional(batch) && txn_version >= 2)
         return batch->base_sequence == 0;
+    if (state->unlisted.exists && batch->producer_id >= state->unlisted.first_id &&
+        batch->producer_id <= state->unlisted.last_id && batch->base_sequence > state->unlisted.sequence)
+        return false;
     return awaited == NULL || awaited->epoch != batch->producer_epoch ||
            batch->base_sequence <= awaited->sequence;
 }
@@ -559,6 +583,8 @@ static struct producer *touch(struct producer_state *state, int64_t producer_id)
 
         if (awaited != NULL)
             awaited->producer_id = NO_PRODUCER_ID;
+        if (state->unlisted.first_id == producer_id && state->unlisted.last_id == producer_id)
+            state->unlisted.exists = false;
         producer = state->spare;
         state->spare = NULL;
         *producer = (struct producer){.id = producer_id, .epoch = -1, .coordinator_epoch = -1};
