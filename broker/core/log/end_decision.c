@@ -21,12 +21,14 @@ static enum end_action action_of_short_log(const struct end_evidence *found, str
                                            const struct end_verdict *verdict)
 {
     bool lacks_offsets = verdict->reached_offset > now.end_offset;
+    bool is_unfinished = now.end_offset == 0 &&
+                         (found->folder == LOG_FOLDER_UNLISTED || found->planned_offset == END_PLAN_UNLISTED);
 
     if (now.gap_end > 0)
         return now.end_offset < now.gap_end ? END_LEAVE_GAP : END_GO_ON;
     if (found->planned_offset > 0 && !lacks_offsets)
         return found->planned_offset == now.end_offset ? END_GO_ON : END_LEAVE_GAP;
-    if (!now.has_source && (lacks_offsets || (verdict->is_unknown && now.end_offset > 0)))
+    if (!now.has_source && (lacks_offsets || (verdict->is_unknown && !is_unfinished)))
         return END_LEAVE_GAP;
     return found->folder == LOG_FOLDER_LOST && now.end_offset == 0 ? END_REPORT_FOLDER : END_GO_ON;
 }

@@ -19,6 +19,9 @@ enum end_supplier {
     SUPPLIER_LEADER, /* another replica, or the program that is restoring the log */
 };
 
+/* In planned_offset: an earlier start has found LOG_FOLDER_UNLISTED. */
+#define END_PLAN_UNLISTED (-2)
+
 /* What the disk showed when the log was opened. An offset is -1 if it is not on record. */
 struct end_evidence {
     int64_t end_offset;   /* after the last intact batch */
@@ -49,7 +52,7 @@ enum end_action {
     END_WHOLE,
     END_COPY_AGAIN,    /* the replica gets the lost records from its leader */
     END_GO_ON,         /* no offset is known to be missing, or the source supplies it */
-    END_REPORT_FOLDER, /* the log lists the loss and begins at 0 */
+    END_REPORT_FOLDER, /* the log was empty or has a source, so it lists the loss and begins at 0 */
     END_LEAVE_GAP,     /* the log lists the loss and continues after a gap */
 };
 

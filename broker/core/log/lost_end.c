@@ -15,6 +15,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 
 /* The offsets on record can be a few seconds old, so the gap also covers what may have been appended since. A
@@ -22,6 +23,7 @@
  * to this. */
 #define MARGIN_MAX_OFFSETS INT64_C(100000000)
 #define MARK_BYTES_MAX     32
+#define UNLISTED_MARK      "unlisted"
 
 /* ---- finding the loss ---- */
 
@@ -60,6 +62,8 @@ enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *p
     buf_init(&text, MARK_BYTES_MAX);
     if (next_offset > 0)
         buf_printf(&text, "%" PRId64, next_offset);
+    else if (next_offset == END_PLAN_UNLISTED)
+        buf_printf(&text, UNLISTED_MARK);
     return text_file_save(files, path, UNKNOWN_END_FILE, &text);
 }
 
@@ -71,7 +75,9 @@ int64_t log_read_planned_offset(const struct log *log)
 
     if (text_file_load(log->path, UNKNOWN_END_FILE, MARK_BYTES_MAX, &text, &length, NULL) != PST_OK)
         return -1;
-    if (!str_parse_i64(str_of_bytes(text, length), &offset) || offset % LOG_GAP_MIN_OFFSETS != 0)
+    if (strcmp(text, UNLISTED_MARK) == 0)
+        offset = END_PLAN_UNLISTED;
+    else if (!str_parse_i64(str_of_bytes(text, length), &offset) || offset % LOG_GAP_MIN_OFFSETS != 0)
         offset = 0;
     free(text);
     return length > 0 ? offset : -1;
@@ -87,7 +93,8 @@ void log_check_end(struct log *log, const struct end_evidence *found)
         log_enter(log, LOG_SHORT);
     /* The next start may lack the evidence. If the disk refuses the file, this run still leaves the gap. */
     if (verdict.is_unknown && !found->is_marked_unknown)
-        (void)!log_mark_end_unknown(log->env.files, log->path, 0);
+        (void)!log_mark_end_unknown(log->env.files, log->path,
+                                    found->folder == LOG_FOLDER_UNLISTED ? END_PLAN_UNLISTED : 0);
 }
 
 bool log_is_short(const struct log *log)

@@ -15,8 +15,8 @@ struct record_batch_info;
 
 #define LOG_GAP_MIN_OFFSETS INT64_C(1000000)
 
-/* Returns the offset in UNKNOWN_END_FILE: -1 unless the loss was reported, and 0 for a file without a valid
- * offset, as 0.6.0 wrote it. Blocks. */
+/* Returns the offset in UNKNOWN_END_FILE: -1 or END_PLAN_UNLISTED unless the loss was reported, and 0 for a
+ * file without a valid offset, as 0.6.0 wrote it. Blocks. */
 int64_t log_read_planned_offset(const struct log *log);
 /* Recovery calls this once the log has its end. Blocks. */
 void log_check_end(struct log *log, const struct end_evidence *found);
@@ -59,7 +59,7 @@ bool log_ends_with_gap(const struct log *log);
 void log_repeat_gap(struct log *log, int64_t next_offset);
 /* Returns a round number, so that an operator can tell a gap from a backlog. */
 int64_t log_offset_after_gap(int64_t reached);
-/* Durably creates UNKNOWN_END_FILE in a log's folder. Unless next_offset is 0, the operator has been told:
+/* Durably creates UNKNOWN_END_FILE in a log's folder. If next_offset is positive, the operator has been told:
  * the log continues there, and lists a loss only if it also ends below an offset on record. Blocks. */
 MUST_CHECK enum pst_status log_mark_end_unknown(const struct file_ops *files, const char *path,
                                                 int64_t next_offset);

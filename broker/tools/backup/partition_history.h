@@ -25,7 +25,6 @@ struct partition_history {
     int64_t start;
     int64_t end;
     int64_t offset_after_gap; /* at which a restored broker continues; 0: at the end */
-    bool reuses_offsets;      /* it may have lost records, but gets no gap */
     bool has_gap;             /* between the objects; a broker can skip that only on its disk */
     bool is_legacy;
     int64_t generation; /* in which the copy was made */

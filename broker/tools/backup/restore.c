@@ -196,25 +196,6 @@ static void print_topics_with_gaps(const struct bucket_histories *histories)
         puts("; " GAP_MARKER_CLIENTS_TEXT);
 }
 
-static void warn_of_reused_offsets(const struct restore *restore)
-{
-    const struct bucket_topic *last = NULL;
-
-    for (size_t i = 0; i < restore->histories.count; i++) {
-        const struct partition_history *history = &restore->histories.at[i];
-
-        if (!history->reuses_offsets || history->topic == last)
-            continue;
-        last = history->topic;
-        cli_error(&restore->cli, "warning: %s had no record in any round, so its offsets begin at 0 again",
-                  last->name);
-    }
-    if (last != NULL)
-        cli_error(&restore->cli,
-                  "restart the consumers of such a topic, and reset any offsets that they store "
-                  "outside the broker; otherwise they may skip new records");
-}
-
 static void print_undone_txns(const struct whole_txns *whole)
 {
     char when[ROUND_TIME_BYTES];
@@ -241,8 +222,6 @@ static void print_restore_plan(const struct restore *restore)
     if (!restore->cli.json && restore->whole.is_planned)
         print_undone_txns(&restore->whole);
     fflush(stdout);
-    if (!restore->cli.quiet)
-        warn_of_reused_offsets(restore);
 }
 
 static void print_restore_json(const struct restore *restore)

@@ -78,27 +78,6 @@ static bool needs_restored_gap(const struct partition_history *history, int64_t 
            bucket->flags->at != NULL;
 }
 
-/* The histories from `first` on are the partitions of one topic. A topic without any record gets no gap,
- * because neither undelete nor the mirror could fill it afterwards. */
-static void plan_gaps_of_topic(const struct end_search *search, size_t first)
-{
-    struct partition_history *histories = search->histories->at;
-    size_t end = first + (size_t)histories[first].topic->partition_count;
-    bool has_records = false;
-
-    for (size_t i = first; i < end; i++)
-        has_records |= search->ends[i] > 0 || histories[i].end > 0;
-    for (size_t i = first; i < end; i++) {
-        int64_t reached = clamp_i64(max_i64(search->ends[i], histories[i].end), 0, INT64_MAX / 2);
-
-        if (!needs_restored_gap(&histories[i], reached))
-            continue;
-        histories[i].reuses_offsets = !has_records;
-        if (has_records)
-            histories[i].offset_after_gap = log_offset_after_gap(reached);
-    }
-}
-
 bool restored_gaps_plan(const struct bucket_contents *bucket, struct bucket_histories *histories)
 {
     struct end_search search = {bucket, histories, calloc(histories->count + 1, sizeof *search.ends)};
@@ -107,9 +86,12 @@ bool restored_gaps_plan(const struct bucket_contents *bucket, struct bucket_hist
     if (search.ends == NULL)
         return bucket_lacks_memory(bucket);
     is_read = bucket_run_parallel(bucket, "rounds", bucket->index.series_count, note_ends_of_series, &search);
-    for (size_t i = 0; i < histories->count; i++)
-        if (histories->at[i].index == 0)
-            plan_gaps_of_topic(&search, i);
+    for (size_t i = 0; i < histories->count; i++) {
+        int64_t reached = clamp_i64(max_i64(search.ends[i], histories->at[i].end), 0, INT64_MAX / 2);
+
+        if (needs_restored_gap(&histories->at[i], reached))
+            histories->at[i].offset_after_gap = log_offset_after_gap(reached);
+    }
     free((void *)search.ends);
     return is_read;
 }

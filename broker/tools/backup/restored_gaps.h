@@ -5,7 +5,7 @@
 
 #include "broker/tools/backup/partition_history.h"
 
-/* Sets each history's offset_after_gap and reuses_offsets. Blocks, and returns false after printing
+/* Sets each history's offset_after_gap. Blocks, and returns false after printing
  * an error. */
 bool restored_gaps_plan(const struct bucket_contents *bucket, struct bucket_histories *histories);
 

@@ -2,6 +2,7 @@
 #include "broker/services/backup/bucket_note.h"
 #include "broker/tools/recover/recover.h"
 
+#include "broker/core/log/files/checkpoint.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/segment_gap.h"
@@ -212,10 +213,34 @@ bool recover_adopt(struct recover *recover, const char *path)
 
 /* ---- --set-aside and --discard ---- */
 
+/* A start takes a missing folder that no checkpoint lists for an interrupted creation. After a crash, the
+ * checkpoints lack the newest partitions. */
+static enum pst_status record_that_folder_existed(struct data_dir *dir, const char *name)
+{
+    struct checkpointed_name listed = {.highest_offset = -1};
+    enum pst_status status = PST_OK;
+    struct uuid topic_id = {{0}};
+    char path[PATH_MAX];
+    struct str topic;
+    int32_t partition;
+
+    if (dir->clean || !data_dir_has(dir, name) || !log_dir_name_parse(str_of(name), &topic, &partition) ||
+        !data_is_partition(name))
+        return PST_OK;
+    (void)!partition_metadata_load(tree_path(dir->path, name, path), &topic_id, NULL);
+    for (enum data_checkpoint kind = 0; kind < DATA_CHECKPOINT_COUNT; kind++)
+        checkpointed_name_add(&listed, dir->checkpoints[kind], topic, partition, &topic_id);
+    if (!checkpointed_name_is_new(&listed, true))
+        return PST_OK;
+    for (enum data_checkpoint kind = 0; kind < DATA_CHECKPOINT_COUNT && status == PST_OK; kind++)
+        status = data_dir_set_offset(dir, kind, name, -1); /* the entries of an earlier topic of that name */
+    return status == PST_OK ? data_dir_set_offset(dir, DATA_HIGH_WATERMARK, name, 0) : status;
+}
+
 bool recover_set_aside(struct recover *recover, const char *path)
 {
     const char *name = tree_name(path);
-    const struct data_dir *dir;
+    struct data_dir *dir;
     char parent[PATH_MAX];
 
     if (text_file_find(tree_parent(path, parent), META_PROPERTIES_FILE) != PST_OK || name[0] == '.' ||
@@ -232,7 +257,8 @@ bool recover_set_aside(struct recover *recover, const char *path)
     }
     if (dir != NULL && recover->cli.dry_run)
         return preview_folder_change(recover, "set aside", path);
-    return dir != NULL && recover_check(recover, set_entry_aside(recover, dir, name), path);
+    return dir != NULL && recover_check(recover, record_that_folder_existed(dir, name), path) &&
+           recover_check(recover, set_entry_aside(recover, dir, name), path);
 }
 
 /* Says how many records a partition's folder has.  Other entries have no such number. */

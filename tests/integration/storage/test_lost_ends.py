@@ -290,6 +290,21 @@ def an_interrupted_creation_is_no_loss() -> None:
         broker.kill()
 
 
+def a_folder_that_is_set_aside_before_its_first_checkpoint_leaves_a_gap() -> None:
+    for replaces_a_topic in False, True:
+        broker = filled("early%d" % replaces_a_topic, NO_CHECKPOINTS)
+        if replaces_a_topic:
+            broker.stop()
+            broker.start().cli("topics", "delete", "t", "--execute")
+            create(broker.client(), "t")
+            assert broker.client().produce("t", RECORD) == (0, 0)
+        broker.kill()
+        subprocess.run([os.path.join(BUILD, "penstock"), "recover", "--set-aside", broker.dir + "/t-0"], check=True, stdout=subprocess.DEVNULL)
+        assert broker.start().client().produce("t", RECORD) == (0, 1000000)
+        assert losses(broker) == ["t-0 first_offset=0 end_offset=-1 cause=folder_missing"]
+        broker.kill()
+
+
 def a_lost_folder_is_reported_although_a_start_could_not_open_its_log() -> None:
     """That start writes new checkpoints, and a partition that they omit would pass for an interrupted creation."""
     for case in "restart", "retry", "removed-later", "recreated":
@@ -327,4 +342,4 @@ run(a_lost_folder_is_reported_although_a_start_could_not_open_its_log, a_log_sta
     a_topic_does_not_inherit_the_offsets_of_a_deleted_one, a_share_group_gets_the_new_records, a_filtered_topic_has_its_source_on_record,
     a_partition_whose_folder_was_deleted_goes_on_above_its_offsets, a_folder_that_is_deleted_under_the_broker_is_created_again,
     a_log_is_offline_until_the_disk_has_room_for_its_gap, a_stale_checkpoint_of_the_cleaner_causes_no_gap,
-    a_log_start_is_enough_although_a_run_has_no_room_for_the_gap)
+    a_log_start_is_enough_although_a_run_has_no_room_for_the_gap, a_folder_that_is_set_aside_before_its_first_checkpoint_leaves_a_gap)

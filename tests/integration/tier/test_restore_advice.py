@@ -1,6 +1,7 @@
 """A restore tells the operator what it could not prevent, and prints no command that does harm."""
 import re
 import time
+from pathlib import Path
 
 from tests.harness.admin import BROKER, alter, create
 from tests.harness.batches import batch
@@ -17,12 +18,12 @@ def started(name: str) -> BackedUpBroker:
     return broker
 
 
-def a_restore_names_the_topics_whose_offsets_begin_again():
+def a_restore_leaves_a_gap_even_in_a_topic_that_was_empty():
     broker = started("offsets")
     broker.kill()
     done = broker.offline("restore", broker.url, broker.dir + ".killed")
-    assert re.findall(r"(\S+) had no record in any round", done.stderr) == ["empty"]
-    assert re.search("a gap in used; .*Faust.*write a record.*Spark", done.stdout)
+    assert re.search("a gap in (used, empty|empty, used); .*Faust.*write a record.*Spark", done.stdout)
+    assert Path(broker.dir + ".killed", "empty-1", ".unknown-end.deleted").read_text() == "1000000"
     broker.start().stop()
     assert broker.offline("restore", broker.url, broker.dir + ".stopped").stderr == ""
 
@@ -109,5 +110,5 @@ def several_clusters_differ_by_their_partitions():
 
 
 run(resuming_the_cleanup_says_what_it_deletes, several_clusters_differ_by_their_partitions,
-    a_restore_names_the_topics_whose_offsets_begin_again, the_command_of_a_rehearsal_spares_the_real_broker,
+    a_restore_leaves_a_gap_even_in_a_topic_that_was_empty, the_command_of_a_rehearsal_spares_the_real_broker,
     a_start_without_the_backup_does_not_hide_the_earlier_rounds, a_bucket_that_now_serves_only_tiering_still_verifies)

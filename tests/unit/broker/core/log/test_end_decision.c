@@ -29,6 +29,8 @@ static const struct row {
     {ANY, false, ANY, ANY, ANY, ANY, END_WHOLE},
     {NOBODY, true, true, ANY, ANY, ANY, END_LEAVE_GAP},
     {NOBODY, true, ANY, true, false, ANY, END_LEAVE_GAP},
+    {NOBODY, true, ANY, true, true, LOG_FOLDER_FOUND, END_LEAVE_GAP},
+    {NOBODY, true, ANY, true, true, LOG_FOLDER_LOST, END_LEAVE_GAP},
     {ANY, true, ANY, ANY, true, LOG_FOLDER_LOST, END_REPORT_FOLDER},
     {ANY, true, ANY, ANY, ANY, ANY, END_GO_ON},
 };
@@ -169,7 +171,9 @@ static void a_planned_or_begun_gap_is_left_once(void **state)
         {100, {.end_offset = 100}, END_GO_ON},
         {100, {.end_offset = 100, .read_offset = 101}, END_LEAVE_GAP},
         {100, {.end_offset = 110}, END_LEAVE_GAP},
-        {0, {.end_offset = 0}, END_GO_ON},
+        {0, {.end_offset = 0}, END_LEAVE_GAP},
+        {END_PLAN_UNLISTED, {.end_offset = 0}, END_GO_ON},
+        {END_PLAN_UNLISTED, {.end_offset = 10}, END_LEAVE_GAP},
         {-1, {.end_offset = 99, .gap_end = 100, .has_source = true}, END_LEAVE_GAP},
         {100, {.end_offset = 200, .gap_end = 200}, END_GO_ON},
     };
