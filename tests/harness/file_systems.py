@@ -148,3 +148,22 @@ class Disk:
 
     def free(self):
         os.truncate(os.path.join(self.path, "ballast"), 0)  # XFS frees the blocks of an unlinked file later
+
+
+class ThinDisk(Disk):
+    """A volume that gets its backing space from a pool when a block is first written."""
+
+    def __init__(self, name, kind):
+        self.pool = Disk(name + ".pool", 330)
+        super().__init__(name + ".pool/volume", 310, kind)
+
+    @contextlib.contextmanager
+    def exhausted(self):
+        """Writes to the blocks that are free now fail. The file system's own structures keep their backing, so it stays writable."""
+        self.sync()
+        with open(self.image, "r+b") as image:
+            os.posix_fallocate(image.fileno(), 0, os.path.getsize(self.image))
+        command("fstrim", self.path)
+        self.pool.fill()
+        yield
+        self.pool.free()

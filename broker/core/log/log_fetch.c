@@ -28,7 +28,8 @@ static struct segment *next_with_aborted(struct log *log, int64_t at, int64_t *r
         at = log->plain_until;
     }
     i = log_segment_index(log, at);
-    while (i < log->segment_count && segment_aborted_count(log->segments[i]) == 0)
+    while (i < log->segment_count && segment_aborted_count(log->segments[i]) == 0 &&
+           !log->segments[i]->lacks_aborts)
         i++;
     if (i < log->segment_count) {
         found = log->segments[i];
@@ -50,10 +51,12 @@ static struct segment *next_with_aborted(struct log *log, int64_t at, int64_t *r
 static enum pst_status find_in(struct log *log, const struct segment *segment, int64_t offset,
                                int64_t end_offset, struct txn_index_found *found)
 {
-    enum pst_status status = txn_index_count(segment->txns) < segment->aborted_expected
-                                 ? PST_NOT_FOUND
-                                 : txn_index_find(segment->txns, offset, end_offset, found);
+    enum pst_status status = PST_NOT_FOUND;
 
+    if (segment->lacks_aborts && end_offset > segment->aborts_known_end)
+        status = PST_CORRUPT;
+    else if (txn_index_count(segment->txns) >= segment->aborted_expected)
+        status = txn_index_find(segment->txns, offset, end_offset, found);
     if (status == PST_NOT_FOUND || status == PST_CORRUPT) {
         LOG_ERROR("log.damaged", "file=%s reason=\"its index of aborted transactions is %s\"" LOG_DAMAGE_HELP,
                   segment->path, status == PST_CORRUPT ? "damaged" : "missing");
@@ -140,7 +143,7 @@ static int64_t end_of_slice(struct log *log, const struct log_slice *slice)
     return end;
 }
 
-static void drop_slice(struct log_fetch *fetch)
+void log_fetch_drop(struct log_fetch *fetch)
 {
     segment_unref(fetch->slice.segment);
     free(fetch->aborted);
@@ -149,7 +152,7 @@ static void drop_slice(struct log_fetch *fetch)
     fetch->aborted_count = 0;
 }
 
-enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
+static enum pst_status fetch_with_aborted(struct log *log, struct log_fetch *fetch)
 {
     uint32_t refused = UINT32_MAX; /* a slice of this length had too many aborted transactions */
 
@@ -169,12 +172,12 @@ enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
         if (status == PST_AGAIN)
             fetch->slice.segment->cold_aborts_end = end;       /* for log_read_warm */
         if (fetch->offset < atomic_load(&log->start_offset)) { /* retention may have deleted the aborts */
-            drop_slice(fetch);
+            log_fetch_drop(fetch);
             continue;
         }
         if (status == PST_OK && (fetch->aborted_count <= LOG_FETCH_ABORTED_MAX || length >= refused))
             return PST_OK;
-        drop_slice(fetch);
+        log_fetch_drop(fetch);
         if (status == PST_NOMEM)
             return PST_AGAIN; /* the retry on a worker closes idle files first */
         if ((status != PST_OK && status != PST_FULL) || length >= refused)
@@ -182,6 +185,35 @@ enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
         refused = length;
         fetch->length_max = length / 2;
     }
+}
+
+/* Lowers end_offset to the next transaction whose outcome is unknown, so that the records before it stay
+ * readable. */
+static int64_t end_of_known_aborts(struct log *log, int64_t offset, int64_t end_offset)
+{
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = log_segment_index(log, offset); i < log->segment_count; i++)
+        if (log->segments[i]->lacks_aborts && log->segments[i]->aborts_known_end > offset)
+            end_offset = min_i64(end_offset, log->segments[i]->aborts_known_end);
+    pthread_mutex_unlock(&log->state_lock);
+    return end_offset;
+}
+
+enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
+{
+    int64_t end_offset = fetch->end_offset;
+    enum pst_status status;
+
+    if (log->lacked_aborts && fetch->names_aborted)
+        fetch->end_offset = end_of_known_aborts(log, fetch->offset, end_offset);
+    status = fetch_with_aborted(log, fetch);
+    fetch->end_offset = end_offset;
+    return status;
+}
+
+unsigned log_truncation_count(const struct log *log)
+{
+    return log->truncations;
 }
 
 /* ---- penstock.ttl.ms ---- */

@@ -39,6 +39,11 @@ void log_fetch_check_up_to(struct log_fetch *fetch, int64_t position);
 #define LOG_FETCH_ABORTED_MAX 100000u
 MUST_CHECK enum pst_status log_fetch(struct log *log, struct log_fetch *fetch);
 
+/* Releases the result of a successful log_fetch, and leaves an empty one. */
+void log_fetch_drop(struct log_fetch *fetch);
+/* Changes with each truncation, after which the same offsets may have other records. Any thread. */
+unsigned log_truncation_count(const struct log *log);
+
 /* Like log_fetch, but does not look for aborted transactions. */
 MUST_CHECK enum pst_status log_fetch_slice(struct log *log, struct log_fetch *fetch);
 

@@ -152,7 +152,7 @@ struct log {
     struct list seals;                /* queued seal jobs, in order; state_lock */
     _Atomic int64_t unsealed_gap_end; /* where the gap of LOG_SEALING_GAP ends; 0 after a good seal */
     _Atomic int64_t reported_start;   /* see reported_start.h; written under files_lock */
-    _Atomic int64_t start_overdue_us; /* monotonic; for the job of is_storing_start; 0 after the warning */
+    _Atomic int64_t start_retry_us;   /* monotonic; before this time, no job of is_storing_start begins */
     _Atomic int64_t size_bytes;
     _Atomic int64_t ttl_ms;         /* a copy of config.ttl_ms that needs no lock */
     _Atomic int64_t unexpired_from; /* with a TTL: the first record that is young enough; see log_fetch.c */
@@ -184,6 +184,7 @@ struct log {
     _Atomic bool repaired;           /* a repair has completed since log_take_repaired */
     _Atomic bool trimming;           /* set under append_lock and trim_lock */
     _Atomic bool is_busy;
+    bool lacked_aborts;             /* a segment had lacks_aborts when the log was opened */
     _Atomic bool is_storing_start;  /* a job of reported_start.c is queued or running */
     _Atomic bool has_large_sync;    /* a timed sync is queued or running on the threads for writeback */
     _Atomic bool is_deleting_front; /* from log_take_front to the end of log_discard_front */

@@ -20,9 +20,11 @@
 #include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
+#include "common/os/lost_writes.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -53,6 +55,7 @@ struct scan {
     uint8_t *batch;
     size_t batch_capacity;
     bool old_magic;
+    bool checks_markers; /* also in a trusted segment */
 };
 
 /* A power cut can leave three signs of batches that were never synced: the batches after a torn page, the
@@ -162,6 +165,8 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
                 return PST_CORRUPT;
             segment->damage.was_damaged = true; /* log_verify_suspects reports it */
         }
+        if (scan->checks_markers && !record_batch_crc_matches(scan->batch, info.size_bytes))
+            return PST_CORRUPT;
     }
     status = replay_producer(scan, &info);
     if (status == PST_OK && verify)
@@ -362,14 +367,23 @@ static enum pst_status verify_segment(struct scan *scan, bool *ret_torn)
 {
     struct segment *segment = scan->segment;
     bool has_passed_damage = false;
+    bool trusts_cache = scan->opening->clean || scan->opening->is_being_restored;
     enum pst_status status;
 
     segment_clear_indexes(segment);
     status = txn_index_clear(segment->txns);
     if (status != PST_OK)
         return status;
+    segment->lacks_aborts = false;
     scan->position = 0;
     do {
+        if (!trusts_cache &&
+            scan->next_offset >= scan->bounds.recovery_point) { /* a sync may have failed here */
+            trusts_cache = true;
+            status = lost_writes_repeat(scan->log->env.files, segment->path, scan->position);
+            if (status != PST_OK)
+                return status;
+        }
         status = scan_batch(scan, true);
         if (status == PST_CORRUPT && (status = pass_damage(scan)) == PST_OK)
             has_passed_damage = true;
@@ -432,6 +446,34 @@ static enum pst_status load_producers(struct scan *scan, unsigned end)
     return status;
 }
 
+/* The replay has stopped at damage, which may hide how the open transactions and all later ones have ended.
+ * The index gets a torn entry, so that every start finds it damaged until the segment is repaired. */
+static enum pst_status leave_txn_index_damaged(struct scan *scan, const char *path)
+{
+    const struct file_ops *files = scan->log->env.files;
+    struct segment *segment = scan->segment;
+    enum pst_status status;
+    int64_t first_open;
+    int fd;
+
+    producer_state_settle(scan->log->producers, INT64_MAX);
+    first_open = producer_state_first_unstable(scan->log->producers);
+    segment->aborts_known_end = first_open >= 0 ? first_open : scan->next_offset;
+    segment->lacks_aborts = true;
+    segment->damage.was_damaged = true; /* log_verify_suspects reports it */
+    txn_index_set_checked(segment->txns, false);
+    scan->log->lacked_aborts = true;
+    fd = files->open(path, O_WRONLY | O_CREAT, 0644);
+    if (fd < 0)
+        return pst_status_of_errno(errno);
+    status = file_write_all(files, fd, "", 1,
+                            (off_t)(txn_index_count(segment->txns) * sizeof(struct txn_index_entry)));
+    if (status == PST_OK && files->fdatasync(fd) != 0)
+        status = PST_IO;
+    files->close(fd);
+    return status;
+}
+
 /* Rebuilds the transaction index from the markers, in a temporary file. If the process is killed first,
  * the next start finds the damaged file again. */
 static enum pst_status restore_txn_index(struct scan *scan, unsigned index, const char *path,
@@ -439,23 +481,27 @@ static enum pst_status restore_txn_index(struct scan *scan, unsigned index, cons
 {
     const struct file_ops *files = scan->log->env.files;
     struct segment *segment = scan->log->segments[index];
+    const struct segment *previous = index > 0 ? scan->log->segments[index - 1] : NULL;
     enum pst_status status = txn_index_renamed(segment->txns, temporary);
+    bool has_file;
 
     if (status == PST_OK && files->unlink(temporary) != 0 && errno != ENOENT)
         status = pst_status_of_errno(errno);
     /* After the previous segment's rebuild the producers are known. Without snapshots, loading them again
      * would read all earlier segments. */
-    if (status == PST_OK && (index == 0 || !scan->log->segments[index - 1]->txns_damaged))
+    if (status == PST_OK && (previous == NULL || !previous->txns_damaged || previous->lacks_aborts))
         status = load_producers(scan, index);
     scan->replay_from = segment->base_offset;
+    scan->checks_markers = true;
     if (status == PST_OK)
         status = replay_segment(scan, segment);
-    if (status == PST_CORRUPT && !scan->old_magic) /* the damage is reported when it is read */
-        status = PST_OK;
+    scan->checks_markers = false;
+    if (status == PST_CORRUPT && !scan->old_magic)
+        status = leave_txn_index_damaged(scan, temporary);
+    has_file = txn_index_count(segment->txns) > 0 || segment->lacks_aborts;
     if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
         status = PST_IO;
-    if (status == PST_OK &&
-        (txn_index_count(segment->txns) > 0 ? files->rename(temporary, path) : files->unlink(path)) != 0 &&
+    if (status == PST_OK && (has_file ? files->rename(temporary, path) : files->unlink(path)) != 0 &&
         errno != ENOENT)
         status = pst_status_of_errno(errno);
     return status == PST_OK ? txn_index_renamed(segment->txns, path) : status;
@@ -478,7 +524,7 @@ static enum pst_status restore_txn_indexes(struct scan *scan, unsigned end)
         status = restore_txn_index(scan, i, path, path_printf(temporary, "%s.tmp", path));
         segment_close_files(log->segments[i]); /* there may be thousands of segments */
         /* The backup also opens deleted logs, which have skipped the seals that write the indexes. */
-        if (status == PST_OK && !scan->opening->is_being_restored)
+        if (status == PST_OK && !scan->opening->is_being_restored && !segment->lacks_aborts)
             LOG_WARN("log.txnindex.rebuilt", "file=%s aborted=%u", segment->path,
                      txn_index_count(segment->txns));
     }
@@ -678,7 +724,7 @@ static enum pst_status recover_segments(struct scan *scan)
     if (status != PST_OK)
         return status;
     if (opening->clean) {
-        status = trust_last(scan);
+        status = log_active(log)->lacks_aborts ? PST_CORRUPT : trust_last(scan);
         scan->trusted = status == PST_OK;
         if (status != PST_CORRUPT || scan->old_magic)
             return status;

@@ -9,9 +9,7 @@
 struct log;
 
 /* Returns the stored start. If the log's start is higher, a syncer stores that, and *ret_is_storing tells the
- * caller to ask again soon. A start for which even the reserve has no room counts as stored, because a full
- * disk must not block a deletion. So does one that a slow disk has not stored within two seconds. Any thread;
- * never blocks. */
+ * caller to ask again soon. Any thread; never blocks. */
 int64_t log_report_start(struct log *log, bool *ret_is_storing);
 
 #endif

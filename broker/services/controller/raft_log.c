@@ -2,6 +2,7 @@
 
 #include "broker/core/metadata/image/batch.h"
 #include "common/bytes.h"
+#include "common/os/lost_writes.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -310,6 +311,20 @@ enum pst_status raft_log_read(const char *folder, raft_batch_reader reader, void
         status = read_raft_segment(&reading, names.at[i]->d_name, i + 1 == names.count);
     free_file_names(&names);
     *ret = reading.summary;
+    return status;
+}
+
+enum pst_status raft_log_repeat_lost_writes(const struct file_ops *files, const char *folder)
+{
+    struct file_names names;
+    enum pst_status status = list_file_names(folder, is_segment_entry, &names);
+    char path[PATH_MAX];
+
+    if (status == PST_OK && names.count > 0) {
+        snprintf(path, sizeof path, "%s/%s", folder, names.at[names.count - 1]->d_name);
+        status = lost_writes_repeat(files, path, 0);
+    }
+    free_file_names(&names);
     return status;
 }
 

@@ -1,4 +1,4 @@
-/* Reads the metadata log that a controller keeps in a folder, or a broker's copy of it. Changes nothing.
+/* Reads the metadata log that a controller keeps in a folder, or a broker's copy of it. Changes no record.
  *
  * Any thread. All functions block. */
 #ifndef PENSTOCK_BROKER_SERVICES_CONTROLLER_RAFT_LOG_H
@@ -35,6 +35,10 @@ struct raft_log_summary {
  * `reader` may be NULL. Damage is no error. Fails with the status of a system call or of the reader. */
 MUST_CHECK enum pst_status raft_log_read(const char *folder, raft_batch_reader reader, void *arg,
                                          struct raft_log_summary *ret);
+
+/* A controller exits when a sync fails, and trusts the page cache at its next start. Call this before that
+ * start. Fails as lost_writes_repeat does. */
+MUST_CHECK enum pst_status raft_log_repeat_lost_writes(const struct file_ops *files, const char *folder);
 
 /* Passes one batch to `reader`. Also fails if no intact batch is at that place. */
 MUST_CHECK enum pst_status raft_log_read_batch(const struct raft_batch_place *place, raft_batch_reader reader,

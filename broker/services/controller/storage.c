@@ -471,8 +471,10 @@ enum pst_status controller_storage_check(struct controller_storage *storage, con
     struct raft_log_summary log;
     char path[PATH_MAX];
     enum pst_status status =
-        raft_log_read(storage_path(storage->dir, METADATA_DIR_NAME, path), NULL, NULL, &log);
+        raft_log_repeat_lost_writes(storage->files, storage_path(storage->dir, METADATA_DIR_NAME, path));
 
+    if (status == PST_OK)
+        status = raft_log_read(path, NULL, NULL, &log);
     if (status != PST_OK)
         return status;
     if (raft_log_is_behind(storage->reached, saved))

@@ -114,6 +114,52 @@ def a_transaction_without_an_outcome_is_aborted_and_named():
     check("unknown-started", cases, starts_first=True)
 
 
+def served(broker, topic):
+    """Returns the offset at which a read_committed consumer stops with an error."""
+    offset = 0
+    while (part := fetch(broker.client(), topic, offset))["errorCode"] == 0:
+        assert part["records"], "the consumer has reached the end"
+        offset = list(raw_batches(part["records"]))[-1].end
+    return offset
+
+
+def committed_reads_stop_at_a_transaction_whose_marker_and_index_are_damaged():
+    """A case has a history, its damaged markers, the first offset of the first such transaction, and the committed records."""
+    cases = {"type": ("a a+ a a- a a+ |", [3], 2, [0, 4]), "header": ("a a+ a a- a a+ |", [], 2, [0, 4]),
+             "earlier": ("b b+ a | b b+ a- |", [6], 2, [0, 4]), "twice": ("a a+ a a- a a+ a a- a a+ |", [3, 7], 2, [0, 4, 8])}
+    broker = started("unindexed")
+    for topic, case in cases.items():
+        write(broker, topic, case[0])
+    broker.stop()
+    backup = shutil.copytree(broker.dir, broker.dir + ".backup")
+    for topic, case in cases.items():
+        damage(Path(broker.dir, topic + "-0"), case[1])
+        for path in Path(broker.dir, topic + "-0").glob("*.txnindex"):
+            path.write_bytes(path.read_bytes()[:-3])
+    with Path(broker.dir, "header-0", "%020d.log" % 0).open("r+b") as file:
+        file.seek(list(raw_batches(file.read()))[3].position + 16)
+        file.write(b"\xff" * 8)
+    for end in broker.stop, broker.kill, broker.stop:
+        broker.start()
+        assert {topic: served(broker, topic) for topic in cases} == {topic: case[2] for topic, case in cases.items()}
+        assert fetch(broker.client(), "earlier", 2, committed=False)["errorCode"] == 0
+        end()
+    recover(broker, "--from", backup)
+    broker.start()
+    assert {topic: committed(broker, topic) for topic in cases} == {topic: case[3] for topic, case in cases.items()}
+    broker.stop()
+
+
+def the_same_damage_in_the_active_segment_ends_the_log():
+    broker = started("active")
+    write(broker, "t", "a a+ a a- a a+")
+    broker.stop()
+    damage(Path(broker.dir, "t-0"), [3, ".summaries.deleted"])
+    Path(broker.dir, "t-0", "%020d.txnindex" % 0).write_bytes(b"torn")
+    assert broker.start().has_logged("log.loss") and committed(broker, "t") == [0]
+    broker.stop()
+
+
 def a_transaction_that_outlasts_the_loss_gets_no_marker():
     check("outlasting", [("a a a a+ |", [1], "3+", [0, 2], 0), ("a a a a- a a+ |", [1], "3- 5+", [4], 0),
                          ("a a a | a-", [1], "4-", [], 0), ("a a a", [1], "", [], 0), ("a | b b- | a+", ["*01.*"], "5+", [0], 0)])
@@ -171,4 +217,5 @@ def an_interruption_changes_no_outcome():
 
 
 run(a_transaction_that_outlasts_the_loss_gets_no_marker, the_producer_goes_on_and_its_backup_still_fits, the_index_tells_how_each_transaction_ended,
-    a_transaction_without_an_outcome_is_aborted_and_named, a_backup_supplies_the_batches_before_a_lost_marker, an_interruption_changes_no_outcome)
+    a_transaction_without_an_outcome_is_aborted_and_named, a_backup_supplies_the_batches_before_a_lost_marker, an_interruption_changes_no_outcome,
+    committed_reads_stop_at_a_transaction_whose_marker_and_index_are_damaged, the_same_damage_in_the_active_segment_ends_the_log)

@@ -605,6 +605,7 @@ void segment_move_txns(struct segment *to, struct segment *from)
     txn_index_close_with(to->txns, to->former_txns);
     to->former_txns = atomic_exchange(&to->txns, from->txns);
     from->txns = NULL;
+    to->lacks_aborts = false;
 }
 
 /* The largest index file; segment.index.bytes is an int32. */

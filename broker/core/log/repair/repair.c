@@ -688,6 +688,19 @@ static enum pst_status swap_repaired(struct log *log, struct log_repair *repair,
     return repaired->size_bytes > 0 && log_rebuild_indexes(log, repaired) == PST_IO ? PST_IO : PST_OK;
 }
 
+/* Other damage may be left for a later repair. Until then, none of the segment's aborts count as known. */
+static enum pst_status rebuild_lacking_aborts(struct log *log, struct segment *repaired)
+{
+    enum pst_status status = log_rebuild_txn_index(log, repaired);
+
+    if (status != PST_INVALID)
+        return status;
+    repaired->lacks_aborts = true;
+    repaired->aborts_known_end = 0;
+    txn_index_set_checked(repaired->txns, false);
+    return PST_OK;
+}
+
 /* Creates the segment for the new file. If the transaction index was lost with the records, it is rebuilt:
  * aborted records would otherwise pass for committed ones. The caller holds files_lock. */
 static enum pst_status new_repaired(struct log *log, struct log_repair *repair, struct segment **ret)
@@ -701,6 +714,8 @@ static enum pst_status new_repaired(struct log *log, struct log_repair *repair, 
     if (status != PST_OK)
         return status;
     (*ret)->fd = atomic_exchange(&repair->fd, FILE_CLOSED);
+    if (repair->source->lacks_aborts && !repair->rebuilds_txns)
+        return rebuild_lacking_aborts(log, *ret);
     if (txn_index_count((*ret)->txns) != aborted_count || may_lack_aborts || repair->rebuilds_txns)
         return log_rebuild_txn_index(log, *ret);
     /* After an accepted loss, the index may know of transactions whose records are gone. */

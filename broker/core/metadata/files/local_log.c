@@ -10,6 +10,7 @@
 #include "common/crc32c.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "common/os/lost_writes.h"
 #include "common/os/reserve.h"
 
 #include <dirent.h>
@@ -467,7 +468,9 @@ static enum pst_status continue_metadata_log(struct local_log *log, const struct
     log->segment_base = found->tail.base;
     snprintf(segment->path, sizeof segment->path, "%s/" LOCAL_SEGMENT_FORMAT, log->folder,
              (long long)log->segment_base);
-    status = open_appended(log, segment, 0, found->tail.bytes);
+    status = lost_writes_repeat(log->files, segment->path, 0); /* the last append may have failed */
+    if (status == PST_OK)
+        status = open_appended(log, segment, 0, found->tail.bytes);
     if (status == PST_OK && found->torn_bytes > 0) {
         LOG_WARN("metadata.tail.cut", "file=%s bytes=%lld reason=\"unfinished append\"", segment->path,
                  (long long)found->torn_bytes);
