@@ -84,7 +84,7 @@ enum pst_status log_store_start(struct log *log, int64_t offset)
 {
     enum pst_status status = store_start(log, offset);
 
-    if ((status == PST_OK || status == PST_NOSPACE) && offset > log->reported_start)
+    if (status == PST_OK && offset > log->reported_start)
         atomic_store(&log->reported_start, offset);
     return status;
 }

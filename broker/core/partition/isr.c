@@ -235,7 +235,8 @@ int64_t isr_low_watermark(const struct replication *replication, const struct is
     for (int32_t i = 0; i < replication->follower_count; i++) {
         const struct follower *follower = &replication->followers[i];
 
-        if (follower->start_offset < start_offset && env->find_broker(env->arg, follower->id).epoch >= 0)
+        if (follower->start_offset < start_offset &&
+            (follower->in_sync || follower->proposed || env->find_broker(env->arg, follower->id).epoch >= 0))
             start_offset = follower->start_offset;
     }
     return start_offset;

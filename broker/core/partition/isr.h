@@ -167,7 +167,7 @@ bool isr_is_leader_only(const struct replication *replication);
  * every fetch. */
 void isr_drop_lagging(struct replication *replication, const struct isr_env *env, int64_t end_offset,
                       int64_t now_ms);
-/* Returns the lowest log start offset among the live replicas, including the leader. */
+/* Returns the lowest log start offset among the replicas that are alive or in sync, including the leader. */
 int64_t isr_low_watermark(const struct replication *replication, const struct isr_env *env,
                           int64_t start_offset);
 

@@ -399,10 +399,21 @@ static void empty_fetch(struct log_fetch *fetch)
     fetch->aborted_count = 0;
 }
 
+/* After an unclean election, a truncation and the new leader's records may have come between the reading of
+ * the offsets and that of the records. The count changes just before the offsets do, so both are compared. */
+static bool was_truncated_during(struct log *log, const struct partition_read *read, unsigned truncations)
+{
+    struct log_offsets now = log_offsets(log);
+
+    return log_truncation_count(log) != truncations ||
+           partition_view_end(&now, read->view) < read->fetch.end_offset;
+}
+
 static enum pst_status read_pinned_log(struct partition *partition, struct log *log,
                                        struct partition_read *read)
 {
     bool hides_expired = view_hides_expired(read->view) && !read->shows_expired;
+    unsigned truncations = log_truncation_count(log);
     struct log_fetch *fetch = &read->fetch;
     enum pst_status status;
 
@@ -426,7 +437,12 @@ static enum pst_status read_pinned_log(struct partition *partition, struct log *
         fetch->is_remote = false;
     }
     status = hides_expired ? log_skip_expired(log, fetch) : PST_OK;
-    return status == PST_OK ? log_fetch(log, fetch) : status;
+    if (status == PST_OK)
+        status = log_fetch(log, fetch);
+    if (status != PST_OK || fetch->slice.length_bytes == 0 || !was_truncated_during(log, read, truncations))
+        return status;
+    log_fetch_drop(fetch);
+    return PST_AGAIN;
 }
 
 enum pst_status partition_read(struct partition *partition, struct partition_read *read)

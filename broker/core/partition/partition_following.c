@@ -158,7 +158,8 @@ static void adopt_start(const struct partition *partition, struct log *log, int6
                   partition->topic, partition->index, offset);
 }
 
-/* The leader has deleted all that the two logs had in common, so the whole log is obsolete. */
+/* The leader has deleted all that the two logs had in common, and the tail was never committed. So the whole
+ * log is obsolete. */
 static enum follow_outcome give_up_tail(struct partition *partition, struct log *log, int64_t offset,
                                         int64_t leader_start)
 {
@@ -175,9 +176,22 @@ static enum follow_outcome give_up_tail(struct partition *partition, struct log 
     return outcome;
 }
 
+/* The leader may forget where the logs differ, and so would this replica at a restart. So the tail leaves the
+ * log now, in whole segments, whose links need no room. */
+static enum pst_status set_aside_with_segments(struct log *log, int64_t leader_start,
+                                               enum set_aside_kind kind)
+{
+    enum pst_status status;
+
+    reserve_enter(log_dir_reserve(log_dir_of(log)), RESERVE_FOR_PREPARATION);
+    status = log_restart_saving(log, leader_start, kind);
+    reserve_leave();
+    return status;
+}
+
 /* Keeps the tail, but deletes what the leader has deleted before it, which may make room for the next try. */
-static enum follow_outcome wait_with_tail(struct partition *partition, struct log *log,
-                                          struct waiting_tail tail, int64_t leader_start)
+static enum follow_outcome keep_tail(struct partition *partition, struct log *log, struct waiting_tail tail,
+                                     int64_t leader_start, enum set_aside_kind kind)
 {
     int64_t start_offset = min_i64(leader_start, tail.offset);
     enum pst_status status = save_below_leader_start(log, start_offset);
@@ -190,7 +204,11 @@ static enum follow_outcome wait_with_tail(struct partition *partition, struct lo
         log_set_high_watermark(log, partition->replication.high_watermark); /* the start cannot pass it */
     pthread_mutex_unlock(&partition->lock);
     adopt_start(partition, log, start_offset);
-    return truncation_failed(partition, tail.offset, PST_NOSPACE);
+    status = leader_start < tail.offset ? PST_NOSPACE : set_aside_with_segments(log, leader_start, kind);
+    if (status != PST_OK)
+        return truncation_failed(partition, tail.offset, status);
+    note_truncation(partition, log);
+    return FOLLOW_CONTINUE;
 }
 
 /* Removes the records from `offset` on, which the leader does not have. */
@@ -205,11 +223,12 @@ static enum follow_outcome truncate_follower_log(struct partition *partition, st
     struct log_offsets offsets = log_offsets(log);
     bool is_committed = kind == SET_ASIDE_COMMITTED || offset < offsets.high_watermark;
 
-    if (status == PST_NOSPACE && !is_committed && leader_start >= offset)
+    /* A replica that has restarted since it got the tail may have missed an unclean election. */
+    if (status == PST_NOSPACE && !is_committed && history.has_agreed && leader_start >= offset)
         return give_up_tail(partition, log, offset, leader_start);
     if (status == PST_NOSPACE)
-        return wait_with_tail(partition, log, (struct waiting_tail){true, leader_epoch, offset},
-                              leader_start);
+        return keep_tail(partition, log, (struct waiting_tail){true, leader_epoch, offset}, leader_start,
+                         is_committed ? SET_ASIDE_COMMITTED : kind);
     if (status != PST_OK)
         return truncation_failed(partition, offset, status);
     /* Truncation stopped at damage or reached the remote part, and may have dropped acknowledged records. */

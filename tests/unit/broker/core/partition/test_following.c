@@ -564,11 +564,8 @@ static void assert_a_waits_with_start(int64_t start)
     assert_int_equal(log_offsets(logs[A].log).end, 5);
 }
 
-static void an_uncertain_tail_waits_until_the_leaders_start_reaches_it(void **state)
+static void let_the_leaders_start_reach_the_tail(void)
 {
-    (void)state;
-    leave_a_with_a_tail(false);
-    restart(A, 0); /* its high watermark is then below the leader's start */
     put("new", "leader");
     raise_leader_start(1);
     assert_a_waits_with_start(1);
@@ -577,7 +574,24 @@ static void an_uncertain_tail_waits_until_the_leaders_start_reaches_it(void **st
     assert_int_equal(log_offsets(logs[A].log).start, 2);
     assert_string_equal(value_of(A, "filler"), "none");
     assert_string_equal(value_of(A, "new"), "leader");
+}
+
+static void a_tail_that_was_never_committed_goes_when_the_leaders_start_reaches_it(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(false);
+    let_the_leaders_start_reach_the_tail();
     assert_string_equal(saved(A, "uncertain"), "");
+}
+
+/* Neither the checkpoint nor a snapshot of the metadata shows that the tail was committed. */
+static void a_restarted_replica_gives_up_no_tail(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(true);
+    restart(A, 0);
+    let_the_leaders_start_reach_the_tail();
+    assert_string_equal(saved(A, "uncertain"), "0");
 }
 
 static void an_obsolete_log_goes_without_room_for_a_folder(void **state)
@@ -592,28 +606,43 @@ static void an_obsolete_log_goes_without_room_for_a_folder(void **state)
     assert_int_equal(folder_count(A), 0);
 }
 
+static void a_committed_tail_is_set_aside_before_a_restart_can_forget_it(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(true);
+    put_several(5);
+    raise_leader_start(6);
+    fetch();
+    restart(A, 5);
+    catch_up();
+    assert_string_equal(saved(A, "committed"), "0");
+    assert_int_equal(log_dir_loss_count(dirs[A]), 1);
+}
+
 static void a_committed_tail_waits_wherever_the_leader_starts(void **state)
 {
     (void)state;
     leave_a_with_a_tail(true);
+    cramped_files.mkdir = mkdir_without_room;
     put_several(5);
     for (int64_t start = 2; start <= 6; start++) {
         raise_leader_start(start);
         assert_a_waits_with_start(2);
     }
-    cramped_files.open = failing_files.open;
+    cramped_files = failing_files;
     catch_up();
     assert_string_equal(saved(A, "committed"), "2");
 }
 
-static void a_tail_from_before_an_unclean_election_waits_too(void **state)
+static void a_tail_from_before_an_unclean_election_is_kept_too(void **state)
 {
     (void)state;
     leave_a_with_a_tail(false);
     assigned.unclean_epoch = assigned.leader_epoch;
     assign(B, false);
     raise_leader_start(2);
-    assert_a_waits_with_start(2);
+    catch_up();
+    assert_string_equal(saved(A, "committed"), "0");
 }
 
 static void a_waiting_tail_stays_if_the_next_leader_has_it(void **state)
@@ -657,10 +686,10 @@ static void a_committed_tail_still_waits_after_a_restart(void **state)
 {
     (void)state;
     leave_a_with_a_tail(true);
-    raise_leader_start(2);
-    assert_a_waits_with_start(2);
+    raise_leader_start(1);
+    assert_a_waits_with_start(1);
     restart(A, 5);
-    assert_a_waits_with_start(2);
+    assert_a_waits_with_start(1);
 }
 
 static struct replica_broker all_alive(void *arg, int32_t broker_id)
@@ -1207,63 +1236,78 @@ static void a_follower_reports_a_start_once_it_is_stored(void **state)
     assert_int_equal(reported_start(), 1);
 }
 
-static void a_follower_without_room_holds_up_no_deletion(void **state)
+static void a_follower_without_room_reports_no_start_until_it_has_room(void **state)
 {
+    int write_count;
+
     (void)state;
     delete_first_record();
     failing.pwritev_errno = ENOSPC;
     reported_start();
-    assert_int_equal(reported_start(), 1);
+    write_count = failing.pwritev_calls;
+    assert_int_equal(reported_start(), 0);
+    assert_int_equal(failing.pwritev_calls, write_count); /* it does not try again with each fetch */
     failing.pwritev_errno = 0;
-}
-
-static void a_follower_with_a_slow_disk_holds_up_a_deletion_for_two_seconds(void **state)
-{
-    struct follow_position early, late;
-
-    (void)state;
-    delete_first_record();
-    pthread_mutex_lock(&logs[B].log->files_lock); /* the job waits for it as for a sync */
-    assert_true(partition_follow_position(partitions[B], &early));
-    manual_clock_advance_ms(&logs[B].clock, 1900);
-    assert_true(partition_follow_position(partitions[B], &early));
-    manual_clock_advance_ms(&logs[B].clock, 200);
-    assert_true(partition_follow_position(partitions[B], &late));
-    pthread_mutex_unlock(&logs[B].log->files_lock);
+    pass_time(1000);
+    assert_int_equal(reported_start(), 0);
     assert_int_equal(reported_start(), 1);
-    assert_int_equal(early.log_start_offset, 0);
-    assert_int_equal(late.log_start_offset, 1);
-    assert_false(late.is_storing_start);
     restart(B, 3);
     assert_int_equal(reported_start(), 1);
 }
 
-static struct clock unhooked_clock;
-static struct follow_position position_meanwhile;
-
-/* Stands for a second thread, such as that of a consumer's fetch, which asks at this moment. */
-static int64_t ask_position_meanwhile(const struct clock *clock)
-{
-    logs[B].clock.clock = unhooked_clock;
-    assert_true(partition_follow_position(partitions[B], &position_meanwhile));
-    return clock_monotonic_us(clock);
-}
-
-static void a_second_thread_finds_no_new_job_overdue(void **state)
+static void a_follower_with_a_slow_disk_reports_no_start_early(void **state)
 {
     struct follow_position position;
 
     (void)state;
     delete_first_record();
-    workers_drain(logs[B].workers);
-    unhooked_clock = logs[B].clock.clock;
-    logs[B].clock.clock.monotonic_us = ask_position_meanwhile;
-    position_meanwhile.log_start_offset = -1;
-    pthread_mutex_lock(&logs[B].log->files_lock);
+    pthread_mutex_lock(&logs[B].log->files_lock); /* the job waits for it as for a sync */
+    assert_true(partition_follow_position(partitions[B], &position));
+    pass_time(HOUR_MS);
     assert_true(partition_follow_position(partitions[B], &position));
     pthread_mutex_unlock(&logs[B].log->files_lock);
     workers_drain(logs[B].workers);
-    assert_int_equal(position_meanwhile.log_start_offset, 0);
+    assert_int_equal(position.log_start_offset, 0);
+    assert_int_equal(reported_start(), 1);
+}
+
+static struct clock unhooked_clock;
+
+/* A read of a log with a TTL asks the clock after it has taken the high watermark. A then follows B, and gets
+ * a record at offset 1 that is not committed yet. */
+static int64_t replace_tail_meanwhile(const struct clock *clock)
+{
+    logs[A].clock.clock = unhooked_clock;
+    elect_uncleanly(B);
+    assign(B, true);
+    put("new", "leader");
+    while (log_latest_epoch(logs[A].log) < assigned.leader_epoch)
+        assert_int_equal(fetch(), FOLLOW_CONTINUE);
+    assert_int_equal(log_offsets(logs[A].log).high_watermark, 1);
+    return clock_monotonic_us(clock);
+}
+
+static void a_read_that_a_truncation_overtakes_returns_nothing_uncommitted(void **state)
+{
+    struct partition_read read = {.view = VIEW_HIGH_WATERMARK,
+                                  .fetch = {.offset = 1, .length_max = BYTES_MAX, .first_whole = true}};
+    enum pst_status status;
+
+    (void)state;
+    put_several(1);
+    catch_up();
+    assign(A, false);
+    put_several(3);
+    logs[A].config.ttl_ms = DAY_MS;
+    log_set_config(logs[A].log, &logs[A].config);
+    partition_warm(partitions[A], 1, read.view);
+    unhooked_clock = logs[A].clock.clock;
+    logs[A].clock.clock.monotonic_us = replace_tail_meanwhile;
+    status = partition_read(partitions[A], &read);
+    segment_unref(read.fetch.slice.segment);
+    assert_int_equal(assigned.leader, B);
+    assert_int_equal(status, PST_AGAIN);
+    assert_int_equal(read.fetch.slice.length_bytes, 0);
 }
 
 static void a_follower_reports_no_start_that_met_an_io_error(void **state)
@@ -1420,10 +1464,13 @@ int main(void)
         PLAIN(a_clean_change_of_leader_keeps_nothing),
         PLAIN(without_space_the_replica_keeps_its_log),
         PLAIN(whole_segments_need_no_space),
-        PLAIN(an_uncertain_tail_waits_until_the_leaders_start_reaches_it),
+        PLAIN(a_tail_that_was_never_committed_goes_when_the_leaders_start_reaches_it),
+        PLAIN(a_restarted_replica_gives_up_no_tail),
+        PLAIN(a_committed_tail_is_set_aside_before_a_restart_can_forget_it),
+        PLAIN(a_read_that_a_truncation_overtakes_returns_nothing_uncommitted),
         PLAIN(an_obsolete_log_goes_without_room_for_a_folder),
         PLAIN(a_committed_tail_waits_wherever_the_leader_starts),
-        PLAIN(a_tail_from_before_an_unclean_election_waits_too),
+        PLAIN(a_tail_from_before_an_unclean_election_is_kept_too),
         PLAIN(a_waiting_tail_stays_if_the_next_leader_has_it),
         PLAIN(a_tail_waits_if_the_leader_does_not_tell_its_start),
         PLAIN(a_tail_from_offset_0_is_linked_and_not_dropped),
@@ -1456,9 +1503,8 @@ int main(void)
         PLAIN(a_follower_reports_no_record_before_its_sync),
         PLAIN(a_follower_that_is_elected_during_its_sync_commits_afterwards),
         PLAIN(a_follower_reports_a_start_once_it_is_stored),
-        PLAIN(a_follower_without_room_holds_up_no_deletion),
-        PLAIN(a_follower_with_a_slow_disk_holds_up_a_deletion_for_two_seconds),
-        PLAIN(a_second_thread_finds_no_new_job_overdue),
+        PLAIN(a_follower_without_room_reports_no_start_until_it_has_room),
+        PLAIN(a_follower_with_a_slow_disk_reports_no_start_early),
         PLAIN(a_follower_reports_no_start_that_met_an_io_error),
         PLAIN(the_position_of_a_deposed_leader_shows_its_sync),
         PLAIN(a_deposed_leader_repeats_a_sync_that_lacked_a_descriptor),

@@ -224,6 +224,9 @@ static void a_fetch_outside_the_log_confirms_nothing_but_its_start(void **state)
     assert_int_equal(high_watermark(), 0);
     assert_int_equal(isr_low_watermark(&replication, &env, 4), -1);
     brokers[3].epoch = -1;
+    replication.followers[1].in_sync = true;
+    assert_int_equal(isr_low_watermark(&replication, &env, 4), -1); /* it can still be elected */
+    replication.followers[1].in_sync = false;
     assert_true(isr_low_watermark(&replication, &env, 4) == 3 &&
                 isr_low_watermark(&replication, &env, 2) == 2);
     leader_log.last.epoch = -1;
