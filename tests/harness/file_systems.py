@@ -1,8 +1,8 @@
 """File systems for one test: tmpfs, or any other on a loop device.  They are mounted in a private mount namespace, so they go away
 with the process.  Needs root."""
-import contextlib, ctypes, fcntl, os, struct, subprocess, tempfile
+import contextlib, ctypes, fcntl, os, shutil, struct, subprocess, tempfile
 
-from tests.harness.penstock import TMP
+from tests.harness.penstock import TMP, wait_for
 
 CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 1 << 18
 LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LOOP_SIZE_LIMIT_AT = 0x4C04, 0x4C05, 232, 32
@@ -164,6 +164,8 @@ class ThinDisk(Disk):
         with open(self.image, "r+b") as image:
             os.posix_fallocate(image.fileno(), 0, os.path.getsize(self.image))
         command("fstrim", self.path)
+        free_bytes = shutil.disk_usage(self.path).free
+        wait_for(lambda: os.stat(self.image).st_blocks * 512 <= os.path.getsize(self.image) - free_bytes, "the discards, for which XFS does not wait")
         self.pool.fill()
         yield
         self.pool.free()

@@ -350,7 +350,7 @@ def erase_all_traces(broker):
 
 def a_wrong_backup_is_not_used():
     broker, backup = filled("wrong", 5, 5)
-    shutil.rmtree(Path(broker.dir, "t-0"))
+    os.truncate(segment(broker.dir, 0), 0)
     erase_all_traces(broker)
     write(broker.start(), range(3), lambda offset: value(offset + 100))
     broker.stop()
@@ -435,12 +435,12 @@ def an_empty_disk_waits_for_the_operator():
 def a_disk_that_leaves_log_dirs_is_given_up_and_can_return():
     broker, second = with_two_disks("removed")
     both = broker.settings.pop()
-    write(broker.start(), [0], lambda _: b"new")
+    assert broker.start().client().produce("t", batch([b"new"])) == (0, 1000000)
     assert broker.has_logged("partition.lost")
     broker.stop()
     os.rename(second + ".disk", second)
     broker.settings.append(both)
-    assert served(broker) == {0: b"new"}
+    assert served(broker) == {1000000: b"new"}
     stray, = Path(second).glob("t-0.*-stray")
     assert "--accept-loss" in recover("--adopt", stray, broker.dir, second, status=1)
     recover("--adopt", "--accept-loss", stray, broker.dir, second)

@@ -1,5 +1,6 @@
 """File systems whose reported space is not what they can store: a thin volume that fails a sync, and tmpfs without a size. Needs root."""
 import contextlib
+import os
 import sys
 from pathlib import Path
 
@@ -24,14 +25,12 @@ def commit(broker, group, partitions):
     assert client.commit(group, {("wide", partition): 1 for partition in range(partitions)}) == 0
 
 
-def change_settings(broker):
-    """The metadata's log has allocated some blocks in advance."""
-    for node in range(100):
-        assert alter(broker.client(), TOPIC, "wide", {"leader.replication.throttled.replicas": ",".join("%d:%d" % (n, node) for n in range(3000))})[0] == 0
+def change_settings(broker, number):
+    assert alter(broker.client(), TOPIC, "wide", {"leader.replication.throttled.replicas": ",".join("%d:%d" % (n, number) for n in range(3000))})[0] == 0
 
 
-WRITES = {"records": ("t-0", lambda broker: send(broker, LARGE)),
-          "commits": ("__consumer_offsets-0", lambda broker: commit(broker, "g" * 20000, 10)),
+WRITES = {"records": ("t-0", lambda broker, _: send(broker, LARGE)),
+          "commits": ("__consumer_offsets-0", lambda broker, _: commit(broker, "g" * 20000, 10)),
           "metadata": ("__cluster_metadata-0", change_settings)}
 
 
@@ -47,9 +46,14 @@ def fail_a_sync_and_go_on(kind, what):
     commit(broker, "small", 1)
     with disk.exhausted():
         with contextlib.suppress(AssertionError, Closed, ConnectionError):
-            write(broker)
-        wait_for(lambda: " ERROR " in broker.text(), "the failed sync")
+            for number in range(100):  # the first ones may fit into blocks that were allocated in advance
+                disk.pool.fill()
+                write(broker, number)
+        wait_for(lambda: " ERROR " in broker.text(), "a failed sync of %s on %s" % (what, kind))
         broker.kill()
+    for path in Path(broker.dir).glob("*/*.log"):  # an error that the broker has not seen yet would fail one start
+        with path.open("rb") as file, contextlib.suppress(OSError):
+            os.fdatasync(file.fileno())
     send(broker.start(), b"last")
     commit(broker, "small", 2)
     values = read_committed(broker.client(), "t")

@@ -265,6 +265,9 @@ static void a_consumer_is_sent_to_the_longest_replica_that_has_its_offset(void *
     assert_int_equal(low, 1);
     node_set_broker(3, true);
     assert_int_equal(partition_low_watermark(partition, &low), KAFKA_NONE);
+    assert_int_equal(low, 1); /* it can be elected until it has left the ISR */
+    node_assign("t", 0, "123", "1");
+    assert_int_equal(partition_low_watermark(partition, &low), KAFKA_NONE);
     assert_int_equal(low, 2);
     node_assign("t", 0, "123", "2");
     assert_int_equal(partition_low_watermark(partition, &low), KAFKA_NOT_LEADER_OR_FOLLOWER);
