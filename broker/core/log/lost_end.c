@@ -13,10 +13,12 @@
 #include "protocol/record_batch.h"
 #include "protocol/txn_marker.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 /* The offsets on record can be a few seconds old, so the gap also covers what may have been appended since. A
  * busy log has high offsets, so that margin is as large as the offset, from LOG_GAP_MIN_OFFSETS up
@@ -221,6 +223,28 @@ bool log_is_gap_marker(const struct record_batch_info *batch)
 {
     return batch->attributes == RECORD_BATCH_CONTROL && batch->producer_id == NO_PRODUCER_ID &&
            batch->size_bytes == TXN_MARKER_BYTES && (batch->base_offset + 1) % LOG_GAP_MIN_OFFSETS == 0;
+}
+
+bool log_folder_has_only_first_gap(const char *path)
+{
+    uint8_t header[RECORD_BATCH_HEADER_BYTES];
+    struct record_batch_info batch;
+    struct segment_listing listing;
+    char file[PATH_BYTES];
+    bool is_bare;
+    int fd;
+
+    if (listing_read(path, &listing) != PST_OK)
+        return false;
+    is_bare = listing_bytes_from(&listing, INT64_MIN) == TXN_MARKER_BYTES;
+    free(listing.segments);
+    if (!is_bare || (fd = open(segment_path_to(file, path, 0, ".log"), O_RDONLY | O_CLOEXEC)) < 0)
+        return false;
+    is_bare = file_read_exactly(fd, header, sizeof header, 0) == PST_OK &&
+              record_batch_read_header(header, sizeof header, &batch) == PST_OK &&
+              log_is_gap_marker(&batch) && batch.base_offset == LOG_GAP_MIN_OFFSETS - 1;
+    close(fd);
+    return is_bare;
 }
 
 bool log_ends_with_gap(const struct log *log)

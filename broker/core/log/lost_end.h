@@ -52,6 +52,8 @@ MUST_CHECK enum pst_status log_upgrade_gap_markers(struct log *log);
 
 /* Whether this is the batch that log_settle_end has put at the end of a gap. */
 bool log_is_gap_marker(const struct record_batch_info *batch);
+/* Whether the folder of a log that is not open has nothing but the gap that an empty log has left. Blocks. */
+bool log_folder_has_only_first_gap(const char *path);
 /* Whether the active segment has no other batch than that. The log must not be shared. Blocks. */
 bool log_ends_with_gap(const struct log *log);
 /* Makes the log short, so that log_settle_end continues it at the end of an earlier gap and

@@ -446,7 +446,7 @@ def a_disk_that_leaves_log_dirs_is_given_up_and_can_return():
     recover("--adopt", "--accept-loss", stray, broker.dir, second)
     expect(broker, range(3))
     replaced, = Path(broker.dir).glob("t-0.*-stray")
-    assert parse_batches(segment(broker.dir, 0, replaced.name).read_bytes())[0][2] == b"new"
+    assert parse_batches(segment(broker.dir, 0, replaced.name).read_bytes())[-1][2] == b"new"
 
 
 def a_directory_that_is_left_out_by_mistake_is_awaited():

@@ -203,7 +203,7 @@ static struct uuid manager_dir_id(const struct log_manager *manager, unsigned di
     return log_dir_id(manager->dirs[dir].dir);
 }
 
-/* Whether the job's topic has ever written to its folder in `dir`. */
+/* Whether the job's topic has ever written a record to its folder in `dir`. */
 static bool has_used_folder(unsigned dir, const struct load_job *job)
 {
     char path[PATH_MAX];
@@ -211,8 +211,9 @@ static bool has_used_folder(unsigned dir, const struct load_job *job)
     struct uuid id;
 
     listed_path(job, dir, path);
-    return !listing_is_blank(path) && (partition_metadata_load(path, &id, &reason) != PST_OK ||
-                                       partition_metadata_may_name(&id, &job->known.topic_id));
+    return !listing_is_blank(path) && !log_folder_has_only_first_gap(path) &&
+           (partition_metadata_load(path, &id, &reason) != PST_OK ||
+            partition_metadata_may_name(&id, &job->known.topic_id));
 }
 
 /* A crash at the end of a move leaves identical copies of a partition in two directories. Returns true if
