@@ -5,6 +5,7 @@
 #include "broker/core/log/files/bad_batch.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/lost_writes.h"
 #include "broker/core/log/files/old_format.h"
 #include "broker/core/log/files/segment_gap.h"
 #include "broker/core/log/log_internal.h"
@@ -20,7 +21,6 @@
 #include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
-#include "common/os/lost_writes.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>

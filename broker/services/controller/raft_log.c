@@ -1,8 +1,8 @@
 #include "broker/services/controller/raft_log.h"
 
+#include "broker/core/log/files/lost_writes.h"
 #include "broker/core/metadata/image/batch.h"
 #include "common/bytes.h"
-#include "common/os/lost_writes.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/epoch_cache.h"
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/lost_writes.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/text_file.h"
@@ -10,7 +11,6 @@
 #include "common/crc32c.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
-#include "common/os/lost_writes.h"
 #include "common/os/reserve.h"
 
 #include <dirent.h>

@@ -1,4 +1,4 @@
-#include "common/os/lost_writes.h"
+#include "broker/core/log/files/lost_writes.h"
 
 #include "common/minmax.h"
 #include "common/os/logger.h"

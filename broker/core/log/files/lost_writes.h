@@ -1,7 +1,7 @@
 /* Repeats the writes that a disk has failed. Linux keeps such pages in its cache, but marks them as clean. A
  * later process then reads bytes that the disk lacks, and no sync writes them. */
-#ifndef PENSTOCK_COMMON_OS_LOST_WRITES_H
-#define PENSTOCK_COMMON_OS_LOST_WRITES_H
+#ifndef PENSTOCK_BROKER_CORE_LOG_FILES_LOST_WRITES_H
+#define PENSTOCK_BROKER_CORE_LOG_FILES_LOST_WRITES_H
 
 #include "common/os/file_ops.h"
 
