@@ -76,6 +76,14 @@ static enum pst_status claim_object_key(const struct tier *tier, const char *key
     return status == PST_OK ? store_list(tier->env.store, &listing, error) : status;
 }
 
+/* After a failure, the sweep deletes the claim. */
+static void withdraw_claim(const struct tier *tier, const struct key_claim *claim)
+{
+    struct store_error ignored;
+
+    (void)!store_delete(tier->env.store, claim->key.text, &ignored);
+}
+
 /* A name covers only the last batch, so another history may use it for other records. The CRC that ends the
  * tail covers them all. A lower uploader's epoch gives another name, which counts just as well. */
 static enum pst_status avoid_rival_objects(struct tier_task *task, const struct log_upload *upload,
@@ -97,14 +105,15 @@ static enum pst_status avoid_rival_objects(struct tier_task *task, const struct 
 
         if (status != PST_OK)
             return status;
-        if (claim->is_contested)
-            continue;
-        status = store_get(task->tier->env.store, key.text, &end, error);
-        /* S3 may deny the read of an absent key if the access key may list only a part of the bucket. */
-        if (status == PST_NOT_FOUND || status == PST_OUT_OF_RANGE || status == PST_DENIED)
-            return PST_OK;
-        if (status != PST_OK || end.crc == own_crc)
-            return status;
+        if (!claim->is_contested) {
+            status = store_get(task->tier->env.store, key.text, &end, error);
+            /* S3 may deny the read of an absent key if the access key may list only a part of the bucket. */
+            if (status == PST_NOT_FOUND || status == PST_OUT_OF_RANGE || status == PST_DENIED)
+                return PST_OK;
+            if (status != PST_OK || end.crc == own_crc)
+                return status;
+        }
+        withdraw_claim(task->tier, claim); /* or else two claims could block each other for ever */
     }
     return store_fail(error, PST_BUSY, "stop the other copies of this data, and restart the broker",
                       "other histories have taken all names for the segment %" PRId64 " of %s-%d",
@@ -164,7 +173,6 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
     struct tier_object object = upload->object;
     enum pst_status status = tier_check_store(task->tier, error);
     struct key_claim claim;
-    struct store_error ignored;
     struct tier_key key;
 
     if (status == PST_OK)
@@ -174,7 +182,7 @@ static enum pst_status put_segment_object(struct tier_task *task, const struct l
         status = put_unless_deleted(task, key.text, &body, error);
     if (status != PST_OK)
         return status;
-    (void)!store_delete(task->tier->env.store, claim.key.text, &ignored); /* or else the sweep does */
+    withdraw_claim(task->tier, &claim);
     task->uploaded = object;
     task->uploaded_written_ms = upload->written_ms;
     LOG_DEBUG("tier.uploaded", "key=%s", key.text);

@@ -79,7 +79,9 @@ def simultaneous_uploads_with_one_name_both_survive() -> None:
         broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
     for broker in original, clone:
         assert broker.values("t") == values[broker]
-        broker.kill()
+    wait_for(lambda: not any("/claims/" in key for key in store.keys()), "the deletion of the claim that has lost")
+    original.kill()
+    clone.kill()
     store.stop()
 
 

@@ -1,8 +1,9 @@
 /* The keys of a cluster's objects, relative to the store's URL:
  *
  *   CLUSTER/owner/GENERATION
- *   CLUSTER/claims/HASH_OF_KEY-CRC                                          a segment is on its way to that
- * key CLUSTER/deleted/GENERATION-TOPIC_ID CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/NAME see tier_object.h
+ *   CLUSTER/claims/HASH_OF_KEY-CRC                                          announces a segment
+ *   CLUSTER/deleted/GENERATION-TOPIC_ID
+ *   CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/NAME                            see tier_object.h
  *   CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/start-GENERATION-EPOCH-OFFSET
  *   CLUSTER/topics/TOPIC/TOPIC_ID/PARTITION/stray-NAME
  *
