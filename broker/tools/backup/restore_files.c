@@ -233,6 +233,19 @@ static void print_moved_position(void *arg, struct str group, struct str topic, 
     }
 }
 
+static void warn_of_deleted_input(void *arg, struct str group, struct str topic, int32_t partition,
+                                  int64_t first, int64_t last)
+{
+    struct restore_writer *writer = arg;
+
+    cli_progress_end(&writer->progress);
+    cli_error(writer->cli,
+              "%.*s-%d: group %.*s cannot process offsets %" PRId64 " to %" PRId64
+              " again, because they are deleted, and the backup may lack their output; rebuild the state of "
+              "that application",
+              STR_FORMAT(topic), partition, STR_FORMAT(group), first, last);
+}
+
 /* ---- delayed records ---- */
 
 static enum pst_status note_delivering_producer(const struct restore_writer *writer,
@@ -606,6 +619,7 @@ static enum pst_status prepare_restore_writer(struct restore_writer *writer)
                                  .start_of = restored_start_for_groups,
                                  .end_of = restored_end_for_groups,
                                  .moved = print_moved_position,
+                                 .lacks_input = warn_of_deleted_input,
                                  .arg = writer,
                                  .share_keys = hashmap_new()};
     writer->first_histories = hashmap_new();

@@ -235,8 +235,12 @@ static enum pst_status fit_committed_offset(struct group_fitting *fitting, const
     end = highest_position(groups, topic, key.partition);
     if (end >= 0) {
         int64_t start = groups->start_of(groups->arg, topic, key.partition);
+        int64_t repeated = position_before_lost_output(fitting, first);
+        int64_t deleted_end = min_i64(start, value.offset);
 
-        end = min_i64(end, max_i64(start, position_before_lost_output(fitting, first)));
+        if (!first->is_first_commit && repeated >= 0 && repeated < deleted_end)
+            groups->lacks_input(groups->arg, key.group, key.topic, key.partition, repeated, deleted_end - 1);
+        end = min_i64(end, max_i64(start, repeated));
     }
     if (value.offset <= end)
         return PST_OK;

@@ -18,6 +18,9 @@ struct restored_groups {
     int64_t (*end_of)(void *arg, const struct metadata_topic *topic, int32_t partition);
     /* Reports a position that was lowered to `offset`, or removed if that is -1. */
     void (*moved)(void *arg, struct str group, struct str topic, int32_t partition, int64_t offset);
+    /* Reports that the group should go back to `first`, but the records from there to `last` are deleted. */
+    void (*lacks_input)(void *arg, struct str group, struct str topic, int32_t partition, int64_t first,
+                        int64_t last);
     void *arg;
     struct hashmap *share_keys; /* empty at first; collects the share partitions that have a state */
 };

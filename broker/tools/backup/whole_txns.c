@@ -461,6 +461,7 @@ static bool undo_late_commits(const struct txn_scan *scan, struct whole_txns *wh
             return bucket_lacks_memory(history->bucket);
         undone->txns[undone->count++] = commit->txn;
         whole->undone_count++;
+        whole->last_ms = max_i64(whole->last_ms, commit->time_ms);
         if (history_rewrites_markers(history))
             change_history_from(history, commit->txn.first_offset);
     }

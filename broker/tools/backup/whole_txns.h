@@ -12,6 +12,7 @@ struct whole_txns {       /* begins zeroed */
     bool is_planned;      /* false: the backup does not show which transactions are whole */
     int64_t cut_ms;       /* INT64_MAX: no commit is undone */
     int64_t undone_count; /* commit markers from the cut on */
+    int64_t last_ms;      /* of the latest such commit; 0: there is none */
 };
 
 /* Sets `undone` and `unchanged_end` in the histories, and adds the open transactions that must commit to
