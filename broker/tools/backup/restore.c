@@ -15,6 +15,7 @@
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/decode/internal_records.h"
 #include "protocol/health_report.h"
@@ -43,6 +44,8 @@ static const char examples[] =
     "  penstock restore file:///mnt/backup /srv/restored\n"
     "  penstock restore --rehearse file:///mnt/backup /srv/trial\n"
     "  penstock restore --at -2h --topic orders --download file:///mnt/backup /srv/orders\n";
+
+#define USUAL_UNDONE_MS 600000 /* the commits of so long are undone without --accept-loss */
 
 struct restore {
     struct cli cli;
@@ -196,11 +199,16 @@ static void print_topics_with_gaps(const struct bucket_histories *histories)
         puts("; " GAP_MARKER_CLIENTS_TEXT);
 }
 
+static bool has_txn_cut(const struct whole_txns *whole)
+{
+    return whole->is_planned && whole->cut_ms != INT64_MAX;
+}
+
 static void print_undone_txns(const struct whole_txns *whole)
 {
     char when[ROUND_TIME_BYTES];
 
-    if (whole->cut_ms != INT64_MAX)
+    if (has_txn_cut(whole))
         printf("the transactions from %s on are aborted, because the backup may lack parts of them; "
                "--partial-transactions keeps them\n",
                bucket_round_time(whole->cut_ms, when));
@@ -219,7 +227,7 @@ static void print_restore_plan(const struct restore *restore)
     }
     if (!restore->cli.json && !restore->cli.quiet)
         print_topics_with_gaps(&restore->histories);
-    if (!restore->cli.json && restore->whole.is_planned)
+    if (!restore->cli.json)
         print_undone_txns(&restore->whole);
     fflush(stdout);
 }
@@ -234,6 +242,7 @@ static void print_restore_json(const struct restore *restore)
     json_put_bool(json, "needsAuthorizer", restore->bucket.metadata.has_authorizer);
     json_put_bool(json, "hasWholeTransactions", restore->files.is_one_moment || restore->whole.is_planned);
     json_put_number(json, "undoneCommits", restore->whole.undone_count);
+    json_put_known(json, "undoneFrom", has_txn_cut(&restore->whole) ? restore->whole.cut_ms : -1);
     if (!restore->cli.dry_run) {
         json_put_number(json, "committedTransactions", restore->files.committed_count);
         json_put_number(json, "abortedTransactions", restore->files.aborted_count);
@@ -425,6 +434,25 @@ static bool require_finished_partitions(const struct restore *restore,
     return true;
 }
 
+/* One broker whose backup is far behind would otherwise take all later transactions of the others. */
+static bool require_recent_txn_cut(const struct restore *restore)
+{
+    const struct whole_txns *whole = &restore->whole;
+    int64_t usual_ms = USUAL_UNDONE_MS;
+    char from[ROUND_TIME_BYTES], to[ROUND_TIME_BYTES];
+
+    for (size_t i = 0; i < restore->bucket.round_count; i++)
+        usual_ms = max_i64(usual_ms, restore->bucket.rounds[i].header.silence_ms);
+    if (whole->undone_count == 0 || whole->last_ms - whole->cut_ms <= usual_ms)
+        return true;
+    cli_error(&restore->cli,
+              "the backup of some partitions is far behind, so it may lack parts of the transactions from %s "
+              "to %s; let their broker finish its backup, add --accept-loss to abort them all, or add "
+              "--partial-transactions and rebuild the state of your applications",
+              bucket_round_time(whole->cut_ms, from), bucket_round_time(whole->last_ms, to));
+    return false;
+}
+
 static bool plan_restore(struct restore *restore)
 {
     struct bucket_contents *bucket = &restore->bucket;
@@ -443,7 +471,8 @@ static bool plan_restore(struct restore *restore)
         return true;
     if (restore->histories.damaged_count == 0)
         return require_finished_partitions(restore, &restore->histories) &&
-               require_finished_partitions(restore, &restore->decided.states);
+               require_finished_partitions(restore, &restore->decided.states) &&
+               require_recent_txn_cut(restore);
     cli_error(&restore->cli, "objects are missing or damaged; put them back, choose an earlier round with "
                              "--at, or add --accept-loss to restore the rest");
     return false;

@@ -2,13 +2,14 @@
 import contextlib
 import itertools
 import threading
+from pathlib import Path
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.client import Closed
 from tests.harness.copying import COMPACTED, NEVER_CLEANED
 from tests.harness.penstock import run, wait_for
-from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker
+from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, value_at
 from tests.harness.transactions import Producer, read_committed
 
@@ -212,8 +213,54 @@ def test_a_commit_on_which_compaction_has_relied_stops_the_restore():
     broker.kill()
 
 
+def test_undoing_hours_of_commits_needs_consent():
+    broker = counting_broker("hours", *KEEP_ROUNDS, faults=True)
+    count(Producer(broker.groups(), "job"), 1)
+    broker.remember_bucket()
+    for number in 2, 3:
+        broker.shift_clock(number * 7200000)
+        count(Producer(broker.groups(), "job"), number)
+    broker.stop()
+    broker.turn_back("output")
+    broker.lose_disk()
+    assert "add --accept-loss to abort them" in broker.restore(code=1).errors
+    outcome = broker.come_back("--accept-loss")
+    assert outcome.partition("output")["completeUpTo"] < outcome.lines[-1]["undoneFrom"] < outcome.partition("counter")["completeUpTo"] - 7200000
+    assert agreed_count(broker) == 1
+    broker.kill()
+
+
+def test_deleted_input_of_undone_commits_is_reported():
+    """Kafka Streams deletes what it has processed from its repartition topics."""
+    for start, lost in (3, None), (5, "3 to 4"), (9, "3 to 5"):
+        broker = count_around_a_round("purged-%d" % start, True).start()
+        assert broker.client().delete_records("input", start) == (0, start)
+        broker.stop()
+        broker.turn_back("output")
+        broker.lose_disk()
+        errors = broker.restore().errors
+        assert "input-0: group job cannot process offsets %s again" % lost in errors if lost else "cannot process" not in errors, errors
+
+
+def test_an_undone_commit_repairs_no_original_log():
+    for is_member in False, True:
+        broker = count_around_a_round("repair-%s" % is_member, True)
+        broker.turn_back("output")
+        if is_member:
+            Path(broker.dir, "__cluster_metadata-0", "incarnation").touch()
+        path = max(Path(broker.dir).glob("counter-0/*.log"))
+        original = path.read_bytes()
+        path.write_bytes(flipped(len(original) - 2)(original))  # the last commit marker
+        broker.offline("restore", "--download", broker.url, broker.dir + ".whole")
+        assert "the backup cannot supply" in broker.offline("recover", "--from", broker.dir + ".whole", broker.dir, code=1).stdout
+        broker.offline("restore", "--download", "--partial-transactions", broker.url, broker.dir + ".partial")
+        broker.offline("recover", "--from", broker.dir + ".partial", broker.dir)
+        assert path.read_bytes() == original
+
+
 BackedUpBroker.keeps_gaps = True
 run(test_a_counter_survives_kills, test_a_decided_transaction_gets_its_missing_markers, test_an_older_client_gets_its_marker_too,
     test_the_commits_that_one_partition_lacks_are_undone_in_all, test_a_commit_whose_marker_came_just_after_a_round_is_undone,
     test_undone_commits_in_uploaded_segments_stay_undone, test_a_commit_that_only_an_object_shows_in_part_is_undone,
-    test_a_commit_on_which_compaction_has_relied_stops_the_restore, test_a_commit_long_before_a_round_gets_its_missing_marker)
+    test_a_commit_on_which_compaction_has_relied_stops_the_restore, test_a_commit_long_before_a_round_gets_its_missing_marker,
+    test_undoing_hours_of_commits_needs_consent, test_deleted_input_of_undone_commits_is_reported, test_an_undone_commit_repairs_no_original_log)
