@@ -117,7 +117,7 @@ class Move:
         operator = self.operator
         operator.insist("penstock mirror status --max-lag 0s")
         operator.follow("operate/mirror.md", "penstock mirror verify")
-        operator.must(operator.command_of("operate/mirror.md", "penstock mirror promote --execute") + " --idle 500ms")
+        operator.must(operator.command_of("operate/mirror.md", "penstock mirror promote --execute") + " --idle 500ms --leave-jobs")
         manual.write(operator.daemon.file, re.sub(r"(?m)^penstock\.mirror\..*\n", "", disks.content(operator.daemon.file).decode()))
         self.site.stop(1)
         operator.start()

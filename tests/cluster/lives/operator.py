@@ -190,7 +190,7 @@ class LifeOperator(Operator):
 
     def create_queues(self) -> None:
         for queue in QUEUES:
-            self.must(self.command_of("develop/queues.md", "penstock queues create", mail=queue) + " --lock 3s --backoff 100ms --max-attempts 10")
+            self.must(self.command_of("develop/queues.md", "penstock queues create", **{"mail": queue, "5m": "3s"}) + " --backoff 100ms --max-attempts 10")
 
     def upgrade(self, after: str) -> None:
         self.site.programs = os.path.abspath(penstock.BUILD)
