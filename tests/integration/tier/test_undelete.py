@@ -342,6 +342,44 @@ def test_a_queue_comes_back_with_its_jobs():
     assert broker.cli("queues", "receive", "mail", "-e", "--ack", "accept") == "first\nlast\n"
 
 
+def test_records_come_back_that_a_producer_could_no_longer_send():
+    create(broker.client(), "aim")
+    create(broker.client(), "aim.later", partitions=2)
+    broker.cli("produce", "-t", "aim", "-H", "penstock-delay-ms=5", stdin="early\n")
+    for partition in "01":
+        broker.cli("produce", "-t", "aim.later", "-p", partition, "-H", "penstock-id=a", "-H", "penstock-delay-ms=3600000", stdin="keyless\n")
+    broker.cli("configs", "set", "-t", "aim.later", "penstock.deliver.to=aim")
+    for topic in "aim", "aim.later":
+        wanted = records(topic, 0)
+        delete(topic)
+        broker.undelete(topic)
+        assert records(topic, 0) == wanted != []
+    assert len(records("aim.later", 1)) == 1
+
+
+def test_a_worker_that_keeps_running_gets_each_unfinished_job():
+    def handled():
+        return output.read_text().split()
+    output = Path(broker.dir + ".jobs")
+    broker.cli("queues", "create", "served")
+    with output.open("w") as file:
+        worker = subprocess.Popen([Path(BUILD, "penstock"), "queues", "receive", "served", "-b", "127.0.0.1:%d" % broker.port], stdout=file)
+    try:
+        broker.cli("queues", "send", "served", "finished")
+        wait_for(lambda: handled() and json.loads(broker.cli("queues", "describe", "served", "-J"))["status"]["running"] == 0, "the first job")
+        broker.cli("queues", "pause", "served")
+        broker.cli("produce", "-t", "served", stdin="one\ntwo\n")
+        delete("served")
+        broker.undelete("served")
+        broker.cli("queues", "resume", "served")
+        broker.cli("queues", "send", "served", "new")
+        wait_for(lambda: len(handled()) >= 4, "the other jobs", 60)
+        assert worker.poll() is None and sorted(handled()) == ["finished", "new", "one", "two"], handled()
+    finally:
+        worker.kill()
+        worker.wait()
+
+
 def test_a_queue_that_has_lost_only_its_topic_comes_back():
     broker.cli("queues", "create", "torn")
     broker.cli("queues", "send", "torn", "ready")
@@ -372,6 +410,7 @@ try:
         test_a_new_waiting_topic_delivers_nothing_again, test_a_damaged_manifest_hides_no_record, test_an_erased_topic_that_returns_is_backed_up,
         test_a_derived_topic_copies_nothing_again, test_an_abandoned_run_is_not_taken_for_the_topic, test_a_queue_comes_back_with_its_jobs,
         test_an_empty_queue_of_that_name_gives_way, test_a_gap_in_a_half_filled_topic_is_not_taken_for_records,
-        test_a_refusal_does_not_call_the_topic_closed, test_a_queue_that_has_lost_only_its_topic_comes_back)
+        test_a_refusal_does_not_call_the_topic_closed, test_a_queue_that_has_lost_only_its_topic_comes_back,
+        test_a_worker_that_keeps_running_gets_each_unfinished_job, test_records_come_back_that_a_producer_could_no_longer_send)
 finally:
     broker.stop()
