@@ -297,6 +297,16 @@ bool record_where_reads_only_key(const struct record_where *where)
     return true;
 }
 
+bool record_where_reads_header(const struct record_where *where, struct str name)
+{
+    for (const struct where_term *term = where->terms; term < where->terms + where->term_count; term++) {
+        if (term->kind >= WHERE_COMPARE && term->field.source == FIELD_OF_HEADER &&
+            str_equal(term->field.path.steps[0].name, name))
+            return true;
+    }
+    return false;
+}
+
 void record_where_free(struct record_where *where)
 {
     if (where == NULL)

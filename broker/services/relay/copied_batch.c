@@ -18,8 +18,9 @@ static bool is_moved_in_source(const struct copied_batch *batch, const struct re
     return schedule_is_moved(&schedule, &batch->source.topic_id);
 }
 
-/* Returns what record_selector_test does. */
-static enum pst_status select_read_record(const struct copied_batch *batch, const struct log_config *config,
+/* Returns what record_selector_test does. A tombstone without the filter's headers is undecided in a
+ * compacted topic: its key may have been copied, or be one that the readers must not see. */
+static enum pst_status select_read_record(struct copied_batch *batch, const struct log_config *config,
                                           const struct record_selector *selector)
 {
     const struct batch_reader *reader = &batch->task->reader;
@@ -29,6 +30,10 @@ static enum pst_status select_read_record(const struct copied_batch *batch, cons
     if (record->timestamp_ms < batch->oldest_ms || (config->compact && str_is_null(record->key)))
         return PST_NOT_FOUND;
     status = record_selector_test(selector, record, reader->step);
+    batch->is_at_tombstone = status == PST_NOT_FOUND && config->compact && str_is_null(record->value) &&
+                             record_selector_lacks_headers(selector, record);
+    if (batch->is_at_tombstone)
+        return PST_INVALID;
     return status == PST_NOT_FOUND || is_moved_in_source(batch, record) ? PST_NOT_FOUND : status;
 }
 

@@ -25,7 +25,8 @@ struct copied_batch {
     struct str bytes;    /* with a count above 0; valid until copied_batch_end, or the end of the step */
     /* The batch, or without a count the reader's next record, exceeds the topic's max.message.bytes. */
     bool is_too_large;
-    bool is_undecided; /* the batch ends before a record for which the filter cannot be evaluated */
+    bool is_undecided;    /* the batch ends before a record for which the filter cannot be evaluated */
+    bool is_at_tombstone; /* that record is a tombstone without the filter's headers */
     int64_t undecided_offset;
     bool has_selected;       /* the reader has met a record that the filter does not withhold */
     int64_t selected_offset; /* of the first such record */

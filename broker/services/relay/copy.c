@@ -275,6 +275,9 @@ static int64_t wait_at_undecided_record(struct topic_copy *copy)
     static const char problem[] =
         SELECTOR_UNDECIDED_TEXT "; change penstock.copy.filter, or delete the records up to the one that "
                                 "relay.undecided names in the log";
+    static const char tombstone_problem[] =
+        "a tombstone lacks the headers that the filter tests, so this compacted topic would keep its key; "
+        "filter by the key alone, or set cleanup.policy=delete and retention.ms=-1";
     const struct partition *own = copy->task.own.partition;
     int64_t offset = copy->batch.undecided_offset;
 
@@ -282,7 +285,7 @@ static int64_t wait_at_undecided_record(struct topic_copy *copy)
         LOG_WARN("relay.undecided", "topic=%s partition=%d source=%s source_partition=%d offset=%" PRId64,
                  own->topic, own->index, copy->source, copy->task.route.other_partition, offset);
     copy->logged_offset = offset + 1;
-    return stop_at_source_record(copy, problem);
+    return stop_at_source_record(copy, copy->batch.is_at_tombstone ? tombstone_problem : problem);
 }
 
 /* Copies from the reader's slice. Returns TASK_NEVER if it had nothing new. */

@@ -1,10 +1,11 @@
 """Share groups and filtered topics select records by a condition on the headers and the key."""
 
-from tests.harness.admin import GROUP, TOPIC, alter, create
+from tests.harness.admin import BROKER, GROUP, TOPIC, alter, create
 from tests.harness.batches import Sent
 from tests.harness.penstock import run
 from tests.harness.relaying import RelayBroker, read_until, send, values
 from tests.harness.share_client import SETTINGS, Queue, offsets
+from tests.harness.waiting import wait_for
 
 SHARE, COPY, SOURCE = "penstock.share.filter", "penstock.copy.filter", "penstock.copy.of"
 INVALID_CONFIG = 40
@@ -60,8 +61,28 @@ def a_filtered_topic_waits_at_such_a_record() -> None:
     assert values(read_until(client, "seven", b"last")) == [b"first", b"last"]
 
 
+def a_topic_that_is_compacted_later_waits_at_a_tombstone_without_its_header() -> None:
+    client = broker.client(120)
+    create(client, "rows")
+    filters = {"by-tag": "region:eu", "by-condition": "header.region = 'eu'", "by-key": "key = 'eu-1'", "not-compacted": "region:eu"}
+    for name, text in filters.items():
+        create(client, name, {SOURCE: "rows", COPY: text} | ({"cleanup.policy": "delete"} if name == "not-compacted" else {}))
+    assert alter(client, BROKER, "", {"log.cleanup.policy": "compact"})[0] == 0
+    eu = [("region", b"eu")]
+    send(client, "rows", [Sent(None, [("region", b"us")], b"us-1"), Sent(b"no tombstone", [], b"us-2"), Sent(b"first", eu, b"eu-1"),
+                          Sent(None, [("trace", b"7")], b"us-2"), Sent(None, [], b"eu-1"), Sent(b"last", eu, b"eu-1")])
+    assert values(read_until(client, "not-compacted", b"last")) == [b"first", b"last"]
+    assert values(read_until(client, "by-key", b"last")) == [b"first", None, b"last"]
+    for name in "by-tag", "by-condition":
+        wait_for(lambda name=name: "tombstone" in (broker.get("/topics/" + name)["copy"]["problem"] or ""), "the problem")
+        assert values(read_until(client, name, b"first")) == [b"first"]
+    assert alter(client, TOPIC, "by-tag", {COPY: "key = 'eu-1'"})[0] == alter(client, TOPIC, "by-condition", {"cleanup.policy": "delete"})[0] == 0
+    assert values(read_until(client, "by-tag", b"last")) == [b"first", None, b"last"]
+    assert values(read_until(client, "by-condition", b"last")) == [b"first", b"last"]
+
+
 if __name__ == "__main__":
     broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1"]).start()
     run(both_select_the_same_records, a_bad_or_expensive_condition_is_refused_with_its_remedy, a_group_gets_the_records_that_cannot_be_tested,
-        a_filtered_topic_waits_at_such_a_record)
+        a_filtered_topic_waits_at_such_a_record, a_topic_that_is_compacted_later_waits_at_a_tombstone_without_its_header)
     broker.stop()

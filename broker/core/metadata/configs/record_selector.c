@@ -178,3 +178,18 @@ enum pst_status record_selector_test(const struct record_selector *selector, con
         return test_condition(selector->where, record, step);
     return has_listed_tag(selector->tags, record->raw_headers) ? PST_OK : PST_NOT_FOUND;
 }
+
+bool record_selector_lacks_headers(const struct record_selector *selector, const struct record *record)
+{
+    struct str headers = record->raw_headers, name = str_null(), values;
+
+    if (selector->where != NULL ? record_where_reads_only_key(selector->where)
+                                : !config_parse_filter(selector->tags, &name, &values))
+        return false;
+    for (struct record_header header; record_header_next(&headers, &header);) {
+        if (selector->where != NULL ? record_where_reads_header(selector->where, header.key)
+                                    : str_equal(header.key, name))
+            return false;
+    }
+    return true;
+}

@@ -49,5 +49,7 @@ void record_selector_close(struct record_selector *selector);
  * decided, in which case the caller must not drop it. Adds the work to `step`, which may be NULL. */
 MUST_CHECK enum pst_status record_selector_test(const struct record_selector *selector,
                                                 const struct record *record, struct work_step *step);
+/* Returns true if the selector tests headers, and the record has none of them. */
+bool record_selector_lacks_headers(const struct record_selector *selector, const struct record *record);
 
 #endif
