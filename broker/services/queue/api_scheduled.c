@@ -59,6 +59,7 @@ static enum kafka_error send_change_for_user(struct scheduled_walk *walk, struct
     struct scheduled_call *scheduled = CONTAINER_OF(walk, struct scheduled_call, walk);
     struct new_record record = {.partition = walk->partition,
                                 .time_ms = clock_wall_ms(scheduled->call->admin->api->clock),
+                                .key = walk->id,
                                 .headers = headers,
                                 .header_count = count};
 

@@ -143,7 +143,7 @@ static enum kafka_error send_scheduled_change(struct scheduled_walk *walk, struc
 {
     struct scheduled_command *command = CONTAINER_OF(walk, struct scheduled_command, walk);
     struct pst_record record = PST_RECORD_INIT;
-    struct pst_header copies[SCHEDULED_HEADERS_MAX];
+    struct pst_header copies[2];
     struct pst_error error;
 
     for (int32_t i = 0; i < count; i++)
@@ -151,6 +151,8 @@ static enum kafka_error send_scheduled_change(struct scheduled_walk *walk, struc
                                         headers[i].value.length};
     record.topic = walk->topic.at;
     record.partition = walk->partition;
+    record.key = walk->id.at;
+    record.key_bytes = walk->id.length;
     record.headers = copies;
     record.header_count = (size_t)count;
     if (command->producer == NULL &&

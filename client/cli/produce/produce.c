@@ -302,38 +302,18 @@ static bool send_placed_record(struct produce *produce, const struct pst_record 
     return true;
 }
 
-/* Sends the change of a delayed record to the partitions below `end`. */
-static bool send_change_everywhere(struct produce *produce, struct pst_record change, int32_t end)
-{
-    struct pst_header *headers = calloc(change.header_count + 1, sizeof *headers);
-    bool is_sent = true;
-
-    if (headers == NULL) {
-        cli_error(&produce->cli, "out of memory");
-        return false;
-    }
-    memcpy(headers, change.headers, change.header_count * sizeof *headers);
-    headers[change.header_count++] =
-        (struct pst_header){.key = HEADER_PLACED, .key_bytes = strlen(HEADER_PLACED), .value = ""};
-    change.headers = headers;
-    for (change.partition = 0; change.partition < end && is_sent; change.partition++)
-        is_sent = send_placed_record(produce, &change);
-    free(headers);
-    return is_sent;
-}
-
 static bool send_record(struct produce *produce, const struct pst_record *record)
 {
-    struct pst_record placed;
-    int32_t first, end;
+    struct pst_record placed = *record;
+    int32_t end;
 
     produce->input_count++;
-    if (record->header_count == 0 || !produce_ids_place(&produce->ids, &produce->cli, record, &first, &end))
+    if (record->header_count == 0 || !produce_ids_place(&produce->ids, &produce->cli, &placed, &end))
         return send_placed_record(produce, record);
-    placed = *record;
-    placed.partition = first;
-    return end - first > 1 ? send_change_everywhere(produce, placed, end)
-                           : send_placed_record(produce, &placed);
+    for (; placed.partition < end; placed.partition++)
+        if (!send_placed_record(produce, &placed))
+            return false;
+    return true;
 }
 
 /* Returns whether a JSON value fills the first line, and more text follows it. */

@@ -32,24 +32,36 @@ static int32_t count_delay_partitions(struct produce_ids *ids, const struct cli 
     return ids->partition_count;
 }
 
-/* A change goes everywhere, because its record may have a key, or be older than some partitions. */
-bool produce_ids_place(struct produce_ids *ids, const struct cli *cli, const struct pst_record *record,
-                       int32_t *ret_first, int32_t *ret_end)
+/* A change goes everywhere, because another partitioner may have placed its record.  HEADER_CANCEL_BELOW
+ * names an offset of the key's own partition. */
+bool produce_ids_place(struct produce_ids *ids, const struct cli *cli, struct pst_record *record,
+                       int32_t *ret_end)
 {
-    for (size_t i = 0;
-         i < record->header_count && record->key == NULL && record->partition == PST_PARTITION_ANY; i++) {
+    bool is_change = false, is_bounded = false;
+    struct str id = str_null();
+
+    for (size_t i = 0; i < record->header_count; i++) {
         const struct pst_header *header = &record->headers[i];
         struct str name = str_of_bytes(header->key, header->key_bytes);
 
-        if (!schedule_header_has_id(name))
-            continue;
-        *ret_first = 0;
-        *ret_end = count_delay_partitions(ids, cli, record->topic);
-        if (*ret_end > 0 && str_equal_text(name, HEADER_ID)) {
-            *ret_first = schedule_partition_of_id(str_of_bytes(header->value, header->value_bytes), *ret_end);
-            *ret_end = *ret_first + 1;
+        is_bounded |= str_equal_text(name, HEADER_CANCEL_BELOW);
+        if (schedule_header_has_id(name)) {
+            id = str_of_bytes(header->value, header->value_bytes);
+            is_change = !str_equal_text(name, HEADER_ID);
         }
-        return *ret_end > 0;
     }
-    return false;
+    if (id.length == 0 || record->partition != PST_PARTITION_ANY ||
+        (record->key != NULL && (!is_change || is_bounded)))
+        return false;
+    *ret_end = count_delay_partitions(ids, cli, record->topic);
+    if (*ret_end <= 1)
+        return false;
+    record->partition = is_change ? 0 : schedule_partition_of_id(id, *ret_end);
+    if (!is_change) {
+        *ret_end = record->partition + 1;
+    } else if (record->key == NULL) { /* the broker demands one */
+        record->key = id.at;
+        record->key_bytes = id.length;
+    }
+    return true;
 }

@@ -48,17 +48,10 @@ static bool is_passed_on_by_broker(const struct record_check *check, const struc
 static bool may_miss_its_partition(const struct record_check *check, const struct record *record,
                                    const struct record_schedule *schedule)
 {
-    struct str headers = record->raw_headers;
-
     if (check->partition_count <= 1 || str_is_null(schedule->id) || !str_is_null(record->key))
         return false;
-    if (schedule->action == SCHEDULE_DELIVER)
-        return check->partition != schedule_partition_of_id(schedule->id, check->partition_count);
-    for (struct record_header header; record_header_next(&headers, &header);) {
-        if (str_equal_text(header.key, HEADER_PLACED))
-            return false;
-    }
-    return true;
+    return schedule->action != SCHEDULE_DELIVER ||
+           check->partition != schedule_partition_of_id(schedule->id, check->partition_count);
 }
 
 /* Finds what could be delivered, but is hardly what the producer wants. */

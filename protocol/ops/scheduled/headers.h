@@ -13,9 +13,6 @@
 #define HEADER_CANCEL_BELOW     "penstock-cancel-below" /* spares a record from this offset on */
 #define HEADER_RESCHEDULE       "penstock-reschedule"   /* an offset, like that of HEADER_CANCEL */
 #define HEADER_RESCHEDULE_ID    "penstock-reschedule-id"
-/* Lets a change by id do without a key: its sender has found the record's partition, or sends it to all. The
- * name lacks the usual prefix, with which a broker of 1.0.0 would refuse it. */
-#define HEADER_PLACED           "pst-placed"
 /* The broker adds these. */
 #define HEADER_ORIGIN           "penstock-origin"     /* "topic/partition/offset" */
 #define HEADER_MOVED_FROM       "penstock-moved-from" /* "offset/timestamp" of the record as it was produced */
@@ -62,7 +59,7 @@ bool schedule_header_has_id(struct str name);
 bool schedule_header_names_offset(struct str name);
 /* Returns true for the headers whose values mean something only in their own partition. */
 bool schedule_header_is_local(struct str name);
-/* Returns true for all headers above but HEADER_ID, HEADER_PLACED and HEADER_ORIGIN. */
+/* Returns true for all headers above but HEADER_ID and HEADER_ORIGIN. */
 bool schedule_header_is_instruction(struct str name);
 
 #endif

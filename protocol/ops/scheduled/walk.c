@@ -201,8 +201,7 @@ bool scheduled_walk_resume(struct scheduled_walk *walk, struct str place)
 static enum kafka_error send_walk_change(struct scheduled_walk *walk, int64_t due_ms, int64_t *ret_offset)
 {
     bool cancels = due_ms == SCHEDULED_CANCEL;
-    struct record_header headers[SCHEDULED_HEADERS_MAX];
-    int32_t count = 1;
+    struct record_header headers[2];
     char offset[24], due[24];
 
     snprintf(offset, sizeof offset, "%" PRId64, walk->offset);
@@ -213,13 +212,8 @@ static enum kafka_error send_walk_change(struct scheduled_walk *walk, int64_t du
     else
         headers[0] = (struct record_header){.key = str_of(cancels ? HEADER_CANCEL_ID : HEADER_RESCHEDULE_ID),
                                             .value = walk->id};
-    if (!cancels)
-        headers[count++] =
-            (struct record_header){.key = STR_LITERAL(HEADER_DELIVER_AT), .value = str_of(due)};
-    if (!str_is_null(walk->id))
-        headers[count++] =
-            (struct record_header){.key = STR_LITERAL(HEADER_PLACED), .value = STR_LITERAL("")};
-    return walk->produce(walk, headers, count, ret_offset);
+    headers[1] = (struct record_header){.key = STR_LITERAL(HEADER_DELIVER_AT), .value = str_of(due)};
+    return walk->produce(walk, headers, cancels ? 1 : 2, ret_offset);
 }
 
 static bool has_change_worked(const scheduled_record *record, int64_t due_ms)

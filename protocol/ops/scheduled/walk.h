@@ -10,7 +10,6 @@
 #include "protocol/record_batch.h"
 
 #define SCHEDULED_PLACE_BYTES 160
-#define SCHEDULED_HEADERS_MAX 3    /* of a change */
 #define SCHEDULED_CANCEL      (-1) /* instead of a due time */
 
 /* The caller sets the fields "in", and zeroes the rest. The strings are borrowed. */
@@ -18,7 +17,8 @@ struct scheduled_walk {
     /* in */
     struct request_sender *sender;
     struct arena *arena; /* for responses; the sender may clear it before each request */
-    /* Gives the program's producer a record for `partition` without a key and a value, with acks=all. */
+    /* Gives the program's producer a record for `partition` with `id` as its key and no value, with acks=all.
+     */
     enum kafka_error (*produce)(struct scheduled_walk *walk, struct record_header *headers, int32_t count,
                                 int64_t *ret_offset);
     void (*show)(struct scheduled_walk *walk, const scheduled_record *record);

@@ -124,6 +124,20 @@ def with_several_partitions_an_id_needs_a_key() -> None:
         assert broker.ask("POST", "/topics/%s/records" % later, body)[0] == 201 and states(later) == left
 
 
+def our_changes_reach_a_record_that_another_partitioner_has_placed() -> None:
+    def post(name: str) -> None:
+        body = {"key": {"text": "k"}, "headers": [{"name": "penstock-cancel-id", "value": {"text": name}}]}
+        assert broker.ask("POST", "/topics/%s/records" % later, body)[0] == 201
+    later = pair("mixed", 3)
+    for cancel_by in (post, lambda name: broker.cli("produce", "-t", later, "-k", "k", "-H", "penstock-cancel-id=" + name, stdin="x\n"),
+                      lambda name: broker.cli("scheduled", "cancel", later, name)):
+        for index in range(3):
+            assert client.produce(later, batch_of([named(b"%d" % index, YEAR_2100)._replace(key=b"k")]), index)[0] == 0
+        for index in range(3):
+            cancel_by(str(index))
+        assert states(later) == []
+
+
 def cancellations_of_earlier_releases_keep_their_effect() -> None:
     """They have no topic id, like those from before the setting."""
     later = pair("earlier", settings={"penstock.deliver.to": ""})
@@ -286,7 +300,7 @@ if __name__ == "__main__":
     client = broker.client(120)
     run(ids_cancel_replace_and_reschedule_across_a_kill, an_offset_with_another_key_changes_nothing, cancellations_of_earlier_releases_keep_their_effect,
         an_offset_without_a_key_is_not_sent_to_a_random_partition, the_headers_of_a_job_do_not_block_dead_letters_or_chains,
-        a_target_refuses_delay_headers, with_several_partitions_an_id_needs_a_key,
+        a_target_refuses_delay_headers, with_several_partitions_an_id_needs_a_key, our_changes_reach_a_record_that_another_partitioner_has_placed,
         in_a_copy_only_ids_cancel, changes_count_behind_an_open_transaction, the_api_lists_and_changes_records_in_all_partitions,
         listing_needs_read_and_changing_also_write, the_command_line_lists_and_changes_records, wrong_units_and_misspelled_headers_are_refused,
         a_waiting_topic_gets_the_partitions_of_its_target, a_delivery_keeps_the_codec_if_that_saves_space,

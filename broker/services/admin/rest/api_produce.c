@@ -44,12 +44,11 @@ static bool read_new_record(struct http_call *call, struct new_record *ret, stru
 {
     struct json_item body = api_body(call), key, value, headers, header;
 
-    *ret = (struct new_record){
-        .partition = -1,
-        .time_ms = clock_wall_ms(call->admin->api->clock),
-        .key = str_null(),
-        .value = str_null(),
-        .headers = arena_array(call->arena, HEADERS_MAX + 1 /* HEADER_PLACED */, sizeof *ret->headers)};
+    *ret = (struct new_record){.partition = -1,
+                               .time_ms = clock_wall_ms(call->admin->api->clock),
+                               .key = str_null(),
+                               .value = str_null(),
+                               .headers = arena_array(call->arena, HEADERS_MAX, sizeof *ret->headers)};
     if (ret->headers == NULL) {
         api_no_memory(call);
         return false;
@@ -212,18 +211,14 @@ static bool check_changed_offset(struct http_call *call, const struct metadata_t
 
 /* ---- the headers of delayed delivery ---- */
 
-/* The record to change may have a key, or be older than some partitions. This and the next function return
- * false if they have ended the call. */
+/* Another partitioner may have placed the record to change. This and the next function return false if they
+ * have ended the call. */
 static bool send_change_elsewhere(struct http_call *call, const struct metadata_topic *topic,
-                                  struct new_record *record)
+                                  const struct new_record *record)
 {
-    struct new_record copy;
+    struct new_record copy = *record;
     int64_t offset;
 
-    if (topic->partition_count > 1)
-        record->headers[record->header_count++] =
-            (struct record_header){.key = STR_LITERAL(HEADER_PLACED), .value = STR_LITERAL("")};
-    copy = *record;
     copy.value = str_null();
     for (copy.partition = 0; copy.partition < topic->partition_count; copy.partition++) {
         if (copy.partition != record->partition && !api_produce_record(call, topic, &copy, &offset))
@@ -232,25 +227,39 @@ static bool send_change_elsewhere(struct http_call *call, const struct metadata_
     return true;
 }
 
-/* An id names a record only within its partition, so it must not go to one at random. */
+/* An id names a record only within its partition, so it must not go to one at random. HEADER_CANCEL_BELOW
+ * names an offset of the key's own partition. */
 static bool place_scheduled_record(struct http_call *call, const struct metadata_topic *topic,
                                    struct new_record *record)
 {
     const struct metadata_image *image = api_image(call);
+    bool is_change = false, is_bounded = false;
+    struct str id = str_null();
 
     if (image == NULL)
         return false;
-    if (extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, metadata_topic_name(topic)).length == 0)
+    if (record->partition >= 0 || topic->partition_count == 1 ||
+        extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, metadata_topic_name(topic)).length == 0)
         return true;
-    for (int32_t i = 0; i < record->header_count && record->partition < 0 && str_is_null(record->key); i++) {
+    for (int32_t i = 0; i < record->header_count; i++) {
         const struct record_header *header = &record->headers[i];
 
-        if (!schedule_header_has_id(header->key))
-            continue;
-        record->partition = schedule_partition_of_id(header->value, topic->partition_count);
-        return str_equal_text(header->key, HEADER_ID) || send_change_elsewhere(call, topic, record);
+        is_bounded |= str_equal_text(header->key, HEADER_CANCEL_BELOW);
+        if (schedule_header_has_id(header->key)) {
+            id = header->value;
+            is_change = !str_equal_text(header->key, HEADER_ID);
+        }
     }
-    return true;
+    if (id.length == 0 || (!str_is_null(record->key) && (!is_change || is_bounded)))
+        return true;
+    if (!is_change) {
+        record->partition = schedule_partition_of_id(id, topic->partition_count);
+        return true;
+    }
+    if (str_is_null(record->key)) /* the topic demands one */
+        record->key = id;
+    record->partition = queue_partition_of(record->key, topic->partition_count, 0);
+    return send_change_elsewhere(call, topic, record);
 }
 
 /* ---- the request ---- */
