@@ -21,6 +21,7 @@ LINKED = ("tagged", "delivered", "delayed", "filtered")  # in the order of their
 UNLINKED = [name for name in TOPICS if name not in LINKED]
 DESTROYED = ("plain", "compacted", "tiered", "debits", QUEUE)
 GONE = "(?i)does not exist|unknown.topic|no queue|no such|not.found"
+JOURNAL_SECONDS = 120  # for so long, the journal may have the bytes of a deleted record
 
 
 def delete(case: Case, names: Iterable[str]) -> list[str]:
@@ -161,7 +162,7 @@ def erase(case: Case, waits: bool = True) -> None:
         if waits or case.run(*words, done="no deleted topic").status:
             case.must(*words, "--wait", done="no deleted topic")
     case.report(case.remains_of(values, "bucket"))
-    case.await_none(lambda: case.remains_of(values, "disk"))
+    case.await_none(lambda: case.remains_of(values, "disk"), JOURNAL_SECONDS)
     begin_again(case, names)
     case.site.await_backup()
     case.report(case.remains_of(values, "bucket"))
@@ -235,6 +236,6 @@ def wait_a_period(case: Case) -> None:
         case.site.await_backup()
         return case.remains_of(case.expected.destroyed, place)
 
-    case.await_none(lambda: remains("disk"))
+    case.await_none(lambda: remains("disk"), JOURNAL_SECONDS)
     case.await_none(lambda: remains("bucket"), 4 * PERIOD_SECONDS)
     case.expected.destroyed.clear()
