@@ -333,8 +333,9 @@ struct join_bar {
     bool is_set;
 };
 
-/* Keeps followers whose log starts above `offset` from joining the ISR, because they lack producer state that
- * a leader needs. With INT64_MAX it removes the bar. One thread uses each bar. Never waits for the disk. */
+/* Once this log starts above `offset`, keeps followers whose log does so too from joining the ISR, because
+ * they may lack producer state that a leader needs. With INT64_MAX it removes the bar. One thread uses each
+ * bar. Never waits for the disk. */
 void partition_bar_joins(struct partition *partition, struct join_bar *bar, int64_t offset);
 /* Returns true if the follower on that broker is in the ISR. */
 bool partition_has_in_sync(struct partition *partition, int32_t broker_id);

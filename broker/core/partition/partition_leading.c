@@ -4,6 +4,7 @@
 #include "broker/core/partition/isr_counts.h"
 #include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_internal.h"
+#include "common/minmax.h"
 #include "common/os/assertions.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -469,7 +470,8 @@ static enum kafka_error handle_follower_fetch_locked(struct partition *partition
         log_epoch_end(log, fetch->last_epoch, replication->leader_epoch, &ours.last.epoch,
                       &ours.last.end_offset);
     LIST_FOR_EACH (link, &partition->join_bars)
-        ours.bars_join |= fetch->log_start_offset > CONTAINER_OF(link, struct join_bar, link)->offset;
+        ours.bars_join |= min_i64(fetch->log_start_offset, offsets.start) >
+                          CONTAINER_OF(link, struct join_bar, link)->offset;
     error = isr_handle_fetch(replication, &partition->env->replicas, fetch, &ours,
                              partition_now_ms(partition), ret_diverging);
     if (replication->isr_change != change)

@@ -152,7 +152,7 @@ static void check_deleted_copy(struct examined *examined, struct relay_task *tas
     struct filter_change change;
     struct copy_position copied;
     struct position_note note;
-    bool is_noted, is_changed;
+    bool is_noted, is_noting_change;
 
     if (task->log.offsets.start == examined->checked_start ||
         clock_monotonic_us(task->context->env.clock) < examined->next_check_us ||
@@ -162,12 +162,13 @@ static void check_deleted_copy(struct examined *examined, struct relay_task *tas
     image = metadata_acquire(task->context->env.metadata);
     is_noted = position_note_read(image, &own->topic_id, &source, &note) &&
                !has_copy_since_note(task, &note, copied);
-    is_changed = filter_change_next(image, &own->topic_id, &source, note.change_number, &change);
+    is_noting_change = filter_change_next(image, &own->topic_id, &source, note.change_number, &change) &&
+                       examined->change_number == change.number && examined->waits_since_us != 0;
     metadata_release(image);
     examined->needed_from = is_noted || copied.offset < 0 ? task->log.offsets.end : newest.of_source;
     if (is_noted || copied.offset < 0 || newest.of_source >= task->log.offsets.start)
         examined->checked_start = task->log.offsets.start;
-    else if (!is_changed) /* otherwise this note could replace that of the change */
+    else if (!is_noting_change) /* otherwise this note could replace that of the change */
         submit_position_note(examined, task,
                              (struct position_note){.change_number = note.change_number, .examined = copied});
 }

@@ -322,6 +322,45 @@ static void a_replica_with_the_last_copy_needs_no_note(void **state)
     assert_false(relaying_has_note());
 }
 
+/* The leader still has the copy, so it would never store a note. */
+static void a_replica_that_has_deleted_copies_by_itself_needs_no_note(void **state)
+{
+    (void)state;
+    node_produce("s", 0, "a b");
+    node_assign("d", 0, "12", "1");
+    node_pass_ms(NOTE_CHECK_MS);
+    assert_true(may_join_from(2));
+}
+
+static void a_change_of_the_filter_that_waits_for_the_source_keeps_no_replica_out(void **state)
+{
+    struct uuid id = node_topic_id("d");
+    const struct metadata_image *image;
+    struct metadata_config change;
+    struct position_note note;
+
+    (void)state;
+    node_produce("s", 0, "a b");
+    node_assign("s", 0, "13", "");
+    node_assign("d", 0, "12", "1");
+    image = metadata_acquire(node.env.metadata);
+    assert_int_equal(filter_change_build(image, node.env.partition_table, &id, 1, node.arena, &change),
+                     PST_OK);
+    metadata_release(image);
+    node_set_default(change.name.at, change.value.at);
+    node_delete_records("d", 0, 2);
+    node_pass_ms(NOTE_CHECK_MS);
+    assert_false(may_join_from(2));
+    assert_true(relaying_has_note());
+    relaying_publish_note();
+    node_pass_ms(NOTE_CHECK_MS);
+    assert_true(may_join_from(2));
+    image = metadata_acquire(node.env.metadata);
+    assert_true(position_note_read(image, &id, &(struct copy_source){node_topic_id("s"), 0}, &note));
+    assert_int_equal(note.change_number, 0); /* it confirms no change */
+    metadata_release(image);
+}
+
 static void a_removed_link_keeps_no_replica_out(void **state)
 {
     (void)state;
@@ -548,6 +587,8 @@ int main(void)
         TEST(a_replica_without_a_position_skips_what_retention_has_removed),
         TEST(a_replica_without_the_last_copy_joins_only_once_its_position_is_noted),
         TEST(a_replica_with_the_last_copy_needs_no_note),
+        TEST(a_replica_that_has_deleted_copies_by_itself_needs_no_note),
+        TEST(a_change_of_the_filter_that_waits_for_the_source_keeps_no_replica_out),
         TEST(a_removed_link_keeps_no_replica_out),
         TEST(copies_obey_the_settings_of_their_topic),
         TEST(a_record_that_is_too_large_stops_the_copy),
