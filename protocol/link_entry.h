@@ -8,10 +8,13 @@
 
 #include "common/str.h"
 
-#define LINK_ENTRY_NAME   "penstock.links"
+#define LINK_ENTRY_NAME      "penstock.links"
 /* The problem is normally one of permissions. If a request for one topic also names this key, the topic's own
  * links report any problem in the partitions that the broker leads. */
-#define LINK_PROBLEMS_KEY "penstock.links.problems"
+#define LINK_PROBLEMS_KEY    "penstock.links.problems"
+/* If the request names this key, a cluster adds a read-only entry of that name to a filtered topic while a
+ * partition has not confirmed the last change of its filter. */
+#define LINK_UNCONFIRMED_KEY "penstock.links.unconfirmed"
 
 enum link_entry_field {
     LINK_ENTRY_DIRECTION, /* "in" or "out" */

@@ -270,12 +270,21 @@ static void warn_of_planned_growth(const struct apply_command *command, bool is_
     }
 }
 
+static int await_applied_filters(struct apply_command *command)
+{
+    return apply_target_await_filters(&command->target, &command->wanted, &command->found)
+               ? CLI_OK
+               : report_apply_problem(command, command->cli.argv[0]);
+}
+
 static int show_or_execute_plan(struct apply_command *command)
 {
     const struct apply_plan *plan = &command->plan;
     const struct cli *cli = &command->cli;
 
     if (plan->count == 0) {
+        if (await_applied_filters(command) != CLI_OK)
+            return CLI_FAILED;
         if (!cli->quiet && !cli->json)
             puts("The cluster matches the file.");
         return CLI_OK;
@@ -284,7 +293,7 @@ static int show_or_execute_plan(struct apply_command *command)
     if (command->cli.execute && plan->conflict_count == 0) {
         if (apply_target_change(&command->target, plan)) {
             warn_of_planned_growth(command, true);
-            return CLI_OK;
+            return await_applied_filters(command);
         }
         cli_error(cli, "the plan was not completed; the same command without --execute shows what is left");
         return CLI_FAILED;

@@ -33,6 +33,11 @@ void apply_target_validate(struct apply_target *target, const struct apply_plan 
  * ends at a failed ACL or a missing response, adds no more partitions after a failure, and deletes no topic,
  * ACL or quota after any failure. */
 MUST_CHECK bool apply_target_change(struct apply_target *target, const struct apply_plan *plan);
+/* A filter that equals the file's may not be in force yet, if its change has failed.  Waits briefly for the
+ * topics that both lists have, and returns false, with a text in `problem`, if a partition has not confirmed
+ * its filter. */
+MUST_CHECK bool apply_target_await_filters(struct apply_target *target, const struct apply_items *wanted,
+                                           const struct apply_items *found);
 
 /* Sends a request to the controller, and waits.  The response's data lives in `arena`.  Returns false, with a
  * text in `problem`, if there is no response. */

@@ -4,6 +4,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/error_texts.h"
+#include "protocol/link_entry.h"
 #include "protocol/message_array.h"
 #include "protocol/ops/growth/growth.h"
 
@@ -14,6 +15,7 @@
 #include "msg/delete_acls.h"
 #include "msg/delete_topics.h"
 #include "msg/describe_acls.h"
+#include "msg/describe_configs.h"
 #include "msg/incremental_alter_configs.h"
 #include "msg/metadata.h"
 
@@ -383,4 +385,47 @@ bool apply_target_change(struct apply_target *target, const struct apply_plan *p
         has_failed |= error != KAFKA_NONE;
     }
     return !has_failed;
+}
+
+/* The broker that responds may learn of a confirmation later than the one that has made the change. */
+static bool await_topic_filter(struct apply_target *target, struct str topic)
+{
+    struct str key = STR_LITERAL(LINK_UNCONFIRMED_KEY);
+    struct describe_configs_request_resource resource = {.resource_type = APPLY_TOPIC_RESOURCE,
+                                                         .resource_name = topic,
+                                                         .configuration_keys = &key,
+                                                         .configuration_keys_count = 1};
+    struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
+    struct describe_configs_response response;
+
+    for (int i = 0; i < LINK_ATTEMPTS; i++) {
+        arena_clear(target->arena);
+        if (!apply_target_send(target, API_DESCRIBE_CONFIGS, 3, &request, &response) ||
+            ERROR_OF_RESULT(target, response.results) != KAFKA_NONE)
+            return false;
+        if (response.results->configs_count == 0)
+            return true;
+        poll(NULL, 0, LINK_PAUSE_MS);
+    }
+    buf_printf(
+        &target->problem,
+        "not all partitions have confirmed the filter of %.*s, so the old one may still decide new records. "
+        "Repeat the command until it succeeds; penstock topics describe shows what stops a partition",
+        STR_FORMAT(topic));
+    return false;
+}
+
+bool apply_target_await_filters(struct apply_target *target, const struct apply_items *wanted,
+                                const struct apply_items *found)
+{
+    buf_reset(&target->problem);
+    for (size_t i = 0; i < wanted->count; i++) {
+        const struct apply_item *item = &wanted->at[i];
+
+        if (item->kind == APPLY_TOPIC &&
+            apply_items_find_setting(found, item->topic, "penstock.copy.of") != NULL &&
+            !await_topic_filter(target, item->topic))
+            return false;
+    }
+    return true;
 }

@@ -167,6 +167,9 @@ def a_change_of_the_filter_fails_unless_it_is_confirmed() -> None:
         assert done.returncode == (1 if done.stderr else 0), done
         return done.stderr
 
+    def apply_file(flag: str) -> str:
+        return failure_of("apply", os.path.join(TMP, "topics.yaml"), flag)
+
     def set_filter(tag: str) -> str:
         return failure_of("configs", "set", "-t", "chosen", FILTER + "=tag:" + tag)
 
@@ -179,9 +182,11 @@ def a_change_of_the_filter_fails_unless_it_is_confirmed() -> None:
     status, response = nodes[1].ask("PATCH", "/topics/chosen/settings", {"set": {FILTER: "tag:a"}, "execute": True})
     assert status >= 500 and "not all partitions have confirmed" in response["detail"], (status, response)
     Path(TMP, "topics.yaml").write_text("topics:\n  - name: chosen\n    config:\n      %s: tagged\n      %s: 'tag:z'\n" % (COPY_OF, FILTER))
-    assert "not all partitions have confirmed" in failure_of("apply", os.path.join(TMP, "topics.yaml"), "--execute")
+    for flag in "--execute", "--execute", "--check":  # only the first has something to change
+        assert "not all partitions have confirmed" in apply_file(flag)
     assert failure_of("configs", "set", "-t", "chosen", "segment.ms=1d") == ""
     nodes[3].start()
+    eventually(lambda: apply_file("--execute") == "", 60)
     expected = [b"c"]
     for turn, tag in enumerate("ababab"):
         eventually(lambda tag=tag: set_filter(tag) == "", 120)

@@ -2,6 +2,8 @@
 #include "broker/core/api/admin/broker_loggers.h"
 #include "broker/core/api/admin/config_entries.h"
 #include "broker/core/api/admin/config_resource.h"
+#include "broker/core/peers/in_cluster.h"
+#include "broker/core/replication/copy_notes.h"
 #include "broker/core/replication/mirrored_position.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
@@ -70,6 +72,15 @@ static bool describe_rows(const struct config_sources *sources, const struct met
     return true;
 }
 
+static config_entry entry_about_links(const char *name, struct str value)
+{
+    return (config_entry){.name = str_of(name),
+                          .value = value,
+                          .read_only = true,
+                          .config_source = SOURCE_DEFAULT,
+                          .config_type = TYPE_STRING};
+}
+
 static bool describe_rows_and_links(struct config_sources *sources, const struct metadata_image *image,
                                     const describe_resource *resource, describe_result *result)
 {
@@ -83,15 +94,17 @@ static bool describe_rows_and_links(struct config_sources *sources, const struct
             return false;
         ends = link_ends_of(&sources->links, resource->resource_name);
     }
-    if (!describe_rows(sources, image, resource, ends.count + 1, result))
+    if (!describe_rows(sources, image, resource, ends.count + 2, result))
         return false;
     if (ends.count > 0 && is_config_wanted(resource, STR_LITERAL(FILTER_STARTS_KEY)))
+        result->configs[result->configs_count++] = entry_about_links(
+            FILTER_STARTS_KEY, filter_starts_list(image, resource->resource_name, sources->call->arena));
+    if (resource->configuration_keys_count > 0 &&
+        is_config_wanted(resource, STR_LITERAL(LINK_UNCONFIRMED_KEY)) &&
+        in_cluster(sources->call->env->peers) &&
+        filter_change_is_pending(image, metadata_topic_find(image, resource->resource_name)))
         result->configs[result->configs_count++] =
-            (config_entry){.name = STR_LITERAL(FILTER_STARTS_KEY),
-                           .value = filter_starts_list(image, resource->resource_name, sources->call->arena),
-                           .read_only = true,
-                           .config_source = SOURCE_DEFAULT,
-                           .config_type = TYPE_STRING};
+            entry_about_links(LINK_UNCONFIRMED_KEY, STR_LITERAL("true"));
     for (size_t i = 0; i < ends.count; i++) {
         if (!config_entry_of_link(sources, image, &ends.at[i], asks_relay,
                                   &result->configs[result->configs_count++]))

@@ -8,7 +8,7 @@
 
 static const char unconfirmed_filter[] =
     "the change is stored, but not all partitions have confirmed it, so the old filter may still decide new "
-    "records. Repeat penstock configs set until it succeeds; penstock topics describe shows what stops a "
+    "records. Repeat the change until it succeeds; penstock topics describe shows what stops a "
     "partition";
 static const char unconfirmed_stop[] =
     "the change is stored, but not all partitions have confirmed that they have stopped copying from the old "
