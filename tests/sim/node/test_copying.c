@@ -197,23 +197,28 @@ static void elect_new_copier(void)
     RESPOND(2, .error_code = KAFKA_NONE);
 }
 
-static void new_leaders_keep_what_the_old_filter_has_withheld(void **state)
+/* The change gets the number 1. */
+static void store_filter_change(void)
 {
-    struct arena *arena = arena_new(1 << 16);
+    const struct metadata_image *image = metadata_acquire(node.env.metadata);
     struct uuid id = node_topic_id("d");
-    const struct metadata_image *image;
     struct metadata_config change;
 
+    assert_int_equal(filter_change_build(image, node.env.partition_table, &id, 1, node.arena, &change),
+                     PST_OK);
+    metadata_release(image);
+    node_set_default(change.name.at, change.value.at);
+}
+
+static void new_leaders_keep_what_the_old_filter_has_withheld(void **state)
+{
     (void)state;
     node_assign("d", 0, "1", "");
     node_set_topic("d", "penstock.copy.filter", "tag:none");
     RESPOND(2, .records = records_at(0, 0, "a b"), .last_stable_offset = 2);
     elect_new_copier();
     expect_position(2, 0, 0);
-    image = metadata_acquire(node.env.metadata);
-    assert_int_equal(filter_change_build(image, node.env.partition_table, &id, 1, arena, &change), PST_OK);
-    metadata_release(image);
-    node_set_default(change.name.at, change.value.at);
+    store_filter_change();
     node_set_topic("d", "penstock.copy.filter", NULL);
     RESPOND(2, .records = records_at(0, 0, "a b"), .last_stable_offset = 2);
     for (int second = 0; second < 7; second++) {
@@ -227,7 +232,6 @@ static void new_leaders_keep_what_the_old_filter_has_withheld(void **state)
     expect_position(2, 2, 0);
     RESPOND(2, .records = records_at(2, 0, "c"), .last_stable_offset = 3);
     assert_log("d", 1, "c");
-    arena_free(arena);
 }
 
 static void the_source_may_leave_this_broker_and_come_back_shorter(void **state)
@@ -332,22 +336,24 @@ static void a_replica_that_has_deleted_copies_by_itself_needs_no_note(void **sta
     assert_true(may_join_from(2));
 }
 
-static void a_change_of_the_filter_that_waits_for_the_source_keeps_no_replica_out(void **state)
+static int64_t confirmed_change(void)
 {
+    const struct metadata_image *image = metadata_acquire(node.env.metadata);
     struct uuid id = node_topic_id("d");
-    const struct metadata_image *image;
-    struct metadata_config change;
     struct position_note note;
 
+    assert_true(position_note_read(image, &id, &(struct copy_source){node_topic_id("s"), 0}, &note));
+    metadata_release(image);
+    return note.change_number;
+}
+
+static void a_change_of_the_filter_that_waits_for_the_source_keeps_no_replica_out(void **state)
+{
     (void)state;
     node_produce("s", 0, "a b");
     node_assign("s", 0, "13", "");
     node_assign("d", 0, "12", "1");
-    image = metadata_acquire(node.env.metadata);
-    assert_int_equal(filter_change_build(image, node.env.partition_table, &id, 1, node.arena, &change),
-                     PST_OK);
-    metadata_release(image);
-    node_set_default(change.name.at, change.value.at);
+    store_filter_change();
     node_delete_records("d", 0, 2);
     node_pass_ms(NOTE_CHECK_MS);
     assert_false(may_join_from(2));
@@ -355,10 +361,21 @@ static void a_change_of_the_filter_that_waits_for_the_source_keeps_no_replica_ou
     relaying_publish_note();
     node_pass_ms(NOTE_CHECK_MS);
     assert_true(may_join_from(2));
-    image = metadata_acquire(node.env.metadata);
-    assert_true(position_note_read(image, &id, &(struct copy_source){node_topic_id("s"), 0}, &note));
-    assert_int_equal(note.change_number, 0); /* it confirms no change */
-    metadata_release(image);
+    assert_int_equal(confirmed_change(), 0);
+}
+
+static void the_note_of_a_deleted_copy_does_not_replace_that_of_a_change(void **state)
+{
+    (void)state;
+    node_produce("s", 0, "a b");
+    store_filter_change();
+    node_pass_ms(NOTE_CHECK_MS);
+    assert_true(relaying_has_note());
+    node_assign("s", 0, "13", "");
+    node_delete_records("d", 0, 2);
+    node_pass_ms(3 * NOTE_CHECK_MS);
+    relaying_publish_note();
+    assert_int_equal(confirmed_change(), 1);
 }
 
 static void a_removed_link_keeps_no_replica_out(void **state)
@@ -589,6 +606,7 @@ int main(void)
         TEST(a_replica_with_the_last_copy_needs_no_note),
         TEST(a_replica_that_has_deleted_copies_by_itself_needs_no_note),
         TEST(a_change_of_the_filter_that_waits_for_the_source_keeps_no_replica_out),
+        TEST(the_note_of_a_deleted_copy_does_not_replace_that_of_a_change),
         TEST(a_removed_link_keeps_no_replica_out),
         TEST(copies_obey_the_settings_of_their_topic),
         TEST(a_record_that_is_too_large_stops_the_copy),
