@@ -68,12 +68,12 @@ JAVA_CASES = ["promote,replace-node+busy+transaction", "restore,promote,replace-
 CI_CASES = ["recreate,erase-at-once+slow-backup",  # This case waits for most of a minute, so it starts first.
             "switch,switch,switch+busy", "upgrade,crash,downgrade,upgrade+busy+transaction", "restore,fail-over+transaction",
             "restore-stopped,recover+interrupted", "restart,repair,restore-stopped,remove-defaults,confirm-defaults+twice",
-            "restore-earlier,restore-earlier", "restore,restore,restore", "crash+busy+transaction",
+            "restore-earlier,restore-earlier", "crash+busy+transaction",
             "restore-stopped+clone", "undelete+transaction", "undelete-queues,undelete-linked", "undelete-queues+creating", "merge", "erase",
             "purge,delete-idle-groups", "purge+mailing", "start-compacting,delete-keys,wait", "delete-records,shorten-retention,recreate,wait",
             "switch,recreate,switch", "recover-earlier,recover-topic,recover-download,recover-rehearsal+transaction",
             # These meet the known findings.
-            "restart+disk-image", "crash,recreate,wait+uploading", "restore,start-compacting"]
+            "restart+disk-image", "restore,restore,restore,downgrade", "crash,recreate,wait+uploading", "restore,start-compacting"]
 
 
 class Plan(NamedTuple):
