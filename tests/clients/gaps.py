@@ -45,6 +45,7 @@ def lose_end(broker: penstock.Broker) -> None:
     checkpoint = Path(broker.dir, "replication-offset-checkpoint")
     wait_for(lambda: checkpoint.exists() and "numbers 0 %d\n" % OLD in checkpoint.read_text(), "the checkpoint")
     broker.lose_power()
+    broker.lose_journal()
     segment = Path(broker.dir, "numbers-0", "%020d.log" % 0)
     os.truncate(segment, sum(len(raw.data) for raw in itertools.islice(raw_batches(segment.read_bytes()), KEPT)))
     broker.start(broker.port)
