@@ -273,6 +273,7 @@ static bool defer_assignment(struct partition *partition, const struct metadata_
                                                      .partition_epoch = assigned->partition_epoch,
                                                      .unclean_epoch = assigned->unclean_epoch,
                                                      .earlier_unclean_epoch = assigned->earlier_unclean_epoch,
+                                                     .loaded_epoch = assigned->loaded_epoch,
                                                      .replica_count = assigned->replica_count,
                                                      .isr_count = assigned->isr_count,
                                                      .replicas = deferred->ids,
