@@ -19,12 +19,11 @@
 #include "protocol/idempotency_key.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define BUCKETS_MIN 8u
 /* The most producers examined for one eviction. */
 #define EVICT_STEPS 64u
-/* The most unknown producers whose refused first batch is remembered. */
-#define AWAITED_MAX 64u
 /* The most idempotency keys, beside the producers. The limits on their rate keep a log below it. */
 #define KEYS_MAX    (4 * PRODUCER_STATE_COUNT_MAX)
 /* The most old keys that one new key removes. */
@@ -64,7 +63,7 @@ struct producer {
 };
 
 struct awaited_batch {
-    int64_t producer_id; /* -1: unused */
+    int64_t producer_id;
     int32_t sequence;
     int16_t epoch;
 };
@@ -89,8 +88,8 @@ struct producer_state {
     struct list *expire_at; /* where producer_state_expire continues; NULL: at the front */
     struct producer *spare; /* preallocated for the update of an unknown producer */
     struct log_txn *spare_txn;
-    struct awaited_batch *awaited; /* ring of AWAITED_MAX entries; NULL until first needed */
-    unsigned awaited_next;
+    struct awaited_batch *awaited; /* the oldest first */
+    size_t awaited_count, awaited_capacity;
     struct awaited_range unlisted;
 };
 
@@ -405,10 +404,19 @@ static bool sequence_fits(const struct producer *producer, const struct record_b
 
 static struct awaited_batch *find_awaited(const struct producer_state *state, int64_t producer_id)
 {
-    for (unsigned i = 0; state->awaited != NULL && i < AWAITED_MAX; i++)
+    if (producer_id_is_key(producer_id))
+        return NULL;
+    for (size_t i = 0; i < state->awaited_count; i++)
         if (state->awaited[i].producer_id == producer_id)
             return &state->awaited[i];
     return NULL;
+}
+
+static void forget_awaited(struct producer_state *state, struct awaited_batch *awaited)
+{
+    state->awaited_count--;
+    memmove(awaited, awaited + 1,
+            (size_t)(state->awaited + state->awaited_count - awaited) * sizeof *awaited);
 }
 
 static void widen_awaited_range(struct awaited_range *range, const struct record_batch_info *batch)
@@ -430,19 +438,15 @@ void producer_state_await(struct producer_state *state, const struct record_batc
     if (awaited != NULL && awaited->epoch == batch->producer_epoch &&
         awaited->sequence <= batch->base_sequence)
         return;
-    if (state->awaited == NULL) {
-        state->awaited = malloc(AWAITED_MAX * sizeof *state->awaited);
-        if (state->awaited == NULL) {
-            if (batch->producer_id >= 0)
-                widen_awaited_range(&state->unlisted, batch);
-            return;
-        }
-        for (unsigned i = 0; i < AWAITED_MAX; i++)
-            state->awaited[i].producer_id = NO_PRODUCER_ID;
-    }
-    if (awaited == NULL)
-        awaited = &state->awaited[state->awaited_next++ % AWAITED_MAX];
-    *awaited = (struct awaited_batch){batch->producer_id, batch->base_sequence, batch->producer_epoch};
+    if (awaited != NULL)
+        forget_awaited(state, awaited);
+    else if (state->awaited_count == PRODUCER_STATE_AWAITED_MAX)
+        forget_awaited(state, state->awaited);
+    if (ARRAY_RESERVE(state->awaited, state->awaited_capacity, state->awaited_count + 1))
+        state->awaited[state->awaited_count++] =
+            (struct awaited_batch){batch->producer_id, batch->base_sequence, batch->producer_epoch};
+    else
+        widen_awaited_range(&state->unlisted, batch);
 }
 
 /* An unknown producer may begin with any sequence, unless an earlier batch is known to be missing. */
@@ -582,7 +586,7 @@ static struct producer *touch(struct producer_state *state, int64_t producer_id)
         struct awaited_batch *awaited = find_awaited(state, producer_id);
 
         if (awaited != NULL)
-            awaited->producer_id = NO_PRODUCER_ID;
+            forget_awaited(state, awaited);
         if (state->unlisted.first_id == producer_id && state->unlisted.last_id == producer_id)
             state->unlisted.exists = false;
         producer = state->spare;

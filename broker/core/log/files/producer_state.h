@@ -21,9 +21,11 @@
 /* The most producers per log, about 200 MB. Clients that take a new id for each message must not exhaust
  * the broker's memory. At the limit, the longest idle producer without an open transaction is evicted, and
  * its next batch is accepted whatever its sequence. */
-#define PRODUCER_STATE_COUNT_MAX 1000000u
+#define PRODUCER_STATE_COUNT_MAX   1000000u
+/* The most unknown producers whose refused batch is remembered. Each new producer searches them. */
+#define PRODUCER_STATE_AWAITED_MAX 16384u
 /* A retry of one of this many recent batches is recognized. Clients keep at most five requests in flight. */
-#define PRODUCER_STATE_BATCHES   5u
+#define PRODUCER_STATE_BATCHES     5u
 
 struct producer_state;
 

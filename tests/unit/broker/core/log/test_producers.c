@@ -73,8 +73,7 @@ static void a_later_batch_does_not_overtake_a_refused_one(void **state)
     log_fixture_free(&fixture);
 }
 
-/* A log remembers the refused batches of only 64 unknown producers. */
-static void refused_batches_without_a_producer_do_not_displace_those_with_one(void **state)
+static void many_refused_producers_keep_their_order(void **state)
 {
     struct log_fixture fixture;
     struct log_append plain = {0};
@@ -83,7 +82,7 @@ static void refused_batches_without_a_producer_do_not_displace_those_with_one(vo
     log_fixture_init(&fixture);
     log_fixture_open(&fixture, true, 0);
     failing.pwritev_errno = ENOSPC;
-    for (int64_t id = 1; id <= 64; id++)
+    for (int64_t id = 1; id <= 500; id++)
         assert_int_equal(append_first(&fixture, id, 6, false, 0), APPEND_NO_SPACE);
     assert_int_equal(append_first(&fixture, 0, 0, false, 0), APPEND_NO_SPACE);
     failing.pwritev_errno = 0;
@@ -96,9 +95,27 @@ static void refused_batches_without_a_producer_do_not_displace_those_with_one(vo
     log_await(fixture.log, &plain);
     free(plain.bytes);
     manual_clock_advance_ms(&fixture.clock, 1000);
-    for (int64_t id = 1; id <= 64; id++)
+    for (int64_t id = 1; id <= 500; id++) {
         assert_int_equal(append_first(&fixture, id, 9, false, 0), APPEND_OUT_OF_ORDER_SEQUENCE);
+        assert_int_equal(append_first(&fixture, id, 6, false, 0), APPEND_OK);
+    }
     log_fixture_free(&fixture);
+}
+
+static void only_the_oldest_refusal_is_forgotten_at_the_limit(void **state)
+{
+    struct producer_state *producers = producer_state_new(INT32_MAX);
+    struct record_batch_info batch = {.record_count = 1};
+    struct producer_duplicate duplicate;
+
+    (void)state;
+    for (batch.producer_id = 0; batch.producer_id <= PRODUCER_STATE_AWAITED_MAX; batch.producer_id++)
+        producer_state_await(producers, &batch);
+    batch.base_sequence = 1;
+    for (batch.producer_id = 0; batch.producer_id <= 1; batch.producer_id++)
+        assert_int_equal(producer_state_check(producers, &batch, APPEND_FROM_CLIENT, false, 0, &duplicate),
+                         batch.producer_id == 0 ? PRODUCER_OK : PRODUCER_OUT_OF_ORDER_SEQUENCE);
+    producer_state_free(producers);
 }
 
 static void a_batch_that_had_to_wait_can_be_appended_again(void **state)
@@ -288,7 +305,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_transaction_begins_with_sequence_0),
         cmocka_unit_test(a_later_batch_does_not_overtake_a_refused_one),
-        cmocka_unit_test(refused_batches_without_a_producer_do_not_displace_those_with_one),
+        cmocka_unit_test(many_refused_producers_keep_their_order),
+        cmocka_unit_test(only_the_oldest_refusal_is_forgotten_at_the_limit),
         cmocka_unit_test(a_batch_that_had_to_wait_can_be_appended_again),
         cmocka_unit_test(five_retries_are_recognized_after_any_load),
         cmocka_unit_test(a_snapshot_remembers_batches_that_were_deleted),
