@@ -40,6 +40,12 @@ static size_t sum_sizes_by_topic(struct pst_replica_size *sizes, size_t count)
     return topics;
 }
 
+/* The broker's reserve is far smaller than this. The disk's size and its other files then say nothing. */
+static bool is_full_by_quota(const struct pst_log_dir *dir)
+{
+    return dir->total_bytes > 0 && dir->usable_bytes > dir->total_bytes / 10;
+}
+
 static void print_largest_in_dir(const struct cli *cli, const struct pst_broker_health *health,
                                  const struct pst_log_dir *dir)
 {
@@ -58,7 +64,9 @@ static void print_largest_in_dir(const struct cli *cli, const struct pst_broker_
         putchar('\n');
     for (size_t i = 0; i < count; i++)
         topic_bytes += sizes[i].size_bytes;
-    if (topic_bytes < used_bytes / 2)
+    if (is_full_by_quota(dir))
+        puts("  the file system refuses writes although it reports free space, so check its quota first");
+    else if (topic_bytes < used_bytes / 2)
         printf("  the topics here have only %.1f of the %.1f MB in use, so look for other files first\n",
                (double)topic_bytes / 1e6, (double)used_bytes / 1e6);
     for (size_t i = 0; i < count && !print_space_advice(cli, health, sizes[i].topic); i++)
@@ -80,7 +88,7 @@ void print_largest_topics(const struct cli *cli, const struct broker_answer *bro
         if (found->dirs[i].replica_count == 0 || strcmp(found->dirs[i].path, path) != 0)
             continue;
         print_largest_in_dir(cli, broker->health, &found->dirs[i]);
-        if (found->limits[i].limit_bytes == 0)
+        if (found->limits[i].limit_bytes == 0 && !is_full_by_quota(&found->dirs[i]))
             puts("  with the setting " DISK_LIMIT_KEY
                  "=80%, the broker deletes the oldest records before the disk fills");
     }

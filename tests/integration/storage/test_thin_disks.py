@@ -1,6 +1,7 @@
-"""File systems whose reported space is not what they can store: a thin volume that fails a sync, and tmpfs without a size. Needs root."""
+"""File systems whose reported space is not what they can store: a thin volume that fails a sync, a quota, and tmpfs without a size. Needs root."""
 import contextlib
 import os
+import subprocess
 import sys
 from pathlib import Path
 
@@ -9,7 +10,7 @@ from tests.harness.batches import batch
 from tests.harness.client import Closed
 from tests.harness.file_systems import Disk, ThinDisk, Unavailable, enter_mount_namespace
 from tests.harness.groups import GroupClient
-from tests.harness.penstock import Broker, left_out, run, wait_for
+from tests.harness.penstock import BUILD, Broker, left_out, run, wait_for
 from tests.harness.transactions import read_committed
 
 LARGE = b"x" * 300000  # the log syncs itself for such a batch, and a small one goes through the journal
@@ -87,9 +88,27 @@ def a_file_system_without_a_size_takes_topics():
     broker.stop()
 
 
+def a_hidden_quota_counts_as_full_until_it_is_raised():
+    broker = Broker("quota", ["penstock.log.append.mode=write"], faults=True)
+    broker.dir = Disk("quota.disk", 64).path + "/data"
+    create(broker.start().client(), "t")
+    send(broker, b"first")
+    broker.fail("pwritev", "/t-0/*.log", "ENOSPC")
+    assert broker.client().produce("t", batch([b"refused"]))[0] != 0
+    broker.wait_for_event(" log.dir.full ")
+    status = subprocess.run([BUILD + "/penstock", "cluster", "status", "-b", "127.0.0.1:%d" % broker.port], text=True, capture_output=True, timeout=60).stdout
+    assert "check its quota" in status and "other files" not in status and "80%" not in status, status
+    broker.work()
+    send(broker, b"last")
+    broker.wait_for_event(" log.dir.space ")
+    assert read_committed(broker.client(), "t") == [b"first", b"last"]
+    broker.stop()
+
+
 try:
     enter_mount_namespace()
 except Unavailable as why:
     print(why)
     sys.exit(77)
-run(a_file_system_without_a_size_takes_topics, a_restart_writes_again_what_a_failed_sync_has_left_in_the_cache)
+run(a_file_system_without_a_size_takes_topics, a_hidden_quota_counts_as_full_until_it_is_raised,
+    a_restart_writes_again_what_a_failed_sync_has_left_in_the_cache)
