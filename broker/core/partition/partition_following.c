@@ -223,7 +223,7 @@ static enum follow_outcome truncate_follower_log(struct partition *partition, st
     struct log_offsets offsets = log_offsets(log);
     bool is_committed = kind == SET_ASIDE_COMMITTED || offset < offsets.high_watermark;
 
-    /* A replica that has restarted since it got the tail may have missed an unclean election. */
+    /* After a restart or a snapshot of the metadata, the replica may have missed an unclean election. */
     if (status == PST_NOSPACE && !is_committed && history.has_agreed && leader_start >= offset)
         return give_up_tail(partition, log, offset, leader_start);
     if (status == PST_NOSPACE)

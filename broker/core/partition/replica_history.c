@@ -20,6 +20,8 @@ void replica_history_assign(struct replica_history *history, const struct metada
             (int32_t)max_i64(history->unclean_epoch, assigned->earlier_unclean_epoch);
         history->unclean_epoch = assigned->unclean_epoch;
     }
+    if (assigned->loaded_epoch > history->agreed_epoch) /* a snapshot may hide an unclean election */
+        history->has_agreed = false;
     if (assigned->leader == node_id)
         note_agreement(history, assigned->leader_epoch);
 }

@@ -27,7 +27,7 @@ struct waiting_tail {
 /* All zeros is the state of a log that has just been opened. */
 struct replica_history {
     bool is_in_isr;                /* according to the metadata */
-    bool has_agreed;               /* it has led, or a leader has found no divergence in its log */
+    bool has_agreed;               /* it has led or had no divergence, and has seen every election since */
     int32_t agreed_epoch;          /* the last leader epoch in which that was so */
     int32_t unclean_epoch;         /* the leader epoch of the last known unclean election; 0: none */
     int32_t earlier_unclean_epoch; /* that of the one before */

@@ -42,6 +42,7 @@ struct metadata_partition {
     int8_t recovery_state; /* 0: recovered, 1: recovering from an unclean election */
     int32_t unclean_epoch; /* the last leader epoch that was seen recovering; 0: none. Not in snapshots */
     int32_t earlier_unclean_epoch; /* the one before that */
+    int32_t loaded_epoch; /* the leader epoch in the snapshot, or 0. Only later elections were seen */
     int32_t replica_count;
     int32_t isr_count;
     int32_t removing_count;

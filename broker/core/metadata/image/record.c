@@ -157,6 +157,7 @@ static enum pst_status apply_partition_record(struct image_change *change, const
     p->recovery_state = r->leader_recovery_state;
     p->unclean_epoch = r->leader_recovery_state == 1 ? p->leader_epoch : 0;
     p->earlier_unclean_epoch = 0;
+    p->loaded_epoch = p->leader_epoch;
     copy_broker_ids(p->replicas, r->replicas, counts.replicas);
     copy_broker_ids(p->isr, r->isr, counts.isr);
     copy_broker_ids(p->removing, r->removing_replicas, counts.removing);
@@ -239,6 +240,7 @@ static enum pst_status apply_partition_change(struct image_change *change, const
     p->unclean_epoch = p->recovery_state == 1 ? p->leader_epoch : old->unclean_epoch;
     p->earlier_unclean_epoch =
         p->unclean_epoch != old->unclean_epoch ? old->unclean_epoch : old->earlier_unclean_epoch;
+    p->loaded_epoch = old->loaded_epoch;
     copy_broker_ids(p->replicas, replicas.ids, replicas.count);
     copy_broker_ids(p->isr, isr.ids, isr.count);
     copy_broker_ids(p->removing, removing.ids, removing.count);
@@ -282,6 +284,7 @@ static enum pst_status clear_eligible(struct image_change *change, const struct 
         p->recovery_state = old->recovery_state;
         p->unclean_epoch = old->unclean_epoch;
         p->earlier_unclean_epoch = old->earlier_unclean_epoch;
+        p->loaded_epoch = old->loaded_epoch;
         copy_broker_ids(p->replicas, old->replicas, counts.replicas);
         copy_broker_ids(p->isr, old->isr, counts.isr);
         copy_broker_ids(p->removing, old->removing, counts.removing);

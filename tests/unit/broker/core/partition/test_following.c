@@ -594,6 +594,26 @@ static void a_restarted_replica_gives_up_no_tail(void **state)
     assert_string_equal(saved(A, "uncertain"), "0");
 }
 
+static void a_replica_that_has_missed_elections_gives_up_no_tail(void **state)
+{
+    (void)state;
+    leave_a_with_a_tail(false);
+    assigned.loaded_epoch = assigned.leader_epoch;
+    assign(B, false);
+    let_the_leaders_start_reach_the_tail();
+    assert_string_equal(saved(A, "uncertain"), "0");
+}
+
+static void a_snapshot_from_before_the_tail_hides_no_election(void **state)
+{
+    (void)state;
+    assigned.loaded_epoch = assigned.leader_epoch = 3;
+    assign(A, true);
+    leave_a_with_a_tail(false);
+    let_the_leaders_start_reach_the_tail();
+    assert_string_equal(saved(A, "uncertain"), "");
+}
+
 static void an_obsolete_log_goes_without_room_for_a_folder(void **state)
 {
     (void)state;
@@ -1466,6 +1486,8 @@ int main(void)
         PLAIN(whole_segments_need_no_space),
         PLAIN(a_tail_that_was_never_committed_goes_when_the_leaders_start_reaches_it),
         PLAIN(a_restarted_replica_gives_up_no_tail),
+        PLAIN(a_replica_that_has_missed_elections_gives_up_no_tail),
+        PLAIN(a_snapshot_from_before_the_tail_hides_no_election),
         PLAIN(a_committed_tail_is_set_aside_before_a_restart_can_forget_it),
         PLAIN(a_read_that_a_truncation_overtakes_returns_nothing_uncommitted),
         PLAIN(an_obsolete_log_goes_without_room_for_a_folder),

@@ -458,6 +458,7 @@ static void a_partition_change_moves_epochs_as_kafka_does(void **state)
     image = metadata_acquire(md);
     partition = metadata_topic_find(image, STR_LITERAL("t"))->partitions[0];
     assert_int_equal(partition->leader_epoch, 6);
+    assert_int_equal(partition->loaded_epoch, 5);
     assert_int_equal(partition->partition_epoch, 11);
     assert_int_equal(partition->eligible_count, 1);
     metadata_release(image);
