@@ -177,20 +177,24 @@ static void report_volumes(struct environment *environment, const char *own, con
     const char *unused = named[0] != '\0' && strcmp(named, options->log_dirs) != 0
                              ? find_bypassed_volume(environment, named)
                              : NULL;
+    bool may_hold_other_files = false;
     struct str dir;
 
     warn_of_unused_data(environment, own);
     for (size_t i = 0; i < VOLUME_COUNT; i++) {
         warn_of_unused_data(environment, found[i].mount);
         if (found[i].is_mounted && !is_read_only_extra(&found[i]) &&
-            !is_folder_used(environment, found[i].mount, true))
+            !is_folder_used(environment, found[i].mount, true)) {
             unused = volumes[i].mount;
+            may_hold_other_files = found[i].data == NULL;
+        }
     }
     if (unused != NULL)
         environment_refuse(environment, "log.dirs",
                            "the volume at %s is not used, because the data directory is %s. Move any data to "
-                           "the volume and name its path in KAFKA_LOG_DIRS, or remove the mount",
-                           unused, options->log_dirs);
+                           "the volume and name its path in KAFKA_LOG_DIRS, or remove the mount%s",
+                           unused, options->log_dirs,
+                           may_hold_other_files ? ". If it is for other files, mount it read-only" : "");
     for (struct str rest = str_items(str_of(options->log_dirs)); str_next_item(&rest, &dir);)
         warn_unless_on_volume(environment, dir);
     warn_unless_on_volume(environment, str_of(options->metadata_log_dir));

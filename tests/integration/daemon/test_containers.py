@@ -193,6 +193,7 @@ def an_unused_volume_is_refused():
         os.makedirs(os.path.dirname(container.dir + path), exist_ok=True)
         os.symlink("/proc", container.dir + path)
         container.is_refused("the volume at %s is not used" % path)
+        assert ("mount it read-only" in container.check().stderr) == (path != "/var/lib/kafka/data")
         os.remove(container.dir + path)
     container.environment["KAFKA_LOG_DIRS"] = container.dir + "/data/logs"
     assert container.check().returncode == 0
