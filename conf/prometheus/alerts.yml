@@ -60,7 +60,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "A replica in {{ $labels.dir }} on {{ $labels.instance }} had to give up committed records"
-          action: Read each folder DIR/*.aside-committed-* with `penstock dump --export` before it expires, then remove it.
+          action: Read each folder DIR/*.aside-committed-* with `penstock dump --export`, then remove it.
       - alert: PenstockNodeNeedsAttention
         expr: penstock_health_problems{check=~"no_inodes|acls_suspended|metadata_unprotected|partition_lost"} > 0
         for: 1m

@@ -526,7 +526,7 @@ tests:
           - exp_labels: {severity: page, instance: a, dir: /d}
             exp_annotations:
               summary: A replica in /d on a had to give up committed records
-              action: Read each folder DIR/*.aside-committed-* with `penstock dump --export` before it expires, then remove it.
+              action: Read each folder DIR/*.aside-committed-* with `penstock dump --export`, then remove it.
       - alertname: PenstockDamagedRecords
         eval_time: 10m
         exp_alerts:
