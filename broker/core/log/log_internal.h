@@ -157,6 +157,7 @@ struct log {
     _Atomic int64_t ttl_ms;         /* a copy of config.ttl_ms that needs no lock */
     _Atomic int64_t unexpired_from; /* with a TTL: the first record that is young enough; see log_fetch.c */
     _Atomic int64_t unexpired_until_us; /* when that has to be searched again */
+    _Atomic int64_t followers_start;    /* see log_note_followers_start */
     _Atomic int64_t kept_from;          /* see log_keep_from */
     _Atomic int64_t leader_floor;       /* see log_follow_floor */
     _Atomic int64_t floor_wait_end_us;  /* monotonic; see log_await_floor; 0: no wait has begun */

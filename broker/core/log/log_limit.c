@@ -181,13 +181,14 @@ static int64_t newest_time_from(struct log *log, int64_t offset)
     return clamp_i64(newest_ms, 0, now_ms);
 }
 
-static bool is_past_retention_time(struct log *log, const struct segment *segment, int64_t newest_ms)
+static bool is_past_retention_time(struct log *log, const struct segment *segment,
+                                   const struct limit_segment *found)
 {
     struct log_config config = log_config_of(log);
     int64_t due_ms = clock_wall_ms(log->env.clock) - config.retention_ms;
 
-    return config.retention_ms >= 0 && newest_ms < due_ms &&
-           (!config.counts_from_arrival || log_has_arrived_before(log, segment, due_ms));
+    return config.retention_ms >= 0 && found->newest_ms < due_ms &&
+           (!config.counts_from_arrival || log_has_arrived_before(log, segment, found->end_offset, due_ms));
 }
 
 bool log_limit_segment(struct log *log, int64_t offset, int64_t *read_bytes, struct limit_segment *ret)
@@ -204,7 +205,7 @@ bool log_limit_segment(struct log *log, int64_t offset, int64_t *read_bytes, str
         is_found = log_check_timestamp(log, segment, read_bytes);
     ret->is_gap = log_is_bare_gap(segment->base_offset, ret->end_offset, ret->size_bytes);
     ret->newest_ms = newest_time_from(log, segment->base_offset);
-    ret->has_expired = is_past_retention_time(log, segment, ret->newest_ms);
+    ret->has_expired = is_past_retention_time(log, segment, ret);
     segment_unref(segment);
     return is_found;
 }

@@ -77,13 +77,23 @@ static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_
     return newest_ms <= now_ms && now_ms - newest_ms > retention_ms;
 }
 
+void log_note_followers_start(struct log *log, int64_t offset)
+{
+    if (atomic_load_explicit(&log->followers_start, memory_order_relaxed) != offset)
+        log->followers_start = offset;
+}
+
 /* A swap takes a segment's name away for a moment, under files_lock. A file that is still missing then has no
  * records to keep. */
-bool log_has_arrived_before(struct log *log, const struct segment *segment, int64_t time_ms)
+bool log_has_arrived_before(struct log *log, const struct segment *segment, int64_t end_offset,
+                            int64_t time_ms)
 {
-    int64_t written_ms = file_modified_ms(segment->path);
+    int64_t written_ms;
     bool is_missing;
 
+    if (end_offset <= log->followers_start)
+        return true;
+    written_ms = file_modified_ms(segment->path);
     if (written_ms != INT64_MAX)
         return written_ms < time_ms;
     pthread_mutex_lock(&log->files_lock);
@@ -138,7 +148,7 @@ static int64_t first_unexpired(struct log *log, struct expiry_search *search)
         pthread_mutex_unlock(&log->state_lock);
         expired = !(active && is_lost) && has_expired(segment, newest_ms, search->retention_ms, now_ms) &&
                   (!search->counts_from_arrival ||
-                   log_has_arrived_before(log, segment, now_ms - search->retention_ms));
+                   log_has_arrived_before(log, segment, offset, now_ms - search->retention_ms));
         segment_unref(segment);
         if (expired)
             expired_end = offset;

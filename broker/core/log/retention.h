@@ -26,9 +26,14 @@ int64_t log_deleted_bytes(struct log *log);
  * Blocks. */
 bool segment_claims_future(const struct segment *segment, int64_t newest_ms, int64_t now_ms, int64_t age_ms);
 
-/* Whether the segment's last record arrived before this wall clock time. The file's modification time tells,
- * which compaction and repairs preserve. Returns false if it cannot be read. The caller holds no lock.
- * Blocks. */
-bool log_has_arrived_before(struct log *log, const struct segment *segment, int64_t time_ms);
+/* Tells a leader's log the lowest start offset among its followers. A replica that was copied lately has new
+ * files, but what all others have deleted did not arrive within the retention. A truncation forgets the
+ * offset. Any thread. */
+void log_note_followers_start(struct log *log, int64_t offset);
+/* Whether the segment's last record arrived before this wall clock time. Unless the followers have deleted
+ * it, the file's modification time tells, which compaction, repairs and moves between disks preserve. Returns
+ * false if it cannot be read. The caller holds no lock. Blocks. */
+bool log_has_arrived_before(struct log *log, const struct segment *segment, int64_t end_offset,
+                            int64_t time_ms);
 
 #endif

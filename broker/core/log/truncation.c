@@ -428,6 +428,7 @@ static enum pst_status run_truncation(struct log *log, const struct truncation_r
     bool lowered = false;
     enum pst_status status;
 
+    log->followers_start = 0;
     log_make_room(log);
     log_job_started(log);
     status = begin_truncation(log, request->offset, request->mode != TRUNCATE_END);

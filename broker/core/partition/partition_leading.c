@@ -1,6 +1,7 @@
 /* Leadership changes of a partition, and the leader's view of its followers. */
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
+#include "broker/core/log/retention.h"
 #include "broker/core/partition/isr_counts.h"
 #include "broker/core/partition/partition_end.h"
 #include "broker/core/partition/partition_internal.h"
@@ -456,6 +457,16 @@ static void want_isr(struct partition *partition)
         env->isr_wanted(env->replicas.arg, partition);
 }
 
+/* Returns -1 while a follower has not told its start. */
+static int64_t lowest_follower_start(const struct replication *replication)
+{
+    int64_t lowest = replication->high_watermark;
+
+    for (int32_t i = 0; i < replication->follower_count; i++)
+        lowest = min_i64(lowest, replication->followers[i].start_offset);
+    return lowest;
+}
+
 /* The caller holds `lock`, so that the leader epoch and the log end offset are consistent. */
 static enum kafka_error handle_follower_fetch_locked(struct partition *partition, struct log *log,
                                                      const struct follower_fetch *fetch,
@@ -477,6 +488,8 @@ static enum kafka_error handle_follower_fetch_locked(struct partition *partition
                              partition_now_ms(partition), ret_diverging);
     if (replication->isr_change != change)
         want_isr(partition);
+    if (error == KAFKA_NONE && ret_diverging->epoch < 0)
+        log_note_followers_start(log, lowest_follower_start(replication));
     /* A divergence comes first, so that the follower sets aside what the leader never had. */
     if (error == KAFKA_NONE && ret_diverging->epoch < 0 && fetch->offset < offsets.local_start)
         return KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE;

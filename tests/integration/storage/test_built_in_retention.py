@@ -7,6 +7,7 @@ from pathlib import Path
 from tests.harness.admin import create
 from tests.harness.ageing import DAY_MS, FREQUENT_CHECKS, arrive_long_ago, backdate, days_ago, first_offset, let_retention_run, write_aged
 from tests.harness.batches import batch, parse_batches
+from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, Broker, run, wait_for
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, TieredBroker
 
@@ -84,6 +85,22 @@ def compaction_keeps_the_time_of_arrival() -> None:
     broker.stop()
 
 
+def a_move_to_another_disk_keeps_the_time_of_arrival() -> None:
+    broker = Broker("moved", [FREQUENT_CHECKS], faults=True)
+    disks = [broker.dir, broker.dir + "-new"]
+    create(broker.start().client(), "t")
+    write_aged(broker, "t", 30, 10)
+    broker.stop()
+    arrive_long_ago(broker, "t", 6)
+    broker.settings.append("log.dirs=" + ",".join(disks))
+    ask(broker.start().client(), "AlterReplicaLogDirs", 2, {"dirs": [{"path": disks[1], "topics": [{"name": "t", "partitions": [0]}]}]})
+    wait_for(Path(disks[1], "t-0").exists, "the move")
+    assert start_after_retention(broker, "t") == 0
+    broker.shift_clock(2 * DAY_MS)
+    wait_for(lambda: first_offset(broker, "t") == 2, "the end of the week")
+    broker.stop()
+
+
 def a_removed_segment_holds_nothing_up() -> None:
     broker = Broker("removed", [FREQUENT_CHECKS]).start()
     create(broker.client(), "t")
@@ -131,4 +148,5 @@ def a_late_upload_does_not_prolong_the_week() -> None:
 
 
 run(copies_stay_for_a_week_across_restarts, a_young_timestamp_keeps_an_old_file, a_week_that_is_set_goes_by_the_timestamps,
-    compaction_keeps_the_time_of_arrival, a_removed_segment_holds_nothing_up, objects_stay_for_a_week, a_late_upload_does_not_prolong_the_week)
+    compaction_keeps_the_time_of_arrival, a_move_to_another_disk_keeps_the_time_of_arrival, a_removed_segment_holds_nothing_up,
+    objects_stay_for_a_week, a_late_upload_does_not_prolong_the_week)

@@ -209,6 +209,7 @@ static enum pst_status copy_file(struct log_move *move, int from_fd, const char 
     const struct file_ops *files = move->manager->env.files;
     enum pst_status status = PST_OK;
     char path[PATH_BYTES];
+    struct stat info;
     int fd = files->open(path_join(path, move->copy_path, name), O_RDWR | O_CREAT, 0644);
 
     if (fd < 0)
@@ -217,6 +218,8 @@ static enum pst_status copy_file(struct log_move *move, int from_fd, const char 
         status = write_failed(move, pst_status_of_errno(errno));
     if (status == PST_OK)
         status = copy_bytes(move, from_fd, fd, keep_bytes, size_bytes);
+    if (status == PST_OK && fstat(from_fd, &info) == 0) /* for retention; a failure only delays that */
+        futimens(fd, (struct timespec[2]){info.st_atim, info.st_mtim});
     if (status == PST_OK && files->fdatasync(fd) != 0)
         status = write_failed(move, PST_IO);
     files->close(fd);
