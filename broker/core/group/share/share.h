@@ -45,7 +45,7 @@ void share_group_list_partitions(struct shard *shard, struct shard_request *requ
 MUST_CHECK enum pst_status share_group_replay(struct shard *shard, enum group_record type,
                                               struct wire_reader *key, const struct record *record);
 /* Each of these writes one record from the state in memory. */
-void share_write_group(struct shard *shard, const struct share_group *share);
+void share_write_group(struct shard *shard, struct share_group *share);
 void share_write_assignment(struct shard *shard, struct share_group *share);
 void share_write_partitions(struct shard *shard, const struct share_group *share);
 void share_write_member(struct shard *shard, const struct share_member *member);

@@ -187,6 +187,8 @@ static enum kafka_error check_share_change(const struct shard *shard, const stru
     if (share != NULL && change->kind != SHARE_CHANGE_INITIALIZE && share->member_count > 0 &&
         !starts_new_partitions_of_queue(shard, share, change))
         return KAFKA_NON_EMPTY_GROUP;
+    if (share != NULL && change->idle_since_ms != 0 && share->epoch_record_ms != change->idle_since_ms)
+        return KAFKA_NON_EMPTY_GROUP;
     if (deletes_progress_of_queue(shard, change))
         return KAFKA_POLICY_VIOLATION;
     if (share != NULL && (change->kind == SHARE_CHANGE_INITIALIZE ? !share_needs_initialization(shard, share)

@@ -30,7 +30,10 @@ enum share_change_kind {
 struct share_change {
     enum share_change_kind kind;
     struct str group_id;
-    bool is_mirrored;            /* the mirror makes this SHARE_CHANGE_RESET, and not a client */
+    bool is_mirrored; /* the mirror makes this SHARE_CHANGE_RESET, and not a client */
+    /* For the eviction of an idle group, its epoch_record_ms; otherwise 0. A group that has been used since
+     * counts as not empty. */
+    int64_t idle_since_ms;
     struct partition_set topics; /* in, for SHARE_CHANGE_DELETE_TOPICS: sorted, each with the index 0 */
     /* For SHARE_CHANGE_RESET the owner lists existing partitions with their start offsets. Otherwise
      * share_change_begin allocates the list in the request's arena. Step 2 sets each item's error. */

@@ -43,6 +43,7 @@ struct share_group {
      * long as the group, so this outlasts a load. */
     bool was_used_here;
     int64_t assignment_record_ms; /* wall clock: when that record was last written */
+    int64_t epoch_record_ms;      /* wall clock: when a member, a reset or a deletion last raised the epoch */
 
     /* These existed when the group first saw their topic, and may have state. A partition that was added
      * later is in no set until it is initialized. */

@@ -16,10 +16,11 @@ typedef struct share_group_state_partition_metadata_value_topic_info deleted_top
 
 /* ---- writing ---- */
 
-void share_write_group(struct shard *shard, const struct share_group *share)
+void share_write_group(struct shard *shard, struct share_group *share)
 {
     struct share_group_metadata_value value = {share->epochs.group, (int64_t)share->epochs.metadata_hash};
 
+    share->epoch_record_ms = shard_now_ms(shard);
     group_write_record(shard, share->group, RECORD_SHARE_GROUP, &share_group_metadata_value_schema, &value);
 }
 
@@ -221,6 +222,7 @@ static enum pst_status replay_share_value(struct shard *shard, enum group_record
     } else if (type == RECORD_SHARE_GROUP) {
         share->epochs.group = value.group.epoch;
         share->epochs.metadata_hash = (uint64_t)value.group.metadata_hash;
+        share->epoch_record_ms = record->timestamp_ms;
     } else if (type == RECORD_SHARE_TARGET) {
         share->epochs.assignment = value.assignment.assignment_epoch;
         share->epochs.assignment_ms = value.assignment.assignment_timestamp;
