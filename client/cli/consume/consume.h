@@ -21,6 +21,7 @@ struct consumed_name {
 struct consumed_partition {
     int32_t partition;
     bool assigned, ended;
+    bool existed; /* when the command started */
     int64_t stop; /* first offset not to print; INT64_MAX: no limit */
 
     /* only if the command commits */
@@ -81,6 +82,7 @@ struct consume {
     bool has_read;                          /* a poll has returned a record, or the end of a partition */
     bool is_skipping;                       /* the last poll returned only records that were printed before */
     bool is_paused;                         /* all partitions are; see consume_pause */
+    bool knows_topics;                      /* the partitions that existed at the start */
     bool began_at_end;                      /* without a group */
     bool has_reached_end;                   /* of -e, -c, a range or idle_ms */
     bool has_failed;                        /* the error has been printed */

@@ -2,6 +2,8 @@
 #include "client/cli/consume/consume.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/print.h"
+#include "common/bisect.h"
+#include "common/compare.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 
@@ -43,6 +45,40 @@ void consume_pause(struct consume *consume, bool is_paused)
             consume_pause_part(consume, part);
 }
 
+/* Returns the group's offset for the partition, or -1 if it has none. */
+static int64_t find_committed_offset(const struct pst_group_offsets *found, const char *topic,
+                                     int32_t partition)
+{
+    const struct pst_group_offset *all = found->offsets;
+    size_t at;
+
+    BISECT(at, found->count,
+           compare_topic_partitions(all[at].topic, all[at].partition, topic, partition) < 0);
+    if (at == found->count ||
+        compare_topic_partitions(all[at].topic, all[at].partition, topic, partition) != 0)
+        return -1;
+    return all[at].offset;
+}
+
+/* -o end skips what existed before the command.  All records of a partition that was created since are new.
+ */
+static void start_added_partitions(struct consume *consume, const struct pst_partition_name *partitions,
+                                   size_t count)
+{
+    const struct pst_group_offsets *found;
+
+    if (count == 0 || !consume->knows_topics || !consume->commits ||
+        strcmp(pst_config_get(consume->cli.config, "auto.offset.reset"), "latest") != 0 ||
+        pst_group_offsets(consume->cli.client, consume->group, NULL, 0, CLI_CONNECT_MS, &found, NULL) != 0)
+        return;
+    for (const struct pst_partition_name *it = partitions; it < partitions + count; it++) {
+        if (!consume_part(consume, it->topic, it->partition)->existed &&
+            find_committed_offset(found, it->topic, it->partition) < 0)
+            pst_consumer_seek(consume->consumer, it->topic, it->partition, PST_OFFSET_BEGINNING, NULL);
+    }
+    pst_result_free(found);
+}
+
 static void take_consumed_parts(struct consume *consume, const struct pst_partition_name *partitions,
                                 size_t count)
 {
@@ -61,6 +97,7 @@ static void take_consumed_parts(struct consume *consume, const struct pst_partit
         consume_set_part(consume, part, true, false);
         consume_pause_part(consume, part);
     }
+    start_added_partitions(consume, partitions, count);
 }
 
 /* The commit that follows may fail, so a partition that comes back resumes after its printed records.  After

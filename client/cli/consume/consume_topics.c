@@ -211,6 +211,19 @@ static bool list_unread_partitions(struct consume *consume, const struct pst_top
     return true;
 }
 
+static bool note_existing_partitions(struct consume *consume, const struct pst_topic_info *topic)
+{
+    consume->knows_topics &= topic->code == 0 || topic->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    for (int32_t partition = 0; partition < (int32_t)topic->partition_count; partition++) {
+        struct consumed_partition *part = consume_part(consume, topic->name, partition);
+
+        if (part == NULL)
+            return false;
+        part->existed = true;
+    }
+    return true;
+}
+
 static bool take_found_partitions(struct consume *consume, const struct pst_topics *found, bool is_first)
 {
     /* With an end in time, only the records that exist at the start are read. */
@@ -219,6 +232,7 @@ static bool take_found_partitions(struct consume *consume, const struct pst_topi
     bool ok = true;
 
     consume->partition_total = 0;
+    consume->knows_topics |= is_first;
     for (size_t i = 0; ok && i < found->count; i++) {
         const struct pst_topic_info *topic = &found->topics[i];
 
@@ -227,6 +241,8 @@ static bool take_found_partitions(struct consume *consume, const struct pst_topi
         consume->partition_total += topic->partition_count;
         if (assigns)
             ok = list_unread_partitions(consume, topic, &list);
+        else if (is_first && consume->group != NULL)
+            ok = note_existing_partitions(consume, topic);
     }
     if (ok && assigns && is_first && list.count == 0 && consume->partition_total > 0) {
         cli_error(&consume->cli, "no matching topic has the partitions that -p names");

@@ -219,8 +219,7 @@ def looking_at_a_topic_commits_nothing():
 
 def a_group_reads_an_added_partition_from_its_start():
     fill("widens", 1)
-    with running("consume --commit-unread -G widens widens " + QUICK) as process:
-        assert next_line(process.stdout) == b"0\n"
+    with running("consume --commit-unread -G widens widens -o end " + QUICK) as process:
         wait_for(lambda: members("widens") == [1] and committed("widens") == [1], "the first commit", SECONDS)
         process.send_signal(signal.SIGSTOP)
         penstock("topics partitions widens 2")
