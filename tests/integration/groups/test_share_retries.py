@@ -1,6 +1,6 @@
 """A share group drops a failing record only if somebody has set a limit."""
 from tests.harness.penstock import Broker, run, wait_for
-from tests.harness.share_client import ACCEPT, RELEASE, SETTINGS, Member, Queue
+from tests.harness.share_client import ACCEPT, RELEASE, SETTINGS, Member, Queue, offsets
 
 HOUR = 3600000
 
@@ -43,6 +43,22 @@ def a_record_that_ends_its_workers_holds_up_no_other() -> None:
     assert queue.stored()[0] == 0, "the record was dropped"
 
 
+def failing_records_neither_stop_the_partition_nor_grow_its_state() -> None:
+    """More records fail than a partition has locks, and more succeed than its state has entries."""
+    queue = Queue(broker, "poison", {"penstock.share.retry.backoff.ms": "0,0,0,0,%d" % HOUR, "share.partition.max.record.locks": 100})
+    queue.add(150)
+    queue.add(10000, 6)
+    member, finished = queue.member(), 0
+    while finished < 60000:
+        taken = offsets(member.take())
+        healthy = [offset for offset in taken if offset >= 150]
+        acks = [(offset, offset, RELEASE) for offset in taken if offset < 150] + [(first, healthy[-1], ACCEPT) for first in healthy[:1]]
+        assert member.ack(*acks) == 0
+        finished += len(healthy)
+    start, batches = queue.stored()
+    assert start == 0 and len(batches) <= 151, batches
+
+
 def the_count_goes_beyond_every_limit() -> None:
     queue = Queue(broker, "many", {"penstock.share.retry.backoff.ms": 0})
     queue.add(1)
@@ -60,6 +76,6 @@ def a_limit_that_was_set_drops_the_record() -> None:
 
 
 broker = Broker("data", SETTINGS, http=True, faults=True).start()
-run(a_record_is_retried_with_a_back_off_also_after_a_kill, a_record_that_ends_its_workers_holds_up_no_other, the_count_goes_beyond_every_limit,
-    a_limit_that_was_set_drops_the_record)
+run(a_record_is_retried_with_a_back_off_also_after_a_kill, a_record_that_ends_its_workers_holds_up_no_other,
+    failing_records_neither_stop_the_partition_nor_grow_its_state, the_count_goes_beyond_every_limit, a_limit_that_was_set_drops_the_record)
 broker.stop()
