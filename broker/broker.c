@@ -6,6 +6,7 @@
 
 #include "broker/core/api/data/fetch_session.h"
 #include "broker/core/api/dispatch.h"
+#include "broker/core/api/group/share_change_run.h"
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/coordinator/deletion_records.h"
 #include "broker/core/log/files/log_dir.h"
@@ -664,10 +665,13 @@ static void tick_broker_parts(struct broker *broker)
     services_tick(&broker->services, &broker->api);
     queue_floors_tick(broker->api.shares, broker->api.logs);
     queue_keeper_tick(broker->api.shares, broker->api.logs, broker->api.syncers);
-    unused_settings_tick(&broker->unused_settings,
-                         &(struct unused_settings_env){broker->api.clock, broker->options,
-                                                       broker->api.metadata, broker->api.control,
-                                                       broker->api.groups});
+    unused_settings_tick(
+        &broker->unused_settings,
+        &(struct unused_settings_env){broker->api.clock,
+                                      broker->options,
+                                      broker->api.metadata,
+                                      broker->api.control,
+                                      {broker->api.groups, share_change_evict, &broker->api}});
     user_files_tick(&broker->user_files, &(struct user_files_env){broker->api.clock, broker->options,
                                                                   broker->api.metadata, broker->api.control});
     certificates_watch(broker->api.certificates, broker->api.workers, broker->log_env.clock);

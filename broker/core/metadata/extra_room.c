@@ -90,7 +90,7 @@ struct extra_reservation *extra_reservation_new(struct metadata *md, struct str 
 }
 
 /* Returns how many the user with the most extra settings has. The caller passes in *ret_user the name
- * that stands for those without a user. */
+ * that stands for those without a user, or a null string to leave them out. */
 static unsigned find_largest_user(const struct metadata_image *image, struct str *ret_user)
 {
     struct hashmap *counts = hashmap_new();
@@ -104,6 +104,8 @@ static unsigned find_largest_user(const struct metadata_image *image, struct str
 
         if (str_is_null(user))
             user = others;
+        if (str_is_null(user))
+            continue;
         count = (uintptr_t)hashmap_get(counts, user) + 1;
         if (hashmap_put(counts, user, (void *)count) == PST_OK && count > most) {
             most = count;
@@ -112,6 +114,17 @@ static unsigned find_largest_user(const struct metadata_image *image, struct str
     }
     hashmap_free(counts);
     return (unsigned)most;
+}
+
+unsigned extra_room_shortage(const struct metadata_image *image)
+{
+    struct str largest = str_null();
+    struct extra_entry entry;
+    unsigned needed = find_largest_user(image, &largest) + 2 * EXTRA_ROOM_SPARE;
+
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);)
+        needed++;
+    return needed <= EXTRA_CONFIGS_MAX ? 0 : (needed - EXTRA_CONFIGS_MAX + 1) / 2;
 }
 
 static const char *describe_lack_of_room(const struct extra_reservation *reservation)

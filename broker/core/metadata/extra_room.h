@@ -8,6 +8,8 @@
 
 #include "broker/core/metadata/metadata.h"
 
+#define EXTRA_ROOM_SPARE 1000
+
 struct extra_reservation;
 
 /* Begins an empty reservation, which ends when the arena is cleared, at the latest. `user` is the result of
@@ -20,5 +22,8 @@ const char *extra_reserve(struct extra_reservation *reservation, unsigned count)
 /* Call it once the image has the extra settings, or never will. Accepts NULL, and a second call.
  * Any thread. */
 void extra_reservation_end(struct extra_reservation *reservation);
+/* Returns how many settings must go so that each limited user can add EXTRA_ROOM_SPARE more; 0 if none. It
+ * assumes that they are those of the user with the most. Any thread. */
+unsigned extra_room_shortage(const struct metadata_image *image);
 
 #endif

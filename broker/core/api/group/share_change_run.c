@@ -1,10 +1,13 @@
 #include "broker/core/api/group/share_change_run.h"
 
 #include "broker/core/coordinator/coordinator.h"
+#include "common/os/completion.h"
 #include "protocol/error_codes.h"
 
-#define STATE_TIMEOUT_MS     15000 /* half of the clients' default request.timeout.ms */
-#define INITIALIZE_BYTES_MAX (256u << 20)
+#include <stdlib.h>
+
+#define STATE_TIMEOUT_MS 15000 /* half of the clients' default request.timeout.ms */
+#define RUN_BYTES_MAX    (256u << 20)
 
 static enum kafka_error submit_change_step(struct share_change_run *run,
                                            void (*step)(struct shard *shard, struct shard_request *request),
@@ -69,7 +72,7 @@ static void share_initialization_ended(struct share_change_run *run, enum kafka_
 
 void share_change_initialize(const struct api_env *env, struct str group_id)
 {
-    struct arena *arena = arena_new(INITIALIZE_BYTES_MAX);
+    struct arena *arena = arena_new(RUN_BYTES_MAX);
     struct share_change_run *run = arena == NULL ? NULL : arena_alloc(arena, sizeof *run);
     const char *id = run == NULL ? NULL : arena_str_dup(arena, group_id);
 
@@ -81,4 +84,42 @@ void share_change_initialize(const struct api_env *env, struct str group_id)
             .done = share_initialization_ended};
     if (id == NULL || share_change_start(run) != KAFKA_NONE)
         arena_free(arena);
+}
+
+struct share_eviction_run {
+    struct share_change_run run;
+    struct group_eviction *eviction;
+    struct completion done;
+};
+
+static void share_eviction_ended(struct share_change_run *run, enum kafka_error error)
+{
+    struct share_eviction_run *one = CONTAINER_OF(run, struct share_eviction_run, run);
+
+    one->eviction->is_done = error == KAFKA_NONE;
+    completion_signal(&one->done);
+}
+
+void share_change_evict(const struct api_env *env, struct group_eviction *evictions, size_t count)
+{
+    struct share_eviction_run *runs = calloc(count + 1, sizeof *runs);
+
+    for (size_t i = 0; i < count && runs != NULL; i++) {
+        runs[i].eviction = &evictions[i];
+        runs[i].run =
+            (struct share_change_run){.change = {.kind = SHARE_CHANGE_DELETE_GROUP,
+                                                 .group_id = evictions[i].id,
+                                                 .idle_since_ms = evictions[i].idle_since_ms},
+                                      .env = env,
+                                      .arena = evictions[i].is_share_group ? arena_new(RUN_BYTES_MAX) : NULL,
+                                      .done = share_eviction_ended};
+        completion_init(&runs[i].done);
+        if (runs[i].run.arena == NULL || share_change_start(&runs[i].run) != KAFKA_NONE)
+            completion_signal(&runs[i].done);
+    }
+    for (size_t i = 0; i < count && runs != NULL; i++) {
+        completion_wait(&runs[i].done);
+        arena_free(runs[i].run.arena);
+    }
+    free(runs);
 }

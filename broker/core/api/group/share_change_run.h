@@ -3,6 +3,7 @@
 #ifndef PENSTOCK_BROKER_CORE_API_GROUP_SHARE_CHANGE_RUN_H
 #define PENSTOCK_BROKER_CORE_API_GROUP_SHARE_CHANGE_RUN_H
 
+#include "broker/core/group/idle_groups.h"
 #include "broker/core/group/share/share_change.h"
 #include "broker/core/request/call.h"
 #include "protocol/error_codes.h"
@@ -24,5 +25,7 @@ struct share_change_run {
 MUST_CHECK enum kafka_error share_change_start(struct share_change_run *run);
 /* Initializes the group's new partitions in the background. After a failure, a later heartbeat asks again. */
 void share_change_initialize(const struct api_env *env, struct str group_id);
+/* The evict_share_groups of struct idle_groups_env. It blocks. */
+void share_change_evict(const struct api_env *env, struct group_eviction *evictions, size_t count);
 
 #endif

@@ -32,7 +32,8 @@ struct group_protocol {
     const char *type;          /* "classic", "consumer", "share" or "streams", as in ListGroups v5 */
     bool reverts_to_classic;   /* a JoinGroup turns the group into a classic one once it is empty */
     bool upgrades_to_consumer; /* a ConsumerGroupHeartbeat may convert the group */
-    /* Share coordinators hold state of the group, which must be deleted first. Such a group never expires. */
+    /* Share coordinators hold state of the group, which must be deleted first. Such a group never expires,
+     * but it may have to make room (idle_groups.h). */
     bool has_share_state;
 
     /* ---- queries and checks; only check_commit has a side effect ---- */

@@ -106,7 +106,7 @@ bool extra_relay_link_next_naming(const struct metadata_image *image, const stru
 enum extra_note {
     EXTRA_NOTE_USER,   /* who has set it (extra_user.h) */
     EXTRA_NOTE_TOPIC,  /* the topic that a link without a user may reach (topic_links.h) */
-    EXTRA_NOTE_UNUSED, /* since when its group is missing, in milliseconds since 1970 */
+    EXTRA_NOTE_UNUSED, /* since when its group is missing, or after "idle:" idle; in ms since 1970 */
     EXTRA_NOTE_COPIED, /* what its home has (config_home.h); it outlasts a deleted setting */
     EXTRA_NOTE_COUNT
 };

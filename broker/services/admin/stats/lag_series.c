@@ -8,7 +8,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define MINUTE_STEPS (60 / SERIES_STEP_S)
+#define MINUTE_STEPS    (60 / SERIES_STEP_S)
+#define CHART_UNUSED_MS 3600000 /* so groups without members that keep committing do not take turns */
 
 struct charted_group {
     float history[SERIES_STEPS]; /* in records; a ring indexed by sample number */
@@ -16,12 +17,14 @@ struct charted_group {
     uint64_t seen;               /* the latest such sample */
     uint64_t moved;              /* the latest sample with a new commit or without lag */
     uint64_t committed;          /* the sum of all committed offsets */
+    int64_t used_ms;             /* see struct seen_group */
 };
 
 struct lag_series {
     pthread_mutex_t lock;
     struct hashmap *groups; /* maps a group id to struct charted_group */
     uint64_t samples;
+    int64_t least_used_ms; /* no charted group has an earlier used_ms; 0: not known */
     int64_t missed_groups; /* -1: not known */
 };
 
@@ -52,12 +55,35 @@ void lag_series_free(struct lag_series *history)
 
 /* ---- sampling ---- */
 
-/* The caller holds the lock. Returns NULL if there are too many groups or memory runs out. */
-static struct charted_group *chart_group(struct lag_series *history, struct str id)
+/* Removes the longest unused group, if it was used before this time. The caller holds the lock. */
+static bool drop_unused_chart(struct lag_series *history, int64_t before_ms)
 {
+    struct str id, oldest = str_null();
+    void *value;
+
+    if (before_ms <= history->least_used_ms)
+        return false;
+    history->least_used_ms = INT64_MAX;
+    for (size_t cursor = 0; hashmap_next(history->groups, &cursor, &id, &value);) {
+        if (((struct charted_group *)value)->used_ms < history->least_used_ms) {
+            history->least_used_ms = ((struct charted_group *)value)->used_ms;
+            oldest = id;
+        }
+    }
+    if (before_ms <= history->least_used_ms)
+        return false;
+    free(hashmap_remove(history->groups, oldest));
+    return true;
+}
+
+/* The caller holds the lock. Returns NULL if there are too many groups or memory runs out. */
+static struct charted_group *chart_group(struct lag_series *history, const struct seen_group *seen)
+{
+    struct str id = seen->id;
     struct charted_group *group = hashmap_get(history->groups, id);
 
-    if (group != NULL || hashmap_count(history->groups) >= GROUPS_CHARTED_MAX)
+    if (group != NULL || (hashmap_count(history->groups) >= GROUPS_CHARTED_MAX &&
+                          !drop_unused_chart(history, seen->used_ms - CHART_UNUSED_MS)))
         return group;
     group = calloc(1, sizeof *group);
     if (group != NULL && hashmap_put(history->groups, id, group) != PST_OK) {
@@ -72,7 +98,7 @@ static struct charted_group *chart_group(struct lag_series *history, struct str 
 /* The caller holds the lock. */
 static void sample_group(struct lag_series *history, const struct seen_group *seen)
 {
-    struct charted_group *group = seen->topic_count == 0 ? NULL : chart_group(history, seen->id);
+    struct charted_group *group = seen->topic_count == 0 ? NULL : chart_group(history, seen);
     uint64_t committed = 0;
     int64_t lag = -1;
 
@@ -94,6 +120,8 @@ static void sample_group(struct lag_series *history, const struct seen_group *se
     if (group->moved == 0 || group->committed != committed || lag <= 0)
         group->moved = group->seen;
     group->committed = committed;
+    group->used_ms = seen->used_ms;
+    history->least_used_ms = min_i64(history->least_used_ms, seen->used_ms);
 }
 
 /* Removes groups that were deleted or have had no offsets for a minute. */

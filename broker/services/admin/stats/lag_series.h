@@ -1,4 +1,5 @@
-/* The lag of each group over the last hour, for the first GROUPS_CHARTED_MAX groups. */
+/* The lag of each group over the last hour, for at most GROUPS_CHARTED_MAX groups. A further group
+ * takes the place of one that has been idle for an hour longer. */
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_LAG_SERIES_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_STATS_LAG_SERIES_H
 

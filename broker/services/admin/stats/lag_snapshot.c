@@ -3,11 +3,13 @@
 #include "broker/core/group/assigned.h"
 #include "broker/core/group/core/group.h"
 #include "broker/core/group/group_snapshot.h"
+#include "broker/core/group/idle_groups.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/share_lag.h"
 #include "common/arena.h"
+#include "common/minmax.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 
@@ -63,6 +65,7 @@ static struct seen_group *copy_group(const struct lag_snapshot *snapshot, const 
     seen->is_streams = group_count_tasks(group, &seen->tasks);
     seen->member_count = group->protocol->member_count(group);
     seen->rebalances = group->rebalances;
+    seen->used_ms = min_i64(group_idle_since_ms(snapshot->image, group), clock_wall_ms(snapshot->api->clock));
     seen->topics = arena_array(arena, topics_max, sizeof *seen->topics);
     if (seen->topics == NULL)
         return NULL;

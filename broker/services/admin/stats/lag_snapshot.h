@@ -24,6 +24,7 @@ struct seen_group {
     struct assigned_tasks tasks;
     uint32_t member_count;
     uint64_t rebalances;
+    int64_t used_ms;                 /* wall clock: since when it is idle, or else the time of the snapshot */
     struct seen_group_topic *topics; /* committed or assigned topics, except those that the group has left */
     uint32_t topic_count;
     struct partition_set assigned;

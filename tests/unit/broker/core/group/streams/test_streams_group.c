@@ -619,6 +619,21 @@ static bool has_numbered_group(unsigned serial)
     return group_find(fixture.shard, str_of(id)) != NULL;
 }
 
+static void expect_no_share_groups(const struct api_env *api, struct group_eviction *evictions, size_t count)
+{
+    (void)api;
+    for (size_t i = 0; i < count; i++)
+        assert_false(evictions[i].is_share_group);
+}
+
+static void let_idle_groups_make_room(void)
+{
+    int64_t now_ms = shard_now_ms(fixture.shard);
+
+    idle_groups_make_room(&(struct idle_groups_env){.evict_share_groups = expect_no_share_groups},
+                          idle_groups_cutoff_ms(fixture.shard->env->options, now_ms), now_ms);
+}
+
 static void the_longest_idle_groups_make_room_for_new_ones(void **state)
 {
     unsigned first = group_serial, count, gone = 0;
@@ -635,11 +650,11 @@ static void the_longest_idle_groups_make_room_for_new_ones(void **state)
         group_fixture_wait(&fixture, 1);
     }
     memory_budget_set((size_t)memory_state_used() * 8); /* the empty groups fill the room for new ones */
-    idle_groups_make_room(NULL);
+    let_idle_groups_make_room();
     assert_true(has_numbered_group(first));
     group_fixture_wait(&fixture, GROUP_IDLE_MS_MIN + 1);
     assert_int_equal(start_groups_as("alice"), 0);
-    idle_groups_make_room(NULL);
+    let_idle_groups_make_room();
     assert_int_not_equal(start_groups_as("alice"), 0);
     restart_with_topics(&fixture);
     while (gone < count && !has_numbered_group(first + gone))
