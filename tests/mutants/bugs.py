@@ -340,7 +340,7 @@ RULE_BUGS = {
     "a broker without a retention takes the shortest of the others": Bug(
         "tests/sim/node/test_kept_limits.c", "broker/core/reconfig/kept_defaults.c", "!is_first && limit <=", "!is_first && limit >="),
     "a purge does not wait for the jobs that are falling due": Bug(
-        "tests/integration/groups/test_queue_disks.py", "broker/core/api/data/delete_records.c", "from - 1 < offset;", "offset < 0;"),
+        "tests/sim/node/test_purge.c", "broker/core/api/data/delete_records.c", "if (atomic_exchange(&partition->is_outlet_held, true))", "if (false)"),
     "jobs are forwarded with acks=1": Bug(
         "tests/sim/node/test_queue_forwarding.c", "broker/services/queue/produce_attempt.c", ".acks = -1", ".acks = 1"),
     "a transaction commits although a worker fails during the wait": Bug(
