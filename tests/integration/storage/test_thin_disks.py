@@ -96,7 +96,8 @@ def a_hidden_quota_counts_as_full_until_it_is_raised():
     broker.fail("pwritev", "/t-0/*.log", "ENOSPC")
     assert broker.client().produce("t", batch([b"refused"]))[0] != 0
     broker.wait_for_event(" log.dir.full ")
-    status = subprocess.run([BUILD + "/penstock", "cluster", "status", "-b", "127.0.0.1:%d" % broker.port], text=True, capture_output=True, timeout=60).stdout
+    command = [BUILD + "/penstock", "cluster", "status", "-b", "127.0.0.1:%d" % broker.port]
+    status = subprocess.run(command, text=True, capture_output=True, timeout=60).stdout
     assert "check its quota" in status and "other files" not in status and "80%" not in status, status
     broker.work()
     send(broker, b"last")
