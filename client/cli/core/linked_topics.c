@@ -54,21 +54,32 @@ static void warn_of_outgrown_topic(const struct cli *cli, struct str filtered, s
                              : "If its consumers need more, create a new filtered topic");
 }
 
+/* Splits the next link that names another topic. `*cursor` begins at 0. */
+static bool next_topic_link(const struct describe_configs_response *response, int32_t *cursor,
+                            struct str fields[LINK_ENTRY_FIELDS])
+{
+    while (response->results_count == 1 && *cursor < response->results->configs_count) {
+        int32_t i = (*cursor)++;
+
+        if (link_entry_split(response->results->configs[i].name, response->results->configs[i].value,
+                             fields) &&
+            !str_is_null(fields[LINK_ENTRY_OTHER]))
+            return true;
+    }
+    return false;
+}
+
 void topics_links_warn_of_growth(const struct cli *cli, const char *topic, size_t count,
                                  const struct apply_items *planned)
 {
-    const struct describe_configs_response *response;
     struct str fields[LINK_ENTRY_FIELDS];
     struct reply reply;
 
     if (!ask_for_topic_links(cli, &topic, 1, &reply))
         return;
-    response = reply.message;
-    for (int32_t i = 0; response->results_count == 1 && i < response->results->configs_count; i++) {
-        if (link_entry_split(response->results->configs[i].name, response->results->configs[i].value,
-                             fields) &&
-            str_equal_text(fields[LINK_ENTRY_SETTING], FILTERED_TOPIC_SETTING) &&
-            !str_equal_text(fields[LINK_ENTRY_DIRECTION], "in") && !str_is_null(fields[LINK_ENTRY_OTHER]))
+    for (int32_t cursor = 0; next_topic_link(reply.message, &cursor, fields);) {
+        if (str_equal_text(fields[LINK_ENTRY_SETTING], FILTERED_TOPIC_SETTING) &&
+            !str_equal_text(fields[LINK_ENTRY_DIRECTION], "in"))
             warn_of_outgrown_topic(cli, fields[LINK_ENTRY_OTHER], count, planned);
     }
     reply_free(&reply);
@@ -110,11 +121,8 @@ void topics_links_print_counts(const struct cli *cli, const char *topic)
     if (!ask_for_topic_links(cli, &topic, 1, &reply))
         return;
     response = reply.message;
-    for (int32_t i = 0; response->results_count == 1 && i < response->results->configs_count; i++) {
-        if (link_entry_split(response->results->configs[i].name, response->results->configs[i].value,
-                             fields) &&
-            str_starts_with(fields[LINK_ENTRY_SETTING], "penstock.") &&
-            !str_is_null(fields[LINK_ENTRY_OTHER]) &&
+    for (int32_t cursor = 0; next_topic_link(response, &cursor, fields);) {
+        if (str_starts_with(fields[LINK_ENTRY_SETTING], "penstock.") &&
             (str_equal_text(fields[LINK_ENTRY_SETTING], FILTERED_TOPIC_SETTING) ||
              !is_described_as_queue(response->results)))
             print_linked_count(cli, fields);

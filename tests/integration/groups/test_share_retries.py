@@ -1,4 +1,4 @@
-"""A share group drops a failing record only if somebody has set a limit."""
+"""A share group drops a failing record only if a limit is set."""
 from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.share_client import ACCEPT, RELEASE, SETTINGS, Member, Queue, offsets
 
