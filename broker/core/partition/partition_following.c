@@ -190,8 +190,9 @@ static enum pst_status set_aside_with_segments(struct log *log, int64_t leader_s
 }
 
 /* Keeps the tail, but deletes what the leader has deleted before it, which may make room for the next try. */
-static enum follow_outcome keep_tail(struct partition *partition, struct log *log, struct waiting_tail tail,
-                                     int64_t leader_start, enum set_aside_kind kind)
+static enum follow_outcome keep_log_tail(struct partition *partition, struct log *log,
+                                         struct waiting_tail tail, int64_t leader_start,
+                                         enum set_aside_kind kind)
 {
     int64_t start_offset = min_i64(leader_start, tail.offset);
     enum pst_status status = save_below_leader_start(log, start_offset);
@@ -227,8 +228,8 @@ static enum follow_outcome truncate_follower_log(struct partition *partition, st
     if (status == PST_NOSPACE && !is_committed && history.has_agreed && leader_start >= offset)
         return give_up_tail(partition, log, offset, leader_start);
     if (status == PST_NOSPACE)
-        return keep_tail(partition, log, (struct waiting_tail){true, leader_epoch, offset}, leader_start,
-                         is_committed ? SET_ASIDE_COMMITTED : kind);
+        return keep_log_tail(partition, log, (struct waiting_tail){true, leader_epoch, offset}, leader_start,
+                             is_committed ? SET_ASIDE_COMMITTED : kind);
     if (status != PST_OK)
         return truncation_failed(partition, offset, status);
     /* Truncation stopped at damage or reached the remote part, and may have dropped acknowledged records. */
