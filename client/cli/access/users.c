@@ -135,7 +135,7 @@ static bool find_credentials(const struct users *users, const char *name, unsign
 static bool alter_user(const struct users *users, const char *name, const char *password, unsigned which)
 {
     struct pst_password_change changes[MECHANISM_COUNT];
-    struct pst_error error;
+    struct pst_error error = {0};
     size_t count = 0;
 
     if (users->cli.dry_run)
