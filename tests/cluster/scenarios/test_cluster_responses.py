@@ -35,5 +35,7 @@ def the_versions_are_those_of_kafka() -> None:
 
 
 with Cluster() as cluster:
-    broker = cluster.add(1, ONE_REPLICA).start()
+    broker = cluster.add(1, ONE_REPLICA)
+    broker.settings.remove("default.replication.factor=1")  # the recorded node has none
+    broker.start()
     run(responses_match_apache_kafka, the_versions_are_those_of_kafka)
