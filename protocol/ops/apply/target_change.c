@@ -269,6 +269,11 @@ static bool may_lack_other_topic(const struct apply_target *target, const struct
            (error == KAFKA_INVALID_CONFIG && change->item->kind == APPLY_GROUP);
 }
 
+static void pause_before_repeat(void)
+{
+    poll(NULL, 0, LINK_PAUSE_MS);
+}
+
 /* A broker refuses a link to a topic that is so new that it has not heard of it. */
 static enum kafka_error send_until_linked(struct apply_target *target, const struct apply_change *changes,
                                           size_t count)
@@ -276,7 +281,7 @@ static enum kafka_error send_until_linked(struct apply_target *target, const str
     enum kafka_error error = send_planned_changes(target, changes, count);
 
     for (int i = 1; i < LINK_ATTEMPTS && may_lack_other_topic(target, changes, error); i++) {
-        poll(NULL, 0, LINK_PAUSE_MS);
+        pause_before_repeat();
         error = send_planned_changes(target, changes, count);
     }
     return error;
@@ -405,7 +410,7 @@ static bool await_topic_filter(struct apply_target *target, struct str topic)
             return false;
         if (response.results->configs_count == 0)
             return true;
-        poll(NULL, 0, LINK_PAUSE_MS);
+        pause_before_repeat();
     }
     buf_printf(
         &target->problem,
