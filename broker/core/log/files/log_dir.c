@@ -452,7 +452,7 @@ static void judge_fullness(struct log_dir *dir, const struct reserve_space *spac
     else if (is_refused)
         LOG_ERROR("log.dir.full",
                   "dir=%s free_bytes=%" PRId64 " reason=\"the file system refuses writes although it reports "
-                                               "free space\" help=\"check its quota\"",
+                  "free space\" help=\"check its quota\"",
                   dir->path, space->free_bytes);
     else
         LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, space->free_bytes);
