@@ -41,6 +41,7 @@ class History:
         self.is_paused = False
         self.begun = time.monotonic()
         self.repeatable: list[dict[str, Any]] = []  # the sent jobs whose idempotency keys the queue must still know
+        self.has_keys = False  # including those that a new partition has moved
 
     def having(self, *states: str) -> list[Job]:
         return [job for job in self.jobs if job.state in states]
@@ -68,6 +69,7 @@ class History:
                          "idempotency_key": self.random.choice([None, job.body, job.body])})
         self.worker.put(*sent)
         self.repeatable += [one for one in sent if one["idempotency_key"]]
+        self.has_keys |= bool(self.repeatable)
 
     def repeat(self) -> None:
         """A repeat changes nothing, whatever has become of the job or of its id. Another job with its key is refused."""
@@ -159,8 +161,15 @@ class History:
         require(self.broker.ask("DELETE", path)[0] >= 400, "a part of a queue can be deleted", path)
 
     def add_partition(self) -> None:
-        self.ask("PUT", "", {"partitions": self.ask("GET", "")["rules"]["partitions"] + 1})
-        self.repeatable = [one for one in self.repeatable if one["delay_ms"]]  # the repeat of another job may go to another partition
+        """The queue refuses while the repeat of a job could go to another partition. Only force may cause that."""
+        count = self.ask("GET", "")["rules"]["partitions"] + 1
+        status, found = wait_for(lambda: (answer := self.broker.ask("PUT", self.path, {"partitions": count}))[0] != 503 and answer, self.path, 60)
+        if status == 200:
+            return
+        require(status == 422 and "idempotency key" in found["detail"] and self.has_keys, "a partition is refused", self.path, found)
+        status, found = self.broker.ask("POST", "/topics/%s/partitions" % self.worker.group, {"count": count, "force": True})
+        require(status in (200, 204), "a partition cannot be forced", self.path, found)
+        self.repeatable = [one for one in self.repeatable if one["delay_ms"]]
 
     def are_letters_written(self) -> bool:
         return not any(one["dead_letters_waiting"] for one in self.broker.get("/groups/%s/delivery" % self.worker.group)["partitions"])
@@ -172,7 +181,7 @@ class History:
         self.random.choice([self.broker.kill, self.broker.stop])()
         if self.random.random() < 0.6:
             self.broker.shift_clock(next(hours) * HOUR)
-            self.repeatable = []
+            self.repeatable, self.has_keys = [], False
             for job in self.having("scheduled", "retrying"):
                 job.hours_left -= 1
                 job.state = job.state if job.hours_left else "ready"
