@@ -110,19 +110,19 @@ struct log_config {
     bool is_closed;
     bool is_being_filled; /* its writer sends lost records again, so a lost end leaves no gap */
     bool had_source;      /* the log was a copy, so a loss of its end may bring back the source's producers */
+    /* Tiered storage. The first two are false on a broker without a store. */
+    bool uploads;              /* sealed segments go to the store, for tiering or as a backup */
+    bool is_tiered;            /* remote.storage.enable: local retention applies to uploaded segments */
+    bool copy_disabled;        /* remote.log.copy.disable */
+    bool deletes_on_disable;   /* remote.log.delete.on.disable */
+    bool may_have_remote_part; /* even without `uploads`, as after a restore */
     enum log_writer writer;
     enum log_floor floor;
-    const char *refusal;       /* static; the text for APPEND_CLOSED and APPEND_READ_ONLY */
-    struct record_check check; /* for the records of clients */
-    int64_t ttl_ms;            /* penstock.ttl.ms; 0 or below: none */
-    /* Tiered storage. The first two are false on a broker without a store. */
-    bool uploads;                  /* sealed segments go to the store, for tiering or as a backup */
-    bool is_tiered;                /* remote.storage.enable: local retention applies to uploaded segments */
+    const char *refusal;           /* static; the text for APPEND_CLOSED and APPEND_READ_ONLY */
+    struct record_check check;     /* for the records of clients */
+    int64_t ttl_ms;                /* penstock.ttl.ms; 0 or below: none */
     int64_t copy_lag_ms;           /* remote.copy.lag.ms; 0: segments do not wait; negative: no limit */
     int64_t copy_lag_bytes;        /* remote.copy.lag.bytes, likewise */
-    bool copy_disabled;            /* remote.log.copy.disable */
-    bool deletes_on_disable;       /* remote.log.delete.on.disable */
-    bool may_have_remote_part;     /* even without `uploads`, as after a restore */
     int64_t local_retention_ms;    /* -1: unlimited; Kafka's -2 is resolved */
     int64_t local_retention_bytes; /* likewise */
 };

@@ -60,11 +60,11 @@ struct manifest_state {
     _Atomic bool is_stale; /* the file may lack something */
     bool exists;           /* files_lock */
     bool has_bad_summary;  /* the file of summaries has to be written anew; files_lock */
+    bool has_wrong_epochs; /* the epochs that were loaded disagree with the summaries; constant */
     uint32_t crc;          /* of the file; files_lock */
     int64_t saved_start;   /* the log start in the file, or 0; files_lock */
     int64_t stopped_end;   /* the log end at the clean stop, by the active segment's summary; 0: unknown */
     int64_t checked_epochs_end; /* the summaries have confirmed the loaded epochs up to this offset */
-    bool has_wrong_epochs;      /* the epochs that were loaded disagree with the summaries; constant */
 };
 
 /* The part of a log that is in the object store (log_start.h, log_tier.h). */

@@ -73,9 +73,6 @@ struct partition {
     int32_t verdict_epoch;             /* to which `verdict` applies; control thread only */
     struct remote_log *_Atomic remote; /* its objects in the store; NULL without a store */
     const struct remote_source *remote_source; /* reads `remote`, and is set with it */
-    /* The relay sets this while it builds and sends a batch of this partition's records, and a queue's purge
-     * while it deletes them. Each waits until the other has cleared it. */
-    _Atomic bool is_outlet_held;
     /* 1 + the leader epoch, while the relay knows that no batch which it has stopped waiting for can still
      * reach its target. That includes the batches of earlier leaders. Written by the relay. */
     _Atomic int64_t settled_epoch;
@@ -88,16 +85,19 @@ struct partition {
     _Atomic bool has_followers;
     _Atomic bool is_sole_isr_member; /* no follower is in the ISR, so an append advances the high watermark */
     _Atomic bool is_under_min_isr;   /* the ISR is smaller than min.insync.replicas */
-    pthread_mutex_t following;       /* held while a worker applies the leader's response to the log */
+    /* The relay sets this while it builds and sends a batch of this partition's records, and a queue's purge
+     * while it deletes them. Each waits until the other has cleared it. */
+    _Atomic bool is_outlet_held;
+    pthread_mutex_t following;             /* held while a worker applies the leader's response to the log */
     _Atomic int64_t leader_high_watermark; /* the high watermark in the leader's last response */
     pthread_mutex_t lock;                  /* guards the next eight fields */
     bool is_applying;                      /* `following` is held, so the role must not change */
     bool catches_up;                       /* see struct follow_position */
+    int32_t in_sync;                       /* the last result of isr_size */
     const void *owner;                     /* see struct follow_position */
     struct deferred_assignment *deferred;  /* an assignment that arrived during is_applying, or NULL */
     struct replication replication;        /* unused if env is NULL */
     struct replica_history history;
-    int32_t in_sync;                 /* the last result of isr_size */
     struct list pending_acks;        /* waiting for followers, sorted by end_offset */
     struct log *_Atomic log;         /* NULL if it could not be opened */
     _Atomic unsigned next_pin;       /* selects the counter for new pins */

@@ -5,7 +5,7 @@ from tests.harness.admin import create
 from tests.harness.penstock import Broker, is_sanitized, run, wait_for
 
 PARTITIONS = 1500
-BYTES_EACH_MAX = 4400  # about 4,100 are usual, and a longer path of the data directory adds three times its length
+BYTES_EACH_MAX = 4400  # about 4,330 are usual, and a longer path of the data directory adds three times its length
 MUSL_EXTRA_BYTES = 300  # musl's malloc rounds each size up further than glibc's
 
 

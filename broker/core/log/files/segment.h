@@ -96,6 +96,7 @@ struct segment {
     _Atomic bool trim_unsynced;   /* a power loss may bring back zeros beyond the end */
     bool txns_damaged;            /* `txns` is empty because its file is damaged; log_recover rebuilds it */
     _Atomic bool lacks_aborts;    /* damage has stopped that rebuild; see aborts_known_end */
+    unsigned aborted_expected;    /* of an incomplete segment: the entries that `txns` should have */
     struct index_entry cached;    /* of a sealed segment's saved indexes */
     uint32_t active_index_bytes;  /* what active_index.h has counted */
     uint32_t index_spacing_bytes; /* replaces a lower index.interval.bytes when memory is short */
@@ -107,7 +108,6 @@ struct segment {
     size_t time_capacity;
     _Atomic(struct txn_index *) txns; /* opened with the segment; replaced under files_lock and state_lock */
     struct txn_index *former_txns;    /* replaced, but holders of a reference may still read it; or NULL */
-    unsigned aborted_expected;        /* of an incomplete segment: the entries that `txns` should have */
     int64_t aborts_known_end; /* with lacks_aborts: `txns` may lack the transactions from this offset on */
     _Atomic int64_t cold_aborts_end; /* a fetch here waits for the aborts below this offset; or 0 */
     struct segment_damage damage;
