@@ -9,6 +9,7 @@
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/lost_end.h"
+#include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/cluster_options.h"
 #include "broker/services/controller/new_quorum.h"

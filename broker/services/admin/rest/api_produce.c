@@ -14,6 +14,7 @@
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/queue/names.h"
 #include "protocol/ops/scheduled/headers.h"
 #include "protocol/record_batch_builder.h"
 
