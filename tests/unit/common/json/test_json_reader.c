@@ -22,7 +22,7 @@ static struct json_item open_document(const char *json)
 static struct json_item open_value(const char *json)
 {
     char document[sizeof line];
-    struct json_item value;
+    struct json_item value = {0};
 
     snprintf(document, sizeof document, "{\"v\":%s}", json);
     JSON_READ_FIELDS(open_document(document), {"v", .item = &value, .takes_null = true});
