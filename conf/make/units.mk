@@ -3,7 +3,7 @@
 # The files in these lists are always compiled separately.
 
 # The build compiles these again with other flags, or links them into only some of the programs.
-VARIANTS := $(wildcard broker/*.c) client/cli/main.c common/crc32c.c
+VARIANTS := $(wildcard broker/*.c) client/cli/main.c common/crc32c.c common/static_program.c
 
 # A test wraps or replaces a function in each of these, or includes the file. The linker cannot redirect calls within a unit.
 REPLACED := $(addprefix broker/core/coordinator/,deletion_records.c for_each_shard.c) broker/core/log/files/log_dir.c \
