@@ -293,13 +293,13 @@ $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(TOOL_LIBS) $(BASE_LIBS)
 
 # Static programs for the archive and the wheel. They cannot load libcurl. The linker's warnings about glibc's NSS plug-ins are
-# hidden: lookups in files and DNS are built in. A release lists its components from the linker's map.
+# hidden, because static_program.c turns those off. A release lists its components from the linker's map.
 STATIC := $(if $(filter release,$(CONFIG)),$(addprefix $(BUILD)/static/,penstockd penstock))
 STATIC_LIBS = -Wl,--start-group $(DAEMON_STATIC_LIBS) $(BASE_STATIC_LIBS) -Wl,--end-group
 
 $(BUILD)/static/penstockd: $(DAEMON_INPUTS)
 $(BUILD)/static/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
-$(STATIC):
+$(STATIC): $(BUILD)/common/static_program.o
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(CC) -static -s -Wl,-Map=$@.map -o $@ $(filter %.o %.a,$^) $(ALL_LDFLAGS) $(STATIC_LIBS) 2>$@.log || { cat $@.log; exit 1; }

@@ -198,6 +198,7 @@ part endurance-benchmark on_packaged_daemon tests/bench/production.py --quick
 declare -A long_part_seconds=([ci]=2400 [chaos-combined]=3600 [endurance-hour]=4500)
 part release-files as_one_test release_files
 part release-install as_one_test release_installed
+part release-systems as_one_test release_on_other_systems
 part release-daemon release_daemon
 
 on_packaged_daemon() { packages develop cluster && compile PGO=yes all && as_one_test run "$@"; }
@@ -210,6 +211,7 @@ deployed() { packages deploy && check PGO=yes check-deploy SCENARIOS="--exact $1
 make_release() { packages develop release deploy && compile PGO=yes release; }
 release_files() { make_release && run tests/platforms/release && run tests/platforms/wheel "git+file://$PWD#subdirectory=conf/packages/python"; }
 release_installed() { make_release && run tests/platforms/install-release; }
+release_on_other_systems() { make_release && run tests/platforms/other-systems; }
 
 # A release has its own profile, and so its own machine code.
 release_daemon() {

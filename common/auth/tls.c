@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #define CIPHERS_TEXT_MAX 4096u
 
@@ -315,6 +316,30 @@ static bool is_directory(const char *path)
     return path != NULL && stat(path, &info) == 0 && S_ISDIR(info.st_mode);
 }
 
+/* OpenSSL looks only where the system that built it keeps the CAs. A static program or an image may run with
+ * another layout. */
+static enum pst_status use_system_trust(SSL_CTX *ssl)
+{
+    static const char *const bundles[] = {
+        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Alpine, Arch */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora, RHEL */
+        "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/ssl/ca-bundle.pem", /* SUSE */
+        "/etc/ssl/cert.pem",
+    };
+
+    if (SSL_CTX_set_default_verify_paths(ssl) != 1)
+        return PST_NOMEM;
+    if (getenv(X509_get_default_cert_file_env()) != NULL || getenv(X509_get_default_cert_dir_env()) != NULL ||
+        access(X509_get_default_cert_file(), F_OK) == 0 || is_directory(X509_get_default_cert_dir()))
+        return PST_OK;
+    for (size_t i = 0; i < sizeof bundles / sizeof *bundles; i++) {
+        if (SSL_CTX_load_verify_file(ssl, bundles[i]) == 1)
+            break;
+    }
+    return PST_OK;
+}
+
 static enum pst_status use_trust(SSL_CTX *ssl, const struct tls_settings *settings, struct buf *reason)
 {
     struct tls_items items;
@@ -324,7 +349,7 @@ static enum pst_status use_trust(SSL_CTX *ssl, const struct tls_settings *settin
         return PST_OK;
     if (!tls_store_is_set(&settings->trust)) {
         if (!settings->server)
-            return SSL_CTX_set_default_verify_paths(ssl) == 1 ? PST_OK : PST_NOMEM;
+            return use_system_trust(ssl);
         if (settings->client_auth == TLS_CLIENT_AUTH_NONE)
             return PST_OK;
         buf_append_text(reason, "ssl.truststore.location is missing: ssl.client.auth needs the CA "

@@ -125,9 +125,12 @@ static enum pst_status take_key(BIO *from, const char *password, struct tls_item
     ret->key = PEM_read_bio_PrivateKey(from, NULL, give_password, &given);
     if (ret->key == NULL && given.wanted && BIO_reset(from) == 1) { /* it may use a legacy cipher */
         X509_SIG *sealed = PEM_read_bio_PKCS8(from, NULL, give_password, &given);
+        enum pst_status status =
+            sealed == NULL ? PST_OK : tls_pkcs8_decrypt(sealed, password, &ret->key, reason);
 
-        ret->key = sealed == NULL ? NULL : tls_pkcs8_decrypt(sealed, password);
         X509_SIG_free(sealed);
+        if (status != PST_OK)
+            return status;
     }
     if (ret->key != NULL)
         return PST_OK;

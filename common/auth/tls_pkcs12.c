@@ -1,11 +1,15 @@
 /* PKCS12 stores and encrypted PKCS8 keys. */
 #include "common/auth/tls_store_internal.h"
 
+#include "common/shared_library.h"
+
 #include <openssl/err.h>
 #include <openssl/pkcs12.h>
 #include <openssl/provider.h>
 
 #define BAG_DEPTH_MAX 8
+#define CONVERT_KEY   "openssl pkcs8 -topk8 -provider legacy -provider default -in OLD -out NEW"
+#define CONVERT_STORE "keytool -importkeystore -srckeystore OLD -destkeystore NEW"
 
 /* ---- legacy ciphers ---- */
 
@@ -22,7 +26,8 @@ static bool legacy_ciphers_open(struct legacy_ciphers *ciphers)
     if (ciphers->library == NULL)
         return false;
     ciphers->usual = OSSL_PROVIDER_load(ciphers->library, "default");
-    ciphers->legacy = OSSL_PROVIDER_load(ciphers->library, "legacy"); /* some systems leave it out */
+    if (shared_libraries_are_loadable())
+        ciphers->legacy = OSSL_PROVIDER_load(ciphers->library, "legacy"); /* some systems leave it out */
     return ciphers->usual != NULL;
 }
 
@@ -33,6 +38,33 @@ static void legacy_ciphers_close(struct legacy_ciphers *ciphers)
     if (ciphers->usual != NULL)
         OSSL_PROVIDER_unload(ciphers->usual);
     OSSL_LIB_CTX_free(ciphers->library);
+}
+
+/* Returns the algorithm's NID if it cannot be used with any password, and otherwise NID_undef. */
+static int find_missing_cipher(const X509_ALGOR *algorithm, OSSL_LIB_CTX *library)
+{
+    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    bool is_missing =
+        cipher != NULL && EVP_PBE_CipherInit_ex(algorithm->algorithm, "", 0, algorithm->parameter, cipher, 0,
+                                                library, NULL) != 1;
+
+    EVP_CIPHER_CTX_free(cipher);
+    return is_missing ? OBJ_obj2nid(algorithm->algorithm) : NID_undef;
+}
+
+static int find_missing_key_cipher(const X509_SIG *sealed, OSSL_LIB_CTX *library)
+{
+    const X509_ALGOR *algorithm;
+
+    X509_SIG_get0(sealed, &algorithm, NULL);
+    return find_missing_cipher(algorithm, library);
+}
+
+static enum pst_status refuse_cipher(int nid, const char *command, struct buf *reason)
+{
+    buf_printf(reason, "is encrypted with %s, which is not available here: convert it with %s",
+               OBJ_nid2ln(nid), command);
+    return PST_INVALID;
 }
 
 /* The key belongs to OpenSSL's default library, not to `library`. */
@@ -46,13 +78,17 @@ static EVP_PKEY *decrypt_pkcs8(const X509_SIG *sealed, const char *password, OSS
     return key;
 }
 
-EVP_PKEY *tls_pkcs8_decrypt(const X509_SIG *sealed, const char *password)
+enum pst_status tls_pkcs8_decrypt(const X509_SIG *sealed, const char *password, EVP_PKEY **ret,
+                                  struct buf *reason)
 {
     struct legacy_ciphers ciphers;
-    EVP_PKEY *key = legacy_ciphers_open(&ciphers) ? decrypt_pkcs8(sealed, password, ciphers.library) : NULL;
+    int missing = NID_undef;
 
+    *ret = NULL;
+    if (legacy_ciphers_open(&ciphers) && (*ret = decrypt_pkcs8(sealed, password, ciphers.library)) == NULL)
+        missing = find_missing_key_cipher(sealed, ciphers.library);
     legacy_ciphers_close(&ciphers);
-    return key;
+    return missing == NID_undef ? PST_OK : refuse_cipher(missing, CONVERT_KEY, reason);
 }
 
 /* ---- bags ---- */
@@ -62,6 +98,7 @@ struct pkcs12_reader {
     const char *store_password; /* NULL and "" are different passwords in PKCS12 */
     const char *key_password;   /* NULL for a trust store */
     bool has_locked_key;        /* neither password opens one of the keys */
+    int missing_cipher;         /* the NID of such a key's cipher, if that is the cause */
     struct tls_items *items;
     struct stack_st_X509 *of_keys; /* borrowed from `items`: the certificates of key entries */
     struct buf *reason;
@@ -78,6 +115,8 @@ static enum pst_status take_key_bag(struct pkcs12_reader *reader, const PKCS12_S
         key = decrypt_pkcs8(sealed, reader->key_password, reader->library);
     if (sealed != NULL && key == NULL)
         key = decrypt_pkcs8(sealed, reader->store_password, reader->library);
+    if (sealed != NULL && key == NULL)
+        reader->missing_cipher = find_missing_key_cipher(sealed, reader->library);
     reader->has_locked_key |= key == NULL;
     return key == NULL ? PST_OK : tls_items_add_key(reader->items, key, reader->reason);
 }
@@ -124,8 +163,14 @@ static enum pst_status take_safe(struct pkcs12_reader *reader, PKCS7 *safe)
            : encrypted         ? PKCS12_unpack_p7encdata(safe, reader->store_password, -1)
                                : PKCS12_unpack_p7data(safe);
     if (bags == NULL) {
-        buf_printf(reader->reason, "cannot be read%s: %s", encrypted ? " with this password" : "",
-                   tls_openssl_reason());
+        const char *cause = tls_openssl_reason();
+        int missing = encrypted && safe->d.ptr != NULL
+                          ? find_missing_cipher(safe->d.encrypted->enc_data->algorithm, reader->library)
+                          : NID_undef;
+
+        if (missing != NID_undef)
+            return refuse_cipher(missing, CONVERT_STORE, reader->reason);
+        buf_printf(reader->reason, "cannot be read%s: %s", encrypted ? " with this password" : "", cause);
         return PST_INVALID;
     }
     status = take_bags(reader, bags, 0);
@@ -206,8 +251,11 @@ static enum pst_status take_pkcs12(struct pkcs12_reader *reader, PKCS12 *store)
         return status;
     if (reader->key_password == NULL)
         return drop_issuers(reader);
-    return reader->items->key == NULL && reader->has_locked_key ? tls_refuse_key_password(reader->reason)
-                                                                : PST_OK;
+    if (reader->items->key != NULL || !reader->has_locked_key)
+        return PST_OK;
+    return reader->missing_cipher != NID_undef
+               ? refuse_cipher(reader->missing_cipher, CONVERT_STORE, reader->reason)
+               : tls_refuse_key_password(reader->reason);
 }
 
 enum pst_status tls_pkcs12_read(struct str content, const char *store_password, const char *password,

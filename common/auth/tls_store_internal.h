@@ -15,9 +15,11 @@ MUST_CHECK enum pst_status tls_jks_read(struct str content, const char *store_pa
                                         struct tls_items *ret, struct buf *reason);
 MUST_CHECK enum pst_status tls_pkcs12_read(struct str content, const char *store_password,
                                            const char *password, struct tls_items *ret, struct buf *reason);
-/* Also supports the ciphers of OpenSSL's legacy provider. Returns NULL if the password does not open the
- * key. */
-EVP_PKEY *tls_pkcs8_decrypt(const X509_SIG *sealed, const char *password);
+/* Also supports the ciphers of OpenSSL's legacy provider. The caller owns `*ret`, which is NULL if the
+ * password does not open the key. Returns PST_INVALID, with a reason, if the key's cipher is not available.
+ */
+MUST_CHECK enum pst_status tls_pkcs8_decrypt(const X509_SIG *sealed, const char *password, EVP_PKEY **ret,
+                                             struct buf *reason);
 
 /* Both append the reason and return PST_DENIED. */
 enum pst_status tls_refuse_password(const char *store_password, struct buf *reason);
