@@ -78,7 +78,7 @@ export async function startBrowser(usual) {
 
 /** What axe-core finds wrong, in a line each; `rules`: only these. */
 export async function findBarriers(page, ...rules) {
-  await page.waitForFunction(() => !document.querySelector('.loading'));
+  await page.waitForFunction(() => !document.querySelector('.loading, [aria-busy]'));
   await page.evaluate(axe);
   const tags = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
   const { violations } = await page.evaluate((runOnly) => globalThis.axe.run(document, { resultTypes: ['violations'], runOnly }), rules.length ? rules : tags);

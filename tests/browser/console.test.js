@@ -260,7 +260,7 @@ test('change a setting, and delete a topic', () =>
     await dialog.getByLabel('Value').fill('172800000');
     await button(dialog, 'Save').click();
     await dialog.waitFor({ state: 'detached' });
-    await page.getByText('2 days').waitFor();
+    await page.getByRole('definition').getByText('2 days').waitFor();
     await button(page, 'Delete topic…').click();
     assert.equal(await button(dialog, 'Delete').isDisabled(), true);
     await dialog.getByRole('textbox').fill('doomed');

@@ -1,7 +1,8 @@
 // The application frame: routing, keyboard shortcuts, and the broker state that all screens share.
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { Daemon, logins, mayCluster, seesCluster, send, usePaused, usePolled } from './api.js';
-import { Dialog, Refused, go, here, link, useAction } from './parts.js';
+import { Daemon, findOldData, logins, mayCluster, seesCluster, send, usePaused, usePolled } from './api.js';
+import { Dialog, Refused, dropRepeats, go, here, link, useAction } from './parts.js';
+import { ago, time } from './text.js';
 
 // the first match wins; "*" matches any name
 const SCREENS = [
@@ -67,12 +68,15 @@ function useScreen(isLockedOut) {
     const show = async () => {
       const address = (latest = readAddress());
       const [, file, name] = isLockedOut ? ['', 'login', 'Login'] : address.screen || ['', 'overview', 'Nowhere'];
+      // on a slow link, the previous screen must not stay usable under the new URL
+      const timer = setTimeout(() => latest === address && setShown((old) => (old?.path === address.path ? old : null)), 100);
       try {
         const module = await import(`./${file}.js`);
         if (latest === address) setShown({ ...address, isLockedOut, Screen: module[name] });
       } catch (problem) {
         if (latest === address) setShown({ ...address, isLockedOut, Screen: () => html`<${Refused} problem=${problem} again=${() => location.reload()} />` });
       }
+      clearTimeout(timer);
     };
     show();
     addEventListener('hashchange', show);
@@ -140,17 +144,29 @@ function Account({ user, has_session, takes_passwords }) {
 
 function Tools({ daemon, showHelp }) {
   const [paused, pause] = usePaused();
-  const { data, problem } = daemon;
+  const { data } = daemon;
   const version = useRef(null);
   version.current ??= data?.version;
   return html`
     ${data && data.version !== version.current && html`<button type="button" onClick=${() => location.reload()}>New version: reload</button>`}
-    ${problem && html`<span class="state bad">No response</span>`}
     ${data && !data.can_write && html`<span class="state dim">Read-only</span>`}
     <button type="button" class="plain" aria-label=${paused ? 'Resume updates' : 'Pause updates'} onClick=${pause}>${paused ? 'Resume' : 'Pause'}<span class="less1">\u00a0updates</span></button>
     <button type="button" class="plain less2" aria-label="Keyboard shortcuts and help" onClick=${showHelp}>?</button>
     ${data && html`<${Account} ...${data} />`}
   `;
+}
+
+/** Says how old the page's data is, unless it is current.  Meanwhile the class `old` takes the green out of the page. */
+function Age() {
+  const [, setNow] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setNow(Date.now()), 1000);
+    return () => clearInterval(timer);
+  }, []);
+  const old = findOldData();
+  useLayoutEffect(() => void main.classList.toggle('old', old != null), [old != null]);
+  if (old?.isPaused) return html`<p class="paused">Updates are paused. The data is from ${ago(old.at)}.</p>`;
+  return old && html`<p class="note bad"><b role="alert">${old.isSilent ? 'No response.' : 'Not up to date.'}</b> The data below is from ${time(old.at).slice(0, 19)}, ${ago(old.at)}.</p>`;
 }
 
 function App() {
@@ -172,6 +188,7 @@ function App() {
     if (before.current != null && before.current !== shown.path) {
       document.querySelector('main h1')?.focus({ preventScroll: true });
       scrollTo(0, 0);
+      daemon.load();
     }
     before.current = shown.path;
   }, [shown]);
@@ -184,7 +201,8 @@ function App() {
     document.querySelector('header.top nav').hidden = isLockedOut;
   }, [...Object.values(offered), isLockedOut]);
   return html`<${Daemon.Provider} value=${daemon}>
-    ${(daemon.data || daemon.problem) && shown && html`<${shown.Screen} key=${shown.path} names=${shown.names} values=${shown.values} />`}
+    ${(daemon.data || daemon.problem) && shown ? html`<${shown.Screen} key=${shown.path} names=${shown.names} values=${shown.values} />` : html`<p class="dim loading">Loading…</p>`}
+    <${Portal} into="age">${!isLockedOut && html`<${Age} />`}<//>
     <${Portal} into="tools">${!isLockedOut && html`<${Tools} daemon=${daemon} showHelp=${() => setHelpOpen(true)} />`}<//>
     ${helpOpen && html`<${Help} off=${off} turn=${turn} onClose=${() => setHelpOpen(false)} />`}
   <//>`;
@@ -198,6 +216,7 @@ function Portal({ into, children }) {
 
 const main = document.getElementById('main');
 main.replaceChildren();
+dropRepeats();
 render(html`<${App} />`, main);
 document.querySelector('.skip').addEventListener('click', (event) => {
   event.preventDefault(); // following the link would change the URL, which selects the screen

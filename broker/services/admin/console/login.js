@@ -8,7 +8,7 @@ function PasswordForm({ hasEnded }) {
   useLayoutEffect(() => form.current.elements.user.focus(), []);
   const logIn = useAction(async () => {
     const { user, password } = form.current.elements;
-    await send('POST', 'session', { user: user.value, password: password.value });
+    await send('POST', 'session', { user: user.value, password: password.value }, 'preview'); // an unused session does no harm
     const kept = await get('overview').then(({ has_session }) => has_session, ({ status }) => status !== 401);
     if (!kept) throw new Error('The password is correct, but the session cookie did not come back. Allow cookies for this site, and let a proxy send all requests to one broker.');
     if (here().path === 'login') history.replaceState(null, '', '#/');

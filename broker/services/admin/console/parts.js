@@ -1,6 +1,6 @@
 // Components that the screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { isRegistryTopic, query, useDaemon, useTopic, usesOwnRegistry } from './api.js';
+import { changesSent, isRegistryTopic, query, reloadPage, useDaemon, useTopic, usesOwnRegistry } from './api.js';
 import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, span, time } from './text.js';
 
 /** Builds a URL such as "#/topics/a%2Fb?find=x". */
@@ -74,8 +74,7 @@ export function Loaded({ from, children }) {
   if (!from.data && !from.problem) return html`<p class="dim loading" role="status">Loading…</p>`;
   return html`
     <${Refused} problem=${from.problem} again=${from.load} />
-    ${from.data && from.problem && html`<p class="dim">The data below is from ${time(from.at)}, ${ago(from.at)}.</p>`}
-    ${from.data && html`<div class=${from.problem ? 'old' : ''}>${children(from.data)}</div>`}
+    ${from.data && html`<div aria-busy=${from.isBehind || undefined}>${children(from.data)}</div>`}
   `;
 }
 
@@ -136,25 +135,29 @@ export const listed = (path, { find, after }) => `${path}${query({ find, after, 
 /** A search field that updates the URL's `find` parameter while the user types. */
 export function Find({ label, value }) {
   const [text, setText] = useState(value ?? '');
-  const input = useRef(null);
+  const searched = useRef(null);
   const timer = useRef(0);
   useLayoutEffect(() => {
-    // do not overwrite the field while the user types, since its text is newer than the last search
-    if (document.activeElement !== input.current) setText(value ?? '');
+    // a search that the typing caused must not overwrite the field, whose text may be newer
+    if ((value ?? '') !== searched.current) {
+      clearTimeout(timer.current);
+      setText(value ?? '');
+    }
+    searched.current = null;
   }, [value]);
   const type = (event) => {
     const typed = event.target.value;
     const { path } = here();
     setText(typed);
     clearTimeout(timer.current);
-    timer.current = setTimeout(() => here().path === path && refine({ find: typed.trim() }), 200);
+    timer.current = setTimeout(() => here().path === path && refine({ find: (searched.current = typed.trim()) }), 200);
   };
-  return html`<input ref=${input} type="search" data-find aria-label=${label} placeholder=${label} value=${text} onInput=${type} />`;
+  return html`<input type="search" data-find aria-label=${label} placeholder=${label} value=${text} onInput=${type} />`;
 }
 
 export const Field = ({ label, hint, children }) => html`<label class="field"><span>${label}</span>${children}${hint && html`<small>${hint}</small>`}</label>`;
 
-/** A modal dialog.  When it closes, the focus returns to where it was.
+/** A modal dialog.  Opening it reloads the page's data.  When it closes, the focus returns to where it was.
  *
  * Browsers fire `close` a frame late, when the next dialog may already be open.  So Escape is handled through `cancel`,
  * which fires at once, and `close` is ignored after this dialog has left the page. */
@@ -163,6 +166,7 @@ export function Dialog({ title, onClose, children }) {
   useLayoutEffect(() => {
     const dialog = element.current;
     dialog.showModal();
+    reloadPage();
     dialog.querySelector('form :is(input, select, textarea, button)')?.focus();
     return () => dialog.close();
   }, []);
@@ -172,32 +176,73 @@ export function Dialog({ title, onClose, children }) {
   </dialog>`;
 }
 
-/** Runs an action, ignores further calls while it runs, and keeps its error. */
+const REPEAT_MS = 500; // a click or an Enter this soon after another is a repeat, and no decision
+
+/** Drops the second click of a double click, and a second or held Enter, whatever they would hit by then. */
+export function dropRepeats() {
+  let enteredAt = -Infinity;
+  const drop = (event) => {
+    event.preventDefault();
+    event.stopPropagation();
+  };
+  addEventListener('click', (event) => event.detail > 1 && event.target.closest('button, a') && drop(event), true);
+  addEventListener('keydown', (event) => {
+    const isEnter = event.key === 'Enter' && !event.target.matches('textarea');
+    if (isEnter && (event.repeat || event.timeStamp - enteredAt < REPEAT_MS)) drop(event);
+    else enteredAt = isEnter ? event.timeStamp : -Infinity;
+  }, true);
+  for (const name of ['input', 'pointerdown']) addEventListener(name, () => (enteredAt = -Infinity), true);
+}
+
+/** Runs an action, and keeps its error.  If the action has sent a change, the page's data is reloaded.
+ *
+ * `runs` is true during the action.  `busy` stays true for a moment longer, because the button may now mean something else.
+ * While it is true, run() does nothing. */
 export function useAction(action) {
-  const [state, setState] = useState({ busy: false, problem: null });
+  const [state, setState] = useState({ busy: false, runs: false, problem: null });
   const busy = useRef(false);
   const run = async (...values) => {
     if (busy.current) return;
+    const before = { changes: changesSent(), hash: location.hash };
+    let problem = null;
     busy.current = true;
-    setState({ busy: true, problem: null });
+    setState({ busy: true, runs: true, problem });
     try {
       await action(...values);
-      setState({ busy: false, problem: null });
-    } catch (problem) {
-      setState({ busy: false, problem });
-    } finally {
-      busy.current = false;
+    } catch (error) {
+      problem = error;
     }
+    const reloaded = changesSent() !== before.changes && location.hash === before.hash && reloadPage();
+    setState({ busy: true, runs: false, problem });
+    if (!problem) await reloaded;
+    setTimeout(() => {
+      busy.current = false;
+      setState({ busy: false, runs: false, problem });
+    }, REPEAT_MS);
   };
   return { ...state, run };
 }
 
-/** Returns [values, bind, change]: bind('name') gives an input its value and handler, and change({name}) sets values. */
-export function useForm(initial) {
-  const [values, setValues] = useState(initial);
-  const change = (changes) => setValues((old) => ({ ...old, ...changes }));
-  const bind = (name) => ({ value: values[name], autocomplete: 'off', spellcheck: false, onInput: (event) => change({ [name]: event.target.value }) });
-  return [values, bind, change];
+/** Calls read() for each new `subject`, a text.  Returns {data, problem, load} for Loaded, and never another subject's data. */
+export function useRead(subject, read) {
+  const [state, setState] = useState({});
+  const [attempt, setAttempt] = useState(0);
+  useEffect(() => {
+    let isWanted = true;
+    read().then((data) => ({ data }), (problem) => ({ problem })).then((result) => isWanted && setState({ subject, ...result }));
+    return () => (isWanted = false);
+  }, [subject, attempt]);
+  return { ...(state.subject === subject && state), load: () => setAttempt(attempt + 1) };
+}
+
+/** Returns [values, bind, change]: bind('name') gives an input its value and handler, and change({name}) sets values.
+ * When `subject` changes, as the URL's values do after Back, the form starts again from `initial`. */
+export function useForm(initial, subject = '') {
+  const [form, setForm] = useState({ subject, values: initial });
+  if (form.subject !== subject) Object.assign(form, { subject, values: initial }); // at once, so that no render has the old values
+  const change = (changes) => setForm((old) => ({ ...old, values: { ...old.values, ...changes } }));
+  const bind = (name) => ({ value: form.values[name], autocomplete: 'off', spellcheck: false, onInput: (event) => change({ [name]: event.target.value }) });
+  return [form.values, bind, change];
 }
 
 /** The options of a select, from {value: text}. */
@@ -251,21 +296,24 @@ export function Confirm({ title, word, button, act, onClose, children }) {
   <//>`;
 }
 
+/** Browsers offer no clipboard API over plain HTTP.  The field goes beside the button, because all outside a modal dialog is inert. */
+function copyBySelection(button, text) {
+  const area = Object.assign(document.createElement('textarea'), { value: text, className: 'unseen' });
+  button.after(area);
+  area.select();
+  const isCopied = document.activeElement === area && document.execCommand('copy');
+  area.remove();
+  button.focus();
+  return isCopied;
+}
+
 export function Copy({ text, children = 'Copy' }) {
-  const [done, setDone] = useState(false);
-  const copy = async () => {
-    try {
-      await navigator.clipboard.writeText(text);
-    } catch {
-      // browsers offer no clipboard API over plain HTTP
-      const area = document.body.appendChild(Object.assign(document.createElement('textarea'), { value: text }));
-      area.select();
-      document.execCommand('copy');
-      area.remove();
-    }
-    setDone(true);
+  const [outcome, setOutcome] = useState(null);
+  const copy = async ({ currentTarget }) => {
+    const isCopied = (await navigator.clipboard?.writeText(text).then(() => true, () => false)) || copyBySelection(currentTarget, text);
+    setOutcome({ text, label: isCopied ? 'Copied' : 'Not copied' });
   };
-  return html`<button type="button" onClick=${copy} onBlur=${() => setDone(false)}>${done ? 'Copied' : children}</button>`;
+  return html`<button type="button" onClick=${copy} onBlur=${() => setOutcome(null)}>${outcome?.text === text ? outcome.label : children}</button>`;
 }
 
 // The distances between the ticks of an axis. A chart leaves out those that its labels cannot tell apart, such as half a byte.

@@ -1,7 +1,7 @@
 // Sends one record, new or a copy of another.
-import { html, useEffect, useState } from './preact.js';
+import { html, useState } from './preact.js';
 import { api, get, registryUrl, seesCluster, send, useDaemon, usePolled, useTopic, usesOwnRegistry } from './api.js';
-import { Copy, Empty, Field, Refused, TopicHead, go, link, useAction } from './parts.js';
+import { Copy, Empty, Field, Loaded, Refused, TopicHead, go, link, useAction, useRead } from './parts.js';
 import { TYPES, splitVersion } from './schema_text.js';
 import { indentJson, shellWord, toBase64 } from './text.js';
 
@@ -204,25 +204,21 @@ async function newRecord(topic) {
   return { topic, key: fromExample(key) ?? NULL, value: fromExample(value) ?? TEXT, headers: [] };
 }
 
+async function copyRecord(topic, position) {
+  const [partition, offset] = position.split('/');
+  const record = await get(api`topics/${topic}/records/${partition}/${offset}?isolation=read_uncommitted`);
+  if (isTruncated(record)) throw new Error('This record is too large to be sent from here. Use: penstock consume -J … | penstock produce -J');
+  const headers = record.headers.map(({ name, value }) => ({ name, value: toForm(value, true) }));
+  return { topic, places: [{ topic, partition }, originOf(record)], key: toDecodedForm(record.key), value: toDecodedForm(record.value), headers };
+}
+
 export function Produce({ names: [topic], values: { copy } }) {
   const { can_write } = useDaemon();
   const { about, may } = useTopic(topic, false);
   const refusal = can_write === false ? 'This console is read-only (penstock.http.write).' : !copy && about && !may('WRITE') && 'Producing needs the permission WRITE on this topic.';
-  const [initial, setInitial] = useState(null);
-  const load = useAction(async () => {
-    const [partition, offset] = copy.split('/');
-    const record = await get(api`topics/${topic}/records/${partition}/${offset}?isolation=read_uncommitted`);
-    if (isTruncated(record)) throw new Error('This record is too large to be sent from here. Use: penstock consume -J … | penstock produce -J');
-    const headers = record.headers.map(({ name, value }) => ({ name, value: toForm(value, true) }));
-    setInitial({ topic, places: [{ topic, partition }, originOf(record)], key: toDecodedForm(record.key), value: toDecodedForm(record.value), headers });
-  });
-  useEffect(() => {
-    if (copy) load.run();
-    else newRecord(topic).then(setInitial);
-  }, [copy]);
+  const start = useRead(copy ?? '', () => (copy ? copyRecord(topic, copy) : newRecord(topic)));
   return html`
     <${TopicHead} topic=${topic} tab="Produce" />
-    <${Refused} problem=${load.problem} />
-    ${refusal ? html`<${Empty}>${refusal}<//>` : initial && html`<${Form} initial=${initial} />`}
+    ${refusal ? html`<${Empty}>${refusal}<//>` : html`<${Loaded} from=${start}>${(initial) => html`<${Form} initial=${initial} />`}<//>`}
   `;
 }

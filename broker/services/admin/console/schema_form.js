@@ -1,7 +1,7 @@
 // Checks and registers a schema.
-import { html, useEffect, useState } from './preact.js';
+import { html, useState } from './preact.js';
 import { api, get, send, useDaemon } from './api.js';
-import { Field, Heading, Refused, go, options, useAction, useForm } from './parts.js';
+import { Field, Heading, Loaded, Refused, go, options, useAction, useForm, useRead } from './parts.js';
 import { Difference, TYPES, referenceLines, schemaText, splitVersion } from './schema_text.js';
 import { CRUMBS, subjectLink } from './schemas.js';
 
@@ -44,7 +44,7 @@ function SchemaForm({ subject, start }) {
   const name = form.subject.trim();
   const check = async () => {
     const request = toRequest(form);
-    const found = await send('POST', api`registry/compatibility/subjects/${name}/versions?verbose=true`, request);
+    const found = await send('POST', api`registry/compatibility/subjects/${name}/versions?verbose=true`, request, 'preview');
     setVerdict({ ...found, form, request, latest: await getLatest(name) });
   };
   const register = async () => {
@@ -76,12 +76,9 @@ function SchemaForm({ subject, start }) {
 /** The form starts with the subject's latest version.
  * @param {import('./schemas.js').Address} props */
 export function NewSchema({ values: { subject = '' } }) {
-  const [loaded, setLoaded] = useState(null);
-  const load = useAction(async () => setLoaded({ subject, start: (subject && (await getLatest(subject))) || { schema: '' } }));
-  useEffect(() => void load.run(), [subject]);
+  const latest = useRead(subject, async () => (subject && (await getLatest(subject))) || { schema: '' });
   return html`
     <${Heading} path=${CRUMBS}>New schema<//>
-    <${Refused} problem=${load.problem} again=${load.run} />
-    ${loaded && html`<${SchemaForm} key=${loaded.subject} ...${loaded} />`}
+    <${Loaded} from=${latest}>${(/** @type {object} */ start) => html`<${SchemaForm} key=${subject} subject=${subject} start=${start} />`}<//>
   `;
 }
