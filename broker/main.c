@@ -10,15 +10,18 @@
 #include "common/os/clock.h"
 #include "common/os/conditions.h"
 #include "common/os/journal.h"
+#include "common/os/log_buffer.h"
 #include "common/os/logger.h"
 #include "common/os/memory_budget.h"
 #include "common/os/notify.h"
 #include "common/os/output.h"
+#include "common/os/secret_arguments.h"
 #include "common/os/thread.h"
 #include "common/text/severity.h"
 #include "protocol/health_report.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -26,6 +29,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define MESSAGES_BYTES_MAX 65536
@@ -64,6 +68,7 @@ static void *end_while_starting(void *arg)
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
     LOG_INFO("daemon.stopping",
              "reason=\"a signal arrived while still starting; the next start recovers the logs\"");
+    log_buffer_flush();
     set_of_ends(&set);
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
     _exit(128 + SIGTERM); /* PID 1 of a container survives the signal */
@@ -116,6 +121,16 @@ static void raise_descriptor_limit(void)
         LOG_WARN("daemon.descriptors", "reason=\"%s\"", strerror(errno));
 }
 
+static void print_start_line(enum journal_priority priority, const char *prefix, struct str text)
+{
+    struct buf line;
+
+    buf_init(&line, 2 * MESSAGES_BYTES_MAX);
+    buf_printf(&line, "%s%s%.*s\n", journal_prefix(priority), prefix, STR_FORMAT(text));
+    log_buffer_add(buf_view(&line), LOG_LINE_ORDINARY);
+    buf_free(&line);
+}
+
 /* A line that names no level continues the line before it. */
 static void print_start_messages(const struct buf *messages)
 {
@@ -133,7 +148,7 @@ static void print_start_messages(const struct buf *messages)
             priority = JOURNAL_WARN;
         else if (str_starts_with(line, SEVERITY_NOTE))
             priority = JOURNAL_INFO;
-        fprintf(stderr, "%s%.*s\n", journal_prefix(priority), STR_FORMAT(line));
+        print_start_line(priority, "", line);
         rest = str_of_bytes(rest.at + used, rest.length - used);
     }
 }
@@ -144,8 +159,8 @@ static void print_start_failure(const struct buf *messages, enum pst_status stat
                                                        strlen(SEVERITY_ERROR)) != NULL;
 
     print_start_messages(messages);
-    fprintf(stderr, "%spenstockd: not started: %s\n", journal_prefix(JOURNAL_ERROR),
-            is_explained ? "see the error above" : pst_status_text(status));
+    print_start_line(JOURNAL_ERROR, "penstockd: not started: ",
+                     str_of(is_explained ? "see the error above" : pst_status_text(status)));
 }
 
 static void apply_logger(const struct broker_options *options)
@@ -204,6 +219,21 @@ static void reload(struct broker *broker, const struct broker_options *started, 
     buf_free(&messages);
 }
 
+static void report_log_buffer(void)
+{
+    static struct condition full;
+    uint64_t dropped = log_buffer_take_dropped();
+
+    if (log_buffer_is_full())
+        condition_raise(&full, CHECK_LOG_BLOCKED,
+                        "its standard error is not being read, or cannot be written; it drops log lines, and "
+                        "refuses the changes that it must record");
+    else
+        condition_clear(&full);
+    if (dropped > 0)
+        LOG_WARN("daemon.log.dropped", "lines=%" PRIu64, dropped);
+}
+
 /* Returns true after SIGTERM or SIGINT, or false if the broker cannot continue. `broker` may be NULL. */
 static bool serve_broker(struct broker *broker, const struct broker_options *started, int signals, int argc,
                          char **argv)
@@ -217,6 +247,7 @@ static bool serve_broker(struct broker *broker, const struct broker_options *sta
             LOG_ERROR("daemon.failed", "reason=\"%s\"", broker_failure(broker));
             return false;
         }
+        report_log_buffer();
         poll(&poll_fd, 1, delay_ms > 1000 ? 1000 : (int)delay_ms);
         while (read(signals, &info, sizeof info) == (ssize_t)sizeof info) {
             if (info.ssi_signo != SIGHUP) {
@@ -279,9 +310,12 @@ static int run_daemon(struct broker_options *options, const struct broker_option
     if (broker != NULL)
         status = broker_stop(broker);
     services_stop_node(); /* last: the broker needs the quorum to hand over its partitions */
+    report_log_buffer();
     LOG_INFO("daemon.stopped", status == PST_OK ? "clean=true" : "clean=false");
-    if (status == PST_TIMEOUT) /* threads hang on a stalled disk */
+    if (status == PST_TIMEOUT) { /* threads hang on a stalled disk */
+        log_buffer_flush();
         _exit(EXIT_FAILURE);
+    }
     close(signals);
     return status == PST_OK && served ? EXIT_SUCCESS : EXIT_FAILURE;
 }
@@ -309,6 +343,9 @@ int main(int argc, char **argv)
     enum cmdline_action action;
     int code = EXIT_SUCCESS;
 
+    if (!hide_secret_arguments(argc, argv))
+        return EXIT_FAILURE;
+    umask(umask(0) | S_IRWXO); /* the files hold records and password hashes */
     buf_init(&messages, MESSAGES_BYTES_MAX);
     logger_define(loggers, ARRAY_LENGTH(loggers));
     journal_detect();
@@ -323,11 +360,14 @@ int main(int argc, char **argv)
     buf_reset(&messages);
     switch (action) {
     case CMDLINE_RUN:
-        if (options_init(&started) == PST_OK && options_copy(&started, &options) == PST_OK)
+        if (options_init(&started) == PST_OK && options_copy(&started, &options) == PST_OK &&
+            log_buffer_start())
             code = run_daemon(&options, &started, argc, argv);
         else
             code = EXIT_FAILURE;
         options_free(&started);
+        if (!log_buffer_flush() && code == EXIT_SUCCESS)
+            code = EXIT_FAILURE;
         break;
     case CMDLINE_CHECK:
         logger_set_level(LOGGER_WARN);

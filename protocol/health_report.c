@@ -100,6 +100,9 @@ static const struct {
     [CHECK_CONNECTIONS_REFUSED] = {"connections_refused", HEALTH_LEVEL_AT_RISK, "broker has", "brokers have",
                                    "been at a limit on connections for a minute, so new clients wait or are "
                                    "refused: penstock cluster status names the limit"},
+    [CHECK_LOG_BLOCKED] = {"log_blocked", HEALTH_LEVEL_AT_RISK, "broker refuses", "brokers refuse",
+                           "changes of topics, settings and users, because the log is not being read: check "
+                           "the log collector, or the disk of the log file"},
     [CHECK_METADATA_BEHIND] = {"metadata_behind", HEALTH_LEVEL_AT_RISK, "broker applies", "brokers apply",
                                "no changes to topics, users or ACLs: see control.behind in the broker's log"},
     [CHECK_CERTIFICATE_EXPIRING] = {"certificate_expiring", HEALTH_LEVEL_AT_RISK, "broker has",

@@ -2,6 +2,7 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/offline.h"
 #include "common/os/output.h"
+#include "common/os/secret_arguments.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -197,6 +198,8 @@ int main(int argc, char **argv)
 {
     int code;
 
+    if (!hide_secret_arguments(argc, argv))
+        return CLI_FAILED;
     reserve_closed_streams();
     output_open();
     signal(SIGPIPE, SIG_DFL);

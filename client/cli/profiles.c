@@ -6,6 +6,7 @@
 #include "client/cli/core/profile.h"
 #include "client/cli/core/registry_settings.h"
 #include "client/cli/core/table.h"
+#include "common/os/secret_arguments.h"
 #include "protocol/settings/client_file.h"
 
 #include <dirent.h>
@@ -23,7 +24,7 @@ static const char usage[] =
     "       penstock profiles delete NAME\n"
     "\n"
     "A profile holds the address and the client settings of a cluster, in a file in ~/.config/penstock\n"
-    "that only you can read.  Give secrets with -F, because other users can see a command line.  For\n"
+    "that only you can read.  Give secrets with -F, because your shell keeps its command lines.  For\n"
     "Kerberos, set security.protocol and sasl.mechanism=GSSAPI, and run kinit or set sasl.kerberos.keytab.\n"
     "\n"
     "--profile NAME selects a profile for one command.  A command without --profile, -b and -F uses\n"
@@ -176,7 +177,7 @@ static int list_profiles(void *arg)
 
 static void print_profile_setting(const char *key, const char *value, struct buf *json)
 {
-    if (cli_is_secret_key(key) ||
+    if (is_secret_key(str_of(key)) ||
         (strstr(value, "://") != NULL && strchr(value, '@') != NULL)) /* a URL with a password */
         value = "(hidden)";
     if (json != NULL)

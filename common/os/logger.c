@@ -9,12 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #define LINE_BYTES_MAX 2048 /* longer lines are truncated, so each is one write below PIPE_BUF */
 
 _Atomic int logger_level = LOGGER_INFO;
-static _Atomic int logger_fd = 2;
 static _Atomic bool logger_json;
 
 static const char *const level_names[] = {"error", "warn", "info", "debug"};
@@ -93,11 +91,6 @@ bool logger_parse_level(const char *name, enum logger_level *ret)
         }
     }
     return false;
-}
-
-void logger_set_fd(int fd)
-{
-    atomic_store(&logger_fd, fd);
 }
 
 void logger_set_json(bool json)
@@ -248,7 +241,6 @@ void logger_event(struct logger_site *site, enum logger_level level, const char 
     struct tm parts;
     unsigned suppressed;
     va_list arguments;
-    ssize_t written;
 
     if ((int)level > logger_level_of(logger_of(event)))
         return;
@@ -274,6 +266,5 @@ void logger_event(struct logger_site *site, enum logger_level level, const char 
     if (suppressed > 0)
         add_to_line(&line, json ? ",\"suppressed\":%u" : " suppressed=%u", suppressed);
     add_to_line(&line, json ? "}\n" : "\n");
-    written = write(atomic_load(&logger_fd), line.bytes, line.length);
-    (void)written; /* there is nowhere to report a failure */
+    log_buffer_add(str_of_bytes(line.bytes, line.length), site->kind);
 }

@@ -10,6 +10,7 @@
 #ifndef PENSTOCK_COMMON_OS_LOGGER_H
 #define PENSTOCK_COMMON_OS_LOGGER_H
 
+#include "common/os/log_buffer.h"
 #include "common/status.h"
 
 #include <stdatomic.h>
@@ -28,6 +29,7 @@ struct logger_site {
     _Atomic int64_t window_s; /* the second being counted */
     _Atomic unsigned lines;   /* lines in that second */
     _Atomic unsigned suppressed;
+    enum log_line_kind kind;
 };
 
 #define LOGGER_LINES_PER_SECOND 10u
@@ -49,7 +51,6 @@ int logger_level_of(unsigned logger); /* the effective level */
 /* Accepts any level: below LOGGER_ERROR prints nothing, and above LOGGER_DEBUG prints everything.
  * LOGGER_UNSET inherits the root's level. */
 void logger_set_level_of(unsigned logger, int level);
-void logger_set_fd(int fd); /* initially stderr; only tests change it */
 void logger_set_json(bool json);
 
 /* `format` must produce "key=value key=\"value with spaces\"". In JSON mode, a value that is quoted or

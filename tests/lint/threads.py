@@ -14,6 +14,7 @@ UNCHECKED = ("client/cli/", "client/examples/")
 
 THREADS = {
     "common/os/thread.h": "the shared way to start a thread without signals",
+    "common/os/log_buffer.c": "a write to the log cannot be cancelled, so nobody joins its thread",
     "common/os/workers.c": "the pools",
     "common/auth/kerberos_login.c": "a call to the KDC cannot be cancelled, so a stop must be able to leave the thread behind",
     "protocol/link/blocking_task.c": "a name lookup cannot be cancelled, so nobody joins its thread",

@@ -11,6 +11,7 @@
 #include "protocol/message_array.h"
 
 #include "broker/core/peers/in_cluster.h"
+#include "broker/core/security/audit.h"
 #include "msg/metadata.h"
 
 #include <stdlib.h>
@@ -406,7 +407,7 @@ void api_handle_metadata(struct call *call)
         return;
     }
     if (wants_all(call) || !request->allow_auto_topic_creation ||
-        !OPTION_NOW(call->env->options, auto_create_topics_enable)) {
+        !OPTION_NOW(call->env->options, auto_create_topics_enable) || audit_is_blocked()) {
         respond_metadata(call, NULL);
         return;
     }

@@ -41,20 +41,6 @@ const char cmdline_help[] =
     "  penstockd --join 127.0.0.1:9093 --set node.id=2\n"
     "  penstockd --sample-config > penstock.properties\n";
 
-static void warn_of_secret(const struct broker_options *options, const char *key, const char *value,
-                           struct buf *messages)
-{
-    const struct option_row *row = options_find_base(key);
-
-    if (row != NULL && (row->flags & SECRET) != 0 && value[0] != '\0' &&
-        options_written(options, key) == NULL)
-        buf_printf(messages,
-                   SEVERITY_WARNING
-                   "--set: %s: ps shows this secret to every user of this machine; put it into the "
-                   "file, or use '${file:PATH:KEY}'\n",
-                   key);
-}
-
 static bool set_option_pair(struct broker_options *options, const char *pair, struct buf *messages)
 {
     const char *equals = strchr(pair, '=');
@@ -67,8 +53,6 @@ static bool set_option_pair(struct broker_options *options, const char *pair, st
     }
     key = str_dup(str_of_bytes(pair, (size_t)(equals - pair)));
     status = key == NULL ? PST_NOMEM : options_set_written(options, key, equals + 1, "--set", messages);
-    if (status == PST_OK)
-        warn_of_secret(options, key, equals + 1, messages);
     free(key);
     return status == PST_OK;
 }

@@ -5,12 +5,14 @@
 #include "common/array_length.h"
 #include "common/os/file_ops.h"
 #include "common/os/input_file.h"
+#include "common/os/log_buffer.h"
 #include "common/text/properties.h"
 #include "common/text/severity.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <fnmatch.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -477,7 +479,10 @@ enum pst_status environment_complete(struct environment *environment)
 void environment_announce(void)
 {
     const char *text = getenv("PENSTOCK_READY_TEXT");
+    char line[PIPE_BUF];
 
-    if (text != NULL)
-        fprintf(stderr, "%s\n", text);
+    if (text == NULL)
+        return;
+    snprintf(line, sizeof line, "%.*s\n", (int)sizeof line - 2, text);
+    log_buffer_add(str_of(line), LOG_LINE_ORDINARY);
 }

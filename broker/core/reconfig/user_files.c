@@ -327,7 +327,7 @@ void user_files_tick(struct user_files *files, const struct user_files_env *env)
     struct arena *arena;
 
     if (env->options->scram_users_dir[0] == '\0' || atomic_load(&files->is_busy) ||
-        now_us < files->next_check_us)
+        now_us < files->next_check_us || audit_is_blocked())
         return;
     files->next_check_us = now_us + CHECK_EVERY_US;
     arena = arena_new(ARENA_BYTES);

@@ -44,6 +44,7 @@ enum api_flags {
     API_OVERLAP = 2,   /* may run alongside other API_OVERLAP requests of the same connection */
     API_FORWARDED = 4, /* in a cluster, goes to the controller; the handler is not called */
     API_CHECKED = 8,   /* the handler runs first, and forwards to the controller itself */
+    API_AUDITED = 16,  /* makes a change that is logged, so it is refused while audit_is_blocked */
 };
 
 /* One row of the dispatch table. The ApiVersions response is built from the same rows.
@@ -136,7 +137,8 @@ void call_refuse(struct call *call, enum kafka_error error);
 
 /* ---- authorization; any thread ---- */
 
-/* Returns KAFKA_NONE, or the authorization error for this resource type. */
+/* Returns KAFKA_NONE, the authorization error for this resource type, or KAFKA_BROKER_NOT_AVAILABLE while
+ * call_cannot_be_audited. */
 MUST_CHECK enum kafka_error call_authorize(const struct call *call, enum acl_operation operation,
                                            enum acl_resource resource, struct str name);
 /* Returns the bit set for the "authorized operations" field of a response. */

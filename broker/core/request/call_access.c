@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/security/audit.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 
@@ -29,11 +30,16 @@ bool call_may(const struct call *call, enum acl_operation operation, enum acl_re
     return authorize(call->env->authorizer, call->principal, operation, resource, name);
 }
 
+bool call_cannot_be_audited(const struct call *call)
+{
+    return (call->row->flags & API_AUDITED) != 0 && audit_is_blocked();
+}
+
 enum kafka_error call_authorize(const struct call *call, enum acl_operation operation,
                                 enum acl_resource resource, struct str name)
 {
     if (call_may(call, operation, resource, name))
-        return KAFKA_NONE;
+        return call_cannot_be_audited(call) ? KAFKA_BROKER_NOT_AVAILABLE : KAFKA_NONE;
     authorizer_audit(call->env->authorizer, call->row->key, call->principal, operation, resource, name);
     return refusal_of(resource);
 }

@@ -11,6 +11,9 @@
 bool call_may(const struct call *call, enum acl_operation operation, enum acl_resource resource,
               struct str name);
 
+/* Returns true if the row has API_AUDITED, and the log cannot take its lines now. */
+bool call_cannot_be_audited(const struct call *call);
+
 /* Returns the operation that the row requires, or ACL_NOTHING if the principal has the row's `instead` on
  * the cluster. Call it once per request, then check the result against each topic or group. */
 enum acl_operation call_operation(const struct call *call);

@@ -189,7 +189,7 @@ enum pst_status peer_access_admit(const struct peer_access *access, int32_t brok
 
     if (fields == NULL || !is_request_permitted(access, fields, request, subject))
         return PST_DENIED;
-    if (acls_may_be_stale(access->api))
+    if (acls_may_be_stale(access->api) || (fields->is_change && !access->skips_audit && audit_is_blocked()))
         return PST_AGAIN;
     /* the other broker's audit line names this broker's user */
     if (fields->is_change && !access->skips_audit)

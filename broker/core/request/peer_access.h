@@ -18,7 +18,8 @@ struct peer_access {
 };
 
 /* Returns PST_DENIED if the user lacks a permission for any part of the request, or if this module does not
- * know the API. Returns PST_AGAIN while acls_may_be_stale. Logs a permitted change in the audit log. */
+ * know the API. Returns PST_AGAIN while acls_may_be_stale, and for a change while audit_is_blocked. Logs a
+ * permitted change in the audit log. */
 MUST_CHECK enum pst_status peer_access_admit(const struct peer_access *access, int32_t broker_id,
                                              const void *request);
 /* Removes from the response to an admitted request what the user may not see. */

@@ -1,5 +1,6 @@
 #include "broker/core/request/refusals.h"
 
+#include "broker/core/security/audit.h"
 #include "broker/core/share/state_messages.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -26,6 +27,11 @@
 /* Sets `error` in every error field of the response. Returns false if memory runs out. */
 typedef bool (*fill_refusal)(struct call *call, enum kafka_error error, void *response);
 
+static struct str refusal_message(enum kafka_error error)
+{
+    return str_of(error == KAFKA_BROKER_NOT_AVAILABLE ? AUDIT_BLOCKED_TEXT : kafka_error_text(error));
+}
+
 /* ---- topics and settings ---- */
 
 static bool refuse_topic_creations(struct call *call, enum kafka_error error, void *to)
@@ -41,7 +47,7 @@ static bool refuse_topic_creations(struct call *call, enum kafka_error error, vo
         message_init(&create_topics_response_creatable_topic_result_schema, result);
         result->name = request->topics[i].name;
         result->error_code = error;
-        result->error_message = str_of(kafka_error_text(error));
+        result->error_message = refusal_message(error);
     }
     return true;
 }
@@ -60,7 +66,8 @@ static bool refuse_topic_deletions(struct call *call, enum kafka_error error, vo
         response->responses[i] = (struct delete_topics_response_deletable_topic_result){
             .name = has_ids ? request->topics[i].name : request->topic_names[i],
             .topic_id = has_ids ? request->topics[i].topic_id : (struct uuid){{0}},
-            .error_code = error};
+            .error_code = error,
+            .error_message = error == KAFKA_BROKER_NOT_AVAILABLE ? refusal_message(error) : str_null()};
     return true;
 }
 
@@ -73,7 +80,7 @@ static bool refuse_partition_creations(struct call *call, enum kafka_error error
         return false;
     for (int32_t i = 0; i < request->topics_count; i++)
         response->results[i] = (struct create_partitions_response_topic_result){
-            request->topics[i].name, error, str_of(kafka_error_text(error))};
+            request->topics[i].name, error, refusal_message(error)};
     return true;
 }
 
@@ -126,7 +133,7 @@ static bool refuse_elections(struct call *call, enum kafka_error error, void *to
             return false;
         for (int32_t k = 0; k < topic->partitions_count; k++)
             result->partition_result[k] = (struct elect_leaders_response_partition_result){
-                topic->partitions[k], error, str_of(kafka_error_text(error))};
+                topic->partitions[k], error, refusal_message(error)};
     }
     return response->replica_election_results != NULL;
 }
@@ -137,7 +144,7 @@ static bool refuse_reassignments(struct call *call, enum kafka_error error, void
     struct alter_partition_reassignments_response *response = to;
 
     response->error_code = error;
-    response->error_message = str_of(kafka_error_text(error));
+    response->error_message = refusal_message(error);
     if (!MESSAGE_ARRAY(call->arena, response->responses, request->topics_count))
         return false;
     for (int32_t i = 0; i < request->topics_count; i++) {
@@ -151,7 +158,7 @@ static bool refuse_reassignments(struct call *call, enum kafka_error error, void
         for (int32_t k = 0; k < topic->partitions_count; k++)
             result->partitions[k] =
                 (struct alter_partition_reassignments_response_reassignable_partition_response){
-                    topic->partitions[k].partition_index, error, str_of(kafka_error_text(error))};
+                    topic->partitions[k].partition_index, error, refusal_message(error)};
     }
     return true;
 }
@@ -234,7 +241,7 @@ static bool refuse_acl_creations(struct call *call, enum kafka_error error, void
         return false;
     for (int32_t i = 0; i < request->creations_count; i++)
         response->results[i] =
-            (struct create_acls_response_acl_creation_result){error, str_of(kafka_error_text(error))};
+            (struct create_acls_response_acl_creation_result){error, refusal_message(error)};
     return true;
 }
 
@@ -247,7 +254,7 @@ static bool refuse_acl_deletions(struct call *call, enum kafka_error error, void
         return false;
     for (int32_t i = 0; i < request->filters_count; i++)
         response->filter_results[i] = (struct delete_acls_response_filter_result){
-            .error_code = error, .error_message = str_of(kafka_error_text(error))};
+            .error_code = error, .error_message = refusal_message(error)};
     return true;
 }
 
@@ -258,7 +265,7 @@ static bool refuse_quota_description(struct call *call, enum kafka_error error, 
 
     (void)call;
     response->error_code = error;
-    response->error_message = str_of(kafka_error_text(error));
+    response->error_message = refusal_message(error);
     response->entries_count = -1;
     return true;
 }
@@ -275,7 +282,7 @@ static bool refuse_quotas(struct call *call, enum kafka_error error, void *to)
         struct alter_client_quotas_response_entry_data *result = &response->entries[i];
 
         result->error_code = error;
-        result->error_message = str_of(kafka_error_text(error));
+        result->error_message = refusal_message(error);
         if (!MESSAGE_ARRAY(call->arena, result->entity, entry->entity_count))
             return false;
         for (int32_t k = 0; k < entry->entity_count; k++)
@@ -292,14 +299,14 @@ static bool refuse_credential_description(struct call *call, enum kafka_error er
     struct describe_user_scram_credentials_response *response = to;
 
     response->error_code = error;
-    response->error_message = str_of(kafka_error_text(error));
+    response->error_message = refusal_message(error);
     if (request->users_count <= 0)
         return true;
     if (!MESSAGE_ARRAY(call->arena, response->results, request->users_count))
         return false;
     for (int32_t i = 0; i < request->users_count; i++)
         response->results[i] = (struct describe_user_scram_credentials_response_result){
-            .user = STR_LITERAL(""), .error_code = error, .error_message = str_of(kafka_error_text(error))};
+            .user = STR_LITERAL(""), .error_code = error, .error_message = refusal_message(error)};
     return true;
 }
 
@@ -317,7 +324,7 @@ static bool refuse_credentials(struct call *call, enum kafka_error error, void *
         response->results[i] = (struct alter_user_scram_credentials_response_result){
             i < request->deletions_count ? request->deletions[i].name
                                          : request->upsertions[i - request->deletions_count].name,
-            error, str_of(kafka_error_text(error))};
+            error, refusal_message(error)};
     if (count > 1)
         qsort(response->results, (size_t)count, sizeof *response->results, str_compare_elements);
     for (int32_t i = 0; i < count; i++)

@@ -1,6 +1,5 @@
 #include "broker/core/security/audit.h"
 
-#include "common/crc32c.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
@@ -45,8 +44,9 @@ const char *audit_escape(struct str text, struct audit_text *ret)
 
 /* ---- changes ---- */
 
-/* A token bucket.  Events and principals with the same hash share one. */
+/* A token bucket for the repeats of one line. Another line takes it over, unless it has a count to report. */
 static struct line_budget {
+    _Atomic uint64_t line_hash;
     _Atomic int64_t full_at_us;
     _Atomic unsigned suppressed;
 } budgets[BUDGETS];
@@ -66,25 +66,34 @@ static bool take_line(struct line_budget *budget, int64_t now_us)
     return true;
 }
 
+bool audit_is_blocked(void)
+{
+    return log_buffer_is_full() && logger_level >= LOGGER_INFO;
+}
+
 void audit_change(const struct principal *principal, const char *event, const char *format, ...)
 {
-    /* The event adds a fixed amount, so whether two events of a principal share a budget is not left to
-     * chance. */
-    uint64_t hash =
-        (str_hash(principal->name) ^ str_hash(principal->host) * 3) + crc32c(0, event, strlen(event));
-    struct line_budget *budget = &budgets[hash % BUDGETS];
-    struct logger_site site = {0};
+    struct logger_site site = {.kind = LOG_LINE_AUDIT};
     char details[DETAILS_BYTES_MAX];
+    struct line_budget *budget;
     struct audit_text type, name;
     va_list arguments;
+    uint64_t hash;
 
-    if (!take_line(budget, clock_monotonic_us(&real_clock)))
-        return;
-    /* The logger reports a site's count with the first line of a second. */
-    atomic_store(&site.suppressed, atomic_exchange(&budget->suppressed, 0));
     va_start(arguments, format);
     vsnprintf(details, sizeof details, format, arguments);
     va_end(arguments);
+    hash = str_hash(principal->name) ^ str_hash(principal->host) * 3 ^ str_hash(str_of(event)) * 5 ^
+           str_hash(str_of(details)) * 7;
+    budget = &budgets[hash % BUDGETS];
+    if (budget->suppressed == 0 && atomic_exchange(&budget->line_hash, hash) != hash)
+        budget->full_at_us = 0;
+    if (budget->line_hash == hash) {
+        if (!take_line(budget, clock_monotonic_us(&real_clock)))
+            return;
+        /* The logger reports a site's count with the first line of a second. */
+        atomic_store(&site.suppressed, atomic_exchange(&budget->suppressed, 0));
+    }
     logger_event(&site, LOGGER_INFO, event, "principal=\"%s:%s\" host=%.*s %s",
                  audit_escape(principal->type, &type), audit_escape(principal->name, &name),
                  STR_FORMAT(principal->host), details);

@@ -11,6 +11,7 @@
 #include "common/status.h"
 #include "protocol/access/principal.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define AUDIT_TEXT_BYTES_MAX 256u /* leaves room for the other fields of a line */
@@ -23,9 +24,14 @@ struct audit_text {
  * string that is too long is truncated and ends with "...". */
 const char *audit_escape(struct str text, struct audit_text *ret);
 
-/* Each combination of event, principal and host may write a burst of this many lines, and regains
- * LOGGER_LINES_PER_SECOND each second. The next line that is written says how many were suppressed. */
+/* The very same line is written this many times in a burst, and then LOGGER_LINES_PER_SECOND times a second.
+ * The next one that is written says how many were suppressed. */
 #define AUDIT_BURST_LINES 10000
+
+/* Returns true while the log's buffer is full. The caller must then refuse a change that it would log. */
+bool audit_is_blocked(void);
+#define AUDIT_BLOCKED_TEXT                                                                                   \
+    "the broker cannot record this change, because its log is not being read; repeat it when the log flows"
 
 /* Logs `event` at level info: principal="User:alice" host=10.0.0.1, followed by the format's key=value
  * pairs. */

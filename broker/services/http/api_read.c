@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/env.h"
+#include "broker/core/security/audit.h"
 #include "broker/core/security/authorizer.h"
 #include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
@@ -127,6 +128,14 @@ bool api_may(const struct http_call *call, enum acl_operation operation, enum ac
 bool api_may_cluster(const struct http_call *call, enum acl_operation operation)
 {
     return api_may(call, operation, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
+
+bool api_require_audit(struct http_call *call)
+{
+    if (!audit_is_blocked())
+        return true;
+    http_problem(call, 503, NULL, NULL, AUDIT_BLOCKED_TEXT);
+    return false;
 }
 
 void api_audit_refusal(const struct http_call *call, enum acl_operation operation, enum acl_resource resource,

@@ -55,6 +55,8 @@ bool api_may(const struct http_call *call, enum acl_operation operation, enum ac
              struct str name);
 /* Like api_may, for the cluster resource. */
 bool api_may_cluster(const struct http_call *call, enum acl_operation operation);
+/* Responds with 503 and returns false if the log cannot take the audit line of a change. */
+bool api_require_audit(struct http_call *call);
 /* Writes the audit line for a denied operation. */
 void api_audit_refusal(const struct http_call *call, enum acl_operation operation, enum acl_resource resource,
                        struct str name);

@@ -596,6 +596,10 @@ bool http_login_start_session(struct http_call *call, struct str user, struct st
 
     if (!require_own_page(exchange))
         return false;
+    if (audit_is_blocked()) {
+        http_problem(call, 503, NULL, NULL, AUDIT_BLOCKED_TEXT);
+        return false;
+    }
     if (!http_login_takes_passwords(call)) {
         http_problem(call, 409, NULL, NULL,
                      "listener %s takes no passwords; penstock.http.auth.listener selects another listener",

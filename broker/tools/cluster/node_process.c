@@ -5,6 +5,7 @@
 #include "broker/tools/cluster/promote_steps.h"
 #include "broker/tools/file_tree.h"
 #include "client/cli/cluster/promote_finish.h"
+#include "common/os/secret_arguments.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -122,7 +123,10 @@ bool node_process_read_arguments(const struct cli *cli, pid_t pid, const char *f
     end = line.status == PST_OK ? word + line.length - 1 : word;
     for (; word < end && other == NULL; word += strlen(word) + 1) {
         if ((value = process_argument(&word, end, "--set")) != NULL) {
-            other = node_settings_set_pair(overrides, value) ? NULL : "an unusual --set";
+            if (argument_has_secret(value)) /* the node has overwritten it */
+                other = "a secret in --set";
+            else if (!node_settings_set_pair(overrides, value))
+                other = "an unusual --set";
         } else if ((value = process_argument(&word, end, "-c")) != NULL ||
                    (value = process_argument(&word, end, "--config")) != NULL) {
             has_file = process_means_file(pid, value, file);

@@ -6,6 +6,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/retention_warning.h"
 #include "client/cli/core/topic_settings.h"
+#include "common/os/secret_arguments.h"
 #include "common/text/units.h"
 #include "protocol/error_codes.h"
 #include "protocol/error_texts.h"
@@ -25,7 +26,7 @@ static void print_cluster_default(const struct cli *cli, const char *name, const
 {
     const char *value = old == NULL ? NULL : old->value != NULL ? old->value : "(hidden)";
     const char *new_value = change == NULL || change->value == NULL ? NULL
-                            : cli_is_secret_key(name)               ? "(hidden)"
+                            : is_secret_key(str_of(name))           ? "(hidden)"
                                                                     : change->value;
 
     if (cli->json) {

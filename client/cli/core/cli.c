@@ -134,18 +134,6 @@ const char *cli_setting_value(const struct cli *cli, const char *key, const char
     return converted;
 }
 
-bool cli_is_secret_key(const char *key)
-{
-    static const char *const endings[] = {"password", "secret",   "jaas.config", ".token",
-                                          ".key",     ".key.pem", "user.info"};
-    size_t length = strlen(key);
-
-    for (size_t i = 0; i < ARRAY_LENGTH(endings); i++)
-        if (length >= strlen(endings[i]) && strcmp(key + length - strlen(endings[i]), endings[i]) == 0)
-            return true;
-    return false;
-}
-
 bool cli_partition_count(const struct cli *cli, const char *topic, int32_t *ret_count)
 {
     const struct pst_topics *topics;

@@ -196,9 +196,6 @@ bool cli_number(const struct cli *cli, const char *name, const char *text, int64
  * Returns `value` or `number`, or NULL after printing an error. */
 const char *cli_setting_value(const struct cli *cli, const char *key, const char *value,
                               char number[UNITS_TEXT_BYTES]);
-/* Returns whether the name of a setting suggests that its value must not be printed. */
-bool cli_is_secret_key(const char *key);
-
 /* Reports a completed action as "created orders" or {"topic":"orders","outcome":"created"}. Prints nothing
  * with -q. */
 void cli_print_done(const struct cli *cli, const char *done, const char *kind, const char *name);

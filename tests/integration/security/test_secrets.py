@@ -99,15 +99,6 @@ def an_unresolved_reference_prevents_startup():
     assert "hush" not in result.stderr, result
 
 
-def a_secret_on_the_command_line_is_warned_of():
-    for key in ("ssl.key.password", "listener.name.plaintext.plain.sasl.jaas.config"):
-        result = checked("--set", key + "=hush-open")
-        assert "warning: --set: %s: ps shows this secret" % key in result.stderr and "hush" not in result.stderr, result
-    secured_file()
-    for setting in ("ssl.key.password=${file:%s/vault:key}" % TMP, "ssl.key.password=", "num.partitions=3"):
-        assert checked("--set", setting).stderr == "", setting
-
-
 def a_secret_that_every_user_can_read_is_warned_of():
     with tempfile.TemporaryDirectory(dir="/tmp") as top:  # other users cannot enter TMP
         folder = Path(top, "etc").resolve()
@@ -141,4 +132,4 @@ def a_secret_that_every_user_can_read_is_warned_of():
 
 
 run(neither_clients_nor_the_log_see_secrets, a_refused_setting_does_not_quote_what_a_provider_resolved,
-    an_unresolved_reference_prevents_startup, a_secret_on_the_command_line_is_warned_of, a_secret_that_every_user_can_read_is_warned_of)
+    an_unresolved_reference_prevents_startup, a_secret_that_every_user_can_read_is_warned_of)

@@ -1,6 +1,7 @@
 #include "broker/core/api/admin/config_resource.h"
 
 #include "broker/core/metadata/image/image.h"
+#include "broker/core/security/audit.h"
 #include "protocol/error_codes.h"
 
 enum kafka_error config_resource_authorize(const struct call *call, int type, struct str name,
@@ -16,7 +17,9 @@ enum kafka_error config_resource_authorize(const struct call *call, int type, st
         error = call_authorize(call, operation, ACL_GROUP, name);
     else
         error = call_authorize(call, operation, ACL_CLUSTER, ACL_CLUSTER_NAME);
-    if (error != KAFKA_NONE)
+    if (error == KAFKA_BROKER_NOT_AVAILABLE)
+        *ret_text = AUDIT_BLOCKED_TEXT;
+    else if (error != KAFKA_NONE)
         *ret_text = type == METADATA_RESOURCE_TOPIC   ? "Topic authorization failed."
                     : type == METADATA_RESOURCE_GROUP ? "Group authorization failed."
                                                       : "Cluster authorization failed.";

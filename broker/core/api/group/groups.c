@@ -26,26 +26,33 @@ static void refuse_join(struct call *call, enum kafka_error error)
     call_respond(call, &response);
 }
 
-/* A redrive or a discard consists of ordinary requests. Each run joins the group of its progress first. */
-static void audit_redrive(const struct call *call, const struct join_group_request *request)
+/* A redrive or a discard consists of ordinary requests. Each run joins the group of its progress first.
+ * Returns false if the run cannot be recorded. */
+static bool audit_redrive(const struct call *call, const struct join_group_request *request)
 {
     struct audit_text letters_text, topic_text, action_text;
     struct str letters, topic;
 
-    if (redrive_group_parse(request->group_id, &letters, &topic) &&
-        call_may(call, ACL_READ, ACL_GROUP, request->group_id))
-        audit_change(
-            call->principal, "queue.redrive", "action=\"%s\" topic=\"%s\" dead_letter_topic=\"%s\"",
-            audit_escape(request->reason.length > 0 ? request->reason : STR_LITERAL("unknown"), &action_text),
-            audit_escape(topic, &topic_text), audit_escape(letters, &letters_text));
+    if (!redrive_group_parse(request->group_id, &letters, &topic) ||
+        !call_may(call, ACL_READ, ACL_GROUP, request->group_id))
+        return true;
+    if (audit_is_blocked())
+        return false;
+    audit_change(
+        call->principal, "queue.redrive", "action=\"%s\" topic=\"%s\" dead_letter_topic=\"%s\"",
+        audit_escape(request->reason.length > 0 ? request->reason : STR_LITERAL("unknown"), &action_text),
+        audit_escape(topic, &topic_text), audit_escape(letters, &letters_text));
+    return true;
 }
 
 void api_handle_join_group(struct call *call)
 {
     const struct join_group_request *request = call->request;
 
-    audit_redrive(call, request);
-    group_call(call, request->group_id, group_join, refuse_join);
+    if (audit_redrive(call, request))
+        group_call(call, request->group_id, group_join, refuse_join);
+    else
+        refuse_join(call, KAFKA_BROKER_NOT_AVAILABLE);
 }
 
 void api_handle_sync_group(struct call *call)

@@ -14,6 +14,7 @@
 #include "protocol/message_array.h"
 
 #include "broker/core/peers/in_cluster.h"
+#include "broker/core/request/refusals.h"
 #include "msg/write_txn_markers.h"
 
 #include <inttypes.h>
@@ -41,11 +42,16 @@ struct sent_marker {
     struct shard_request request;
 };
 
-/* Audits markers with which an operator ends a hanging transaction. Markers from other brokers'
- * coordinators are routine and are not logged. */
+/* An operator ends a hanging transaction with markers. Those from other brokers' coordinators are routine. */
+static bool are_markers_audited(const struct call *call)
+{
+    return !in_cluster(call->env->peers) ||
+           !call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
+
 static void log_markers(const struct call *call, int64_t producer_id, const marked_topic *topic)
 {
-    if (in_cluster(call->env->peers) && call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+    if (!are_markers_audited(call))
         return;
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         if (topic->partitions[i].error_code == KAFKA_NONE)
@@ -191,6 +197,10 @@ void api_handle_write_txn_markers(struct call *call)
     const struct write_txn_markers_request *request = call->request;
     struct marker_writes *writes = arena_alloc_zero(call->arena, sizeof *writes);
 
+    if (audit_is_blocked() && are_markers_audited(call)) {
+        refuse_request(call, KAFKA_BROKER_NOT_AVAILABLE);
+        return;
+    }
     if (writes == NULL) {
         call_fail(call, "out of memory");
         return;

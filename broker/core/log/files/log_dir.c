@@ -6,6 +6,7 @@
 #include "broker/core/log/files/log_dir.h"
 
 #include "broker/core/log/files/log_types.h"
+#include "broker/core/log/files/private_dir.h"
 #include "broker/core/log/files/text_file.h"
 #include "common/array_length.h"
 #include "common/bug.h"
@@ -221,6 +222,7 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
         explain_lock(ret_text, path, dir->lock_fd >= 0, error);
         goto fail;
     }
+    make_dir_private(path);
     status = meta_properties_load(path, &dir->meta, &reason);
     if (status != PST_OK && status != PST_NOT_FOUND) {
         explain_log_dir(ret_text, path, META_PROPERTIES_FILE,

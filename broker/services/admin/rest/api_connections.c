@@ -176,7 +176,7 @@ void handle_delete_connection(struct http_call *call)
     struct socket_server *network = call->admin->network;
     struct connection_id target;
 
-    if (!api_require_cluster(call, ACL_ALTER))
+    if (!api_require_cluster(call, ACL_ALTER) || !api_require_audit(call))
         return;
     if (read_connection_id(call->values[0], &target) && target.loop < socket_server_loops(network) &&
         target.id > 0) {

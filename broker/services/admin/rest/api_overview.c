@@ -97,7 +97,7 @@ static const char *finding_link(enum health_check check, bool standalone)
         check == CHECK_DEFAULT_MISSING || check == CHECK_CERTIFICATE_EXPIRING ||
         check == CHECK_CRL_EXPIRING || check == CHECK_RENEWAL_REFUSED || check == CHECK_TOKEN_KEYS_FAILING ||
         check == CHECK_SETTINGS_UNAPPLIED || check == CHECK_SETTINGS_DIFFER ||
-        check == CHECK_METADATA_BEHIND || check == CHECK_COMPACTION_BEHIND)
+        check == CHECK_METADATA_BEHIND || check == CHECK_COMPACTION_BEHIND || check == CHECK_LOG_BLOCKED)
         return NULL;
     return standalone ? "#/topics" : "#/cluster";
 }

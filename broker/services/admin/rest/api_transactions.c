@@ -268,7 +268,7 @@ void handle_delete_transaction(struct http_call *call)
     described_txn txn;
     int64_t started_ms;
 
-    if (!api_require(call, ACL_WRITE, ACL_TXN_ID, job.id) ||
+    if (!api_require(call, ACL_WRITE, ACL_TXN_ID, job.id) || !api_require_audit(call) ||
         !api_number(call, "started_ms", ANY_START, 0, INT64_MAX, &started_ms) ||
         !find_txn_to_abort(&job, started_ms, &txn))
         return;

@@ -157,6 +157,8 @@ static bool allows_schema_change(struct schema_call *call)
     if (acls_may_be_stale(env_of_schema_call(call)))
         return schema_fail(call, SR_NO_LEADER,
                            "This broker has lost contact with the controllers. Use another broker.");
+    if (audit_is_blocked())
+        return schema_fail(call, SR_STORE_FAILED, "Refused: " AUDIT_BLOCKED_TEXT ".");
     if (schema_topic_is_copy(env_of_schema_call(call)))
         return schema_fail(call, SR_NOT_PERMITTED,
                            "The topic _schemas is a copy of another cluster's topic. Send changes to that "
