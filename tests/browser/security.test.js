@@ -114,6 +114,29 @@ test('create a user, give it access, check that, and delete both', () =>
     assert.equal((await topics()).status, 401);
   }));
 
+test("a user with a colon in the name gets its ACLs, and its link lists only those that apply to it", () =>
+  asUser('root', 'security', async (page) => {
+    const dialog = page.getByRole('dialog');
+    await button(page, 'Create user').click();
+    await dialog.getByLabel('Name').fill('svc:al ');
+    await button(dialog, 'Generate').click();
+    await button(dialog, 'Create').click();
+    await dialog.getByText('ends with a space').waitFor();
+    await dialog.getByLabel('Name').fill('svc:al');
+    await submit(page, 'Create');
+    daemon.command(['acls', 'allow', 'svc:alice', 'read', 'topic', 'hers']);
+    daemon.command(['acls', 'allow', '*', 'describe', 'group', 'shared']);
+    await row(page, 'svc:al').getByRole('link', { name: 'ACLs' }).click();
+    await button(page, 'Create ACLs').click();
+    await dialog.getByLabel('User', { exact: true }).fill('svc:al');
+    await dialog.getByLabel('Topic', { exact: true }).fill('his');
+    await submit(page, 'Create ACL');
+    await page.getByText('2 ACLs').waitFor();
+    assert.deepEqual(await page.locator('tbody tr > :first-child').allInnerTexts(), ['User:*', 'User:svc:al']);
+    for (const user of ['svc:al', 'svc:alice']) daemon.command(['acls', 'delete', user]);
+    daemon.command(['acls', 'delete', '*', 'describe', 'group', 'shared']);
+  }));
+
 test('an ACL whose name has a variable is marked, and the others are not', () =>
   asUser('root', 'topics', async (page) => {
     const principal = 'User:${USER}';

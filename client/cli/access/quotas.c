@@ -5,7 +5,6 @@
 #include "client/cli/core/table.h"
 
 #include "common/str.h"
-#include "protocol/access/acl_flaws.h"
 
 #include <errno.h>
 #include <math.h>
@@ -220,14 +219,6 @@ static bool find_own_quotas(const struct quotas *quotas, struct pst_quota_change
 
 /* ---- verbs ---- */
 
-static void warn_of_quota_name(const struct quotas *quotas, const char *name)
-{
-    const char *doubt = acl_name_doubt(str_of(name));
-
-    if (doubt != NULL)
-        cli_error(&quotas->cli, "warning: %s: %s", name, doubt);
-}
-
 static int alter_quotas(struct quotas *quotas, bool remove)
 {
     size_t count = (size_t)quotas->cli.argc - 1;
@@ -238,10 +229,6 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     struct pst_error error;
     int code = CLI_OK;
 
-    if (!remove) {
-        warn_of_quota_name(quotas, quotas->entity.user);
-        warn_of_quota_name(quotas, quotas->entity.client_id);
-    }
     if (quotas->entity.user == NULL && quotas->entity.client_id == NULL && quotas->entity.ip == NULL)
         code = cli_usage(&quotas->cli, "give -u USER, -c CLIENT or -i ADDRESS");
     else if (quotas->entity.ip != NULL && (quotas->entity.user != NULL || quotas->entity.client_id != NULL))
@@ -271,20 +258,11 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     return code;
 }
 
-/* Only set rejects these names: list and delete must still reach quotas that were stored under them. */
 static int set_quotas(void *arg)
 {
     struct quotas *quotas = arg;
-    const char *user = quotas->entity.user, *client = quotas->entity.client_id;
 
-    if (user != NULL && strncasecmp(user, "User:", 5) == 0)
-        return cli_usage(&quotas->cli, "-u %s would match no user: quotas take the name alone, -u %s", user,
-                         user + 5);
-    if ((user != NULL && strchr(user, '*') != NULL && strchr(user, '=') == NULL) ||
-        (client != NULL && strchr(client, '*') != NULL))
-        return cli_usage(&quotas->cli,
-                         "quotas have no patterns: give an exact name, or '*' alone for the default");
-    return alter_quotas(quotas, false);
+    return cli_check_quota_entity(&quotas->cli, &quotas->entity) ? alter_quotas(quotas, false) : CLI_USAGE;
 }
 
 static int delete_quotas(void *arg)

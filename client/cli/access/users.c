@@ -11,6 +11,7 @@
 #include "client/cli/core/table.h"
 #include "common/auth/scram.h"
 #include "protocol/access/acl_flaws.h"
+#include "protocol/access/user_names.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -73,25 +74,6 @@ static const struct cli_flag flags[] = {
     {0, "node-id", "ID", CLI_NUMBER(struct users, node, 0, INT32_MAX), "create,delete",
      "the node.id for a new --data directory (default: 1)"},
 };
-
-/* Rejects names that could never authenticate. */
-static bool is_user_name(const struct cli *cli, const char *name)
-{
-    if (text_starts_with(name, "User:"))
-        cli_usage(cli, "%s: give %s alone; the prefix User: is only for ACLs", name, name + 5);
-    else if (name[0] == '\0' || strcmp(name, "*") == 0 || strlen(name) > SCRAM_USER_BYTES_MAX)
-        cli_usage(cli, "'%.100s' is not a valid user name", name);
-    else
-        for (const char *at = name;; at++) {
-            if (*at == '\0')
-                return true;
-            if (*at < ' ' || *at > '~') { /* also catches bytes that are negative in a signed char */
-                cli_usage(cli, "'%s': SCRAM user names must be printable ASCII", name);
-                return false;
-            }
-        }
-    return false;
-}
 
 static bool is_meant(const struct users *users, int mechanism)
 {
@@ -294,8 +276,9 @@ static int add_user(void *arg)
     unsigned before = 0;
     bool done, is_change;
 
-    if (!is_user_name(&users->cli, name) ||
-        (users->client_files != NULL && !out_dir_check_name(&users->cli, name)))
+    if (scram_user_flaw(str_of(name)) != NULL)
+        return cli_usage(&users->cli, "'%.100s': %s", name, scram_user_flaw(str_of(name)));
+    if (users->client_files != NULL && !out_dir_check_name(&users->cli, name))
         return CLI_USAGE;
     if (acl_name_doubt(str_of(name)) != NULL)
         cli_error(&users->cli, "warning: %s: %s", name, acl_name_doubt(str_of(name)));

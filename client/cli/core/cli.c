@@ -7,6 +7,8 @@
 #include "common/os/clock.h"
 #include "common/str.h"
 #include "common/text/setting_mistakes.h"
+#include "protocol/access/acl_flaws.h"
+#include "protocol/access/user_names.h"
 #include "protocol/error_codes.h"
 
 #include <stdarg.h>
@@ -132,6 +134,24 @@ const char *cli_setting_value(const struct cli *cli, const char *key, const char
     if (converted == NULL)
         cli_error(cli, "%s=%s: %s", key, value, setting_unit_mistake(key, value));
     return converted;
+}
+
+bool cli_check_quota_entity(const struct cli *cli, const struct pst_quota_entity *entity)
+{
+    const char *const parts[][2] = {{"user", entity->user}, {"client-id", entity->client_id}};
+
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++) {
+        struct str name = str_of(parts[i][1]);
+        const char *flaw = name.length == 0 ? NULL : quota_name_flaw(str_of(parts[i][0]), name);
+
+        if (flaw != NULL) {
+            cli_usage(cli, "'%s': %s", name.at, flaw);
+            return false;
+        }
+        if (acl_name_doubt(name) != NULL)
+            cli_error(cli, "warning: %s: %s", name.at, acl_name_doubt(name));
+    }
+    return true;
 }
 
 bool cli_partition_count(const struct cli *cli, const char *topic, int32_t *ret_count)

@@ -196,6 +196,9 @@ bool cli_number(const struct cli *cli, const char *name, const char *text, int64
  * Returns `value` or `number`, or NULL after printing an error. */
 const char *cli_setting_value(const struct cli *cli, const char *key, const char *value,
                               char number[UNITS_TEXT_BYTES]);
+/* Returns false after printing an error if a quota for this entity would apply to nobody. */
+bool cli_check_quota_entity(const struct cli *cli, const struct pst_quota_entity *entity);
+
 /* Reports a completed action as "created orders" or {"topic":"orders","outcome":"created"}. Prints nothing
  * with -q. */
 void cli_print_done(const struct cli *cli, const char *done, const char *kind, const char *name);

@@ -3,6 +3,7 @@
 #include "client/cli/kafka/kafka_configs.h"
 #include "common/auth/scram.h"
 #include "common/buf.h"
+#include "protocol/access/user_names.h"
 
 /* Returns the position of the type on the command line, or -1. */
 static int position_of_type(const struct config_tool *tool, const char *plural)
@@ -144,6 +145,9 @@ static int alter_passwords(const struct config_tool *tool)
             return cli_usage(&tool->cli,
                              "a password needs one user, no quotas, and the form "
                              "SCRAM-SHA-512=[password=TEXT] or SCRAM-SHA-256=[iterations=N,password=TEXT]");
+        if (tool->changes[i].op != PST_CONFIG_DELETE && scram_user_flaw(str_of(changes[i].user)) != NULL)
+            return cli_usage(&tool->cli, "'%.100s': %s", changes[i].user,
+                             scram_user_flaw(str_of(changes[i].user)));
     }
     for (size_t i = 0; i < tool->change_count && code == CLI_OK; i++) {
         error.code = (tool->changes[i].op == PST_CONFIG_DELETE ? pst_delete_passwords : pst_alter_users)(
@@ -158,6 +162,7 @@ int kafka_configs_alter_clients(const struct config_tool *tool)
     struct pst_quota_change changes[TOOL_SETTINGS_MAX];
     struct pst_quota_changes all = {named_quota_entity(tool), changes, tool->change_count};
     struct pst_error error;
+    bool sets = false;
 
     for (size_t i = 0; i < tool->change_count; i++) {
         const struct pst_config_change *config = &tool->changes[i];
@@ -165,9 +170,12 @@ int kafka_configs_alter_clients(const struct config_tool *tool)
         if (text_starts_with(config->name, "SCRAM-"))
             return alter_passwords(tool);
         changes[i] = (struct pst_quota_change){config->name, config->op == PST_CONFIG_DELETE};
+        sets |= !changes[i].remove;
         if (!changes[i].remove && !str_parse_double(str_of(config->value), &changes[i].value))
             return cli_usage(&tool->cli, "%s: expected a number", config->name);
     }
+    if (sets && !cli_check_quota_entity(&tool->cli, &all.entity))
+        return CLI_USAGE;
     error.code = pst_alter_quotas(tool->cli.client, &all, 1, false, CLI_TIMEOUT_MS, &error);
     return kafka_configs_report(tool, &error, &all.outcome);
 }

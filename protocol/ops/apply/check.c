@@ -3,6 +3,7 @@
 #include "common/hashmap.h"
 #include "protocol/access/acl_flaws.h"
 #include "protocol/access/topic_name.h"
+#include "protocol/access/user_names.h"
 
 #define CYCLE_LENGTH_MAX 16
 
@@ -42,6 +43,16 @@ static const char *declared_topic_flaw(const struct apply_items *items, struct s
     return seen != NULL && hashmap_put(seen, key, seen) == PST_OK ? NULL : "out of memory";
 }
 
+static const char *declared_quota_flaw(const struct apply_item *item)
+{
+    const char *flaw = NULL;
+
+    for (size_t i = 0; i < APPLY_ENTITY_PARTS && flaw == NULL; i++)
+        if (!str_equal_text(item->entity[i], "*"))
+            flaw = quota_name_flaw(str_of(apply_entity_types[i]), item->entity[i]);
+    return flaw;
+}
+
 size_t apply_items_check(const struct apply_items *wanted, const struct apply_items *found,
                          struct buf *mistakes, struct buf *warnings)
 {
@@ -50,9 +61,10 @@ size_t apply_items_check(const struct apply_items *wanted, const struct apply_it
 
     for (size_t i = 0; i < wanted->count; i++) {
         const struct apply_item *item = &wanted->at[i];
-        const char *flaw =
-            item->kind == APPLY_TOPIC ? declared_topic_flaw(wanted, item->topic, seen) : apply_acl_flaw(item);
-        bool exists = item->kind == APPLY_ACL && apply_items_find(found, item) != NULL;
+        const char *flaw = item->kind == APPLY_TOPIC   ? declared_topic_flaw(wanted, item->topic, seen)
+                           : item->kind == APPLY_QUOTA ? declared_quota_flaw(item)
+                                                       : apply_acl_flaw(item);
+        bool exists = item->kind != APPLY_TOPIC && apply_items_find(found, item) != NULL;
 
         if (item->kind == APPLY_ACL && flaw == NULL && (found->kinds & APPLY_ACL) == 0)
             flaw = "ACLs need a broker with authorizer.class.name (SECURITY_DISABLED)";

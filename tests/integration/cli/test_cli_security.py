@@ -177,7 +177,7 @@ def a_terminal_asks_twice_and_shows_nothing():
 
 
 def unusable_credentials_are_rejected():
-    for name, why in (("User:alice", "alice alone"), ("*", "not a valid"), ("", "not a valid"), ("\u00e4", "ASCII")):
+    for name, why in (("User:alice", "name alone"), ("*", 'is not "*"'), ("", "is empty"), ("\u00e4", "ASCII")):
         assert why in penstock("users", "add", name, "-F", ADMIN, data="x", status=2), name
     for data, why in (("", "no password"), ("\n", "empty"), (" x\n", "blank"), ("x ", "blank")):
         assert why in penstock("users", "add", "dave", "-F", ADMIN, data=data, status=1), data

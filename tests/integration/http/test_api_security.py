@@ -39,13 +39,13 @@ def acl(operation: str, resource: str, name: str = "kafka-cluster", **more: str)
 
 
 def users_are_created_changed_and_deleted() -> None:
-    name = "ü/<b>"
+    name = "u/<b>"
     assert status("POST", "/users", {"name": name, "password": "pässword"}) == 201
     assert status("POST", "/users", {"name": name, "password": "other"}) == 409
     assert get("/overview", name + ":pässword")["user"] == name
     user, = get("/users?find=%3Cb")["users"]
     assert [one["mechanism"] for one in user["mechanisms"]] == ["SCRAM-SHA-256", "SCRAM-SHA-512"]
-    path = "/users/%C3%BC%2F%3Cb%3E"
+    path = "/users/u%2F%3Cb%3E"
     assert status("PATCH", path, {"password": "new"}) == 204
     assert [status("GET", "/overview", login=name + ":" + password) for password in ("new", "pässword")] == [200, 401]
     assert [status("DELETE", path), status("DELETE", path), status("PATCH", path, {"password": "x"})] == [204, 404, 404]

@@ -40,6 +40,7 @@ static void put_acl_entry(struct buf *to, const char *name, const struct acl *ac
 /* The item's name holds all fields, so that it is unique and `find` searches them. */
 static bool list_acl_entry(struct http_call *call, struct api_list *list, const struct acl *acl)
 {
+    struct str user = http_query_find(&call->query, "principal");
     struct acl *kept;
     struct str name = str_of(arena_printf(
         call->arena, "%.*s\t%s\t%.*s\t%s\t%s\t%s\t%.*s", STR_FORMAT(acl->principal),
@@ -47,6 +48,8 @@ static bool list_acl_entry(struct http_call *call, struct api_list *list, const 
         acl_code_name(ACL_FIELD_PATTERN, acl->pattern), acl_code_name(ACL_FIELD_PERMISSION, acl->permission),
         acl_code_name(ACL_FIELD_OPERATION, acl->operation), STR_FORMAT(acl->host)));
 
+    if (user.length > 0 && !str_equal(acl->principal, user) && !str_equal_text(acl->principal, ACL_ANYBODY))
+        return true;
     if (str_is_null(name) || !api_list_wants(list, name))
         return !str_is_null(name);
     kept = arena_alloc(call->arena, sizeof *kept);

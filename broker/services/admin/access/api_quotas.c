@@ -4,6 +4,7 @@
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/local_client.h"
 #include "common/json/json_writer.h"
+#include "protocol/access/user_names.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -128,6 +129,20 @@ static bool read_quota_edit(struct http_call *call, struct quota_edit *edit)
     return api_body_end(call);
 }
 
+static bool check_quota_entity(struct http_call *call, const struct quota_edit *edit)
+{
+    /* The quotas to set come first. */
+    for (int32_t i = 0; i < edit->entry.entity_count && !edit->ops[0].remove; i++) {
+        const char *flaw = quota_name_flaw(edit->parts[i].entity_type, edit->parts[i].entity_name);
+
+        if (flaw != NULL) {
+            http_problem(call, 422, NULL, "entity", "%s", flaw);
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool is_edited_entity(const struct quota_edit *edit, const struct metadata_quota *quota)
 {
     int32_t same = 0;
@@ -170,6 +185,7 @@ void handle_patch_quotas(struct http_call *call)
     struct alter_client_quotas_response response;
 
     if (!read_quota_edit(call, &edit) || !api_require_cluster(call, ACL_ALTER_CONFIGS) ||
+        !check_quota_entity(call, &edit) ||
         !local_client_send_or_fail(call, API_ALTER_CLIENT_QUOTAS, 1, &request, &response))
         return;
     if (response.entries_count != 1) {

@@ -1,11 +1,11 @@
 #include "broker/services/admin/access/api_users.h"
 
 #include "broker/core/metadata/credentials.h"
-#include "broker/core/sasl/logins.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/local_client.h"
 #include "common/auth/scram.h"
 #include "common/json/json_writer.h"
+#include "protocol/access/user_names.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -200,10 +200,8 @@ void handle_post_user(struct http_call *call)
         json_fail(body, "\"name\" and \"password\" are required");
     if (!api_body_end(call) || !check_new_password(call, change.password))
         return;
-    if (change.name.length == 0 || change.name.length > SCRAM_USER_BYTES_MAX ||
-        !is_valid_user_name(change.name)) {
-        http_problem(call, 422, NULL, "name", "a user name has 1 to %d bytes, and is not \"*\"",
-                     SCRAM_USER_BYTES_MAX);
+    if (scram_user_flaw(change.name) != NULL) {
+        http_problem(call, 422, NULL, "name", "%s", scram_user_flaw(change.name));
         return;
     }
     if (!find_changed_user(call, &change, false))

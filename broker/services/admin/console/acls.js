@@ -1,7 +1,7 @@
 // The ACLs, and the check that explains what they allow.
 import { html, useLayoutEffect } from './preact.js';
 import { mayCluster, query, send, useDaemon, usePolled } from './api.js';
-import { Badge, Confirm, Empty, Field, FormDialog, Listing, Loaded, go, link, listed, options, useDialog, useForm } from './parts.js';
+import { Badge, Confirm, Empty, Field, FormDialog, Listing, Loaded, go, link, options, useDialog, useForm } from './parts.js';
 import { SecurityHead } from './security.js';
 import { plural } from './text.js';
 
@@ -15,8 +15,8 @@ const OPERATIONS = {
 const ROLES = { consumer: 'Consume', producer: 'Produce', streams: 'Run Kafka Streams', custom: 'Other' };
 const PATTERNS = { LITERAL: 'is exactly', PREFIXED: 'starts with' };
 
-/** "alice" means User:alice.  A certificate's subject may contain colons, but only after its first "=". */
-const principalOf = (text) => (/^\w+:/.test(text) ? text : `User:${text}`);
+/** "alice" means User:alice, and "svc:billing" is a user's name too. */
+const principalOf = (text) => (/^user:/i.test(text) ? text : `User:${text}`);
 
 function Resource({ of: { resource, name, pattern } }) {
   const kind = (RESOURCES[resource] ?? resource).toLowerCase();
@@ -98,7 +98,7 @@ export function Acls({ values }) {
   const daemon = useDaemon();
   const isOff = daemon.has_authorizer === false;
   const mayAlter = !isOff && mayCluster(daemon, 'ALTER');
-  const polled = usePolled(isOff ? null : listed('acls', values));
+  const polled = usePolled(isOff ? null : `acls${query({ principal: values.principal, find: values.find, after: values.after, limit: 100 })}`);
   const [chosen, open, dialog] = useDialog(polled);
   const remove = async () => {
     await send('DELETE', 'acls', { acls: [chosen.acl] });
@@ -106,8 +106,9 @@ export function Acls({ values }) {
   };
   return html`
     <${SecurityHead} tab="ACLs" actions=${mayAlter && html`<button type="button" class="main" onClick=${() => open({})}>Create ACLs</button>`} />
+    ${values.principal && html`<p class="intro">These ACLs apply to <b>${values.principal}</b>. <a href=${link(['security', 'acls'])}>Show all</a></p>`}
     ${isOff ? html`<${NoAuthorizer} />` : html`<div class="stacked"><${Listing} from=${polled} field="acls" noun="ACL" caption="ACLs" columns=${columns(mayAlter && open)} id=${JSON.stringify} values=${values}
-      empty="There are no ACLs." command="penstock acls allow alice read topic orders" /></div>`}
+      empty=${values.principal ? 'No ACL applies to this user.' : 'There are no ACLs.'} command="penstock acls allow alice read topic orders" /></div>`}
     ${chosen && !chosen.acl && html`<${Create} ...${dialog} />`}
     ${chosen?.acl && html`<${Confirm} title="Delete ACL" button="Delete" act=${remove} onClose=${dialog.onClose}>
       <p class="plan"><${Sentence} of=${chosen.acl} /></p>

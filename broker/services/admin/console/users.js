@@ -30,7 +30,7 @@ function Password({ user, isOwn, onDone, onClose }) {
 const columns = ({ user: own, has_authorizer }, open) => [
   { title: 'User', wide: true, cell: (u) => html`${u.name}${u.name === own && html` <${Badge}>you<//>`}` },
   { title: 'Mechanisms', less: 2, cell: (u) => u.mechanisms.map(({ mechanism }) => mechanism).join(', ') },
-  has_authorizer && { title: 'Access', cell: (u) => html`<a href=${link(['security', 'acls'], { find: `User:${u.name}` })}>ACLs</a> · <a href=${link(['security', 'check'], { principal: `User:${u.name}` })}>Check</a>` },
+  has_authorizer && { title: 'Access', cell: (u) => html`<a href=${link(['security', 'acls'], { principal: `User:${u.name}` })}>ACLs</a> · <a href=${link(['security', 'check'], { principal: `User:${u.name}` })}>Check</a>` },
   open && {
     title: 'Actions',
     buttons: true,
