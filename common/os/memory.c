@@ -15,13 +15,18 @@ struct group_limit {
     uint64_t (*read)(const char *folder, bool is_version_1);
 };
 
+static FILE *open_group_file(const char *folder, const char *name)
+{
+    char path[PATH_MAX];
+
+    return snprintf(path, sizeof path, "%s/%s", folder, name) < (int)sizeof path ? fopen(path, "re") : NULL;
+}
+
 /* Reads up to two positive numbers from the start of the file and returns their count. Stops at "max" or
  * -1. */
 static int read_numbers(const char *folder, const char *name, int64_t ret[2])
 {
-    char path[PATH_MAX];
-    FILE *file =
-        snprintf(path, sizeof path, "%s/%s", folder, name) < (int)sizeof path ? fopen(path, "re") : NULL;
+    FILE *file = open_group_file(folder, name);
     int count = 0;
 
     if (file == NULL)
@@ -32,13 +37,36 @@ static int read_numbers(const char *folder, const char *name, int64_t ret[2])
     return count;
 }
 
-static uint64_t read_memory_limit(const char *folder, bool is_version_1)
+static uint64_t read_byte_limit(const char *folder, const char *name)
 {
     int64_t limit[2];
 
-    return read_numbers(folder, is_version_1 ? "memory.limit_in_bytes" : "memory.max", limit) > 0
-               ? (uint64_t)limit[0]
-               : UINT64_MAX;
+    return read_numbers(folder, name, limit) > 0 ? (uint64_t)limit[0] : UINT64_MAX;
+}
+
+/* In cgroup v1, this figure includes the limits of the ancestors that a container cannot see. */
+static uint64_t read_inherited_limit(const char *folder)
+{
+    FILE *file = open_group_file(folder, "memory.stat");
+    uint64_t limit = UINT64_MAX;
+    char line[128];
+
+    if (file == NULL)
+        return limit;
+    while (fgets(line, sizeof line, file) != NULL &&
+           sscanf(line, "hierarchical_memory_limit %" SCNu64, &limit) != 1)
+        continue;
+    fclose(file);
+    return limit;
+}
+
+/* Above memory.high, the kernel throttles the process instead of killing it. */
+static uint64_t read_memory_limit(const char *folder, bool is_version_1)
+{
+    uint64_t own = read_byte_limit(folder, is_version_1 ? "memory.limit_in_bytes" : "memory.max");
+    uint64_t other = is_version_1 ? read_inherited_limit(folder) : read_byte_limit(folder, "memory.high");
+
+    return own < other ? own : other;
 }
 
 static uint64_t read_cpu_limit(const char *folder, bool is_version_1)

@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-/* Returns the machine's memory, or the cgroup limit (a container, a service with MemoryMax=) if that is
- * lower. Reads kernel files, so it is meant for startup. Any thread. */
+/* Returns the machine's memory, or the cgroup limit (a container, a service with MemoryMax= or MemoryHigh=)
+ * if that is lower. Reads kernel files, so it is meant for startup. Any thread. */
 uint64_t memory_size_bytes(void);
 
 /* Returns the smallest limit among the cgroups listed in `groups_path` (/proc/self/cgroup) and their

@@ -63,6 +63,25 @@ static void a_container_sees_its_limit_at_the_root(void **state)
     assert_int_equal(limit("5:cpu,cpuacct:/x\n4:memory:/docker/1234\n"), 400000000);
 }
 
+static void the_throttling_limit_counts_too(void **state)
+{
+    (void)state;
+    put("memory.max", "500000000\n");
+    put("memory.high", "max\n");
+    assert_int_equal(limit("0::/\n"), 500000000);
+    put("memory.high", "300000000\n");
+    assert_int_equal(limit("0::/\n"), 300000000);
+}
+
+static void the_limit_of_an_invisible_parent_applies(void **state)
+{
+    (void)state;
+    folder("memory");
+    put("memory/memory.limit_in_bytes", "9223372036854771712\n");
+    put("memory/memory.stat", "cache 7\nhierarchical_memory_limit 400000000\nhierarchical_memsw_limit 9\n");
+    assert_int_equal(limit("4:memory:/ecs/task/1234\n"), 400000000);
+}
+
 static void no_limit_is_none(void **state)
 {
     (void)state;
@@ -103,6 +122,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_smallest_limit_of_all_ancestors_applies),
         TEST(a_container_sees_its_limit_at_the_root),
+        TEST(the_throttling_limit_counts_too),
+        TEST(the_limit_of_an_invisible_parent_applies),
         TEST(no_limit_is_none),
         TEST(a_cpu_quota_is_rounded_up_to_whole_cpus),
     };
