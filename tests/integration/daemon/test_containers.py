@@ -352,8 +352,24 @@ def a_rule_may_give_a_name_with_a_backslash():
 
 
 def a_backslash_that_java_would_drop_stops_the_start():
-    for rule in r"RULE:^CN=(\w+)$/$1/", r"RULE:^CN=([^,]*).*$/\$1/", r"RULE:^CN=(\\w+)\.?$/$1/":
+    for rule in r"RULE:^CN=(\w+)$/$1/", r"RULE:^CN=([^,]*).*$/\$1/", r"RULE:^CN=(\\w+)\.?$/$1/", r"RULE:^CN=(.*)\$/$1/":
         Container(KAFKA_SSL_PRINCIPAL_MAPPING_RULES=rule).is_refused("KAFKA_SSL_PRINCIPAL_MAPPING_RULES: the backslash at byte")
+    Container(KAFKA_SUPER_USERS=r"User:CN=a\,OU=b").is_refused("KAFKA_SUPER_USERS: the backslash at byte 10")
+
+
+def names_with_escapes_are_the_users_that_they_are_in_kafka():
+    certs = CERTS + "-names"
+    for options in ["--host", "127.0.0.1"], ["--client", "ann"]:
+        subprocess.run([os.path.join(BUILD, "penstock"), "certs", "-q", certs, *options], check=True)
+    login = ["-Xsecurity.protocol=SSL", "-Xssl.ca.location=%s/ca.pem" % certs, "-Xssl.keystore.location=%s/ann.pem" % certs]
+    for name, super_user, is_same in ((r"M\u00fcller", "M\u00fcller", True), ("a b", r"a\ b", True), ("a b", r"a\\ b", False)):
+        container = Container(KAFKA_LISTENERS="SSL://127.0.0.1:0", KAFKA_SSL_KEYSTORE_LOCATION=certs + "/broker.pem", KAFKA_SSL_CLIENT_AUTH="required",
+                              KAFKA_SSL_TRUSTSTORE_LOCATION=certs + "/ca.pem", KAFKA_SUPER_USERS="User:" + super_user,
+                              KAFKA_AUTHORIZER_CLASS_NAME="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                              KAFKA_SSL_PRINCIPAL_MAPPING_RULES=r"RULE:^CN=bob$/bob/,\nRULE:^CN=ann$/%s/,\nDEFAULT" % name).start()
+        created = subprocess.run([os.path.join(BUILD, "penstock"), "topics", "create", "t", "-b", "127.0.0.1:%d" % container.port, *login], timeout=60)
+        assert (created.returncode == 0) == is_same, (name, super_user)
+        container.stop()
 
 
 def a_value_from_a_file_has_no_escapes():
@@ -410,4 +426,4 @@ run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credential
     a_compose_file_may_spread_its_values_over_lines, a_mapping_rule_for_kafkas_image_keeps_a_denied_user_out,
     a_backslash_that_java_would_drop_stops_the_start, a_value_from_a_file_has_no_escapes, a_file_in_utf16_is_refused,
     a_password_has_the_escapes_too, a_continued_jaas_value_has_its_backslashes_doubled,
-    a_rule_may_give_a_name_with_a_backslash)
+    a_rule_may_give_a_name_with_a_backslash, names_with_escapes_are_the_users_that_they_are_in_kafka)
