@@ -4,6 +4,7 @@
 #include "broker/tools/cluster/node_settings.h"
 #include "broker/tools/file_tree.h"
 #include "client/cli/core/node_files.h"
+#include "protocol/access/listener_login.h"
 
 #include <unistd.h>
 
@@ -91,6 +92,38 @@ static bool may_replicate_anonymously(const struct cluster_plan *plan)
     return false;
 }
 
+static bool is_on_one_machine(const struct node_list *nodes)
+{
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if (!node_list_is_loopback(&nodes->at[i]))
+            return false;
+    }
+    return true;
+}
+
+/* Whether clients on other machines will need no login. */
+static bool is_open_to_network(const struct cluster_plan *plan)
+{
+    char client_auth[PATH_MAX];
+
+    if (node_settings_get(&plan->settings, "listener.name.ssl.ssl.client.auth", client_auth)[0] == '\0')
+        node_settings_get(&plan->settings, "ssl.client.auth", client_auth);
+    return !listener_asks_for_login(str_of(plan->protocol), str_of(client_auth)) &&
+           !is_on_one_machine(&plan->nodes);
+}
+
+static bool keeps_private_node_closed(const struct cluster_plan *plan, const struct node_listener *listener)
+{
+    if (!node_listener_is_loopback(listener) || !is_open_to_network(plan))
+        return true;
+    cli_error(plan->cli,
+              "only this machine can reach the node, but the cluster would let other machines in without a "
+              "login.  Secure the node with penstock certs first.  On a trusted network, you can instead set "
+              "listeners=%s://:%d",
+              plan->protocol, (int)listener->port);
+    return false;
+}
+
 static bool plan_certificates(struct cluster_plan *plan, const char *given)
 {
     char store[PATH_MAX], value[PATH_MAX], path[PATH_MAX], key[96];
@@ -128,13 +161,15 @@ bool cluster_plan_make(struct cluster_plan *plan, const struct promote_request *
                   plan->meta.node_id, (int)listener.port);
         return false;
     }
+    if (!keeps_private_node_closed(plan, &listener))
+        return false;
     return strcmp(plan->protocol, "PLAINTEXT") == 0 ? may_replicate_anonymously(plan)
                                                     : plan_certificates(plan, request->certs);
 }
 
 void cluster_plan_warn(const struct cluster_plan *plan)
 {
-    if (plan->certs[0] == '\0')
+    if (is_open_to_network(plan))
         cli_error(plan->cli,
                   "warning: the nodes will accept connections from other machines without a login; keep them "
                   "on a trusted network");

@@ -18,10 +18,16 @@ bool node_listener_parse(struct str text, struct node_listener *ret)
     return str_parse_i64(port, &ret->port) && ret->port >= 0 && ret->port <= UINT16_MAX;
 }
 
+bool node_listener_is_loopback(const struct node_listener *listener)
+{
+    return text_starts_with(listener->host, "127.") || str_is_word(str_of(listener->host), "localhost") ||
+           strcmp(listener->host, "[::1]") == 0;
+}
+
 bool node_listener_names_machine(const struct node_listener *listener)
 {
-    return listener->host[0] != '\0' && !text_starts_with(listener->host, "127.") &&
-           !str_list_has(STR_LITERAL("0.0.0.0,[::],localhost,[::1]"), str_of(listener->host));
+    return listener->host[0] != '\0' && !node_listener_is_loopback(listener) &&
+           !str_list_has(STR_LITERAL("0.0.0.0,[::]"), str_of(listener->host));
 }
 
 bool node_listener_is_for_controllers(const struct buf *text, const struct node_listener *listener)

@@ -12,6 +12,7 @@ struct node_listener {
 };
 
 bool node_listener_parse(struct str text, struct node_listener *ret);
+bool node_listener_is_loopback(const struct node_listener *listener);
 /* Returns false for a wildcard and for a loopback address, which every machine has. */
 bool node_listener_names_machine(const struct node_listener *listener);
 bool node_listener_is_for_controllers(const struct buf *text, const struct node_listener *listener);

@@ -83,7 +83,7 @@ void node_list_put_address(const struct listed_node *node, int offset, struct bu
     buf_printf(to, strchr(node->host, ':') != NULL ? "[%s]:%d" : "%s:%d", node->host, node->port + offset);
 }
 
-static bool is_loopback_node(const struct listed_node *node)
+bool node_list_is_loopback(const struct listed_node *node)
 {
     return strcmp(node->host, "localhost") == 0 || strcmp(node->host, "::1") == 0 ||
            text_starts_with(node->host, "127.");
@@ -102,7 +102,7 @@ static void put_node_listeners(const struct node_list *list, unsigned index, con
         if (names[offset] == NULL)
             continue;
         buf_printf(to, "%s%s://", offset == CLIENT_PORT ? "" : ",", names[offset]);
-        if (advertised || is_loopback_node(node))
+        if (advertised || node_list_is_loopback(node))
             node_list_put_address(node, offset, to);
         else
             buf_printf(to, ":%d", node->port + offset);

@@ -81,7 +81,7 @@ def every_setting_reaches_every_node() -> None:
     before = files_in(first.etc)
     assert "cluster join" in site.promote("--dry-run").finish() and files_in(first.etc) == before
     promotion = site.promote()
-    assert "without a login" in promotion.wait_for("waiting for node 2")
+    assert "without a login" not in promotion.wait_for("waiting for node 2"), "all nodes listen on loopback"
     assert first.is_alive() and first.file.read_bytes() == before[first.file], "the single node serves until the others have joined"
 
     second.start()
@@ -212,6 +212,24 @@ def addresses_follow_the_machine() -> None:
     site.second.join(site.first.join_file(2)).finish()
     two = settings_of(site.second.file)
     assert two["listeners"] == "PLAINTEXT://two.invalid:9092,CONTROLLER://two.invalid:9093" and two["penstock.http.listener"] == "http://two.invalid:9644"
+
+
+def a_private_node_is_not_opened_to_the_network() -> None:
+    for name, protocol, settings in (("private", "PLAINTEXT", []),
+                                     ("private-tls", "SSL", ["security.inter.broker.protocol=SSL", "authorizer.class.name="])):
+        site = Site(name, protocol == "SSL")
+        first, port = site.first, site.ports[0]
+        first.add_settings(*settings, "listeners=%s://127.0.0.1:%d" % (protocol, port), "advertised.listeners=")
+        first.start().stop()
+        nodes, before = "one.invalid:%d,two.invalid,three.invalid" % port, first.file.read_text()
+        for flags in [], ["--dry-run"]:
+            assert "set listeners=%s://:%d" % (protocol, port) in first.promote(nodes, *flags).finish(1)
+        assert first.file.read_text() == before and not first.join_file(2).exists()
+        first.add_settings("listeners=%s://:%d" % (protocol, port))
+        assert "warning: the nodes will accept" in first.promote(nodes, "--dry-run").finish()
+    secured = Site("private-secured", True)
+    secured.first.start().stop()
+    assert "without a login" not in secured.first.promote("localhost:%d,two.invalid,three.invalid" % secured.ports[0], "--dry-run").finish()
 
 
 def a_refusal_leaves_the_node_running() -> None:
@@ -386,4 +404,5 @@ write_executable(TOP / "home/runtime/bin/java", "#!/bin/sh\nexit 1\n")
 run(every_setting_reaches_every_node, secrets_travel_only_in_the_join_file, an_interrupted_run_goes_on, a_node_without_a_service_is_restarted_by_hand,
     the_printed_steps_keep_every_setting, a_topic_that_would_refuse_writes_is_named_first,
     a_standby_takes_its_source_along, a_replacement_gets_the_current_settings, a_replacement_gets_its_own_certificate, certs_follows_a_changed_host,
-    addresses_follow_the_machine, a_refusal_leaves_the_node_running, join_keeps_what_the_machine_has, the_packaged_service_can_read_its_files)
+    addresses_follow_the_machine, a_private_node_is_not_opened_to_the_network,
+        a_refusal_leaves_the_node_running, join_keeps_what_the_machine_has, the_packaged_service_can_read_its_files)
