@@ -198,7 +198,7 @@ static void reload(struct broker *broker, const struct broker_options *started, 
     struct buf messages;
 
     buf_init(&messages, MESSAGES_BYTES_MAX);
-    if (options_init(&fresh) != PST_OK || cmdline_read(argc, argv, &fresh, &messages) == CMDLINE_ERROR ||
+    if (options_init(&fresh) != PST_OK || cmdline_read(argc, argv, &fresh, &messages) != CMDLINE_RUN ||
         node_check_options(&fresh, &messages) != PST_OK) {
         condition_raise(&unapplied_file, CHECK_SETTINGS_UNAPPLIED,
                         "the last reload was refused, and a restart would fail: correct what "
@@ -392,6 +392,9 @@ int main(int argc, char **argv)
         break;
     case CMDLINE_ERROR:
         code = EXIT_USAGE;
+        break;
+    case CMDLINE_LACKS_FILE:
+        code = EXIT_FAILURE;
         break;
     }
     buf_free(&messages);

@@ -21,6 +21,13 @@ static inline const char *file_read_failure(enum pst_status status)
     return status == PST_INVALID ? "expected a regular file" : pst_status_text(status);
 }
 
+/* Whether an error of these functions says nothing about the file's content, so that a later attempt may
+ * succeed. */
+static inline bool input_is_unavailable(enum pst_status status)
+{
+    return status != PST_OK && status != PST_INVALID && status != PST_FULL && status != PST_NOMEM;
+}
+
 /* Takes the byte order mark off a text with settings or a secret.  Returns NULL, or a static message with the
  * remedy if the text is UTF-16 or has a NUL. */
 const char *input_text_check(struct str *text);

@@ -110,10 +110,10 @@ static const char *argument_value(int argc, char **argv, int *i, const char *nam
     return *i + 1 < argc ? argv[++*i] : "";
 }
 
-static bool wants_environment(int argc, char **argv)
+static bool has_argument(int argc, char **argv, const char *name)
 {
     for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--environment") == 0)
+        if (strcmp(argv[i], name) == 0)
             return true;
     }
     return false;
@@ -215,7 +215,7 @@ static enum cmdline_action read_arguments(int argc, char **argv, struct broker_o
 enum cmdline_action cmdline_read(int argc, char **argv, struct broker_options *options, struct buf *messages)
 {
     enum cmdline_action action = CMDLINE_ERROR;
-    bool uses_environment = wants_environment(argc, argv);
+    bool uses_environment = has_argument(argc, argv, "--environment");
     struct environment *environment = uses_environment ? environment_new(environ, options, messages) : NULL;
     struct broker_options file;
 
@@ -229,6 +229,8 @@ enum cmdline_action cmdline_read(int argc, char **argv, struct broker_options *o
         ((environment != NULL && environment_complete(environment) != PST_OK) ||
          jaas_file_apply(options, messages) != PST_OK))
         action = CMDLINE_ERROR;
+    if (action == CMDLINE_ERROR && options->lacks_file && !has_argument(argc, argv, "--check-config"))
+        action = CMDLINE_LACKS_FILE;
     environment_free(environment);
     options_free(&file);
     return action;

@@ -10,7 +10,9 @@ enum cmdline_action {
     CMDLINE_SAMPLE, /* --sample-config */
     CMDLINE_HELP,
     CMDLINE_VERSION,
-    CMDLINE_ERROR, /* `messages` has the reason */
+    CMDLINE_ERROR,      /* `messages` has the reason */
+    CMDLINE_LACKS_FILE, /* likewise, but a later start may succeed, because an agent can still write the file
+                         */
 };
 
 /* Reads -c FILE, --set KEY=VALUE and, with --environment, the variables into `options`, which the caller

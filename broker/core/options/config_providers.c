@@ -42,6 +42,13 @@ static enum pst_status refuse_reference(const struct provider_reference *referen
     return PST_INVALID;
 }
 
+static enum pst_status report_unreadable(const struct provider_reference *reference, const char *why,
+                                         struct buf *reason)
+{
+    refuse_reference(reference, why, reason);
+    return PST_IO;
+}
+
 /* Returns the real path, or NULL if it does not exist or the provider may not read it. */
 static char *permitted_path(const struct config_providers *providers,
                             const struct provider_reference *reference)
@@ -96,6 +103,8 @@ static enum pst_status read_secret_file(const struct provider_reference *referen
     const char *fault;
     enum pst_status status = input_text_read(path, file_read_all, SECRET_BYTES_MAX, ret, ret_length, &fault);
 
+    if (input_is_unavailable(status))
+        return report_unreadable(reference, fault, reason);
     return status == PST_OK || status == PST_NOMEM ? status : refuse_reference(reference, fault, reason);
 }
 
@@ -110,7 +119,7 @@ static enum pst_status get_from_file(const struct config_providers *providers,
     enum pst_status status;
 
     if (path == NULL)
-        return refuse_reference(reference, "the file does not exist, or is outside allowed.paths", reason);
+        return report_unreadable(reference, "the file does not exist, or is outside allowed.paths", reason);
     status = read_secret_file(reference, path, &text, &length, reason);
     free(path);
     if (status != PST_OK)
@@ -134,8 +143,8 @@ static enum pst_status get_from_dir(const struct config_providers *providers,
     enum pst_status status;
 
     if (folder == NULL)
-        return refuse_reference(reference, "the directory does not exist, or is outside allowed.paths",
-                                reason);
+        return report_unreadable(reference, "the directory does not exist, or is outside allowed.paths",
+                                 reason);
     if (memchr(reference->key.at, '/', reference->key.length) != NULL ||
         asprintf(&path, "%s/%.*s", folder, STR_FORMAT(reference->key)) < 0)
         path = NULL;

@@ -26,8 +26,8 @@ struct config_providers {
 };
 
 /* Appends `text` to `out` with each reference replaced by its value, and sets *ret_found if there was a
- * reference. Reads files. On PST_INVALID or PST_NOMEM, `reason` names the reference that cannot be
- * resolved, and never contains a value. */
+ * reference. Reads files. Returns PST_IO if a file cannot be read. On that, PST_INVALID or PST_NOMEM,
+ * `reason` names the reference that cannot be resolved, and never contains a value. */
 MUST_CHECK enum pst_status config_providers_resolve(const struct config_providers *providers, struct str text,
                                                     struct buf *out, bool *ret_found, struct buf *reason);
 /* Finds the next reference to a file, and advances *text.  Returns false if there is none. */

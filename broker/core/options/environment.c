@@ -120,8 +120,10 @@ const char *environment_file(struct environment *environment, const char *path, 
     const char *copy, *fault;
     size_t length;
     char *text;
+    enum pst_status status = input_text_read(path, file_read_all, FILE_BYTES_MAX, &text, &length, &fault);
 
-    if (input_text_read(path, file_read_all, FILE_BYTES_MAX, &text, &length, &fault) != PST_OK) {
+    if (status != PST_OK) {
+        environment->options->lacks_file |= input_is_unavailable(status);
         environment_refuse(environment, where, "cannot read %s: %s", path, fault);
         return NULL;
     }

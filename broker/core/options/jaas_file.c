@@ -135,6 +135,7 @@ static enum pst_status apply_file(struct jaas_use *use, const struct listener_ad
                                            : input_text_read(use->options->jaas_file, file_read_all,
                                                              FILE_BYTES_MAX, &text, &length, &fault);
 
+    use->options->lacks_file |= input_is_unavailable(status);
     if (status != PST_OK)
         buf_printf(use->reason, "cannot be read: %s", fault);
     else

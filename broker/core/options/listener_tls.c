@@ -204,7 +204,7 @@ static enum pst_status resolve_reference(struct listener_tls *tls, size_t i, str
         return PST_NOMEM;
     wipe_text(tls, i);
     *text_at(&tls->settings, i) = text;
-    return status;
+    return status == PST_IO ? PST_INVALID : status;
 }
 
 /* The change time also moves when a file is made readable, and when its modification time is set back. */

@@ -24,6 +24,7 @@ struct broker_options {
     uint8_t set_by_synonym; /* bit i: the value came from synonym i of options_set.c; not copied */
     bool names_zookeeper;   /* zookeeper.connect is set */
     bool has_two_hosts; /* PLAINTEXT is advertised as localhost to clients outside the container's network */
+    bool lacks_file;    /* a setting was refused because a file could not be read; not copied */
     bool strict_providers; /* references are resolved only if config.providers is set */
 };
 #undef OPTION

@@ -185,6 +185,10 @@ static enum pst_status read_setting(struct broker_options *options, const struct
     buf_init(&text, VALUE_BYTES_MAX);
     buf_init(&reason, VALUE_BYTES_MAX);
     status = resolve(options, source->text, &text, &found, &reason);
+    if (status == PST_IO) {
+        options->lacks_file = true;
+        status = PST_INVALID;
+    }
     if (status == PST_INVALID)
         buf_printf(messages, SEVERITY_ERROR "%s: %s: %.*s\n", source->where, source->key,
                    STR_FORMAT(buf_view(&reason)));
@@ -462,6 +466,7 @@ enum pst_status options_load(struct broker_options *options, const char *path, s
     enum pst_status status = input_text_read(path, file_read_all, FILE_BYTES_MAX, &text, &length, &fault);
 
     if (status != PST_OK) {
+        options->lacks_file |= input_is_unavailable(status);
         buf_printf(messages, SEVERITY_ERROR "%s: %s\n", path, fault);
         return status;
     }

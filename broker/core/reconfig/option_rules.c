@@ -337,10 +337,12 @@ enum pst_status options_check(const struct broker_options *options, struct buf *
     }
     for (size_t i = 0; i < ARRAY_LENGTH(checks); i++) {
         struct buf reason;
+        enum pst_status one;
 
         buf_init(&reason, REASON_BYTES_MAX);
-        if (checks[i](options, &reason) != PST_OK) {
-            status = PST_INVALID;
+        one = checks[i](options, &reason);
+        if (one != PST_OK) {
+            status = one == PST_IO && status != PST_INVALID ? PST_IO : PST_INVALID;
             buf_printf(messages, SEVERITY_ERROR "%.*s\n", STR_FORMAT(buf_view(&reason)));
         }
         buf_free(&reason);

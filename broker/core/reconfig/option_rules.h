@@ -7,7 +7,8 @@
 
 #define LOG_DIRS_MAX 64u
 
-/* Fails with PST_INVALID and a line "error: ..." for each reason. On success `messages` may have "warning:
+/* Fails with PST_INVALID and a line "error: ..." for each reason, or with PST_IO if only the users' directory
+ * cannot be read. On success `messages` may have "warning:
  * ..." lines. Opens neither files nor ports. */
 MUST_CHECK enum pst_status options_check(const struct broker_options *options, struct buf *messages);
 

@@ -371,9 +371,11 @@ enum pst_status user_files_check(const struct broker_options *options, struct bu
     if (options->scram_users_dir[0] == '\0')
         return PST_OK;
     dir = opendir(options->scram_users_dir);
-    if (dir == NULL)
-        return options_refuse(options, KEY, reason, "%s; name a directory with one file for each user",
-                              strerror(errno));
+    if (dir == NULL) {
+        options_refuse(options, KEY, reason, "%s; name a directory with one file for each user",
+                       strerror(errno));
+        return PST_IO;
+    }
     closedir(dir);
     return PST_OK;
 }

@@ -27,7 +27,7 @@ struct user_files {         /* begins zeroed; all fields are private */
     _Atomic bool is_starting; /* user_files_await waits */
 };
 
-/* Returns PST_INVALID with a reason if the option is set and names no readable directory. Any thread. */
+/* Returns PST_IO with a reason if the option is set and names no readable directory. Any thread. */
 MUST_CHECK enum pst_status user_files_check(const struct broker_options *options, struct buf *reason);
 /* Starts a check if one is due. Thread: main. */
 void user_files_tick(struct user_files *files, const struct user_files_env *env);
