@@ -130,6 +130,7 @@ static enum pst_status use_endpoint(const struct pst_config *config, const struc
         .client_secret = setting_or_option(config, OPTION_OAUTH_SECRET, module, "clientSecret", arena),
         .scope = setting_or_option(config, OPTION_OAUTH_SCOPE, module, "scope", arena),
         .timeout_ms = config->number[OPTION_REQUEST_TIMEOUT],
+        .encodes_credentials = config->number[OPTION_OAUTH_URLENCODE] != 0,
     };
     enum pst_status code = PST_OK;
     enum pst_status status;

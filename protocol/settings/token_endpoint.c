@@ -28,7 +28,13 @@ static enum pst_status write_request(struct endpoint *endpoint,
     struct buf secret;
 
     buf_init(&secret, HEADERS_BYTES_MAX);
-    buf_printf(&secret, "%s:%s", settings->client_id, settings->client_secret);
+    if (settings->encodes_credentials) {
+        url_escape(&secret, str_of(settings->client_id), "");
+        buf_put_u8(&secret, ':');
+        url_escape(&secret, str_of(settings->client_secret), "");
+    } else {
+        buf_printf(&secret, "%s:%s", settings->client_id, settings->client_secret);
+    }
     buf_append_text(&endpoint->headers, "Accept: application/json\r\n"
                                         "Content-Type: application/x-www-form-urlencoded\r\n");
     http_append_basic(&endpoint->headers, "Authorization", buf_view(&secret), false);

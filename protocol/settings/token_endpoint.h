@@ -12,6 +12,7 @@ struct token_endpoint_settings { /* copied */
     const char *scope;       /* "" for no scope */
     struct tls_context *tls; /* borrowed; for https */
     int64_t timeout_ms;
+    bool encodes_credentials; /* URL-encodes the ID and the secret in the Authorization header */
 };
 
 /* Creates a source that reuses each token for 80% of its lifetime.  Returns PST_INVALID for an invalid
