@@ -8,7 +8,6 @@
 #include "broker/core/sasl/sasl_scram.h"
 #include "common/array_length.h"
 #include "common/auth/jaas_kerberos.h"
-#include "common/os/logger.h"
 #include "common/text/severity.h"
 
 #include <ctype.h>
@@ -217,11 +216,12 @@ static enum pst_status setup_signed(struct login_setup *setup, struct oauth_toke
         return status;
     settings.allows_any_audience = setup_number(setup, "sasl.oauthbearer.allow.unverified.audience") != 0;
     if (settings.issuer[0] == '\0' && setup_number(setup, "sasl.oauthbearer.allow.unverified.issuer") == 0)
-        LOG_WARN("login.any_issuer",
-                 "listener=%s reason=\"a token may name any issuer; set "
-                 "sasl.oauthbearer.expected.issuer, or sasl.oauthbearer.allow.unverified.issuer=true\"",
-                 setup->listener);
-    status = oauth_signed_new(&settings, keys, ret);
+        status =
+            refuse_setting(setup, "sasl.oauthbearer.expected.issuer",
+                           "missing, so the tokens of every issuer that shares the keys would log in. Set it "
+                           "to your tokens' claim iss, or set sasl.oauthbearer.allow.unverified.issuer=true");
+    else
+        status = oauth_signed_new(&settings, keys, ret);
     if (status != PST_OK)
         jwks_source_free(keys);
     return status;

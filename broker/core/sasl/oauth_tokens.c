@@ -317,12 +317,12 @@ static bool has_valid_scope(const json_t *scope)
     return good;
 }
 
-/* Some providers leave the claim out, and some send it as a string. */
-static bool is_email_unverified(const json_t *claims)
+/* Some providers send the claim as a string. */
+static bool is_email_verified(const json_t *claims)
 {
     const json_t *verified = jwt_member(claims, "email_verified");
 
-    return verified != NULL && !json_is_true(verified) && !str_equal_text(jwt_string(verified), "true");
+    return json_is_true(verified) || str_equal_text(jwt_string(verified), "true");
 }
 
 static bool check_signed_claims(const struct oauth_signed *tokens, const json_t *claims, int64_t now_ms,
@@ -346,8 +346,10 @@ static bool check_signed_claims(const struct oauth_signed *tokens, const json_t 
     if (!has_valid_scope(jwt_member(claims, tokens->scope_claim)))
         return refuse_grant(grant, arena, "the token's claim %s has a blank or repeated item",
                             tokens->scope_claim);
-    if (strcmp(tokens->user_claim, "email") == 0 && is_email_unverified(claims))
-        return refuse_grant(grant, arena, "the provider has not verified the token's email address");
+    if (strcmp(tokens->user_claim, "email") == 0 && !is_email_verified(claims))
+        return refuse_grant(grant, arena,
+                            "the token lacks email_verified=true; if the provider does not send that, set "
+                            "sasl.oauthbearer.sub.claim.name to a claim that people cannot choose");
     return grant_user(properties_trim(jwt_member_string(claims, tokens->user_claim)), tokens->user_claim,
                       arena, grant);
 }

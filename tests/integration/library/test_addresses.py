@@ -120,7 +120,7 @@ def a_host_that_the_proxy_does_not_reach_is_reached_directly():
             penstock("schemas", "list", "--registry", url, https_proxy=proxy)
     prefix, package = "listener.name.sasl_plaintext.oauthbearer.sasl.", "org.apache.kafka.common.security.oauthbearer."
     broker = Broker("oauth", [
-        "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=OAUTHBEARER",
+        "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.expected.issuer=us",
         prefix + "jaas.config=%sOAuthBearerLoginModule required;" % package, prefix + "oauthbearer.jwks.endpoint.url=%s/keys" % url,
         prefix + "server.callback.handler.class=%sOAuthBearerValidatorCallbackHandler" % package])
     broker.environment.update(https_proxy=refusing, no_proxy="other", SSL_CERT_FILE=CERTIFICATE)

@@ -49,7 +49,7 @@ def serve_keys(certificate=None):
 
 
 def settings(url, jaas=MODULE, **more):
-    prefix = "listener.name.clients."
+    prefix, more = "listener.name.clients.", {"sasl_oauthbearer_allow_unverified_issuer": "true", **more}
     return ["listeners=ADMIN://127.0.0.1:0,CLIENTS://127.0.0.1:0",
             "listener.security.protocol.map=ADMIN:PLAINTEXT,CLIENTS:SASL_PLAINTEXT", "inter.broker.listener.name=ADMIN",
             prefix + "sasl.enabled.mechanisms=OAUTHBEARER",
@@ -189,11 +189,23 @@ class Signer:
 def any_audience_needs_consent_and_yields_to_an_expected_one():
     signer, path = Signer("any"), pathlib.Path(TMP, "any.json")
     path.write_text(json.dumps({"keys": [signer.jwk]}))
-    allowing = {"sasl_oauthbearer_allow_unverified_audience": "true", "sasl_oauthbearer_allow_unverified_issuer": "true"}
+    allowing = {"sasl_oauthbearer_allow_unverified_audience": "true"}
     for more, accepts in (({}, False), (allowing, True), ({**allowing, "sasl_oauthbearer_expected_audience": "kafka"}, False)):
         reader = Broker("audiences", settings(path.as_uri(), **more)).start()
         assert bool(connect_as(signer.token(aud="web"), reader)) == accepts, more
-        assert ("login.any_issuer" in reader.text(reader.log_offset)) == (not more), more
+        reader.stop()
+
+
+def any_issuer_needs_consent_and_yields_to_an_expected_one():
+    signer, path = Signer("tenants"), pathlib.Path(TMP, "tenants.json")
+    path.write_text(json.dumps({"keys": [signer.jwk]}))
+    audience, strict = {"sasl_oauthbearer_expected_audience": "kafka"}, {"sasl_oauthbearer_allow_unverified_issuer": "false"}
+    refused = Broker("issuers", settings(path.as_uri(), **audience, **strict))
+    assert refused.launch().process.wait(refused.patience) == 2 and "sasl.oauthbearer.expected.issuer: missing" in refused.text()
+    ours = {"sasl_oauthbearer_expected_issuer": "us"}
+    for more, accepts in (({}, True), (ours, False), (ours | strict, False)):
+        reader = Broker("issuers", settings(path.as_uri(), **audience, **more)).start()
+        assert connect_as(signer.token(), reader) and bool(connect_as(signer.token(iss="them"), reader)) == accepts, more
         reader.stop()
 
 
@@ -222,8 +234,9 @@ def an_unverified_email_names_no_user():
     path.write_text(json.dumps({"keys": [signer.jwk]}))
     reader = Broker("mail", settings(path.as_uri(), sasl_oauthbearer_expected_audience="kafka", sasl_oauthbearer_expected_issuer="us",
                                      sasl_oauthbearer_sub_claim_name="email")).start()
-    for verified, is_accepted in ((True, True), ("true", True), (None, True), (False, False), ("false", False)):
+    for verified, is_accepted in ((True, True), ("true", True), (None, False), (False, False), ("false", False)):
         assert bool(connect_as(signer.token(email="admin@example.com", email_verified=verified), reader)) == is_accepted, verified
+    assert not connect_as(signer.token(email="admin@example.com"), reader)
     reader.stop()
 
 
@@ -257,6 +270,7 @@ broker.start()
 run(an_authorization_id_cannot_forge_log_fields,  # first, because the log takes only a few refusals a second
     signed_tokens_authenticate_their_users, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
     a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted, a_key_that_leaves_the_file_is_refused,
-    an_empty_set_behind_redirects_withdraws_every_key, the_log_says_why_a_token_is_refused, an_unverified_email_names_no_user,
+    an_empty_set_behind_redirects_withdraws_every_key, any_issuer_needs_consent_and_yields_to_an_expected_one,
+    the_log_says_why_a_token_is_refused, an_unverified_email_names_no_user,
     any_audience_needs_consent_and_yields_to_an_expected_one, refused_tokens_hold_no_memory)
 broker.stop()

@@ -137,6 +137,7 @@ static void missing_keys_are_reported_with_their_url(void **state)
         {PREFIX "sasl.enabled.mechanisms", "OAUTHBEARER"},
         {HANDLER, OAUTH "OAuthBearerValidatorCallbackHandler"},
         {PREFIX "oauthbearer.sasl.oauthbearer.jwks.endpoint.url", "file:///nowhere/keys.json"},
+        {"sasl.oauthbearer.expected.issuer", "us"},
     };
     const struct str expected =
         STR_LITERAL("error: " PREFIX
