@@ -61,15 +61,17 @@ static bool allows_other_type(const struct acl *acl)
            (name.length < 4 || strncasecmp(name.at, "User", 4) != 0);
 }
 
-static const char *acl_principal_flaw(struct str name)
+/* Here and below, `accepts_odd` passes the names that a user or a group can really have, such as "Lee, Ann".
+ */
+static const char *acl_principal_flaw(struct str name, bool accepts_odd)
 {
     if (!str_take_prefix(&name, "User:") || (name.length >= 5 && strncasecmp(name.at, "User:", 5) == 0))
         return "it would match no user: write User:NAME, with a capital U";
-    if (is_empty_or_padded(name))
+    if (accepts_odd ? name.length == 0 : is_empty_or_padded(name))
         return "the user's name is empty, or begins or ends with a space";
     if (has_any_character(name, "=")) /* a certificate's subject has commas, and may have a star */
         return NULL;
-    if (has_any_character(name, ",;"))
+    if (!accepts_odd && has_any_character(name, ",;"))
         return "the users would count as one name: give each its own ACL, or in a file write a list such as "
                "[alice, bob]";
     if (name.length > 1 && str_ends_with(name, "*"))
@@ -87,19 +89,21 @@ static bool can_name_topic_or_subject(const struct acl *acl)
            (acl->pattern == ACL_PREFIXED && str_has_prefix(STR_LITERAL(".."), acl->name));
 }
 
-static const char *acl_resource_flaw(const struct acl *acl)
+static const char *acl_resource_flaw(const struct acl *acl, bool accepts_odd)
 {
+    bool may_be_odd = accepts_odd && acl->resource != ACL_TOPIC;
+
     if (acl->resource == ACL_CLUSTER)
         return str_equal(acl->name, ACL_CLUSTER_NAME) ? NULL : "the cluster's name is always kafka-cluster";
     if (acl->resource > ACL_TXN_ID ||
         (acl->pattern == ACL_LITERAL && str_equal_text(acl->name, ACL_EVERY_NAME)))
         return NULL;
-    if (is_empty_or_padded(acl->name))
+    if (!may_be_odd && is_empty_or_padded(acl->name))
         return "a name is empty, or begins or ends with a space";
     if (acl->resource == ACL_TOPIC ? has_any_character(acl->name, "*") : str_ends_with(acl->name, "*"))
         return "names have no wildcards: use \"*\" alone, or a prefix without a star (--prefix, or prefix: "
                "true)";
-    if (has_any_character(acl->name, ","))
+    if (!may_be_odd && has_any_character(acl->name, ","))
         return "the names would count as one: give them separately, or in a file write a list such as [a, b]";
     return acl->resource != ACL_TOPIC || can_name_topic_or_subject(acl) ? NULL : TOPIC_NAME_RULE;
 }
@@ -121,23 +125,38 @@ static const char *acl_host_flaw(struct str host)
                : "the host must be written in full and in lower case, as in 0:0:0:0:0:0:0:1";
 }
 
-const char *acl_naming_flaw(const struct acl *acl)
+static const char *find_naming_flaw(const struct acl *acl, bool accepts_odd)
 {
-    const char *flaw = allows_other_type(acl) ? NULL : acl_principal_flaw(acl->principal);
+    const char *flaw = allows_other_type(acl) ? NULL : acl_principal_flaw(acl->principal, accepts_odd);
 
     if (flaw == NULL)
-        flaw = acl_resource_flaw(acl);
+        flaw = acl_resource_flaw(acl, accepts_odd);
     return flaw != NULL ? flaw : acl_host_flaw(acl->host);
 }
 
-const char *acl_flaw(const struct acl *acl)
+static const char *find_acl_flaw(const struct acl *acl, bool accepts_odd)
 {
     bool is_known = acl->resource >= ACL_TOPIC && acl->resource <= USER_RESOURCE &&
                     acl->operation > ACL_ALL && acl->operation <= ACL_OPERATION_MAX;
 
     if (is_known && (checked_operations[acl->resource].operations & ACL_BIT(acl->operation)) == 0)
         return checked_operations[acl->resource].flaw;
-    return acl_naming_flaw(acl);
+    return find_naming_flaw(acl, accepts_odd);
+}
+
+const char *acl_naming_flaw(const struct acl *acl)
+{
+    return find_naming_flaw(acl, false);
+}
+
+const char *acl_flaw(const struct acl *acl)
+{
+    return find_acl_flaw(acl, false);
+}
+
+const char *acl_deny_flaw(const struct acl *acl)
+{
+    return acl->permission == ACL_DENY ? find_acl_flaw(acl, true) : NULL;
 }
 
 /* ---- names that are probably not meant ---- */

@@ -1,5 +1,6 @@
 #include "broker/core/api/dispatch.h"
 
+#include "broker/core/api/admin/acls.h"
 #include "broker/core/api/admin/delete_topics.h"
 #include "broker/core/api/admin/derived_growth.h"
 #include "broker/core/api/admin/extra_creation.h"
@@ -332,7 +333,7 @@ void dispatch_call(struct call *call)
         call->on_response = change_log_response;
     if (in_cluster(call->env->peers) && (call->row->flags & API_FORWARDED) != 0 &&
         !extra_creation_is_needed(call) && !derived_growth_is_refused(call) &&
-        !deletion_names_owned_topic(call)) {
+        !deletion_names_owned_topic(call) && !creation_has_flawed_deny(call)) {
         if (call->row->key == API_ELECT_LEADERS)
             forced_election_forward(call);
         else

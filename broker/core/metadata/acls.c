@@ -104,7 +104,7 @@ static struct opaque_record *find_acl(const struct metadata_image *image, const 
 
 /* ---- creating ---- */
 
-static const char *new_acl_fault(const struct acl *acl, struct arena *arena)
+const char *metadata_acl_fault(const struct acl *acl, struct arena *arena)
 {
     if (acl->resource == ACL_CLUSTER && !str_equal(acl->name, ACL_CLUSTER_NAME))
         return "The only valid name for the CLUSTER resource is kafka-cluster";
@@ -139,7 +139,7 @@ void metadata_create_acls(struct metadata *md, struct metadata_new_acl *acls, un
 
     local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++) {
-        acls[i].error_text = new_acl_fault(&acls[i].acl, arena);
+        acls[i].error_text = metadata_acl_fault(&acls[i].acl, arena);
         acls[i].error = acls[i].error_text == NULL ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
         acls[i].is_new =
             acls[i].error == KAFKA_NONE && find_acl(local_write_image(&write), &acls[i].acl) == NULL;

@@ -28,6 +28,9 @@ struct metadata_new_acl {
     bool is_new; /* out: the ACL did not exist before */
 };
 
+/* Returns Kafka's message if Kafka would not create the ACL, or else NULL. The text may be in the arena. Any
+ * thread. */
+const char *metadata_acl_fault(const struct acl *acl, struct arena *arena);
 /* A metadata operation (metadata.h). Creating an ACL that already exists succeeds and adds no duplicate. */
 void metadata_create_acls(struct metadata *md, struct metadata_new_acl *acls, unsigned count,
                           struct arena *arena, struct metadata_op *op);

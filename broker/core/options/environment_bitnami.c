@@ -5,6 +5,7 @@
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/config_providers.h"
 #include "broker/core/options/listener_options.h"
+#include "broker/core/options/listener_promises.h"
 #include "common/array_length.h"
 #include "common/auth/jaas.h"
 #include "common/text/severity.h"
@@ -135,7 +136,8 @@ static void apply_certificates(struct environment *environment)
     bool had_key_store = has_key_store(environment->options);
 
     apply_stores(environment);
-    if ((!had_key_store && has_key_store(environment->options)) || has_key_store_variable(environment))
+    if (((!had_key_store && has_key_store(environment->options)) || has_key_store_variable(environment)) &&
+        listeners_take_client_auth(environment->options))
         environment_set_default(environment, "ssl.client.auth", "required", WHERE);
 }
 

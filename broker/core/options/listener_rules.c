@@ -3,13 +3,13 @@
 #include "broker/core/options/cluster_options.h"
 #include "broker/core/options/controller_options.h"
 #include "broker/core/options/listener_options.h"
+#include "broker/core/options/listener_promises.h"
 #include "common/array_length.h"
 #include "common/text/severity.h"
 #include "protocol/access/listener_login.h"
 
 #include <ctype.h>
 #include <inttypes.h>
-#include <strings.h>
 
 #define REASON_BYTES_MAX 4096
 
@@ -109,50 +109,20 @@ enum pst_status listener_rules_check(const struct broker_options *options,
         has_sasl = has_sasl || listener_has_sasl(&listeners->at[i]);
     if (status == PST_OK)
         status = options_check_ignored(options, any_listener_uses_tls(options, listeners), reason);
+    if (status == PST_OK)
+        status = listener_promises_check(options, listeners, reason);
     if (status == PST_OK && has_sasl)
         status = check_delay(options, reason);
     return status == PST_OK ? check_inter_broker_mechanism(options, listeners, reason) : status;
 }
 
-/* Whether `key`, which starts at the listener name ("inside.ssl.client.auth"), belongs to this listener. */
-static bool key_belongs_to_listener(const char *key, const struct listener_address *listener,
-                                    const struct option_row *row)
+/* Warns of settings for listeners that do not exist. Kafka ignores them silently. */
+static void warn_of_unknown_listeners(const struct broker_options *options, struct buf *messages)
 {
-    size_t length = strlen(listener->name);
-    const char *rest = key + length + 1;
-    size_t before = strlen(key) - strlen(row->key); /* "inside." or "inside.plain." */
-
-    if (strncasecmp(key, listener->name, length) != 0 || key[length] != '.')
-        return false;
-    for (size_t i = 0; i < before; i++) {
-        if (isupper((unsigned char)key[i]))
-            return false;
-    }
-    return before == length + 1 ||
-           ((row->flags & PER_MECHANISM) == PER_MECHANISM && memchr(rest, '.', before - length - 2) == NULL);
-}
-
-/* Warns of settings for listeners that do not exist. Kafka ignores them silently, so a restriction in them
- * is lost. */
-static void warn_of_unknown_listeners(const struct broker_options *options,
-                                      const struct listener_addresses *listeners, struct buf *messages)
-{
-    static const struct listener_address http = {.name = "HTTPS"};
-
     for (unsigned i = 0; i < options->listener_setting_count; i++) {
         const struct listener_setting *setting = &options->listener_settings[i];
-        struct str one;
-        bool known = (text_starts_with(options->http_listener, "https:") ||
-                      text_starts_with(options->registry_listener, "https:")) &&
-                     key_belongs_to_listener(setting->key + strlen(LISTENER_PREFIX), &http, setting->row);
 
-        for (unsigned k = 0; k < listeners->count && !known; k++)
-            known = key_belongs_to_listener(setting->key + strlen(LISTENER_PREFIX), &listeners->at[k],
-                                            setting->row);
-        for (struct str rest = str_of(options->controller_listener_names);
-             !known && str_next_item(&rest, &one);)
-            known = strncasecmp(setting->key + strlen(LISTENER_PREFIX), one.at, one.length) == 0;
-        if (!known)
+        if (listener_setting_is_stray(options, setting))
             buf_printf(messages,
                        SEVERITY_WARNING "%s has no effect: no listener has this name (expected in lower "
                                         "case: " LISTENER_PREFIX "LISTENER.%s%s)\n",
@@ -285,6 +255,6 @@ void listener_rules_warn(const struct broker_options *options, const struct list
         warn_of_clients_at_controller(options, listeners, &controller.bound, messages);
     }
     warn_of_open_listener(options, listeners, messages);
-    warn_of_unknown_listeners(options, listeners, messages);
+    warn_of_unknown_listeners(options, messages);
     warn_of_http_authentication(options, listeners, messages);
 }

@@ -1,5 +1,6 @@
 #include "broker/core/reconfig/stored_settings.h"
 
+#include "broker/core/metadata/acls.h"
 #include "common/array_length.h"
 #include "common/os/logger.h"
 #include "common/text/severity.h"
@@ -83,11 +84,24 @@ static enum pst_status check_stored(const struct broker_options *file, const str
     return status;
 }
 
+static enum pst_status check_stored_acls(const struct broker_options *file,
+                                         const struct metadata_image *image, struct buf *messages)
+{
+    if (metadata_acl_count(image) == 0 || options_is_set(file, options_find("authorizer.class.name")))
+        return PST_OK;
+    buf_append_text(
+        messages, SEVERITY_ERROR
+        "the metadata has ACLs, but authorizer.class.name is missing, so every client could do "
+        "everything. Set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer "
+        "and your super.users. To run without the ACLs, set authorizer.class.name to an empty value\n");
+    return PST_INVALID;
+}
+
 enum pst_status stored_settings_check(const struct broker_options *file, const struct metadata_image *image,
                                       struct buf *messages)
 {
     const struct metadata_configs *configs;
-    enum pst_status status = PST_OK;
+    enum pst_status status = check_stored_acls(file, image, messages);
     char name[24];
 
     snprintf(name, sizeof name, "%" PRId64, file->node_id); /* Kafka stores these settings only per broker */

@@ -48,25 +48,6 @@ static enum pst_status client_auth_of(const struct broker_options *options,
     return PST_OK;
 }
 
-/* Without an authorizer, a listener that needs no credentials gives every permission to any client that
- * reaches it. Authenticating HTTP would then protect nothing, so it is required only if the operator has
- * named a listener. */
-static void find_anonymous_access(const struct broker_options *options,
-                                  const struct listener_addresses *listeners, struct http_login_rules *rules)
-{
-    bool has_acls = options->authorizer_class_name[0] != '\0';
-    bool any_listener_counts = !has_acls && options->http_auth_listener[0] == '\0';
-
-    for (unsigned i = 0; i < listeners->count; i++) {
-        if ((i != rules->listener && !any_listener_counts) ||
-            !listener_is_anonymous(options, &listeners->at[i]))
-            continue;
-        rules->allows_anonymous = true;
-        if (!listener_host_is_loopback(listeners->at[i].host) || (i == rules->listener && !has_acls))
-            rules->allows_remote_anonymous = true;
-    }
-}
-
 enum pst_status http_login_rules_read(const struct broker_options *options,
                                       const struct listener_address *https, struct http_login_rules *ret,
                                       struct buf *reason)
@@ -89,7 +70,10 @@ enum pst_status http_login_rules_read(const struct broker_options *options,
     ret->https_verifies_in_handshake = is_own && ret->https_client_auth == TLS_CLIENT_AUTH_REQUIRED;
     if (!is_own && ret->listener_client_auth >= ret->https_client_auth)
         ret->https_client_auth = TLS_CLIENT_AUTH_NONE;
-    find_anonymous_access(options, &listeners, ret);
+    ret->allows_anonymous = listener_is_anonymous(options, &listeners.at[ret->listener]);
+    ret->allows_remote_anonymous =
+        ret->allows_anonymous && (options->authorizer_class_name[0] == '\0' ||
+                                  !listener_host_is_loopback(listeners.at[ret->listener].host));
     ret->has_only_kerberos = logins_only_kerberos(options, &listeners.at[ret->listener]);
     if (ret->has_only_kerberos && !ret->allows_anonymous)
         LOG_WARN("http.unusable", "listener=%s text=\"" NO_KERBEROS "\"", ret->listener_name);

@@ -9,7 +9,9 @@
 
 const char *apply_acl_flaw(const struct apply_item *item)
 {
-    return item->kind == APPLY_ACL && !item->is_forced ? acl_flaw(&item->acl) : NULL;
+    if (item->kind != APPLY_ACL)
+        return NULL;
+    return item->is_forced ? acl_deny_flaw(&item->acl) : acl_flaw(&item->acl);
 }
 
 static bool is_in_declared_cycle(const struct apply_items *items, struct str topic, const char *key)

@@ -270,13 +270,14 @@ def an_acl_that_matches_nothing_is_refused_unless_it_exists() -> None:
         refused = command(broker, "acls", "deny", user, "read", kind, name)
         assert refused.returncode == 2, refused
         apply(broker, "acls: [{deny: '%s', operations: read, %s: '%s'}]" % (user, kind, name), status=1, error=refused.stderr.rpartition(": ")[2])
-    broker.cli("acls", "deny", "bob", "read", "topic", "a, b", "--force")
+    broker.cli("acls", "deny", "bob", "read", "group", "a, b", "--force")
+    apply(broker, "acls: [{deny: bob, operations: read, topic: 'a, b', force: true}]", status=1, error="count as one")
     exported = command(broker, "export", "acls")
     assert "count as one" in exported.stderr and "count as one" in command(broker, "acls", "list").stderr
     assert apply(broker, exported.stdout, error="warning") == MATCHES
     broker.settings.append(file_option(exported.stdout))
     assert "count as one" in status_of(broker.restart())
-    broker.cli("acls", "delete", "bob", "read", "topic", "a, b")
+    broker.cli("acls", "delete", "bob", "read", "group", "a, b")
     broker.stop()
     assert broker.launch().process.wait(60) == 1 and "leave access open" in broker.text()
     file_option(exported.stdout + "  force: true\n")

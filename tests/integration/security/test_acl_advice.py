@@ -13,13 +13,14 @@ def penstock(*words: str) -> subprocess.CompletedProcess:
     return subprocess.run([os.path.join(BUILD, "penstock"), *words], text=True, capture_output=True, timeout=60)
 
 
-def a_deny_that_matches_nothing_is_created_with_a_warning() -> None:
+def a_deny_with_an_odd_name_is_created_with_a_warning() -> None:
     broker = Broker("denies", AUTHORIZER).start()
-    creations = [{"resourceType": TOPIC, "resourceName": name, "resourcePatternType": LITERAL, "principal": "User:eve", "host": "*", "operation": READ,
-                  "permissionType": permission} for name, permission in (("orders", DENY), ("news*", ALLOW), ("pay*", DENY))]
+    creations = [{"resourceType": TOPIC, "resourceName": name, "resourcePatternType": LITERAL, "principal": user, "host": "*", "operation": READ,
+                  "permissionType": permission}
+                 for user, name, permission in (("User:eve", "orders", DENY), ("User:eve", "news*", ALLOW), ("User:Lee, Ann", "pay", DENY))]
     assert [one["errorCode"] for one in ask(broker.client(), "CreateAcls", 2, {"creations": creations})["results"]] == [0, 0, 0]
     (line,) = broker.logged_lines(" acl.flawed ")
-    assert "pay*" in line and "no wildcards" in line, line
+    assert "Lee, Ann" in line and "count as one" in line, line
     broker.stop()
 
 
@@ -46,4 +47,4 @@ def check_knows_the_rule_for_the_schemas_topic() -> None:
 
 
 if __name__ == "__main__":
-    run(a_deny_that_matches_nothing_is_created_with_a_warning, check_knows_the_rule_for_the_schemas_topic)
+    run(a_deny_with_an_odd_name_is_created_with_a_warning, check_knows_the_rule_for_the_schemas_topic)

@@ -40,7 +40,7 @@ def acls_without_an_authorizer_are_reported():
     broker = Broker("acls", [AUTHORIZER, "super.users=User:ANONYMOUS"], http=True).start()
     grant(broker.client(), "alice", "READ Topic t")
     assert "ACLs" not in status(broker)
-    broker.settings.remove(AUTHORIZER)
+    broker.settings.append("authorizer.class.name=")
     text = status(broker.restart())
     assert "warning: 1 broker does not enforce the stored ACLs" in text and fails(broker, "acls_unenforced"), text
     assert "not enforce the stored ACLs" in str(broker.get("/overview"))

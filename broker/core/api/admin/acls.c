@@ -1,8 +1,12 @@
-/* DescribeAcls, CreateAcls, DeleteAcls. The error messages are Kafka's. */
+/* DescribeAcls, CreateAcls, DeleteAcls. Where Kafka has an error message, this file has the same. */
+#include "broker/core/api/admin/acls.h"
+
 #include "broker/core/metadata/acls.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/request/session.h"
+#include "protocol/access/acl_flaws.h"
+#include "protocol/api.h"
 #include "protocol/error_codes.h"
 
 #include "msg/create_acls.h"
@@ -181,11 +185,45 @@ static struct acl created_acl(const struct create_acls_request_acl_creation *cre
                         .host = creation->host};
 }
 
+/* An ACL that Kafka refuses too gets Kafka's error instead, and fails alone. */
+static const char *new_deny_flaw(struct call *call, const struct acl *acl)
+{
+    const char *flaw = acl_deny_flaw(acl);
+
+    return flaw != NULL && metadata_acl_fault(acl, call->arena) == NULL ? flaw : NULL;
+}
+
+bool creation_has_flawed_deny(struct call *call)
+{
+    const struct create_acls_request *request = call->request;
+
+    for (int32_t i = 0; call->row->key == API_CREATE_ACLS && i < request->creations_count; i++) {
+        const struct acl acl = created_acl(&request->creations[i]);
+
+        if (new_deny_flaw(call, &acl) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* The request's allows are refused too, because they may rely on the deny. */
+static const char *explain_flawed_creation(struct call *call, const struct acl *acl)
+{
+    const char *flaw = new_deny_flaw(call, acl);
+    const char *text;
+
+    if (flaw == NULL)
+        return "Not created, because a deny of the same request would match nothing.";
+    text = arena_printf(call->arena, "This deny would match nothing: %s", flaw);
+    return text != NULL ? text : flaw;
+}
+
 /* Thread: control, or any if there is no authorizer. */
 static void create_acls(struct call *call)
 {
     const struct create_acls_request *request = call->request;
     size_t count = (size_t)request->creations_count;
+    bool has_authorizer = call->env->authorizer != NULL;
     struct acl_creation *creation = arena_alloc_zero(call->arena, sizeof *creation);
     struct metadata_new_acl *acls = arena_array(call->arena, count, sizeof *acls);
     struct create_acls_response_acl_creation_result *results =
@@ -204,13 +242,13 @@ static void create_acls(struct call *call)
     creation->call = call;
     creation->acls = acls;
     creation->count = count;
-    if (call->env->authorizer != NULL) {
+    if (has_authorizer && !creation_has_flawed_deny(call)) {
         metadata_create_acls(call->env->metadata, acls, (unsigned)count, call->arena, &creation->op);
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        acls[i].error = KAFKA_SECURITY_DISABLED;
-        acls[i].error_text = no_authorizer;
+        acls[i].error = has_authorizer ? KAFKA_INVALID_REQUEST : KAFKA_SECURITY_DISABLED;
+        acls[i].error_text = has_authorizer ? explain_flawed_creation(call, &acls[i].acl) : no_authorizer;
     }
     respond_acl_creation(&creation->op);
 }
