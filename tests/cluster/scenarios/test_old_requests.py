@@ -1,6 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Old request versions and Kafka 3's topic settings work even though the controllers reject them, and the broker that
-forwards a change logs it."""
+forwards a change logs it. That broker also checks what the controllers do not."""
 from tests.cluster.nodes import Cluster
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
@@ -58,9 +58,18 @@ def acls_and_passwords_are_managed() -> None:
     expect_line("user.password.set", 'user="bob"')
 
 
+def no_deny_is_ignored() -> None:
+    """The controllers would accept the first deny, and a broker without an authorizer would ignore the second."""
+    deny = {"resourceType": 2, "resourcePatternType": 3, "principal": "User:eve", "host": "*", "operation": 3, "permissionType": 2}
+    for name, error in ("pay*", 42), ("pay", 0):
+        assert ask(client, "CreateAcls", 3, {"creations": [deny | {"resourceName": name}]})["results"][0]["errorCode"] == error
+    newcomer = cluster.add(2, []).launch()
+    assert newcomer.process.wait(newcomer.patience) == 1 and "authorizer.class.name is missing" in newcomer.text()
+
+
 cluster = Cluster()
 cluster.controllers[0].configure(AUTHORIZER)
 with cluster:
     broker = cluster.add(1, AUTHORIZER).start()
     client = broker.client()
-    run(old_versions_are_advertised, topics_are_managed, acls_and_passwords_are_managed)
+    run(old_versions_are_advertised, topics_are_managed, acls_and_passwords_are_managed, no_deny_is_ignored)

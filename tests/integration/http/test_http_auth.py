@@ -175,12 +175,7 @@ def anonymous_requests_have_the_permissions_of_anonymous_clients():
     assert broker.ask("POST", "/topics", {"name": "t"})[0] == 403
     broker.stop()
     broker = Broker("mixed", [WITH_SASL, *plain_users("SASL_PLAINTEXT", "app")], http=True).start()
-    assert user_of(broker) is None and user_of(broker, login="app:secret") == "app"
-    proxied = {"X-Forwarded-For": "192.0.2.1"}  # cannot reach the open listener on 127.0.0.1
-    assert user_of(broker, headers=proxied) == broker.send("/metrics", headers=proxied).status == 401
-    broker.stop()
-    broker.settings.append("penstock.http.auth.listener=SASL_PLAINTEXT")
-    assert user_of(broker.start()) == 401
+    assert user_of(broker) == 401 and user_of(broker, login="app:secret") == "app"
     broker.stop()
 
 

@@ -237,6 +237,8 @@ def an_unverified_email_names_no_user():
     for verified, is_accepted in ((True, True), ("true", True), (None, False), (False, False), ("false", False)):
         assert bool(connect_as(signer.token(email="admin@example.com", email_verified=verified), reader)) == is_accepted, verified
     assert not connect_as(signer.token(email="admin@example.com"), reader)
+    reader.settings.append("sasl.oauthbearer.sub.claim.name=upn")
+    assert connect_as(signer.token(upn="admin@example.com"), reader.restart()) and not connect_as(signer.token(), reader)
     reader.stop()
 
 

@@ -74,7 +74,7 @@ def required_certificates_are_required_somewhere() -> None:
 
 def variables_of(compose_file: str) -> dict[str, str]:
     variables = dict(re.findall(r'^ +((?:KAFKA|CLUSTER)_\w+): "?([^\s"]+)', Path(compose_file).read_text(), re.M))
-    assert "KAFKA_ADVERTISED_LISTENERS" in variables, compose_file
+    assert any(name.endswith("_LISTENERS") for name in variables), compose_file
     return variables
 
 
@@ -86,8 +86,9 @@ def compose_files_with_unused_settings_still_start() -> None:
                  "KAFKA_SUPER_USERS": "User:admin", "KAFKA_TLS_CLIENT_AUTH": "required"}
     another_port = {"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:29092"}  # the image adds a second listener
     global_leftovers = {name: value for name, value in leftovers.items() if "LISTENER_NAME" not in name}
-    for variables in (variables_of("tests/deploy/kafka-compose.yaml") | leftovers, variables_of("conf/compose/compose.yaml"), leftovers,
-                      another_port | global_leftovers):
+    files = [variables_of("tests/deploy/%s.yaml" % name) for name in ("kafka-compose", "layouts/apache", "layouts/confluent-zookeeper")]
+    bitnami = variables_of("tests/deploy/layouts/bitnami.yaml") | {"KAFKA_CLIENT_PASSWORDS": "secret"}  # in place of its script's JAAS file
+    for variables in (*(file | leftovers for file in (*files, bitnami, {})), variables_of("conf/compose/compose.yaml"), another_port | global_leftovers):
         done = check("--environment", PENSTOCK_IMAGE_ROOT=TMP, PENSTOCK_DEFAULT_LISTENERS="PLAINTEXT://:9092", **variables)
         assert done.returncode == 0, (variables, done)
     Broker("leftovers", [*STORES, REQUIRED, SCRAM, *own("external", REQUIRED)]).start().stop()

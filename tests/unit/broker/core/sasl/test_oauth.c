@@ -149,7 +149,9 @@ static void signed_line(char *text, size_t length, void *arg)
     memcpy(exact, token.at, token.length);
     assert_int_equal(oauth_signed_new(&settings, keys_in(VECTORS "oauth-jwks.json"), &tokens), PST_OK);
     fine = tokens->check(tokens, str_of_bytes(exact, token.length), NOW_MS, arena, &grant);
-    if (fine != !str_is_null(principal))
+    if (strcmp(settings.user_claim, "email") == 0) /* the token lacks email_verified, which Kafka ignores */
+        assert_false(fine);
+    else if (fine != !str_is_null(principal))
         fail_msg("%s", text_of(line, "why").at);
     if (fine) {
         assert_true(str_equal(grant.user, str_of_bytes(principal.at + 5, principal.length - 5)));
