@@ -144,7 +144,8 @@ def a_deny_that_matches_nothing_is_refused_with_its_request() -> None:
         allowed, denied = create(everybody, deny)
         assert allowed[0] == denied[0] == INVALID_REQUEST and remedy in denied[1] and "same request" in allowed[1], (deny, allowed, denied)
     assert broker.cli("acls", "list", "-q") == "" and not broker.has_logged("acl.created")
-    right = [everybody, acl(), acl(resourcePatternType=PREFIXED), acl(resourceName="*"), acl(host="10.0.0.0/8"), acl(principal="User:CN=*.example.com,O=a"),
+    right = [everybody, acl(), acl(resourcePatternType=PREFIXED), acl(resourceName="*"), acl(host="10.0.0.0/8"),
+             acl(principal="User:CN=*.example.com,O=a"),
              acl(resourceType=GROUP, resourceName="a, b"), acl(resourceName="shop/money.proto"), acl(resourceName="pay*", permissionType=ALLOW)]
     assert create(*right) == [(0, None)] * len(right)
     broker.stop()
