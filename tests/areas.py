@@ -33,8 +33,9 @@ AREAS = {
     "protocol": Area("protocol/*.[ch] protocol/*.def protocol/schema",
                      """unit/protocol integration/protocol fuzz/fuzz_message.c fuzz/fuzz_record_batch.c fuzz/fuzz_request.c */test_client_fetch.c
                      */test_cli.py */test_derived_topics.py */test_record_search.py */test_replication.c"""),
-    "health": Area("protocol/health_report.* protocol/groups protocol/ops/losses.* protocol/ops/broker_comparison.* broker/core/**/node_health.*",
-                   "*/test_*health* */test_cluster_status.py */test_space_advice.py */test_doctor.py "
+    "health": Area("protocol/health_report.* protocol/ops/health protocol/groups protocol/ops/losses.* protocol/ops/broker_comparison.* "
+                   "broker/core/**/node_health.* broker/core/**/own_health.*",
+                   "*/test_*health* */test_cluster_status.py */test_shared_operations* */test_space_advice.py */test_doctor.py "
                    "*/test_*_lag.* */test_metrics.py */test_promtool.py */test_losses.py"),
     "link": Area("protocol/link protocol/link_entry.h", "integration/library/*.c unit/broker/core/peers */test_silent_bootstrap.py fuzz/fuzz_client.c"),
     "decode": Area("protocol/decode", """unit/protocol/decode integration/registry */test_record_*coding.py */test_protobuf_records.py
@@ -68,7 +69,7 @@ AREAS = {
     "group": Area("broker/core/group broker/core/coordinator",
                   """unit/broker/core/group unit/broker/core/coordinator integration/groups */test_client_group.c */test_oracle.py
                   */test_shared_tables.py sim/broker fuzz/fuzz_group_log.c fuzz/fuzz_streams_topology.c"""),
-    "txn": Area("broker/core/txn broker/core/coordinator",
+    "txn": Area("broker/core/txn broker/core/coordinator protocol/ops/transactions",
                 """unit/broker/core/txn sim/node sim/broker fuzz/fuzz_txn_log.c */test_*transactions.* */test_txn_power_loss.py */test_responses.py
                 */test_abort_race.py"""),
     "share": Area("broker/core/share", "unit/broker/core/share sim/node sim/broker fuzz/fuzz_share_* integration/*share* integration/*/test_queue*"),
@@ -91,7 +92,7 @@ AREAS = {
     "queue": Area("""broker/services/queue protocol/ops/*.[ch] protocol/ops/growth protocol/ops/queue protocol/ops/redrive protocol/ops/scheduled
                   client/cli/ops""",
                   """*/test_http_queue* */test_queue* */test_redrive* */test_scheduled.py */test_route_* */test_apply.py fuzz/fuzz_receipt.c
-                  fuzz/fuzz_redrive.c */test_release_http.py */test_job_cost.py */test_repeated_sends.py"""),
+                  fuzz/fuzz_redrive.c */test_release_http.py */test_shared_operations* */test_job_cost.py */test_repeated_sends.py"""),
     "relay": Area("broker/services/relay", "integration/relay sim/broker */test_relay_parts.c */test_copying.c */test_scheduling.c fuzz/fuzz_relay.c"),
     "schemas": Area("broker/services/schemas client/cli/schemas", "integration/registry */test_route_* */test_release_http.py fuzz/fuzz_schema_records.c"),
     "tier": Area("broker/services/tier", BUCKET + "*/test_tiered.py */test_crash_tiered.c */test_queue_disks.py fuzz/fuzz_tier_*"),

@@ -36,6 +36,8 @@ LAYERS = {
     "protocol/ops": "how the operations that both programs share send their requests",
     "protocol/ops/scheduled": "the headers of scheduled records; how they are listed and changed",
     "protocol/ops/growth": "whether a topic may get more partitions",
+    "protocol/ops/health": "judges a cluster's brokers and partitions",
+    "protocol/ops/transactions": "lists, describes and aborts transactions",
     "protocol/ops/redrive": "sends dead letters back, for the command line and the JSON API",
     "protocol/ops/queue": "a queue as one object: its names, rules and status",
     "protocol/ops/mirror": "the status of mirrored topics, for the command line and the JSON API",

@@ -66,8 +66,8 @@ static const struct http_route routes[] = {
      "", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/connections", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_connections,
      "find, limit, after", HTTP_NO_RECORDS},
-    {HTTP_DELETE, "/api/v1/connections/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_connection, "",
-     HTTP_NO_RECORDS},
+    {HTTP_DELETE, "/api/v1/connections/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_connection,
+     "address", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/topics/{}/records", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_get_records,
      "from, until, partition, key, value, header, match, path, equals, limit, max_bytes, follow, isolation, "
      "where, fields, key_format, value_format, export",

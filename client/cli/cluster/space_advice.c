@@ -6,7 +6,6 @@
 #include "client/cli/core/topic_settings.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/access/topic_name.h"
-#include "protocol/health_report.h"
 #include "protocol/mirror_setting.h"
 #include "protocol/ops/queue/queue.h"
 #include "protocol/ops/queue/status.h"
@@ -24,7 +23,7 @@
 
 struct large_topic {
     const struct cli *cli;
-    const struct pst_broker_health *health;
+    const struct describe_log_dirs_response *health;
     const char *name;
     const struct pst_resource_configs *settings;
 };
@@ -39,21 +38,18 @@ static const char *large_topic_setting(const struct large_topic *topic, const ch
     return found == NULL || found->value == NULL ? "" : found->value;
 }
 
-static bool problems_include(const struct pst_store_problem *listed, size_t count, enum health_check check)
+static bool broker_fails(const struct large_topic *topic, enum health_check check)
 {
-    for (size_t i = 0; i < count; i++)
-        if (health_check_named(str_of(listed[i].check)) == check)
-            return true;
-    return false;
+    return !str_is_null(broker_health_detail(topic->health, check));
 }
 
 static bool has_offline_log(const struct large_topic *topic)
 {
-    for (size_t i = 0; i < topic->health->problem_count; i++) {
-        const struct pst_replica_problem *problem = &topic->health->problems[i];
+    for (int32_t i = 0; i < topic->health->replica_problems_count; i++) {
+        const struct describe_log_dirs_response_problem *problem = &topic->health->replica_problems[i];
 
-        if (health_check_named(str_of(problem->check)) == CHECK_NO_LEADER &&
-            strcmp(problem->topic, topic->name) == 0)
+        if (health_check_named(problem->check) == CHECK_NO_LEADER &&
+            str_equal_text(problem->topic, topic->name))
             return true;
     }
     return false;
@@ -74,12 +70,9 @@ static bool is_tiered_topic(const struct large_topic *topic)
 
 static bool can_move_to_bucket(const struct large_topic *topic)
 {
-    const struct pst_broker_health *health = topic->health;
-
-    return is_tiered_topic(topic) && !health->cleanup_paused &&
+    return is_tiered_topic(topic) && !topic->health->is_cleanup_paused &&
            strcmp(large_topic_setting(topic, NO_UPLOADS_SETTING), "true") != 0 &&
-           !problems_include(health->store_problems, health->store_problem_count, CHECK_STORE_FAILING) &&
-           !problems_include(health->store_problems, health->store_problem_count, CHECK_UPLOAD_BEHIND);
+           !broker_fails(topic, CHECK_STORE_FAILING) && !broker_fails(topic, CHECK_UPLOAD_BEHIND);
 }
 
 /* Returns whether the queue must give up unfinished jobs to free space: most of its jobs are unfinished, or
@@ -160,8 +153,7 @@ static void advise_on_queue(const struct large_topic *topic, struct str name)
         puts("`\n  without the purge, no job is lost, and the space returns as your workers finish the jobs");
     }
     if (strcmp(topic->name, queue) == 0 && !has_offline_log(topic) &&
-        problems_include(topic->health->node_problems, topic->health->node_problem_count,
-                         CHECK_PROGRESS_STOPPED)) {
+        broker_fails(topic, CHECK_PROGRESS_STOPPED)) {
         fputs("  if that frees nothing, because the queue cannot store its progress, `", stdout);
         print_advised_command(cli, "records delete", queue, ALL_RECORDS);
         puts("` gives up all its unfinished jobs, including running and failed ones");
@@ -171,13 +163,10 @@ static void advise_on_queue(const struct large_topic *topic, struct str name)
 /* A copy starts where its source does, unless it has stopped. */
 static void advise_on_copy(const struct large_topic *topic)
 {
-    const struct pst_broker_health *health = topic->health;
-
     cli_printf(stdout,
                "  %s is a mirror's copy, which needs as much space as its source, so add space if you can\n",
                topic->name);
-    if (has_offline_log(topic) || is_only_compacted(topic) ||
-        problems_include(health->node_problems, health->node_problem_count, CHECK_MIRROR_STOPPED)) {
+    if (has_offline_log(topic) || is_only_compacted(topic) || broker_fails(topic, CHECK_MIRROR_STOPPED)) {
         print_way_out(topic->cli, "give up the copy of", "topics delete", topic->name, "");
         puts("  the mirror then copies the topic again, unless penstock.mirror.topics leaves it out");
     } else {
@@ -214,7 +203,8 @@ static void advise_by_kind(const struct large_topic *topic)
         advise_record_deletion(cli, "give up all records of", topic->name);
 }
 
-bool print_space_advice(const struct cli *cli, const struct pst_broker_health *health, const char *topic)
+bool print_space_advice(const struct cli *cli, const struct describe_log_dirs_response *health,
+                        const char *topic)
 {
     const struct pst_resource resource = {PST_RESOURCE_TOPIC, topic};
     /* A broker shows the mirror's setting only to a request that names it. */

@@ -4,6 +4,7 @@ import { groupPath, send, useDaemon, usePolled } from './api.js';
 import { Chart, Confirm, Empty, Heading, Loaded, QueueFact, Table, go, link } from './parts.js';
 import { GroupState, late, totalLag, totalLate } from './groups.js';
 import { ShareDelivery } from './share.js';
+import { HeldBack } from './transactions.js';
 import { count, plural, shellWord } from './text.js';
 
 const ROWS_MAX = 500;
@@ -98,6 +99,7 @@ export function Group({ names: [group] }) {
     ${alone === false && g.lag_complete && !g.lag_s_complete && html`<p class="intro">Broker ${node_id} knows the time lag only of the partitions that it has a replica of.</p>`}
     ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
     <${LagChart} group=${group} />
+    <${HeldBack} topics=${[...new Set(offsets.data?.partitions.map((p) => p.topic))]} />
     ${isShare && html`<${ShareDelivery} group=${group} topics=${topics} />`}
     ${about.data?.tasks?.length > 0 && html`<${Tasks} tasks=${about.data.tasks} />`}
     <h2>Partitions</h2>

@@ -276,7 +276,7 @@ export function useDialog(polled) {
 }
 
 /** Confirms an action that cannot be undone.  If `word` is given, the user must type it. */
-export function Confirm({ title, word, button, act, onClose, children }) {
+export function Confirm({ title, word, button, dismiss = 'Cancel', act, onClose, children }) {
   const [typed, setTyped] = useState('');
   const action = useAction(act);
   const submit = (event) => {
@@ -289,7 +289,7 @@ export function Confirm({ title, word, button, act, onClose, children }) {
       ${word && html`<${Field} label=${html`Type <b>${word}</b> to confirm`}><input value=${typed} autocomplete="off" spellcheck="false" onInput=${(e) => setTyped(e.target.value)} /><//>`}
       <${Refused} problem=${action.problem} />
       <div class="buttons">
-        <button type="button" onClick=${onClose}>Cancel</button>
+        <button type="button" onClick=${onClose}>${dismiss}</button>
         <button class="danger" disabled=${action.busy || (word && typed !== word)}>${button}</button>
       </div>
     </form>

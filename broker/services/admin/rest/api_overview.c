@@ -14,6 +14,7 @@
 #include "broker/core/service/store_health.h"
 #include "broker/services/admin/access/api_listeners.h"
 #include "broker/services/admin/access/api_session.h"
+#include "broker/services/admin/rest/api_cluster.h"
 #include "broker/services/admin/stats/disks.h"
 #include "broker/services/admin/stats/health_checks.h"
 #include "broker/services/admin/stats/lag_series.h"
@@ -59,11 +60,35 @@ static bool add_topic(void *arg, const struct metadata_topic *topic)
 
 /* ---- health ---- */
 
-static void put_finding(struct http_call *call, const char *check, const char *level, const char *link,
-                        const char *text)
+static void put_finding_details(struct http_call *call, const struct cluster_health *health,
+                                enum health_check check)
+{
+    json_open(&call->response_body, "details", '[');
+    for (size_t i = 0; i < health->broker_count && check != CHECK_PASSED; i++) {
+        const struct judged_broker *broker = &health->brokers[i];
+        struct str detail = broker_health_detail(broker->health, check);
+
+        if (check == CHECK_BROKER_DOWN && broker->presence == BROKER_IS_DOWN)
+            detail = STR_LITERAL("it is down");
+        if (check == CHECK_BROKER_SILENT && broker->presence == BROKER_IS_SILENT)
+            detail = STR_LITERAL("it does not respond");
+        if (str_is_null(detail))
+            continue;
+        json_open(&call->response_body, NULL, '{');
+        json_put_number(&call->response_body, "broker", broker->id);
+        json_put_text(&call->response_body, "text", detail);
+        json_close(&call->response_body, '}');
+    }
+    json_close(&call->response_body, ']');
+}
+
+static void put_finding(struct http_call *call, const struct cluster_health *health, enum health_check check,
+                        const char *level, const char *link, const char *text)
 {
     json_open(&call->response_body, NULL, '{');
-    json_put_text(&call->response_body, "check", str_of(check));
+    json_put_text(&call->response_body, "check",
+                  str_of(check == CHECK_PASSED ? NULL : health_check_name(check)));
+    put_finding_details(call, health, check);
     json_put_text(&call->response_body, "level", str_of(level));
     json_put_text(&call->response_body, "text", str_of(text));
     json_put_text(&call->response_body, "link", str_of(link));
@@ -105,32 +130,36 @@ static const char *finding_link(enum health_check check, bool standalone)
 static void put_health(struct http_call *call)
 {
     const struct disk_filler *filler = series_filling_disk(call->series).filler;
-    struct health_report report = health_checks_run(call->admin->api);
+    struct health_scan scan;
+    struct health_report *report = &scan.health.report;
     bool standalone = metadata_is_standalone(call->admin->api->metadata);
     char text[HEALTH_TEXT_BYTES];
 
+    health_scan_all(call->admin->api, &scan);
+    if (!standalone && !scan.knows_voters && report->counts[CHECK_NO_CONTROLLER] == 0)
+        report->counts[CHECK_CONTROLLER_DOWN] = api_count_silent_controllers(call);
     json_open(&call->response_body, "health", '[');
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {
-        if (report.counts[check] == 0)
+        if (report->counts[check] == 0)
             continue;
-        health_report_describe(&report, check, text);
+        health_report_describe(report, check, text);
         if (check == CHECK_DISK_FILLING && filler != NULL)
             snprintf(text + strlen(text), sizeof text - strlen(text), ". %s", filler->advice);
-        put_finding(call, health_check_name(check),
-                    health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
+        put_finding(call, &scan.health, check, health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
                     finding_link(check, standalone), text);
     }
-    if (report.is_incomplete)
+    if (report->is_incomplete)
         put_finding(
-            call, NULL, "warn", standalone ? "#/disk" : "#/cluster",
+            call, &scan.health, CHECK_PASSED, "warn", standalone ? "#/disk" : "#/cluster",
             standalone
                 ? "the free space of a log directory or the age of the backup is not known"
                 : "the disks or replicas of a broker could not be checked: see `penstock cluster status`");
-    if (health_report_level(&report) == HEALTH_LEVEL_OK)
-        put_finding(call, NULL, "ok", NULL,
+    if (health_report_level(report) == HEALTH_LEVEL_OK)
+        put_finding(call, &scan.health, CHECK_PASSED, "ok", NULL,
                     standalone ? "all is well"
                                : "all brokers are healthy, and every partition is fully replicated");
     json_close(&call->response_body, ']');
+    health_scan_free(&scan);
 }
 
 /* ---- overview ---- */
