@@ -327,16 +327,6 @@ bool disk_is_within_reserve(int64_t total_bytes, int64_t free_bytes)
     return total_bytes > 0 && free_bytes >= 0 && free_bytes < reserve + reserve / 10;
 }
 
-/* Replicas that a reassignment is adding do not count as missing from the ISR. */
-enum health_check health_of_partition(const struct isr_facts *partition)
-{
-    if (!partition->has_leader)
-        return CHECK_NO_LEADER;
-    if (partition->in_sync + partition->adding >= partition->replicas)
-        return CHECK_PASSED;
-    return partition->in_sync < partition->min_in_sync ? CHECK_UNDER_MIN_ISR : CHECK_UNDER_REPLICATED;
-}
-
 bool health_expects_replicas(int64_t default_factor, bool is_factor_set, size_t broker_count)
 {
     return default_factor > 1 || (!is_factor_set && broker_count > 1);

@@ -1,5 +1,5 @@
 /* The health checks and their severity, defined once for `penstock cluster status`, `penstock doctor`, the
- * console's overview and the metrics. Each caller gathers the facts that it can see. Pure functions; any
+ * console's overview and the metrics. ops/health applies them to a cluster. Pure functions; any
  * thread. */
 #ifndef PENSTOCK_PROTOCOL_HEALTH_REPORT_H
 #define PENSTOCK_PROTOCOL_HEALTH_REPORT_H
@@ -163,16 +163,6 @@ void health_report_add_disk(struct health_report *report, const struct disk_fact
  * do not report `is_full`. */
 bool disk_is_within_reserve(int64_t total_bytes, int64_t free_bytes);
 
-struct isr_facts {
-    bool has_leader;
-    int64_t replicas; /* including replicas that a reassignment is adding */
-    int64_t adding;
-    int64_t in_sync;
-    int64_t min_in_sync; /* min.insync.replicas; 1 if not known */
-};
-
-enum health_check health_of_partition(const struct isr_facts *partition);
-
 /* Returns whether a partition with one replica deserves a warning, given default.replication.factor.  An
  * operator who has set that to 1 has chosen so. */
 bool health_expects_replicas(int64_t default_factor, bool is_factor_set, size_t broker_count);
@@ -188,8 +178,8 @@ struct replica_problem {
     int32_t broker;
 };
 
-/* Sorts the problems of all brokers, and counts each damaged partition once. The caller counts offline
- * leaders through isr_facts.has_leader. */
+/* Sorts the problems of all brokers, and counts each damaged partition once. It does not count offline
+ * leaders. */
 void health_report_add_replicas(struct health_report *report, struct replica_problem *problems, size_t count);
 /* Returns whether the sorted problems say that this leader cannot serve the partition. */
 bool health_leader_is_offline(const struct replica_problem *problems, size_t count, struct str topic,

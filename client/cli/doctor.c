@@ -302,75 +302,63 @@ static enum step_outcome outcome_of_check(enum health_check check)
     return health_check_level(check) < HEALTH_LEVEL_DEGRADED ? STEP_WARNING : STEP_FAILED;
 }
 
-static void report_disk_step(void *doctor, const struct broker_answer *answer,
-                             const struct pst_dir_health *dir, enum health_check check)
+static void report_disk_step(void *doctor, const struct judged_broker *broker,
+                             const struct describe_log_dirs_response_result *dir, enum health_check check)
 {
     char problem[HEALTH_TEXT_BYTES], text[STEP_TEXT_BYTES];
 
     health_check_describe(check, 1, problem);
-    snprintf(text, sizeof text, "broker %d, %s: %s", answer->broker, dir->path, problem);
+    snprintf(text, sizeof text, "broker %d, %.*s: %s", broker->id, STR_FORMAT(dir->log_dir), problem);
     print_doctor_step(doctor, outcome_of_check(check), "disk", text);
 }
 
-static void report_detail_step(struct doctor *doctor, const char *step, int32_t broker,
-                               const struct pst_store_problem *problem)
+static void report_detail_step(struct doctor *doctor, const char *step, int32_t broker, struct str check,
+                               struct str detail)
 {
     char text[STEP_TEXT_BYTES];
 
-    snprintf(text, sizeof text, "broker %d: %s", broker, problem->detail);
-    print_doctor_step(doctor, outcome_of_check(health_check_named(str_of(problem->check))), step, text);
+    snprintf(text, sizeof text, "broker %d: %.*s", broker, STR_FORMAT(detail));
+    print_doctor_step(doctor, outcome_of_check(health_check_named(check)), step, text);
 }
 
-static void report_detail_steps(struct doctor *doctor, const struct broker_answer *answer)
+static void report_detail_steps(struct doctor *doctor, const struct judged_broker *broker)
 {
-    for (size_t i = 0; answer->health != NULL && i < answer->health->store_problem_count; i++)
-        report_detail_step(doctor, "store", answer->broker, &answer->health->store_problems[i]);
-    for (size_t i = 0; answer->health != NULL && i < answer->health->node_problem_count; i++)
-        report_detail_step(doctor, "node", answer->broker, &answer->health->node_problems[i]);
-}
+    const struct describe_log_dirs_response *health = broker->health;
 
-/* Counts the visible partitions that have no leader. The step `permission` reports a failed request. */
-static void count_offline_partitions(const struct doctor *doctor, const struct pst_cluster *cluster,
-                                     const struct brokers_health *brokers, struct health_report *report)
-{
-    const struct pst_topics *topics;
-
-    if (pst_describe_topics(doctor->cli.client, NULL, 0, CLI_CONNECT_MS, &topics, NULL) != 0)
-        return;
-    for (size_t i = 0; i < topics->count; i++) {
-        const struct pst_topic_info *topic = &topics->topics[i];
-
-        for (size_t k = 0; k < topic->partition_count; k++) {
-            if (brokers_health_has_leader(brokers, topic->name, &topic->partitions[k]))
-                continue;
-            health_report_add(report, CHECK_NO_LEADER);
-            note_leaderless(report, cluster, &topic->partitions[k]);
-        }
-    }
-    pst_result_free(topics);
+    for (int32_t i = 0; health != NULL && i < health->store_problems_count; i++)
+        report_detail_step(doctor, "store", broker->id, health->store_problems[i].check,
+                           health->store_problems[i].detail);
+    for (int32_t i = 0; health != NULL && i < health->node_problems_count; i++)
+        report_detail_step(doctor, "node", broker->id, health->node_problems[i].check,
+                           health->node_problems[i].detail);
 }
 
 static void check_disks_and_partitions(struct doctor *doctor, const struct pst_cluster *cluster)
 {
     static const enum health_check shown[] = {CHECK_NO_LEADER, CHECK_DAMAGED, CHECK_BROKER_SILENT};
-    struct health_report report = {0};
-    struct brokers_health brokers;
+    struct arena *arena = arena_new(SIZE_MAX / 2);
+    const struct pst_topics *topics = NULL;
+    struct cluster_health health = {0};
     char text[HEALTH_TEXT_BYTES];
 
-    if (brokers_health_read(&doctor->cli, cluster, &report, &brokers)) {
-        brokers_health_each_disk(&brokers, report_disk_step, doctor);
-        for (size_t i = 0; i < brokers.count; i++)
-            report_detail_steps(doctor, &brokers.answers[i]);
-        count_offline_partitions(doctor, cluster, &brokers, &report);
-    } else {
+    if (arena == NULL)
         report_step(doctor, false, "disk", "out of memory");
-    }
-    brokers_health_free(&brokers);
+    else
+        health_ask_brokers(&health, &doctor->cli, cluster, arena);
+    cluster_health_each_disk(&health, report_disk_step, doctor);
+    for (size_t i = 0; i < health.broker_count; i++)
+        report_detail_steps(doctor, &health.brokers[i]);
+    /* The step `permission` reports a failed request. */
+    if (pst_describe_topics(doctor->cli.client, NULL, 0, CLI_CONNECT_MS, &topics, NULL) == 0)
+        health_add_topics(&health, topics, NULL, NULL);
     for (size_t i = 0; i < ARRAY_LENGTH(shown); i++) {
-        health_report_describe(&report, shown[i], text);
-        if (report.counts[shown[i]] > 0)
+        health_report_describe(&health.report, shown[i], text);
+        if (health.report.counts[shown[i]] > 0)
             report_step(doctor, false, "partitions", "%s (details: penstock cluster status)", text);
     }
+    cluster_health_free(&health);
+    pst_result_free(topics);
+    arena_free(arena);
 }
 
 /* Once the brokers are known to be reachable, it also checks their disks and partitions, as far as the user

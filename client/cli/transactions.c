@@ -1,14 +1,16 @@
 /* penstock transactions: list, describe, abort, and find hanging ones. */
+#include "protocol/ops/transactions/transactions.h"
 #include "client/cli/cluster/layout.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
-#include "common/minmax.h"
+#include "client/cli/ops/cli_sender.h"
 #include "common/os/clock.h"
 
 #include <inttypes.h>
 
 #define PARTITIONS_PER_CALL 1000u
+#define ATTEMPT_MS          10000  /* after this time the coordinator is looked up again */
 #define HANGING_AFTER_MS    900000 /* the default of transaction.max.timeout.ms */
 
 static const char usage[] =
@@ -32,6 +34,8 @@ struct transactions {
     struct cli cli;
     int64_t older_than_ms;
     bool all;
+    struct cli_sender sender;
+    struct blocking_client client;
 };
 
 static const struct cli_flag flags[] = {
@@ -40,12 +44,6 @@ static const struct cli_flag flags[] = {
     {0, "older-than", "DURATION", CLI_DURATION(struct transactions, older_than_ms, 0, INT32_MAX), "hanging",
      "how long the producer must have been silent (default: 15m)"},
 };
-
-/* Includes states that this version does not know. */
-static bool is_open_state(const char *state)
-{
-    return !str_list_has(STR_LITERAL("Empty,CompleteCommit,CompleteAbort,Dead"), str_of(state));
-}
 
 static const char *format_age(int64_t since_ms, char text[UNITS_TEXT_BYTES])
 {
@@ -56,108 +54,129 @@ static const char *format_age(int64_t since_ms, char text[UNITS_TEXT_BYTES])
                            : units_format_duration(age_ms / 1000 * 1000, text);
 }
 
-/* Returns NULL after printing an error. */
-static const struct pst_transaction_list *fetch_transaction_list(const struct cli *cli)
+static bool connect_for_transactions(struct transactions *command)
 {
-    const struct pst_transaction_list *list = NULL;
-    struct pst_error error;
-
-    if (pst_list_transactions(cli->client, CLI_TIMEOUT_MS, &list, &error) != 0)
-        cli_report_error(cli, "list", &error);
-    return list;
+    command->sender = cli_sender_of(&command->cli, ATTEMPT_MS);
+    if (blocking_client_init(&command->client, &command->sender.base, &real_clock))
+        return cli_connect(&command->cli);
+    cli_error(&command->cli, "out of memory");
+    return false;
 }
 
-/* Returns NULL after printing an error. */
-static const struct pst_transaction_info *fetch_transaction(const struct cli *cli, const char *id)
+/* Prints the error, if there is one. */
+static bool check_txn_request(const struct transactions *command, const char *what, enum kafka_error error)
 {
-    const struct pst_transaction_info *info = NULL;
-    struct pst_error error;
+    if (error != KAFKA_NONE && command->sender.base.problem != NULL)
+        cli_report_error(&command->cli, what, &command->sender.error);
+    else if (error != KAFKA_NONE)
+        cli_report_code(&command->cli, error, NULL, "%s", what);
+    return error == KAFKA_NONE;
+}
 
-    if (pst_describe_transaction(cli->client, id, CLI_TIMEOUT_MS, &info, &error) != 0)
-        cli_report_error(cli, id, &error);
-    return info;
+/* Returns false after printing an error.  A coordinator that is offline knows transactions that no other
+ * broker lists. */
+static bool list_all_coordinators(struct transactions *command, struct txn_list *list)
+{
+    const struct cli *cli = &command->cli;
+    const struct pst_cluster *cluster = NULL;
+    const struct pst_topics *found = NULL;
+    struct pst_error error;
+    bool is_complete = pst_describe_cluster(cli->client, CLI_TIMEOUT_MS, &cluster, &error) == 0 &&
+                       pst_describe_topics(cli->client, &(const char *){TXN_STATE_TOPIC}, 1, CLI_TIMEOUT_MS,
+                                           &found, &error) == 0;
+
+    if (!is_complete)
+        cli_report_error(cli, "list", &error);
+    for (size_t i = 0; is_complete && i < cluster->broker_count; i++)
+        is_complete = check_txn_request(command, "list", txn_list_add(list, cluster->brokers[i].id));
+    for (size_t i = 0; is_complete && found->count == 1 && i < found->topics->partition_count; i++) {
+        is_complete = found->topics->partitions[i].leader >= 0;
+        if (!is_complete)
+            cli_error(cli,
+                      TXN_STATE_TOPIC
+                      " %d has no leader, so its transactions are not known; start its broker first",
+                      found->topics->partitions[i].partition);
+    }
+    pst_result_free(found);
+    pst_result_free(cluster);
+    return is_complete;
 }
 
 static int transactions_list(void *arg)
 {
     struct transactions *command = arg;
-    struct cli *cli = &command->cli;
-    const struct pst_transaction_list *list = cli_connect(cli) ? fetch_transaction_list(cli) : NULL;
-    size_t shown = 0;
+    struct txn_list list = {.client = &command->client, .includes_ended = command->all};
+    bool is_complete = connect_for_transactions(command) && list_all_coordinators(command, &list);
 
-    if (list == NULL)
-        return CLI_FAILED;
     table_begin(
-        cli, "*TRANSACTIONAL-ID:transactional_id,STATE:state,>PRODUCER:producer_id,>COORDINATOR:coordinator");
-    for (size_t i = 0; i < list->count; i++) {
-        const struct pst_transaction_listing *item = &list->transactions[i];
-
-        if (!command->all && !is_open_state(item->state))
-            continue;
-        shown++;
-        table_text(item->transactional_id);
-        table_text(item->state);
-        table_number(item->producer_id);
-        table_number(item->coordinator);
+        &command->cli,
+        "*TRANSACTIONAL-ID:transactional_id,STATE:state,>PRODUCER:producer_id,>COORDINATOR:coordinator");
+    for (size_t i = 0; i < list.count; i++) {
+        table_str(list.at[i].facts.transactional_id);
+        table_str(list.at[i].facts.transaction_state);
+        table_number(list.at[i].facts.producer_id);
+        table_number(list.at[i].coordinator);
         table_end_row();
     }
     table_end();
-    if (shown == 0)
-        cli_hint(cli, command->all ? "there are no transactional ids"
-                                   : "no transaction is open; --all shows the other ids");
-    pst_result_free(list);
-    return CLI_OK;
+    if (is_complete && list.count == 0)
+        cli_hint(&command->cli, command->all ? "there are no transactional ids"
+                                             : "no transaction is open; --all shows the other ids");
+    return is_complete ? CLI_OK : CLI_FAILED;
 }
 
-static void print_transaction(const struct cli *cli, const char *id, const struct pst_transaction_info *info)
+static void print_transaction(const struct cli *cli, const struct described_txn *txn)
 {
-    int64_t started_ms = is_open_state(info->state) ? info->started_ms : -1;
+    const struct describe_transactions_response_topic_data *topics = txn->facts.topics;
     struct buf *json;
 
     table_begin(cli, "ID:transactional_id,STATE:state,>OPEN FOR:open_ms,>TIMEOUT:timeout_ms,"
                      ">PRODUCER:producer_id,>EPOCH:producer_epoch,>COORDINATOR:coordinator");
-    table_text(id);
-    table_text(info->state);
-    table_age(started_ms < 0 ? -1 : max_i64(clock_wall_ms(&real_clock) - started_ms, 0));
-    table_age(info->timeout_ms);
-    table_number(info->producer_id);
-    table_number(info->producer_epoch);
-    table_number(info->coordinator);
+    table_str(txn->facts.transactional_id);
+    table_str(txn->facts.transaction_state);
+    table_age(described_txn_open_ms(txn, clock_wall_ms(&real_clock)));
+    table_age(txn->facts.transaction_timeout_ms);
+    table_number(txn->facts.producer_id);
+    table_number(txn->facts.producer_epoch);
+    table_number(txn->coordinator);
     json = table_json();
-    json_put_known(json, "started_ms", started_ms);
+    json_put_known(json, "started_ms",
+                   described_txn_is_open(txn) ? txn->facts.transaction_start_time_ms : -1);
     json_open(json, "partitions", '[');
-    for (size_t i = 0; i < info->partition_count; i++) {
-        json_open(json, NULL, '{');
-        json_put_text(json, "topic", str_of(info->partitions[i].topic));
-        json_put_number(json, "partition", info->partitions[i].partition);
-        json_close(json, '}');
+    for (int32_t i = 0; i < txn->facts.topics_count; i++) {
+        for (int32_t k = 0; k < topics[i].partitions_count; k++) {
+            json_open(json, NULL, '{');
+            json_put_text(json, "topic", topics[i].topic);
+            json_put_number(json, "partition", topics[i].partitions[k]);
+            json_close(json, '}');
+        }
     }
     json_close(json, ']');
     table_end_row();
     table_end();
-    for (size_t i = 0; i < info->partition_count && !cli->json; i++)
-        cli_printf(stdout, "  %s %d\n", info->partitions[i].topic, info->partitions[i].partition);
+    for (int32_t i = 0; i < txn->facts.topics_count && !cli->json; i++)
+        for (int32_t k = 0; k < topics[i].partitions_count; k++)
+            cli_printf(stdout, "  %.*s %d\n", STR_FORMAT(topics[i].topic), topics[i].partitions[k]);
 }
 
-/* Fences only a producer with a transaction that has not begun to end.  Returns false after printing an
- * error. */
-static bool abort_described(const struct transactions *command, const char *id,
-                            const struct pst_transaction_info *info)
+/* Returns false after printing an error. */
+static bool abort_described(struct transactions *command, const char *id, const struct described_txn *txn)
 {
-    struct pst_error error;
+    enum abort_outcome outcome = ABORT_UNKNOWN;
 
-    if (strcmp(info->state, "Ongoing") != 0) {
+    if (!described_txn_is_abortable(txn)) {
         cli_print_done(&command->cli, "unchanged", "transactional_id", id);
         return true;
     }
     if (!cli_executes(&command->cli, command->cli.execute))
         return true;
-    if (pst_fence_producer(command->cli.client, id, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_report_error(&command->cli, id, &error);
+    if (!check_txn_request(command, id, txn_abort_described(&command->client, txn, &outcome)))
         return false;
-    }
-    cli_print_done(&command->cli, "fenced", "transactional_id", id); /* a commit may have come first */
-    return true;
+    if (abort_outcome_problem(outcome) != NULL)
+        cli_error(&command->cli, "%s: %s", id, abort_outcome_problem(outcome));
+    else
+        cli_print_done(&command->cli, "fenced", "transactional_id", id);
+    return abort_outcome_problem(outcome) == NULL;
 }
 
 static int each_transaction(struct transactions *command, bool aborts)
@@ -165,16 +184,24 @@ static int each_transaction(struct transactions *command, bool aborts)
     struct cli *cli = &command->cli;
     int code = CLI_OK;
 
-    if (!cli_connect(cli))
+    for (int i = 1; i < cli->argc; i++) {
+        if (cli->argv[i][0] == '\0' || strlen(cli->argv[i]) > INT16_MAX) {
+            cli_error(cli, "a transactional id has from 1 to %d bytes", INT16_MAX);
+            return CLI_FAILED;
+        }
+    }
+    if (!connect_for_transactions(command))
         return CLI_FAILED;
     for (int i = 1; i < cli->argc; i++) {
-        const struct pst_transaction_info *info = fetch_transaction(cli, cli->argv[i]);
+        const char *id = cli->argv[i];
+        struct described_txn txn = {0};
+        bool is_known =
+            check_txn_request(command, id, txn_find_described(&command->client, str_of(id), &txn));
 
-        if (info != NULL)
-            print_transaction(cli, cli->argv[i], info);
-        if (info == NULL || (aborts && !abort_described(command, cli->argv[i], info)))
+        if (is_known)
+            print_transaction(cli, &txn);
+        if (!is_known || (aborts && !abort_described(command, id, &txn)))
             code = CLI_FAILED;
-        pst_result_free(info);
     }
     return code;
 }
@@ -193,28 +220,25 @@ static int transactions_abort(void *arg)
 
 enum hanging_verdict { IS_HANGING, IS_NOT_HANGING, IS_UNKNOWN /* an error was printed */ };
 
-static enum hanging_verdict ask_coordinators(const struct cli *cli, const struct pst_partition_name *where,
-                                             int64_t producer_id)
+static enum hanging_verdict ask_coordinators(struct transactions *command,
+                                             const struct pst_partition_name *where, int64_t producer_id)
 {
-    const struct pst_transaction_list *list = fetch_transaction_list(cli);
-    enum hanging_verdict verdict = list == NULL ? IS_UNKNOWN : IS_HANGING;
+    struct txn_list list = {.client = &command->client};
 
-    for (size_t i = 0; verdict == IS_HANGING && i < list->count; i++) {
-        const struct pst_transaction_info *info;
+    arena_clear(command->client.arena);
+    if (!list_all_coordinators(command, &list))
+        return IS_UNKNOWN;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct describe_transactions_response_transaction_state *txn = &list.at[i].facts;
 
-        if (list->transactions[i].producer_id != producer_id)
-            continue;
-        info = fetch_transaction(cli, list->transactions[i].transactional_id);
-        if (info == NULL)
-            verdict = IS_UNKNOWN;
-        for (size_t k = 0; info != NULL && k < info->partition_count; k++)
-            if (info->partitions[k].partition == where->partition &&
-                strcmp(info->partitions[k].topic, where->topic) == 0)
-                verdict = IS_NOT_HANGING;
-        pst_result_free(info);
+        for (int32_t k = 0; txn->producer_id == producer_id && k < txn->topics_count; k++)
+            if (str_equal_text(txn->topics[k].topic, where->topic) &&
+                broker_ids_has(
+                    (struct broker_ids){txn->topics[k].partitions, (size_t)txn->topics[k].partitions_count},
+                    where->partition))
+                return IS_NOT_HANGING;
     }
-    pst_result_free(list);
-    return verdict;
+    return IS_HANGING;
 }
 
 /* A transaction that has ended normally in the meantime is unknown to the coordinators too. */
@@ -245,23 +269,8 @@ static enum hanging_verdict ask_partition_again(const struct cli *cli, const str
     return verdict;
 }
 
-/* A coordinator that is offline knows transactions that no other broker lists. */
-static bool are_coordinators_online(const struct layout *layout)
-{
-    for (size_t i = 0; i < layout->row_count; i++) {
-        if (layout->rows[i].info->leader < 0 && strcmp(layout->rows[i].topic, "__transaction_state") == 0) {
-            cli_error(layout->cli,
-                      "__transaction_state %d has no leader, so its transactions would seem to hang; start "
-                      "its broker first",
-                      layout->rows[i].info->partition);
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Counts the transaction if it hangs.  Returns false after printing an error. */
-static bool handle_if_hanging(const struct transactions *command, const struct pst_partition_name *where,
+static bool handle_if_hanging(struct transactions *command, const struct pst_partition_name *where,
                               const struct pst_producer_state *producer, size_t *count)
 {
     const struct cli *cli = &command->cli;
@@ -271,7 +280,7 @@ static bool handle_if_hanging(const struct transactions *command, const struct p
 
     if (producer->transaction_start_offset >= 0 &&
         producer->last_timestamp_ms <= clock_wall_ms(&real_clock) - command->older_than_ms)
-        verdict = ask_coordinators(cli, where, producer->producer_id);
+        verdict = ask_coordinators(command, where, producer->producer_id);
     if (verdict == IS_HANGING)
         verdict = ask_partition_again(cli, where, producer);
     if (verdict != IS_HANGING)
@@ -300,7 +309,7 @@ static bool handle_if_hanging(const struct transactions *command, const struct p
     return true;
 }
 
-static bool search_hanging(const struct transactions *command, const struct pst_partition_name *names,
+static bool search_hanging(struct transactions *command, const struct pst_partition_name *names,
                            size_t name_count, size_t *count)
 {
     const struct pst_producers *found;
@@ -332,8 +341,8 @@ static int transactions_hanging(void *arg)
     struct pst_partition_name names[PARTITIONS_PER_CALL];
     struct layout layout = {0};
     size_t name_count = 0, count = 0;
-    bool is_ready = cli_connect(cli) && layout_load(&layout, cli, NULL, 0, 0) &&
-                    layout_select(&layout, cli->argv + 1, cli->argc - 1) && are_coordinators_online(&layout);
+    bool is_ready = connect_for_transactions(command) && layout_load(&layout, cli, NULL, 0, 0) &&
+                    layout_select(&layout, cli->argv + 1, cli->argc - 1);
     bool is_complete = is_ready;
 
     for (size_t i = 0; is_ready && i < layout.row_count; i++) {
@@ -369,6 +378,11 @@ static const struct cli_syntax syntax = {.command = "transactions",
 int cli_transactions(int argc, char **argv)
 {
     struct transactions command = {.older_than_ms = HANGING_AFTER_MS};
+    int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
-    return cli_run_command(&command.cli, &syntax, argc, argv, &command);
+    if (code == CLI_OK)
+        code = cli_run_verb(&command.cli, &command);
+    blocking_client_free(&command.client);
+    cli_end(&command.cli);
+    return code;
 }

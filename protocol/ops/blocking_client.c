@@ -91,9 +91,10 @@ static enum kafka_error look_up_leaders(struct blocking_client *client, struct r
     return routed_topic_update(topic, response.topics, client->arena);
 }
 
-static enum kafka_error look_up_coordinator(struct blocking_client *client, struct str group)
+static enum kafka_error look_up_coordinator(struct blocking_client *client,
+                                            const struct routed_request *routed)
 {
-    struct find_coordinator_request request = {.key = group};
+    struct find_coordinator_request request = {.key = routed->group, .key_type = routed->is_transactional_id};
     struct find_coordinator_response response = {0};
     struct outgoing_request exchange = {
         .api_key = API_FIND_COORDINATOR, .version = 3, .request = &request, .response = &response};
@@ -109,12 +110,12 @@ static enum kafka_error look_up_coordinator(struct blocking_client *client, stru
 static enum kafka_error attempt_blocking_request(struct blocking_client *client,
                                                  const struct routed_request *request)
 {
-    int32_t broker = TO_ANY_BROKER;
+    int32_t broker = request->names_broker ? request->exchange.broker : TO_ANY_BROKER;
     enum kafka_error error = KAFKA_NONE;
 
     if (!str_is_null(request->group)) {
         if (client->coordinator < 0 || request->was_retried)
-            error = look_up_coordinator(client, request->group);
+            error = look_up_coordinator(client, request);
         broker = client->coordinator;
     } else if (request->topic != NULL) {
         if (request->was_retried)

@@ -32,12 +32,14 @@ struct routed_topic {
 };
 
 struct routed_request {
-    struct outgoing_request exchange; /* without `broker`; a NULL arena stands for the client's scratch */
+    struct outgoing_request exchange; /* a NULL arena stands for the client's scratch */
     enum kafka_error (*error_of)(const void *response);
     struct routed_topic *topic; /* if set, the request goes to the leader of `partition` */
     int32_t partition;
-    struct str group; /* unless null, the request goes to its coordinator */
-    bool was_retried; /* out */
+    struct str group;         /* unless null, the request goes to its coordinator */
+    bool is_transactional_id; /* `group` is one */
+    bool names_broker;        /* the request goes to exchange.broker */
+    bool was_retried;         /* out */
 };
 
 /* Returns false if out of memory. The client must be freed in both cases; a zeroed one may be. */

@@ -1,9 +1,11 @@
 #include "broker/services/http/local_client.h"
 
+#include "broker/core/metadata/quorum_state.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/other_brokers.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/health_report.h"
 
 enum pst_status local_client_send_within(struct http_call *call, int timeout_ms, int16_t api_key,
                                          int16_t version, const void *request, void *ret_response)
@@ -73,7 +75,10 @@ int http_status_of_error(enum kafka_error error)
 void http_kafka_problem(struct http_call *call, enum kafka_error error, struct str text, const char *field)
 {
     struct str message = text.length > 0 ? text : str_of(kafka_error_text(error));
+    bool lacks_controller = error == KAFKA_REQUEST_TIMED_OUT &&
+                            quorum_state_of(call->admin->api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS;
 
-    http_problem(call, http_status_of_error(error), kafka_error_name(error), field, "%.*s",
-                 STR_FORMAT(message));
+    http_problem(call, http_status_of_error(error), kafka_error_name(error), field, "%.*s%s",
+                 STR_FORMAT(message),
+                 lacks_controller ? "; no controller is active, so " NO_CONTROLLER_HELP : "");
 }

@@ -5,8 +5,8 @@
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_quota.h"
+#include "broker/services/http/http_sender.h"
 #include "broker/services/http/local_client.h"
-#include "broker/services/http/other_brokers.h"
 #include "broker/services/queue/api_queues.h"
 #include "common/json/json_writer.h"
 #include "common/minmax.h"
@@ -18,7 +18,6 @@
 #include "msg/fetch.h"
 #include "msg/produce.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #define REDRIVES_MAX   8
@@ -31,9 +30,11 @@
 
 struct http_redrive {
     struct http_call *call;
-    struct request_sender sender;
+    struct http_sender sender;
     struct redrive_options options;
     struct redrive_result result;
+    struct redrive_plan plan; /* of the request */
+    struct letter_position chosen[REDRIVE_CHOSEN_MAX];
     int64_t rows_left; /* of a list */
     bool is_of_queue;
 };
@@ -66,21 +67,17 @@ static void charge_forwarded_records(struct http_call *call, const struct outgoi
 static enum kafka_error send_for_http_user(struct request_sender *sender,
                                            const struct outgoing_request *outgoing)
 {
-    struct http_call *call = CONTAINER_OF(sender, struct http_redrive, sender)->call;
-    const struct broker_client client =
-        http_broker_client(call->admin, call->principal, outgoing->arena, ATTEMPT_MS);
-    int32_t broker_id = outgoing->broker == TO_ANY_BROKER ? client.api->node_id : outgoing->broker;
-    enum pst_status status = send_to_broker(&client, broker_id, outgoing->api_key, outgoing->version,
-                                            outgoing->request, outgoing->response);
+    struct http_call *call = CONTAINER_OF(sender, struct http_sender, base)->call;
+    enum kafka_error error = http_sender_send(sender, outgoing);
 
-    if (status == PST_OK && broker_id != client.api->node_id)
+    if (error == KAFKA_NONE && outgoing->broker != call->admin->api->node_id)
         charge_forwarded_records(call, outgoing);
-    return error_of_send(client.api, outgoing->api_key, status);
+    return error;
 }
 
 static bool wait_while_connected(struct request_sender *sender, int64_t wait_us)
 {
-    struct http_call *call = CONTAINER_OF(sender, struct http_redrive, sender)->call;
+    struct http_call *call = CONTAINER_OF(sender, struct http_sender, base)->call;
 
     return http_stream_wait(call, max_i64(wait_us, min_i64(http_quota_work(call), 1000) * 1000));
 }
@@ -153,15 +150,14 @@ static void respond_with_redrive_failure(const struct http_redrive *redrive)
         [REMEDY_DOUBT] = {"in_doubt", ": set in_doubt to send or skip"},
         [REMEDY_SHARE_GROUP] = {"progress_group",
                                 ": to choose the dead letters of a share group, use share_group"},
+        [REMEDY_NEW_PLAN] = {"plan", "; nothing was changed, so make a new plan"},
     };
     const struct redrive_result *result = &redrive->result;
-    char sent[64] = "", text[sizeof result->problem + 200];
+    char room[REDRIVE_DONE_BYTES], text[sizeof result->problem + 200];
+    const char *done = redrive_describe_done(&redrive->options, result, room);
 
-    if (result->sent > 0 && !redrive->options.is_dry_run && !redrive->options.discards)
-        snprintf(sent, sizeof sent, " (the request had sent %" PRId64 " back)", result->sent);
-    if (result->sent > 0 && redrive->options.discards)
-        snprintf(sent, sizeof sent, " (the request had discarded %" PRId64 ")", result->sent);
-    snprintf(text, sizeof text, "%s%s%s", result->problem, remedies[result->remedy].advice, sent);
+    snprintf(text, sizeof text, "%s%s%s%s%s", result->problem, remedies[result->remedy].advice,
+             done != NULL ? " (the request " : "", done != NULL ? done : "", done != NULL ? ")" : "");
     if (result->error == KAFKA_NONE)
         http_problem(redrive->call, 409, NULL, remedies[result->remedy].field, "%s", text);
     else if (result->error == KAFKA_COORDINATOR_NOT_AVAILABLE)
@@ -191,12 +187,13 @@ static bool check_redrive_request(struct http_call *call, const struct redrive_o
 static bool run_http_redrive(struct http_redrive *redrive)
 {
     struct http_call *call = redrive->call;
-    const struct redrive_host host = {call->admin->api->clock, &redrive->sender,
+    const struct redrive_host host = {call->admin->api->clock, &redrive->sender.base, call->arena,
                                       redrive->rows_left > 0 ? put_dead_letter : NULL, redrive};
     struct http_slot slot;
     bool is_ok;
 
-    redrive->sender = (struct request_sender){.send = send_for_http_user, .wait = wait_while_connected};
+    redrive->sender =
+        (struct http_sender){{.send = send_for_http_user, .wait = wait_while_connected}, call, ATTEMPT_MS};
     redrive->options.dead_letter_topic = call->values[0];
     redrive->options.duration_ms = DURATION_MS;
     if (!check_redrive_request(call, &redrive->options) ||
@@ -292,21 +289,77 @@ static void read_chosen_positions(struct json_item positions,
     letter_positions_sort(chosen, options->chosen_count);
 }
 
-/* The body names the topic unless `options` has that of a queue. */
-static bool read_redrive(struct http_call *call, struct letter_position chosen[REDRIVE_CHOSEN_MAX],
-                         struct redrive_options *options)
+static void read_redrive_plan(struct json_item object, struct http_redrive *redrive)
 {
+    static const char problem[] = "\"plan\" must be the unchanged plan of an earlier response";
+    struct redrive_plan *plan = &redrive->plan;
+    struct json_item partitions = {0}, counted, item;
+    struct str id = str_null();
+
+    if (str_is_null(object.json))
+        return;
+    redrive->options.plan = plan;
+    JSON_READ_FIELDS(object, {"topic_id", .text = &id},
+                     {"partitions", .item = &partitions, .if_missing = problem});
+    for (counted = partitions; json_next(&counted, '[', &item);)
+        continue;
+    plan->partitions = arena_array(redrive->call->arena, counted.count, sizeof *plan->partitions);
+    if (!uuid_parse(id, &plan->topic_id) || plan->partitions == NULL)
+        json_fail(object, problem);
+    while (json_next(&partitions, '[', &item)) {
+        struct planned_range *range = &plan->partitions[plan->partition_count++];
+
+        JSON_READ_FIELDS(item, {"end", .number = &range->end, .if_missing = problem},
+                         {"progress", .number = &range->progress, .if_missing = problem});
+        if (range->end < 0 || range->progress < 0)
+            json_fail(item, problem);
+    }
+}
+
+/* Ends the response of a redrive or a discard. */
+static void respond_with_redrive_plan(const struct http_redrive *redrive)
+{
+    const struct redrive_plan *plan = &redrive->result.plan;
+    struct buf *to = &redrive->call->response_body;
+    char id[UUID_TEXT_LENGTH + 1];
+
+    json_put_bool(to, "more", redrive->result.has_more);
+    if (redrive->options.is_dry_run || redrive->result.has_more) {
+        uuid_format(&plan->topic_id, id);
+        json_open(to, "plan", '{');
+        json_put_text(to, "topic_id", str_of(id));
+        json_open(to, "partitions", '[');
+        for (int32_t i = 0; i < plan->partition_count; i++) {
+            json_open(to, NULL, '{');
+            json_put_number(to, "end", plan->partitions[i].end);
+            json_put_number(to, "progress", plan->partitions[i].progress);
+            json_close(to, '}');
+        }
+        json_close(to, ']');
+        json_close(to, '}');
+    }
+    if (!redrive->options.discards)
+        json_put_bool(to, "dry_run", redrive->options.is_dry_run);
+    json_close(to, '}');
+    api_respond(redrive->call);
+}
+
+/* The body names the topic unless the options have that of a queue. */
+static bool read_redrive(struct http_redrive *redrive)
+{
+    struct http_call *call = redrive->call;
+    struct redrive_options *options = &redrive->options;
     bool is_of_queue = !str_is_null(options->topic);
-    struct json_item count, rate, doubt, share_group, progress_group, positions;
+    struct json_item count, rate, doubt, share_group, progress_group, positions, plan;
     struct str text;
 
-    JSON_READ_FIELDS(api_body(call), {"count", .item = &count}, {"rate", .item = &rate},
-                     {"dry_run", .flag = &options->is_dry_run},
-                     {"skip_missing", .flag = &options->skips_missing}, {"in_doubt", .item = &doubt},
-                     {is_of_queue ? NULL : "topic", .text = &options->topic},
-                     {is_of_queue ? NULL : "share_group", .item = &share_group},
-                     {is_of_queue ? NULL : "progress_group", .item = &progress_group},
-                     {"positions", .item = &positions, .takes_null = true});
+    JSON_READ_FIELDS(
+        api_body(call), {"count", .item = &count}, {"rate", .item = &rate},
+        {"dry_run", .flag = &options->is_dry_run}, {"skip_missing", .flag = &options->skips_missing},
+        {"in_doubt", .item = &doubt}, {is_of_queue ? NULL : "topic", .text = &options->topic},
+        {is_of_queue ? NULL : "share_group", .item = &share_group},
+        {is_of_queue ? NULL : "progress_group", .item = &progress_group},
+        {"positions", .item = &positions, .takes_null = true}, {"plan", .item = &plan, .takes_null = true});
     json_number_in(count, 1, INT64_MAX, "\"count\" must be at least 1", &options->count_max);
     json_number_in(rate, 1, REDRIVE_RATE_MAX, "\"rate\" must be from 1 to 1000000", &options->rate);
     if (json_text(doubt, &text) && !redrive_doubt_parse(text, &options->doubt))
@@ -315,7 +368,8 @@ static bool read_redrive(struct http_call *call, struct letter_position chosen[R
     read_redrive_group(progress_group, &options->progress_group);
     if (!is_of_queue && !str_is_null(positions.json))
         json_fail(positions, json_unknown_field);
-    read_chosen_positions(positions, chosen, options);
+    read_chosen_positions(positions, redrive->chosen, options);
+    read_redrive_plan(plan, redrive);
     return api_body_end(call);
 }
 
@@ -323,19 +377,15 @@ static bool read_redrive(struct http_call *call, struct letter_position chosen[R
 static void redrive_dead_letters(struct http_call *call, struct str queue)
 {
     struct http_redrive redrive = {.call = call, .options.topic = queue};
-    struct letter_position chosen[REDRIVE_CHOSEN_MAX];
     struct buf *to = &call->response_body;
 
-    if (!read_redrive(call, chosen, &redrive.options) || !run_http_redrive(&redrive))
+    if (!read_redrive(&redrive) || !run_http_redrive(&redrive))
         return;
     json_open(to, NULL, '{');
     json_put_number(to, "sent", redrive.result.sent);
     json_put_number(to, "skipped", redrive.result.skipped);
     json_put_number(to, "missing", redrive.result.missing);
-    json_put_bool(to, "more", redrive.result.has_more);
-    json_put_bool(to, "dry_run", redrive.options.is_dry_run);
-    json_close(to, '}');
-    api_respond(call);
+    respond_with_redrive_plan(&redrive);
 }
 
 void handle_post_redrive(struct http_call *call)
@@ -354,15 +404,17 @@ void handle_redrive_queue(struct http_call *call)
 void handle_discard_dead_letters(struct http_call *call)
 {
     struct http_redrive redrive = {.call = call, .options = {.topic = call->values[0], .discards = true}};
-    struct letter_position chosen[REDRIVE_CHOSEN_MAX];
-    struct json_item positions;
+    struct json_item positions, plan;
     struct buf *to = &call->response_body;
     bool takes_all = false;
 
     if (!api_enter_queue_topic(call, QUEUE_DEAD, ACL_READ))
         return;
-    JSON_READ_FIELDS(api_body(call), {"positions", .item = &positions}, {"all", .flag = &takes_all});
-    read_chosen_positions(positions, chosen, &redrive.options);
+    JSON_READ_FIELDS(api_body(call), {"positions", .item = &positions}, {"all", .flag = &takes_all},
+                     {"dry_run", .flag = &redrive.options.is_dry_run},
+                     {"plan", .item = &plan, .takes_null = true});
+    read_chosen_positions(positions, redrive.chosen, &redrive.options);
+    read_redrive_plan(plan, &redrive);
     if (!api_body_end(call))
         return;
     if (takes_all == (redrive.options.chosen_count > 0)) {
@@ -372,8 +424,8 @@ void handle_discard_dead_letters(struct http_call *call)
     if (!run_http_redrive(&redrive))
         return;
     json_open(to, NULL, '{');
-    json_put_number(to, "discarded", redrive.result.sent);
-    json_put_bool(to, "more", redrive.result.has_more);
-    json_close(to, '}');
-    api_respond(call);
+    json_put_number(to, "discarded", redrive.result.discarded);
+    if (redrive.result.sent > 0)
+        json_put_number(to, "sent", redrive.result.sent);
+    respond_with_redrive_plan(&redrive);
 }

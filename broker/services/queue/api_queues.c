@@ -5,8 +5,8 @@
 #include "broker/core/metadata/configs/topic_links.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
+#include "broker/services/http/http_sender.h"
 #include "broker/services/http/local_client.h"
-#include "broker/services/http/other_brokers.h"
 #include "broker/services/queue/queue_input.h"
 #include "common/json/json_writer.h"
 #include "protocol/ops/queue/queue.h"
@@ -20,37 +20,17 @@
 
 struct queue_admin_call {
     struct http_call *call;
-    struct request_sender sender;
+    struct http_sender sender;
     struct queue_client client;
-    int timeout_ms; /* of one request */
 };
 
 /* ---- requests in the user's name ---- */
 
-static enum kafka_error send_for_queue_admin(struct request_sender *sender,
-                                             const struct outgoing_request *outgoing)
-{
-    struct queue_admin_call *admin = CONTAINER_OF(sender, struct queue_admin_call, sender);
-    const struct broker_client client =
-        http_broker_client(admin->call->admin, admin->call->principal, outgoing->arena, admin->timeout_ms);
-    enum pst_status status =
-        send_to_broker(&client, outgoing->broker < 0 ? client.api->node_id : outgoing->broker,
-                       outgoing->api_key, outgoing->version, outgoing->request, outgoing->response);
-
-    return error_of_send(client.api, outgoing->api_key, status);
-}
-
-static bool pause_queue_admin(struct request_sender *sender, int64_t wait_us)
-{
-    return http_stream_wait(CONTAINER_OF(sender, struct queue_admin_call, sender)->call, wait_us);
-}
-
 static void run_queue_admin(struct http_call *call, void (*run)(struct queue_admin_call *admin))
 {
-    struct queue_admin_call admin = {
-        call, {send_for_queue_admin, pause_queue_admin}, .timeout_ms = 2 * CHANGE_MS};
+    struct queue_admin_call admin = {.call = call, .sender = http_sender_of(call, 2 * CHANGE_MS)};
 
-    admin.client = (struct queue_client){&admin.sender, arena_new(QUEUE_ARENA_BYTES), CHANGE_MS};
+    admin.client = (struct queue_client){&admin.sender.base, arena_new(QUEUE_ARENA_BYTES), CHANGE_MS};
     if (admin.client.arena == NULL)
         api_no_memory(call);
     else
@@ -121,8 +101,8 @@ static void respond_with_queue(struct queue_admin_call *admin, int http_status)
         respond_with_queue_failure(admin);
         return;
     }
-    admin->timeout_ms = STATUS_MS;
-    queue_status_read(&admin->sender, &call->values[0], 1, &status);
+    admin->sender.timeout_ms = STATUS_MS;
+    queue_status_read(&admin->sender.base, &call->values[0], 1, &status);
     put_queue_object(call->values[0], &found, &status, &call->response_body);
     http_respond(call, http_status, API_JSON);
 }
@@ -173,8 +153,8 @@ static void show_queue_page(struct queue_admin_call *admin)
         api_no_memory(call);
         return;
     }
-    admin->timeout_ms = STATUS_MS;
-    queue_status_read(&admin->sender, names, list.page_count, statuses);
+    admin->sender.timeout_ms = STATUS_MS;
+    queue_status_read(&admin->sender.base, names, list.page_count, statuses);
     api_list_open(call, &list);
     json_open(&call->response_body, "queues", '[');
     for (size_t i = 0; i < list.page_count; i++) {
@@ -242,12 +222,15 @@ static bool read_queue_rules(struct http_call *call, struct queue_rules *ret)
 
 static void put_queue_of_call(struct queue_admin_call *admin)
 {
+    struct str name = admin->call->values[0];
+    struct queue_description found;
     struct queue_rules rules = {0};
-    bool is_new;
+    bool is_new = false;
 
     if (!read_queue_rules(admin->call, &rules))
         return;
-    if (queue_put(&admin->client, admin->call->values[0], &rules, &is_new))
+    if ((!api_flag(admin->call, "must_exist") || queue_describe(&admin->client, name, &found)) &&
+        queue_put(&admin->client, name, &rules, &is_new))
         respond_with_queue(admin, is_new ? 201 : 200);
     else
         respond_with_queue_failure(admin);

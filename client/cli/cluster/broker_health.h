@@ -1,40 +1,28 @@
-/* Asks every broker about its log directories and replicas, for `cluster status` and `doctor`. */
+/* Gets the facts for cluster_health.h with requests, for `cluster status` and `doctor`.  Main thread. */
 #ifndef PENSTOCK_CLIENT_CLI_CLUSTER_BROKER_HEALTH_H
 #define PENSTOCK_CLIENT_CLI_CLUSTER_BROKER_HEALTH_H
 
 #include "client/cli/core/cli.h"
-#include "protocol/health_report.h"
+#include "protocol/ops/health/cluster_health.h"
 
-struct broker_answer {
-    int32_t broker;
-    const struct pst_broker_health *health; /* NULL if the broker refused or is silent */
-    bool is_silent;
+/* Asks and adds all brokers, and prints nothing.  The responses are in `arena`. */
+void health_ask_brokers(struct cluster_health *health, const struct cli *cli,
+                        const struct pst_cluster *cluster, struct arena *arena);
+
+/* What a topic's settings ask of its partitions. */
+struct topic_needs {
+    int32_t min_in_sync;
+    bool needs_replicas;
 };
 
-struct brokers_health {
-    struct broker_answer *answers;
-    size_t count;
-    struct replica_problem *problems; /* of all brokers, sorted; the names point into `answers` */
-    size_t problem_count;
-    bool is_complete; /* every broker has reported everything */
-};
+/* Returns an entry for each topic, in `arena`, or NULL after printing an error.  It is zero if no partition
+ * of the topic can fall short, or if the user may not read the settings.  Call it after health_ask_brokers.
+ */
+struct topic_needs *health_ask_needs(const struct cluster_health *health, const struct cli *cli,
+                                     const struct pst_topics *topics, struct arena *arena);
 
-/* Fills `ret` and adds the findings to the report, except for offline leaders. Prints nothing. Returns false
- * if memory runs out. Call brokers_health_free in either case. */
-bool brokers_health_read(struct cli *cli, const struct pst_cluster *cluster, struct health_report *report,
-                         struct brokers_health *ret);
-void brokers_health_free(struct brokers_health *brokers);
-
-typedef void (*disk_problem_fn)(void *arg, const struct broker_answer *answer,
-                                const struct pst_dir_health *dir, enum health_check check);
-
-/* Calls fn for each problem of each log directory. */
-void brokers_health_each_disk(const struct brokers_health *brokers, disk_problem_fn fn, void *arg);
-/* Returns whether the partition has a leader, and that leader has not reported its log as offline. */
-bool brokers_health_has_leader(const struct brokers_health *brokers, const char *topic,
-                               const struct pst_partition_info *partition);
-/* Notes in the report what a partition without a leader waits for. */
-void note_leaderless(struct health_report *report, const struct pst_cluster *cluster,
-                     const struct pst_partition_info *partition);
+/* `moving` and `needs` may be NULL. */
+void health_add_topics(struct cluster_health *health, const struct pst_topics *topics,
+                       const struct pst_reassignments *moving, const struct topic_needs *needs);
 
 #endif

@@ -93,23 +93,15 @@ static void print_loss_list(const struct losses_command *command)
     printf("  When you have dealt with these losses, run `" DISMISS_COMMAND " %s`\n", digest);
 }
 
-static bool reports_losses(const struct pst_broker_health *health)
-{
-    for (size_t i = 0; health != NULL && i < health->node_problem_count; i++)
-        if (health_check_named(str_of(health->node_problems[i].check)) == CHECK_RECORDS_LOST)
-            return true;
-    return false;
-}
-
-void cluster_print_losses(struct cli *cli, const struct brokers_health *brokers)
+void cluster_print_losses(struct cli *cli, const struct cluster_health *brokers)
 {
     struct losses_command command;
 
     if (!begin_losses_command(cli, &command))
         return;
-    for (size_t i = 0; i < brokers->count; i++)
-        if (reports_losses(brokers->answers[i].health))
-            ask_for_losses(&command, brokers->answers[i].broker);
+    for (size_t i = 0; i < brokers->broker_count; i++)
+        if (!str_is_null(broker_health_detail(brokers->brokers[i].health, CHECK_RECORDS_LOST)))
+            ask_for_losses(&command, brokers->brokers[i].id);
     print_loss_list(&command);
     arena_free(command.losses.arena);
 }

@@ -7,6 +7,6 @@
 /* Connects, and lists the losses. With a digest, it dismisses them instead. Returns the exit status. */
 int cluster_run_losses(struct cli *cli, const char *digest);
 /* Prints the losses of the brokers that fail the check records_lost, and the command that dismisses them. */
-void cluster_print_losses(struct cli *cli, const struct brokers_health *brokers);
+void cluster_print_losses(struct cli *cli, const struct cluster_health *brokers);
 
 #endif

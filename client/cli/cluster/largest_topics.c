@@ -46,7 +46,7 @@ static bool is_full_by_quota(const struct pst_log_dir *dir)
     return dir->total_bytes > 0 && dir->usable_bytes > dir->total_bytes / 10;
 }
 
-static void print_largest_in_dir(const struct cli *cli, const struct pst_broker_health *health,
+static void print_largest_in_dir(const struct cli *cli, const struct describe_log_dirs_response *health,
                                  const struct pst_log_dir *dir)
 {
     struct pst_replica_size *sizes = malloc(dir->replica_count * sizeof *sizes);
@@ -78,14 +78,14 @@ static void print_largest_in_dir(const struct cli *cli, const struct pst_broker_
     free(sizes);
 }
 
-void print_largest_topics(const struct cli *cli, const struct broker_answer *broker, const char *path)
+void print_largest_topics(const struct cli *cli, const struct judged_broker *broker, struct str path)
 {
     const struct pst_log_dirs *found;
 
-    if (pst_describe_log_dirs(cli->client, broker->broker, LARGEST_TOPICS_MS, &found, NULL) != 0)
+    if (pst_describe_log_dirs(cli->client, broker->id, LARGEST_TOPICS_MS, &found, NULL) != 0)
         return;
     for (size_t i = 0; i < found->count; i++) {
-        if (found->dirs[i].replica_count == 0 || strcmp(found->dirs[i].path, path) != 0)
+        if (found->dirs[i].replica_count == 0 || !str_equal_text(path, found->dirs[i].path))
             continue;
         print_largest_in_dir(cli, broker->health, &found->dirs[i]);
         if (found->limits[i].limit_bytes == 0 && !is_full_by_quota(&found->dirs[i]))

@@ -6,6 +6,6 @@
 
 /* Asks the broker for the directory's largest topics, and prints them with the command that frees space.
  * Prints nothing if the broker does not tell. Blocks. */
-void print_largest_topics(const struct cli *cli, const struct broker_answer *broker, const char *path);
+void print_largest_topics(const struct cli *cli, const struct judged_broker *broker, struct str path);
 
 #endif

@@ -3,9 +3,11 @@
 #define PENSTOCK_CLIENT_CLI_CLUSTER_SPACE_ADVICE_H
 
 #include "client/cli/core/cli.h"
+#include "protocol/ops/health/cluster_health.h"
 
 /* Prints the command, and what it gives up. `health` is that of the broker with the full disk. Returns false,
  * and prints nothing, for a topic that the brokers or the schema registry need. Blocks. */
-bool print_space_advice(const struct cli *cli, const struct pst_broker_health *health, const char *topic);
+bool print_space_advice(const struct cli *cli, const struct describe_log_dirs_response *health,
+                        const char *topic);
 
 #endif

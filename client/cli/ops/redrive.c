@@ -153,16 +153,20 @@ static void print_discarded(const struct redrive_command *command, const struct 
     struct buf *json;
 
     if (command->options.is_dry_run) {
-        cli_print_preview(&command->cli, "discard from", "queue", command->options.topic.at, result->sent,
-                          "jobs");
+        cli_print_preview(&command->cli, "discard from", "queue", command->options.topic.at,
+                          result->discarded, "jobs");
         return;
     }
     if (!command->cli.json) {
-        printf("discarded %" PRId64 "%s\n", result->sent, result->has_more ? "; more are left" : "");
+        if (result->sent > 0)
+            printf("sent %" PRId64 " back, which an interrupted redrive had begun to send\n", result->sent);
+        printf("discarded %" PRId64 "%s\n", result->discarded, result->has_more ? "; more are left" : "");
         return;
     }
     json = json_line_begin();
-    json_put_number(json, "discarded", result->sent);
+    json_put_number(json, "discarded", result->discarded);
+    if (result->sent > 0)
+        json_put_number(json, "sent", result->sent);
     json_put_bool(json, "more", result->has_more);
     json_line_end(stdout);
 }
@@ -174,7 +178,9 @@ static void report_redrive_failure(const struct redrive_command *command, const 
         [REMEDY_SKIP_MISSING] = ": pass over it with --skip-missing",
         [REMEDY_DOUBT] = ": choose --in-doubt send or --in-doubt skip",
         [REMEDY_SHARE_GROUP] = ": to choose the dead letters of a share group, use --share instead of -g",
+        [REMEDY_NEW_PLAN] = "",
     };
+    char done[REDRIVE_DONE_BYTES];
     const struct cli *cli = &command->cli;
 
     if (result->error == KAFKA_NONE)
@@ -184,17 +190,15 @@ static void report_redrive_failure(const struct redrive_command *command, const 
     if (command->sender.error.code != 0 &&
         (result->error == KAFKA_NETWORK_EXCEPTION || result->error == KAFKA_UNKNOWN_SERVER_ERROR))
         cli_report_error(cli, "the cause", &command->sender.error);
-    if (result->sent > 0 && !command->options.is_dry_run && command->options.discards)
-        cli_error(cli, "it had discarded %" PRId64 " before that", result->sent);
-    if (result->sent > 0 && !command->options.is_dry_run && !command->options.discards)
-        cli_error(cli, "it had sent %" PRId64 " back; the next run continues from there", result->sent);
+    if (redrive_describe_done(&command->options, result, done) != NULL)
+        cli_error(cli, "it %s; the next run continues from there", done);
 }
 
 static int run_connected_redrive(struct redrive_command *command)
 {
     struct cli *cli = &command->cli;
     struct redrive_options *options = &command->options;
-    const struct redrive_host host = {&real_clock, &command->sender.base,
+    const struct redrive_host host = {&real_clock, &command->sender.base, NULL,
                                       cli->quiet && !command->lists_jobs ? NULL : print_redrive_item,
                                       command};
     const struct sigaction action = {.sa_handler = on_redrive_interrupt,

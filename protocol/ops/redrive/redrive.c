@@ -291,13 +291,15 @@ static bool handle_redrive_item(struct redrive *run, const struct redrive_item *
     progress_advance(&run->progress, run->group, item->offset);
     if (has_reached_redrive_limit(run) ||
         (is_dry_run && host->show != NULL && !host->show(host->arg, item))) {
+        for (int32_t i = run->partition; is_dry_run && i < run->result->plan.partition_count; i++)
+            run->result->plan.partitions[i].end = i == run->partition ? item->offset : 0;
         run->result->has_more = store_redrive_progress(run);
         return false;
     }
-    if (is_dry_run)
+    if (run->options->discards)
+        run->result->discarded += item->state != REDRIVE_DUPLICATE;
+    else if (is_dry_run)
         run->result->sent += item->state == REDRIVE_READY;
-    else if (run->options->discards)
-        run->result->sent += item->state != REDRIVE_DUPLICATE;
     else if (item->state == REDRIVE_READY)
         return send_redriven_batch(run, item);
     else if (item->state == REDRIVE_MISSING && !run->options->skips_missing)
@@ -312,6 +314,7 @@ static bool resume_redrive_partition(struct redrive *run, int64_t end)
 
     if (!progress_load(client, &run->source, run->partition, &run->progress))
         return false;
+    run->result->plan.partitions[run->partition].progress = progress_furthest(&run->progress);
     furthest = max_i64(progress_furthest(&run->progress), run->progress.pending.end);
     if (furthest > end &&
         !redrive_find_bound(client, &run->source, run->partition, BOUND_HIGH_WATERMARK, &end))
@@ -367,7 +370,7 @@ static bool redrive_chosen(struct redrive *run, int64_t end)
     for (; at <= last; at++) {
         int64_t first = at->offset;
 
-        if (at->partition != run->partition)
+        if (at->partition != run->partition || first >= end)
             continue;
         run->group = ALL_SHARE_GROUPS;
         if (start < 0 &&
@@ -378,7 +381,7 @@ static bool redrive_chosen(struct redrive *run, int64_t end)
                          start); /* frees the runs that retention has passed */
         while (at < last && at[1].partition == at->partition && at[1].offset <= at->offset + 1)
             at++;
-        if (!redrive_chosen_run(run, first, at->offset + 1))
+        if (!redrive_chosen_run(run, first, min_i64(at->offset + 1, end)))
             return false;
     }
     return true;
@@ -390,7 +393,7 @@ static bool redrive_partition(struct redrive *run, int64_t end)
 
     if (run->options->chosen_count > 0)
         return redrive_chosen(run, end);
-    if (after != NULL && run->partition < after->partition)
+    if ((after != NULL && run->partition < after->partition) || (run->options->plan != NULL && end == 0))
         return true;
     if (!resume_redrive_partition(run, end))
         return false;
@@ -400,14 +403,42 @@ static bool redrive_partition(struct redrive *run, int64_t end)
     return selection_recall(&run->selection) && redrive_selection(run, end);
 }
 
-static bool check_chosen_positions(struct redrive *run, const int64_t *ends)
+static bool check_chosen_positions(struct redrive *run, const struct planned_range *ranges)
 {
     for (size_t i = 0; i < run->options->chosen_count; i++) {
         const struct letter_position *at = &run->options->chosen[i];
 
-        if (at->partition >= run->source.partition_count || at->offset >= ends[at->partition])
+        if (at->partition >= run->source.partition_count || at->offset >= ranges[at->partition].end)
             return redrive_fail(&run->client, KAFKA_NONE, "%.*s has no dead letter at %d:%" PRId64,
                                 STR_FORMAT(run->source.name), at->partition, at->offset);
+    }
+    return true;
+}
+
+static bool refuse_redrive_plan(struct redrive *run, const char *change)
+{
+    run->result->remedy = REMEDY_NEW_PLAN;
+    return redrive_fail(&run->client, KAFKA_NONE, "%.*s %s since the plan was made",
+                        STR_FORMAT(run->source.name), change);
+}
+
+/* Narrows `ranges`, which have the present ends, to the plan. */
+static bool adopt_redrive_plan(struct redrive *run, const struct redrive_plan *plan,
+                               struct planned_range *ranges)
+{
+    if (!uuid_equal(&plan->topic_id, &run->source.id) || plan->partition_count > run->source.partition_count)
+        return refuse_redrive_plan(run, "was created again");
+    for (int32_t i = 0; i < run->source.partition_count; i++) {
+        const struct planned_range planned =
+            i < plan->partition_count ? plan->partitions[i] : (struct planned_range){0};
+
+        if (planned.end > ranges[i].end)
+            return refuse_redrive_plan(run, "has lost dead letters");
+        if (planned.progress > 0 && !progress_load(&run->client, &run->source, i, &run->progress))
+            return false;
+        if (planned.progress > 0 && progress_furthest(&run->progress) < planned.progress)
+            return refuse_redrive_plan(run, "has had its progress reset");
+        ranges[i] = planned;
     }
     return true;
 }
@@ -416,23 +447,26 @@ static bool check_chosen_positions(struct redrive *run, const int64_t *ends)
 static bool redrive_partitions(struct redrive *run)
 {
     int32_t count = run->source.partition_count;
-    int64_t *ends = arena_array(run->client.base.arena, (size_t)count, sizeof *ends);
+    struct arena *arena = run->client.host->arena != NULL ? run->client.host->arena : run->client.base.arena;
+    struct planned_range *ranges = arena_array(arena, (size_t)count, sizeof *ranges);
 
-    if (ends == NULL)
+    if (ranges == NULL)
         return redrive_out_of_memory(&run->client);
     for (int32_t i = 0; i < count; i++) {
-        if (!redrive_find_bound(&run->client, &run->source, i, BOUND_LAST_STABLE, &ends[i]))
+        if (!redrive_find_bound(&run->client, &run->source, i, BOUND_LAST_STABLE, &ranges[i].end))
             return false;
     }
-    if (!check_chosen_positions(run, ends))
+    if (!check_chosen_positions(run, ranges) ||
+        (run->options->plan != NULL && !adopt_redrive_plan(run, run->options->plan, ranges)))
         return false;
+    run->result->plan = (struct redrive_plan){run->source.id, count, ranges};
     if (!target_open(&run->target, &run->client,
                      run->options->topic)) /* it has every partition that they name */
         return false;
     if (!run->options->is_dry_run && !progress_group_join(&run->client, run->options->discards))
         return false;
     for (run->partition = 0; run->partition < count; run->partition++) {
-        if (!redrive_partition(run, ends[run->partition]))
+        if (!redrive_partition(run, ranges[run->partition].end))
             return false;
     }
     return true;
@@ -481,7 +515,21 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
     record_batch_builder_free(run.builder);
     memory_claim_drop(&run.claim, &run.claimed_bytes);
     blocking_client_free(&run.client.base);
+    if (host->arena == NULL)
+        ret->plan = (struct redrive_plan){0};
     return is_complete || ret->has_more;
+}
+
+const char *redrive_describe_done(const struct redrive_options *options, const struct redrive_result *result,
+                                  char to[REDRIVE_DONE_BYTES])
+{
+    if (options->is_dry_run || result->sent + result->discarded == 0)
+        return NULL;
+    if (options->discards)
+        snprintf(to, REDRIVE_DONE_BYTES, "had discarded %" PRId64, result->discarded);
+    else
+        snprintf(to, REDRIVE_DONE_BYTES, "had sent %" PRId64 " back", result->sent);
+    return to;
 }
 
 bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret)

@@ -9,6 +9,11 @@
 bool redrive_run(const struct redrive_host *host, const struct redrive_options *options,
                  struct redrive_result *ret);
 
+#define REDRIVE_DONE_BYTES 48
+/* Returns what a failed run has done, such as "had sent 3 back", in `to`, or NULL if that is nothing. */
+const char *redrive_describe_done(const struct redrive_options *options, const struct redrive_result *result,
+                                  char to[REDRIVE_DONE_BYTES]);
+
 /* Parses "stop", "send" or "skip". */
 bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret);
 /* Parses PARTITION:OFFSET. */

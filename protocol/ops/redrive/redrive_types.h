@@ -5,6 +5,7 @@
 #include "common/arena.h"
 #include "common/codec/compress.h"
 #include "common/os/clock.h"
+#include "common/uuid.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/redrive/dead_letter.h"
 #include "protocol/ops/sender.h"
@@ -23,7 +24,19 @@ struct letter_position {
     int64_t offset;
 };
 
-/* The strings and the positions are borrowed. */
+/* The dead letters that a run may deal with. A run that gets a plan leaves all later ones alone, such as
+ * those of records that have failed again. It fails before its first step if the topic or the progress has
+ * gone back. */
+struct redrive_plan {
+    struct uuid topic_id; /* of the dead letter topic */
+    int32_t partition_count;
+    struct planned_range {
+        int64_t end;      /* exclusive */
+        int64_t progress; /* how far earlier runs had come; 0 if that was not read */
+    } * partitions;
+};
+
+/* The strings, the positions and the plan are borrowed. */
 struct redrive_options {
     struct str dead_letter_topic;
     struct str topic;
@@ -40,8 +53,9 @@ struct redrive_options {
     const struct letter_position *chosen; /* sorted by letter_positions_sort; without `share_group` */
     size_t chosen_count;                  /* 0: all dead letters */
     const struct letter_position *after;  /* a dry run begins after this one; may be NULL */
-    bool discards;   /* the dead letters are dealt with and count as sent, but nothing is sent */
-    bool is_dry_run; /* changes nothing, and goes on after a missing original */
+    const struct redrive_plan *plan;      /* NULL: the run makes its own */
+    bool discards;                        /* the dead letters are dealt with, but not sent */
+    bool is_dry_run;                      /* changes nothing, and goes on after a missing original */
 };
 
 enum redrive_state {
@@ -65,6 +79,7 @@ struct redrive_item {
 struct redrive_host {
     const struct clock *clock;
     struct request_sender *sender;
+    struct arena *arena; /* for the plan in the result; NULL if that is not needed */
     /* Gets the items of a dry run, which are valid during the call. Returns false for the first one that it
      * does not want, which ends the run. May be NULL. */
     bool (*show)(void *arg, const struct redrive_item *item);
@@ -72,13 +87,15 @@ struct redrive_host {
 };
 
 /* The option that gets a user past a failure. The command line and the JSON API spell them differently. */
-enum redrive_remedy { REMEDY_NONE, REMEDY_SKIP_MISSING, REMEDY_DOUBT, REMEDY_SHARE_GROUP };
+enum redrive_remedy { REMEDY_NONE, REMEDY_SKIP_MISSING, REMEDY_DOUBT, REMEDY_SHARE_GROUP, REMEDY_NEW_PLAN };
 
 struct redrive_result {
-    int64_t sent;
+    int64_t sent; /* a discard may have to send the batch of an interrupted redrive */
+    int64_t discarded;
     int64_t skipped; /* duplicates, missing originals, and records of other topics or groups */
     int64_t missing;
-    bool has_more; /* a limit or the host has ended the run early */
+    bool has_more;            /* a limit or the host has ended the run early */
+    struct redrive_plan plan; /* that of a dry run has exactly what the run has counted */
 
     /* after a failure */
     enum kafka_error error; /* of a request; none if the state of a topic or group is in the way */

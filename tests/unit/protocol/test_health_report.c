@@ -53,10 +53,6 @@ static void disks_and_partitions_are_classified(void **state)
     assert_false(disk_is_within_reserve(terabyte, 2 * DISK_RESERVE_DEFAULT));
     assert_false(disk_is_within_reserve(1000000, 20000));
     assert_false(disk_is_within_reserve(-1, -1));
-    assert_int_equal(health_of_partition(&(struct isr_facts){false, 3, 0, 3, 2}), CHECK_NO_LEADER);
-    assert_int_equal(health_of_partition(&(struct isr_facts){true, 3, 0, 1, 2}), CHECK_UNDER_MIN_ISR);
-    assert_int_equal(health_of_partition(&(struct isr_facts){true, 3, 0, 2, 2}), CHECK_UNDER_REPLICATED);
-    assert_int_equal(health_of_partition(&(struct isr_facts){true, 4, 1, 3, 2}), CHECK_PASSED);
 }
 
 static void a_partition_counts_once_however_many_replicas_are_damaged(void **state)

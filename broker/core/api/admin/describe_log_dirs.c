@@ -2,16 +2,14 @@
  * Thread: a worker. */
 #include "broker/core/api/admin/limit_preview.h"
 #include "broker/core/api/admin/node_health.h"
+#include "broker/core/api/admin/own_health.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/manager/log_manager.h"
-#include "broker/core/metadata/quorum_state.h"
 #include "broker/core/partition/dir_moves.h"
 #include "broker/core/partition/partition_log.h"
-#include "broker/core/partition/replica_health.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/handlers.h"
-#include "broker/core/request/health.h"
 #include "broker/core/service/store_health.h"
 #include "common/array.h"
 #include "protocol/error_codes.h"
@@ -195,24 +193,6 @@ static bool fill_dir_topics(const struct replica_list *list, const struct log_di
     return true;
 }
 
-static void fill_dir_state(struct log_dir *dir, struct describe_log_dirs_response_result *result)
-{
-    struct disk_facts disk = disk_facts_of(dir);
-
-    message_init(&describe_log_dirs_response_result_schema, result);
-    result->log_dir = str_of(log_dir_path(dir));
-    if (disk.has_failed || (disk.total_bytes < 0 && !disk.is_stalled))
-        result->error_code = KAFKA_KAFKA_STORAGE_ERROR;
-    result->total_bytes = disk.total_bytes;
-    result->usable_bytes = disk.free_bytes;
-    result->is_cordoned = !disk.has_failed && log_dir_is_cordoned(dir);
-    result->is_full = disk.is_full;
-    result->is_stalled = disk.is_stalled;
-    result->set_aside_bytes = disk.set_aside_bytes;
-    result->limit_bytes = log_dir_limit(dir)->bytes;
-    result->history_from_ms = result->limit_bytes > 0 ? log_dir_limit(dir)->history_from_ms : 0;
-}
-
 /* Returns a clause for the operator. */
 static const char *loss_cause_text(enum loss_cause cause)
 {
@@ -267,77 +247,6 @@ static bool fill_dir_losses(struct arena *arena, const struct log_dir *dir,
     return true;
 }
 
-/* Returns false if out of memory. */
-static bool fill_store_health(const struct call *call, struct describe_log_dirs_response *response)
-{
-    struct store_health store;
-
-    store_health_read(call->env, &store);
-    response->has_backup = store.has_backup;
-    response->backup_age_ms = store.backup_age_ms;
-    response->backup_round_ms = store.backup_whole_ms;
-    response->store_problems = arena_array(call->arena, STORE_CHECK_COUNT, sizeof *response->store_problems);
-    if (response->store_problems == NULL)
-        return false;
-    for (unsigned i = 0; i < STORE_CHECK_COUNT; i++) {
-        struct describe_log_dirs_response_store_problem *to;
-
-        if (!store.checks[i].fails)
-            continue;
-        to = &response->store_problems[response->store_problems_count++];
-        to->check = str_of(health_check_name(store.checks[i].check));
-        to->detail = str_of(arena_str_dup(call->arena, str_of(store.checks[i].detail)));
-        if (str_is_null(to->detail))
-            return false;
-    }
-    return true;
-}
-
-/* Returns false if out of memory. */
-static bool fill_node_health(const struct call *call, struct describe_log_dirs_response *response)
-{
-    struct node_health node = {.arena = call->arena};
-    const char *hint = node_hint(call->env, call->arena);
-
-    if (hint != NULL)
-        response->hint = str_of(hint);
-    node_health_read(call->env, &node);
-    response->stray_bytes = node.stray_bytes;
-    response->node_problems = arena_array(call->arena, CHECK_COUNT, sizeof *response->node_problems);
-    for (enum health_check check = 0; check < CHECK_COUNT && response->node_problems != NULL; check++) {
-        if (node.details[check] != NULL)
-            response->node_problems[response->node_problems_count++] =
-                (struct describe_log_dirs_response_node_problem){.check = str_of(health_check_name(check)),
-                                                                 .detail = str_of(node.details[check])};
-    }
-    return response->node_problems != NULL;
-}
-
-/* Returns false if out of memory. */
-static bool fill_broker_health(const struct call *call, struct describe_log_dirs_response *response)
-{
-    struct replica_problems found = {.arena = call->arena};
-
-    replica_problems_find(&found, call->env->partition_table, call->env->node_id);
-    response->replica_problems = arena_array(call->arena, found.count, sizeof *response->replica_problems);
-    if (found.is_incomplete || response->replica_problems == NULL)
-        return false;
-    for (size_t i = 0; i < found.count; i++) {
-        struct describe_log_dirs_response_problem *to = &response->replica_problems[i];
-
-        to->check = str_of(health_check_name(found.at[i].check));
-        to->topic = found.at[i].topic;
-        to->partition_index = found.at[i].partition;
-    }
-    response->replica_problems_count = (int32_t)found.count;
-    response->reports_health = true;
-    response->is_cleanup_paused = OPTION_NOW(call->env->options, log_cleanup_paused);
-    response->is_not_voting = call->env->health != NULL && call->env->health->voters.is_not_voting;
-    response->has_controller =
-        quorum_state_of(call->env->metadata).silence_us / 1000 <= HEALTH_SILENCE_MS / 2;
-    return fill_store_health(call, response) && fill_node_health(call, response);
-}
-
 void api_handle_describe_log_dirs(struct call *call)
 {
     const struct describe_log_dirs_request *request = call->request;
@@ -354,21 +263,18 @@ void api_handle_describe_log_dirs(struct call *call)
             call_respond(call, &response);
         return;
     }
-    response.results = arena_array(call->arena, count, sizeof *response.results);
     if (request->topics_count != 0) /* the health checks ask for none */
         dir_moves_list(call->env->moves, list_partition, list_move, &list);
-    if (response.results == NULL || list.failed || !fill_broker_health(call, &response))
+    if (list.failed || !own_health_describe(call->env, call->arena, &response))
         goto fail;
     for (size_t i = 0; i < list.count; i++)
         measure_unopened_log(logs, &list.replica[i]);
     if (list.count > 0)
         qsort(list.replica, list.count, sizeof *list.replica, compare_listed_replicas);
-    response.results_count = (int32_t)count;
     for (unsigned i = 0; i < count; i++) {
         struct log_dir *dir = log_manager_dir(logs, i);
         struct describe_log_dirs_response_result *result = &response.results[i];
 
-        fill_dir_state(dir, result);
         if (!fill_dir_losses(call->arena, dir, result) ||
             !limit_preview_fill(logs, i, request->planned_limit, call->arena, result) ||
             (!log_dir_is_offline(dir) && !fill_dir_topics(&list, dir, result)))

@@ -11,8 +11,9 @@ const PROBLEMS = {
   under_replicated: ['warn', 'under-replicated'],
   reassigned: ['', 'reassigning'],
 };
-const STATES = { online: 'ok', active: 'ok', ready: 'ok', leaving: 'warn', fenced: 'bad', missing: 'bad' };
-const State = ({ of }) => html`<${Badge} kind=${STATES[of]}>${of === 'fenced' ? 'down' : of}<//>`;
+const STATES = { online: 'ok', active: 'ok', ready: 'ok', leaving: 'warn', silent: 'bad', fenced: 'bad', missing: 'bad' };
+const WORDS = { fenced: 'down', silent: 'no reply' };
+const State = ({ of }) => html`<${Badge} kind=${STATES[of]}>${WORDS[of] ?? of}<//>`;
 
 /** How long ago the most outdated of the out-of-sync replicas was last caught up. */
 function since(partition) {
@@ -29,7 +30,7 @@ const UNHEALTHY = [
   { title: 'Replicas', less: 1, cell: (p) => p.replicas.map(({ broker }) => broker).join(', ') },
 ];
 
-function Unhealthy({ values, node }) {
+function Unhealthy({ values, node, isCurrent }) {
   const { find, after } = values;
   const polled = usePolled(`cluster/partitions${query({ find, after, limit: 100 })}`);
   const to = (changes) => link(['cluster'], { ...values, ...changes });
@@ -41,7 +42,9 @@ function Unhealthy({ values, node }) {
           ${partitions.length > 0 && html`<${Table} caption="Partitions that need attention" columns=${UNHEALTHY} rows=${partitions} id=${(p) => `${p.topic} ${p.partition}`} />`}
           <${Pages} what=${plural(total, 'partition')} next=${next} after=${after} to=${to} />
           <p class="dim">Follower lag is shown only for the partitions that broker ${node} leads.</p>`
-      : html`<h2>Partitions</h2><p><${Badge} kind="ok">OK<//> Every partition that you may see has a leader, and all its replicas are in sync.</p>`}<//>`;
+      : html`<h2>Partitions</h2>${isCurrent
+          ? html`<p><${Badge} kind="ok">OK<//> Every partition that you may see has a leader, and all its replicas are in sync.</p>`
+          : html`<p><${Badge} kind="warn">Unknown<//> The partitions' last known state was good, but a broker or the controllers have not responded.</p>`}`}<//>`;
 }
 
 const brokers = (node) => [
@@ -74,6 +77,6 @@ export function Cluster({ values }) {
             <${Table} caption="Brokers" columns=${brokers(now.node_id)} rows=${now.brokers} id=${(b) => b.id} />
             <h2>Controllers</h2>
             <${Loaded} from=${controllers}>${(quorum) => html`<${Table} caption="Controllers" columns=${CONTROLLERS} rows=${quorum.controllers} id=${(c) => c.id} />`}<//>
-            <${Unhealthy} values=${values} node=${now.node_id} />`}<//>
+            <${Unhealthy} values=${values} node=${now.node_id} isCurrent=${controllers.data?.answered && !now.brokers.some(({ state }) => state === 'silent')} />`}<//>
   `;
 }

@@ -1,11 +1,13 @@
 // The open client connections.
 import { html } from './preact.js';
-import { api, mayCluster, send, useDaemon, usePolled } from './api.js';
+import { api, mayCluster, query, send, useDaemon, usePolled } from './api.js';
 import { Confirm, Heading, Listing, OneBroker, listed, useDialog } from './parts.js';
 import { bytes, count, roughSpan } from './text.js';
 
+const IPV4_LENGTH = '255.255.255.255:65535'.length; // only a longer address may wrap
+
 const columns = (close) => [
-  { title: 'Address', wide: true, cell: (c) => c.address },
+  { title: 'Address', cell: (c) => (c.address.length > IPV4_LENGTH ? html`<div class="wide">${c.address}</div>` : c.address) },
   { title: 'Client', wide: true, cell: (c) => html`${c.client_id ?? '–'}${c.user && html` <span class="dim">${c.user}</span>`}` },
   { title: 'Software', less: 2, wide: true, cell: (c) => [c.software, c.version].filter(Boolean).join(' ') || '–' },
   { title: 'Listener', less: 1, cell: (c) => c.listener },
@@ -23,7 +25,7 @@ export function Connections({ values }) {
   const polled = usePolled(listed('connections', values));
   const [closing, open, { onDone, onClose }] = useDialog(polled);
   const act = async () => {
-    await send('DELETE', api`connections/${closing.id}`);
+    await send('DELETE', api`connections/${closing.id}` + query({ address: closing.address }), undefined, 'repeatable');
     onDone();
   };
   return html`

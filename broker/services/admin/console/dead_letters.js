@@ -2,7 +2,7 @@
 import { html, useEffect, useRef, useState } from './preact.js';
 import { api, query, readLines, send, usePolled, useTopicRights } from './api.js';
 import { Badge, Dialog, Empty, Field, Loaded, Refused, Table, TopicHead, go, link, options, refine, useAction, useForm } from './parts.js';
-import { SettleDeadLetters } from './queue_actions.js';
+import { SettleDeadLetters, describeShortfall, planSettling } from './queue_actions.js';
 import { PartPreview } from './record_view.js';
 import { NONE, ago, count, plural } from './text.js';
 
@@ -20,7 +20,7 @@ const columns = (name) => [
   { title: 'Group', notInQueue: true, wide: true, less: 2, cell: (row) => row.share_group },
   { title: 'Original', notInQueue: true, less: 1, cell: (row) => `${row.original_partition}/${row.original_offset}` },
   { title: 'Deliveries', number: true, less: 1, cell: (row) => count(row.deliveries) },
-  { title: 'Reason', wide: true, cell: (row) => (row.worker_reason ? html`${row.worker_reason}<br /><small>${row.reason}</small>` : row.reason) },
+  { title: 'Reason', wide: true, cell: (row) => (row.worker_reason ? html`<div class="lines">${row.worker_reason}</div><small>${row.reason}</small>` : row.reason) },
   { title: 'Key', wide: true, less: 2, cell: (row) => (row.record ? html`<${PartPreview} part=${row.record.key} />` : NONE) },
   { title: 'Value', wide: true, cell: (row) => (row.state === 'ready' ? html`<${PartPreview} part=${row.record?.value} />` : html`<${Badge} kind="warn">${SKIPPED[row.state]}<//>`) },
 ];
@@ -53,34 +53,40 @@ function Redrive({ name, choice, onClose }) {
   const [form, bind, change] = useForm({ count: '', rate: '', skip_missing: false, in_doubt: 'stop' });
   const [plan, setPlan] = useState(null);
   const [sent, setSent] = useState(null);
+  const [shortfall, setShortfall] = useState('');
   const stops = useRef(false);
   useEffect(() => () => (stops.current = true), []);
   const body = { ...choice, ...form, count: Number(form.count) || null, rate: Number(form.rate) || null };
-  /** @type {(more: object) => Promise<Api['Redriven']>} */
-  const post = (more) => send('POST', api`topics/${name}/redrive`, { ...body, ...more });
+  /** @type {(more: object, kind: string) => Promise<Api['Redriven']>} */
+  const post = (more, kind) => send('POST', api`topics/${name}/redrive`, { ...body, ...more }, kind);
   const preview = async () => {
-    setSent(null);
-    setPlan({ form, ...(await post({ dry_run: true })) });
-  };
-  // The plan's count ends the loop, because records that fail again become new dead letters.
-  const execute = async () => {
-    const step = body.rate ? body.rate * STEP_SECONDS : STEP_RECORDS;
-    let total = 0;
-    stops.current = false;
     setPlan(null);
-    setSent(0);
+    setSent(null);
+    setShortfall('');
+    setPlan({ form, ...(await post({ dry_run: true }, 'preview')) });
+  };
+  const sendPlanned = async () => {
+    let total = sent ?? 0;
+    stops.current = false;
+    setSent(total);
     do {
       const began = performance.now();
-      const result = await post({ count: Math.max(1, Math.min(step, plan.sent - total)) });
+      const result = await post({ plan: plan.plan, count: body.rate ? body.rate * STEP_SECONDS : STEP_RECORDS }, 'repeatable');
       total += result.sent;
       setSent(total);
-      if (!result.more || total >= plan.sent) return;
+      if (!result.more) return setShortfall(describeShortfall(plan.sent, total));
       if (body.rate) await new Promise((resolve) => { setTimeout(resolve, began + (result.sent * 1000) / body.rate - performance.now()); });
     } while (!stops.current);
   };
+  // After a lost response the plan stays, so that a second attempt finishes it and does no more.
+  const execute = () => sendPlanned().then(() => setPlan(null), async (problem) => {
+    if (!problem.isUnknown) setPlan(null);
+    if (problem.field === 'plan') await preview();
+    throw problem;
+  });
   const isPlanned = plan?.form === form;
   const action = useAction(isPlanned ? execute : preview);
-  const isSending = action.busy && sent != null;
+  const isSending = action.runs && sent != null;
   /** @param {Event} event */
   const submit = (event) => {
     event.preventDefault();
@@ -93,12 +99,12 @@ function Redrive({ name, choice, onClose }) {
       <${Field} label="Records per second"><input type="number" min="1" placeholder="no limit" ...${bind('rate')} /><//>
       <label class="check"><input type="checkbox" checked=${form.skip_missing} onChange=${() => change({ skip_missing: !form.skip_missing })} /> Skip dead letters whose original is gone</label>
       ${(action.problem?.field === 'in_doubt' || form.in_doubt !== 'stop') && html`<${Field} label="The batch in doubt"><select ...${bind('in_doubt')}>${options(DOUBT)}</select><//>`}
-      ${isPlanned && html`<${Plan} plan=${plan} skipsMissing=${form.skip_missing} />`}
-      ${sent != null && (sent > 0 || !action.problem) && html`<p role="status"><b>${plural(sent, 'record')} sent back${isSending ? ' so far…' : '.'}</b></p>`}
+      ${isPlanned && sent == null && html`<${Plan} plan=${plan} skipsMissing=${form.skip_missing} />`}
+      ${sent != null && (sent > 0 || !action.problem) && html`<p role="status"><b>${plural(sent, 'record')} sent back${isSending ? ' so far…' : '.'}</b>${shortfall}</p>`}
       <${Refused} problem=${action.problem} />
       <div class="buttons">
         <button type="button" onClick=${isSending ? () => (stops.current = true) : onClose}>${isSending ? 'Stop' : sent == null ? 'Cancel' : 'Done'}</button>
-        <button class=${isPlanned ? 'danger' : 'main'} disabled=${action.busy}>${isPlanned ? 'Send back' : 'Preview'}</button>
+        <button class=${isPlanned ? 'danger' : 'main'} disabled=${action.busy || (isPlanned && plan.sent + plan.missing === 0)}>${isPlanned ? 'Send back' : 'Preview'}</button>
       </div>
     </form>
   <//>`;
@@ -107,24 +113,33 @@ function Redrive({ name, choice, onClose }) {
 /** @param {Api['DeadLetter']} row */
 const positionOf = (row) => `${row.partition}:${row.offset}`;
 
-/** The list is read again when `total` changes.
- * @param {{name: string, choice: Choice, isQueue?: boolean, total?: number, onChange?: () => void}} props */
-export function Unsent({ name, choice, isQueue, total, onChange }) {
+/** The list is also read again when `total` changes.
+ * @param {{name: string, choice: Choice, isQueue?: boolean, total?: number}} props */
+export function Unsent({ name, choice, isQueue, total }) {
   const may = useTopicRights(choice.topic);
   const [after, setAfter] = useState(null);
-  const polled = usePolled(api`topics/${name}/dead-letters` + query({ ...choice, after }), false);
+  const polled = usePolled(api`topics/${name}/dead-letters` + query({ ...choice, after }));
   const [dialog, setDialog] = useState(null);
-  const [chosen, setChosen] = useState([]);
+  const [outcome, setOutcome] = useState(null);
+  const [ticked, setChosen] = useState([]);
+  /** @type {string[]} */
+  const chosen = (polled.data?.dead_letters ?? []).map(positionOf).filter((/** @type {string} */ at) => ticked.includes(at));
   const mayChoose = isQueue && may('WRITE');
-  const close = () => {
-    setDialog(null);
-    polled.load();
-    onChange?.();
-  };
-  const done = () => {
+  const close = () => setDialog(null);
+  /** @param {string} text */
+  const done = (text) => {
     setChosen([]);
+    setOutcome(text);
     close();
   };
+  const open = useAction(async (/** @type {'redrive' | 'discard'} */ verb) => {
+    setOutcome(null);
+    if (verb === 'redrive' && chosen.length === 0) return setDialog({});
+    const settling = await planSettling(String(choice.topic), verb, chosen.length > 0 ? chosen : undefined);
+    if (settling.count > 0) return setDialog({ settling });
+    await polled.load();
+    return done(`There is nothing to ${verb}: these dead letters were already sent back or discarded, or their jobs are gone.`);
+  });
   /** @param {string | null} position */
   const turn = (position) => {
     setChosen([]);
@@ -144,13 +159,17 @@ export function Unsent({ name, choice, isQueue, total, onChange }) {
       <span role="status">${more && 'More than '}${plural(rows.length, after ? 'further dead letter' : 'dead letter')} not sent back</span>
       ${after && html`<button type="button" onClick=${() => turn(null)}>First page</button>`}
       ${more && rows.length > 0 && html`<button type="button" onClick=${() => turn(positionOf(rows[rows.length - 1]))}>Next page</button>`}
-      ${rows.length > 0 && mayChoose && html`<button type="button" onClick=${() => setDialog('discard')}>${chosen.length > 0 ? 'Discard chosen…' : 'Discard all…'}</button>`}
-      ${rows.length > 0 && may('WRITE') && html`<button type="button" class="main" onClick=${() => setDialog('redrive')}>${chosen.length > 0 ? 'Redrive chosen…' : 'Redrive…'}</button>`}
+      ${rows.length > 0 && mayChoose && html`<button type="button" disabled=${open.busy} onClick=${() => open.run('discard')}>${chosen.length > 0 ? 'Discard chosen…' : 'Discard all…'}</button>`}
+      ${rows.length > 0 && may('WRITE') && html`<button type="button" class="main" disabled=${open.busy} onClick=${() => open.run('redrive')}>${chosen.length > 0 ? 'Redrive chosen…' : 'Redrive…'}</button>`}
     </div>
     ${rows.length > 0 && html`<${Table} caption="Dead letters" columns=${shown} rows=${rows} id=${positionOf} />`}`;
-  return html`<${Loaded} from=${polled}>${show}<//>${dialog && (dialog === 'redrive' && chosen.length === 0
-    ? html`<${Redrive} name=${name} choice=${choice} onClose=${close} />`
-    : html`<${SettleDeadLetters} queue=${choice.topic} verb=${dialog} positions=${chosen.length > 0 ? chosen : undefined} onDone=${done} onClose=${close} />`)}`;
+  return html`
+    <${Refused} problem=${open.problem} />
+    ${outcome && html`<p class="note" role="status">${outcome}</p>`}
+    <${Loaded} from=${polled}>${show}<//>
+    ${dialog && (dialog.settling
+      ? html`<${SettleDeadLetters} queue=${choice.topic} first=${dialog.settling} onDone=${done} onClose=${close} />`
+      : html`<${Redrive} name=${name} choice=${choice} onClose=${close} />`)}`;
 }
 
 /** @param {{choice: Choice, sources: string[], onChoose: (choice: Choice) => void}} props */

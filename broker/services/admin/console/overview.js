@@ -81,7 +81,8 @@ export function Overview() {
     <${Loaded} from=${daemon}>${(now) => html`
       <ul class="health">
         ${[...now.health].sort((a, b) => WORST.indexOf(a.level) - WORST.indexOf(b.level)).map(
-          ({ level, text, link: to }) => html`<li><${Badge} kind=${level}>${WORDS[level] || level}<//> ${to ? html`<a href=${to}>${text}</a>` : text}</li>`,
+          ({ level, text, link: to, details }) => html`<li><${Badge} kind=${level}>${WORDS[level] || level}<//> ${to ? html`<a href=${to}>${text}</a>` : text}
+            ${details?.map((one) => html`<div class="wide"><small>${!now.alone && `Broker ${one.broker}: `}${one.text}</small></div>`)}</li>`,
         )}
         <${LoginNotice} now=${now} />
         ${now.hint && html`<li><${Badge}>Hint<//> ${now.hint}</li>`}

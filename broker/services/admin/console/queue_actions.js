@@ -1,25 +1,28 @@
 // The dialogs that send a job to a queue, purge it, and deal with chosen dead letters.
-import { html } from './preact.js';
-import { api, send } from './api.js';
+import { html, useState } from './preact.js';
+import { api, send, withIdempotencyKey } from './api.js';
 import { Confirm, Field, FormDialog, useForm } from './parts.js';
 import { parseDuration } from './queue_rules.js';
-import { plural } from './text.js';
+import { count, plural } from './text.js';
 
 /** @typedef {{queue: string, onDone: () => void, onClose: () => void}} QueueDialog */
 
 /** @param {QueueDialog} props */
 export function SendJob({ queue, onDone, onClose }) {
-  const [form, bind] = useForm({ body: '', key: '', delay: '' });
+  const [form, bind] = useForm({ body: '', key: '', delay: '', id: '' });
   const act = async () => {
-    const job = { body: form.body, key: form.key || null, delay_ms: form.delay.trim() ? parseDuration(form.delay) : 0 };
-    const { failed } = await send('POST', api`queues/${queue}/jobs`, { jobs: [job] });
-    if (failed.length > 0) throw new Error(failed[0].detail);
+    const job = { body: form.body, key: form.key || null, id: form.id || null, delay_ms: form.delay.trim() ? parseDuration(form.delay) : 0 };
+    await withIdempotencyKey({ queue, job }, async (/** @type {string} */ idempotency_key) => {
+      const { failed } = await send('POST', api`queues/${queue}/jobs`, { jobs: [{ ...job, idempotency_key }] }, 'repeatable');
+      if (failed.length > 0) throw new Error(failed[0].detail);
+    });
     onDone();
   };
   return html`<${FormDialog} title="Send a job" button="Send" act=${act} onClose=${onClose}>
     <${Field} label="Body"><textarea required rows="5" ...${bind('body')} /><//>
     <${Field} label="Key"><input placeholder="none" ...${bind('key')} /><//>
     <${Field} label="Delay" hint="Such as 30s or 2h"><input placeholder="none" ...${bind('delay')} /><//>
+    <${Field} label="Id" hint="Names a delayed job, and replaces the one that has this id"><input placeholder="none" maxlength="255" ...${bind('id')} /><//>
   <//>`;
 }
 
@@ -29,18 +32,42 @@ export const Purge = ({ queue, onDone, onClose }) => html`
     <p>This permanently removes all jobs that are ready, delayed or waiting for a retry. Running jobs and dead letters stay.</p>
   <//>`;
 
-/** Without `positions` it discards all dead letters.
- * @param {QueueDialog & {verb: 'redrive' | 'discard', positions?: string[]}} props */
-export function SettleDeadLetters({ queue, verb, positions, onDone, onClose }) {
-  const what = positions ? plural(positions.length, 'dead letter') : 'all dead letters';
-  const act = async () => {
-    let result;
-    do result = await send('POST', api`queues/${queue}/${verb}`, positions ? { positions } : { all: true });
-    while (result.more);
-    onDone();
+/** @typedef {{verb: 'redrive' | 'discard', body: object, count: number, more: boolean}} Settling  `body` has the plan. */
+
+/** Without `positions` it plans to discard all dead letters.
+ * @type {(queue: string, verb: 'redrive' | 'discard', positions?: string[]) => Promise<Settling>} */
+export async function planSettling(queue, verb, positions) {
+  const choice = positions ? { positions } : { all: true };
+  const { sent, discarded, more, plan } = await send('POST', api`queues/${queue}/${verb}`, { ...choice, dry_run: true }, 'preview');
+  return { verb, body: { ...choice, plan }, count: discarded ?? sent, more };
+}
+
+/** @type {(planned: number, done: number) => string} */
+export const describeShortfall = (planned, done) => (done < planned ? ` The other ${count(planned - done)} had already been sent back, discarded or deleted.` : '');
+
+/** @param {{queue: string, first: Settling, onDone: (outcome: string) => void, onClose: () => void}} props */
+export function SettleDeadLetters({ queue, first, onDone, onClose }) {
+  const [settling, setSettling] = useState(first);
+  const { verb, body } = settling;
+  const { positions } = /** @type {{positions?: string[]}} */ (body);
+  const what = plural(settling.count, 'dead letter');
+  const settle = async () => {
+    const totals = { sent: 0, discarded: 0 };
+    for (let more = true; more; ) {
+      const result = await send('POST', api`queues/${queue}/${verb}`, body, 'repeatable');
+      totals.sent += result.sent ?? 0;
+      totals.discarded += result.discarded ?? 0;
+      more = result.more;
+    }
+    const outcomes = [verb === 'discard' && `${plural(totals.discarded, 'dead letter')} discarded.`, (verb === 'redrive' || totals.sent > 0) && `${plural(totals.sent, 'dead letter')} sent back.`];
+    onDone(outcomes.filter(Boolean).join(' ') + describeShortfall(settling.count, totals.sent + totals.discarded));
   };
+  const act = () => settle().catch(async (problem) => {
+    if (problem.field === 'plan') setSettling(await planSettling(queue, verb, positions));
+    throw problem;
+  });
   if (verb === 'redrive') return html`<${FormDialog} title="Redrive" button="Send back" act=${act} onClose=${onClose}><p>This sends ${what} back to <b>${queue}</b>.</p><//>`;
   return html`<${Confirm} title="Discard dead letters" button="Discard" word=${!positions && queue} act=${act} onClose=${onClose}>
-    <p>This discards ${what}. Their jobs will never run.</p>
+    <p>This discards <b>${what}</b>, whose jobs will never run.${settling.more && ' More are left after that.'}${!positions && ' Any that arrive from now on stay.'}</p>
   <//>`;
 }

@@ -1,12 +1,13 @@
 // A queue's rules, and the dialog that creates a queue or changes them.
 import { html, useState } from './preact.js';
-import { api, get, send } from './api.js';
+import { api, get, query, send } from './api.js';
 import { Field, FormDialog, useForm } from './parts.js';
 import { NONE, count, span } from './text.js';
 
 /** @type {Record<string, number>} */
 const UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 const FOREVER = -1;
+const KEEPING = ' must be at least 1m, or forever';
 
 /** @param {string} text */
 export function parseDuration(text) {
@@ -32,13 +33,13 @@ const DURATION = { show: (ms) => (ms === FOREVER ? 'forever' : span(ms)), write:
 /** @type {Kind} */
 const DURATIONS = { show: (list) => list.map(DURATION.show).join(', '), write: (list) => list.map(durationText).join(', '), parse: (text) => text.split(',').map(parseDuration) };
 
-/** @type {(Kind & {name: keyof Api['QueueRules'], label: string, hint?: string})[]} */
+/** @type {(Kind & {name: keyof Api['QueueRules'], label: string, hint?: string, range?: string})[]} */
 const RULES = [
   { name: 'max_attempts', label: 'Attempts', ...NUMBER },
   { name: 'backoff_ms', label: 'Wait before each retry', hint: 'Such as 1s, 30s, 5m. The last one repeats.', ...DURATIONS },
   { name: 'lock_ms', label: 'Lock', hint: 'How long a worker has for a job, unless it asks for more', ...DURATION },
-  { name: 'retention_ms', label: 'Keep jobs', hint: 'Such as 14d, or forever. An older job becomes a dead letter.', ...DURATION },
-  { name: 'dead_retention_ms', label: 'Keep dead letters', ...DURATION },
+  { name: 'retention_ms', label: 'Keep jobs', hint: 'Such as 14d, or forever. An older job becomes a dead letter.', range: KEEPING, ...DURATION },
+  { name: 'dead_retention_ms', label: 'Keep dead letters', range: KEEPING, ...DURATION },
   { name: 'finished_retention_ms', label: 'Keep finished jobs', ...DURATION, show: (ms) => (ms === FOREVER ? 'like other jobs' : span(ms)) },
   { name: 'max_running', label: 'Running at most', hint: 'In each partition', ...NUMBER },
 ];
@@ -46,7 +47,7 @@ const RULES = [
 /** @param {{rules: Api['QueueRules']}} props */
 export const Rules = ({ rules }) => html`<dl class="facts">
   ${RULES.map(({ name, label, show }) => html`<div><dt>${label}</dt><dd>${rules[name] == null ? NONE : show(rules[name])}</dd></div>`)}
-  <div><dt>Order</dt><dd>${rules.ordered ? 'by key' : 'any'}</dd></div>
+  <div><dt>Order</dt><dd>${rules.ordered == null ? NONE : rules.ordered ? 'by key' : 'any'}</dd></div>
 </dl>`;
 
 /** @type {(before?: number, after?: number) => boolean} */
@@ -54,6 +55,14 @@ const isShorter = (before, after) => before != null && after != null && after !=
 
 /** @param {string} name */
 const exists = (name) => get(api`queues/${name}`).then((queue) => queue.complete, (problem) => (problem.status === 404 ? false : Promise.reject(problem)));
+
+/** Puts a refused rule in the words of the form.
+ * @param {Error & {field?: string, status?: number}} problem */
+function reword(problem) {
+  const rule = problem.status === 400 && RULES.find(({ name }) => name === problem.field);
+  if (rule) problem.message = `"${rule.label}"${rule.range ?? problem.message.split(rule.name).pop()}.`;
+  throw problem;
+}
 
 /** It sends only the rules that the user has changed, so that it undoes nobody else's change.
  * @param {{queue?: Api['Queue'], onDone: (name: string) => void, onClose: () => void}} props */
@@ -69,12 +78,13 @@ export function QueueForm({ queue, onDone, onClose }) {
     const body = Object.fromEntries(changed.map(({ name, parse }) => [name, parse(form[name])]));
     const name = form.name.trim();
     if (form.ordered !== initial.ordered) body.ordered = form.ordered;
+    if (/^\.{0,2}$/.test(name)) throw new Error(`"${name}" cannot be the name of a queue. Use letters, digits, dots, hyphens and underscores.`);
     if (!queue && (await exists(name))) throw new Error(`The queue ${name} exists already. Open it to edit its rules.`);
     if (warned !== form && (isShorter(rules.retention_ms, body.retention_ms) || isShorter(rules.dead_retention_ms, body.dead_retention_ms))) {
       setWarned(form);
       return;
     }
-    await send('PUT', api`queues/${name}`, body);
+    await send('PUT', api`queues/${name}` + query({ must_exist: Boolean(queue) }), body, 'repeatable').catch(reword);
     onDone(name);
   };
   const save = warned === form ? 'Save anyway' : 'Save';

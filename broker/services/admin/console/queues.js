@@ -46,8 +46,8 @@ export function Queues({ values }) {
   `;
 }
 
-/** @param {Api['Queue'] & {reload: () => void, mayRead: boolean}} props */
-function QueueBody({ name, complete, blocked, paused, status, rules, reload, mayRead }) {
+/** @param {Api['Queue'] & {mayRead: boolean}} props */
+function QueueBody({ name, complete, blocked, paused, status, rules, mayRead }) {
   const mayDead = useTopicRights(`${name}.dead`);
   const { shows_records } = useDaemon();
   return html`
@@ -57,13 +57,13 @@ function QueueBody({ name, complete, blocked, paused, status, rules, reload, may
     ${complete && html`<${NoWorker} name=${name} running=${status.running} />`}
     <dl class="numbers">${FIGURES.map(({ title, hint, of }) => html`<${Tile} name=${title} hint=${hint}>${of(status)}<//>`)}</dl>
     ${complete && Object.values(status).includes(null) && html`<p class="note">A figure is unknown while a broker is starting or down, or if you may not describe all parts of the queue.</p>`}
-    <p class="intro">See also the queue's <a href=${link(['topics', `${name}.later`, 'waiting'])}>delayed jobs</a>, its <a href=${link(['groups', name])}>workers</a>, and${' '}
+    <p class="intro">See also the <a href=${link(['topics', `${name}.later`, 'waiting'])}>jobs that were sent with a delay</a>, the queue's <a href=${link(['groups', name])}>workers</a>, and${' '}
       <a href=${link(['topics', name])}>its topic</a>, which holds ready, running and finished jobs alike.</p>
     ${complete && shows_records && mayRead && html`<${WaitingJobs} name=${name} ready=${status.ready} />`}
     <h2>Rules</h2>
     <${Rules} rules=${rules} />
     ${complete && shows_records && mayDead('READ') && html`<h2>Dead letters</h2>
-      <${Unsent} name=${`${name}.dead`} choice=${{ topic: name }} isQueue total=${status.dead} onChange=${reload} />`}
+      <${Unsent} name=${`${name}.dead`} choice=${{ topic: name }} isQueue total=${status.dead} />`}
   `;
 }
 
@@ -76,7 +76,7 @@ export function Queue({ names: [name] }) {
     await send('DELETE', api`queues/${name}`);
     go('#/queues');
   };
-  const pause = useAction(() => send('POST', api`queues/${name}/${polled.data.paused ? 'resume' : 'pause'}`, {}).then(polled.load));
+  const pause = useAction(() => send('POST', api`queues/${name}/${polled.data.paused ? 'resume' : 'pause'}`, {}, 'repeatable'));
   const actions = polled.data && html`
     ${polled.data.complete && html`
       ${may('WRITE') && html`<button type="button" onClick=${() => open('send')}>Send a job…</button>`}
@@ -88,7 +88,7 @@ export function Queue({ names: [name] }) {
   return html`
     <${Heading} path=${[['Queues', '#/queues']]} actions=${actions}>${name}<//>
     <${Refused} problem=${pause.problem} />
-    <${Loaded} from=${polled}>${(/** @type {Api['Queue']} */ queue) => html`<${QueueBody} ...${queue} reload=${polled.load} mayRead=${may('READ')} />`}<//>
+    <${Loaded} from=${polled}>${(/** @type {Api['Queue']} */ queue) => html`<${QueueBody} ...${queue} mayRead=${may('READ')} />`}<//>
     ${dialog === 'send' && html`<${SendJob} queue=${name} ...${closing} />`}
     ${dialog === 'purge' && html`<${Purge} queue=${name} ...${closing} />`}
     ${dialog === 'rules' && html`<${QueueForm} queue=${polled.data} ...${closing} />`}

@@ -6,6 +6,7 @@ import { NONE, plural, span } from './text.js';
 
 const STATES = { Ongoing: 'open', PrepareCommit: 'committing', PrepareAbort: 'aborting', PrepareEpochFence: 'aborting' };
 const TOPICS_SHOWN = 5;
+const LONG_MS = 10_000; // a healthy producer commits sooner
 
 const Topics = ({ of }) => html`
   ${of.slice(0, TOPICS_SHOWN).map(({ topic, partitions }) => html`<div><a href=${link(['topics', topic], { isolation: 'read_uncommitted' })}>${topic}</a> <span class="dim">${plural(partitions.length, 'partition')}</span></div>`)}
@@ -17,11 +18,19 @@ const columns = (open) => [
   { title: 'State', less: 2, cell: (t) => html`<${Badge}>${STATES[t.state] ?? t.state}<//>` },
   { title: 'Open for', wide: true, cell: (t) => span(t.open_ms) },
   { title: 'Times out in', less: 1, cell: (t) => (t.state === 'Ongoing' ? span(Math.max(0, t.timeout_ms - t.open_ms)) : NONE) },
-  { title: 'Topics', wide: true, less: 2, cell: (t) => html`<${Topics} of=${t.topics} />` },
+  { title: 'Topics', wide: true, cell: (t) => html`<${Topics} of=${t.topics} />` },
   { title: 'Producer id', number: true, less: 1, cell: (t) => t.producer_id },
   { title: 'Epoch', number: true, less: 1, cell: (t) => t.producer_epoch },
   open && { title: 'Actions', buttons: true, cell: (t) => t.can_abort && t.state === 'Ongoing' && html`<button type="button" aria-label=${`Abort ${t.id}`} onClick=${() => open(t)}>Abort…</button>` },
 ];
+
+/** For a group's page: names the long transactions in its topics. */
+export function HeldBack({ topics }) {
+  const { data } = usePolled(topics.length > 0 ? 'transactions' : null);
+  const held = (t) => t.topics.map(({ topic }) => topic).filter((topic) => topics.includes(topic));
+  return data?.transactions.filter((t) => t.open_ms >= LONG_MS && held(t).length > 0).slice(0, TOPICS_SHOWN).map((t) => html`<p class="note"><span>
+    The transaction <a href=${link(['transactions'], { find: t.id })}>${t.id}</a> has been open in ${held(t).join(', ')} for ${span(t.open_ms)}. Consumers with <code>read_committed</code> wait for it.</span></p>`);
+}
 
 export function Transactions({ values }) {
   const { can_write } = useDaemon();
@@ -29,18 +38,19 @@ export function Transactions({ values }) {
   const [chosen, open, dialog] = useDialog(polled);
   const missing = polled.data?.brokers_left_out ?? [];
   const abort = async () => {
-    await send('DELETE', memberPath('transactions', chosen.id, '', { started_ms: chosen.started_ms }));
+    await send('DELETE', memberPath('transactions', chosen.id, '', { started_ms: chosen.started_ms }), undefined, 'repeatable');
     dialog.onDone();
   };
   return html`
     <${Heading}>Open transactions<//>
     <p class="intro">Consumers with <code>read_committed</code> stop at the first record of an open transaction, until it ends. The oldest are listed first.</p>
     ${polled.data?.complete === false && html`<p class="note">This list may be incomplete: ${missing.length > 0 ? `no list came from broker ${missing.join(', ')}` : 'some transactions have no coordinator now'}.</p>`}
-    <${Listing} from=${polled} field="transactions" noun="transaction" caption="Open transactions" columns=${columns(can_write && open)} id=${(t) => t.id} values=${values}
-      empty=${polled.data?.complete ? 'No transaction that you may see is open.' : 'The other coordinators have no open transaction that you may see.'} />
+    <div class="stacked"><${Listing} from=${polled} field="transactions" noun="transaction" search="Search ids and topics" caption="Open transactions" columns=${columns(can_write && open)} id=${(t) => t.id} values=${values}
+      empty=${polled.data?.complete ? 'No transaction that you may see is open.' : 'The other coordinators have no open transaction that you may see.'} /></div>
     ${chosen && html`<${Confirm} title="Abort transaction" button="Abort" word=${chosen.id} act=${abort} onClose=${dialog.onClose}>
       <p>Consumers with <code>read_committed</code> will skip the records of this transaction, and its offset commits are dropped. Its producer gets an error, as after a timeout.</p>
-      <p>If the producer is still running, stop it first. Otherwise the abort can hit its next transaction instead of this one.</p>
+      ${chosen.topics.length > 0 && html`<p>It has written to <b>${chosen.topics.map(({ topic }) => topic).join(', ')}</b>.</p>`}
+      <p>If this transaction ends in the meantime, nothing is aborted.</p>
     <//>`}
   `;
 }

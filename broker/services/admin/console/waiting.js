@@ -1,19 +1,28 @@
 // The records of a delay topic: their state, cancellation and rescheduling.
 import { html, useState } from './preact.js';
-import { api, query, send, usePolled, useTopicRights } from './api.js';
-import { Badge, Confirm, Empty, Field, FormDialog, Loaded, Pages, Table, TopicHead, go, link, useDialog, useForm } from './parts.js';
+import { api, get, query, send, useDaemon, usePolled, useTopic } from './api.js';
+import { Badge, Confirm, Empty, Field, FormDialog, Loaded, Pages, Table, TopicHead, go, link, useDialog, useForm, useRead } from './parts.js';
 import { fromInput, timeIn, toInput, useZone } from './record_time.js';
+import { ANY, PartPreview } from './record_view.js';
 import { NONE, hexWords, plural } from './text.js';
 
 /** @typedef {Api['ScheduledRecord']} Scheduled */
 /** @typedef {{id?: string, partition?: string, offset?: string, from?: string}} Search */
-/** @typedef {{record: Scheduled, change: (more: object) => Promise<void>, onClose: () => void}} DialogProps */
+/** @typedef {{topic: string, record: Scheduled, change: (more: object) => Promise<void>, onClose: () => void}} DialogProps */
 
 /** @param {Scheduled} record */
 const place = (record) => `${record.partition}/${record.offset}`;
 
 /** @param {Scheduled} record */
 const keyOf = ({ key }) => (key == null ? NONE : (key.text ?? hexWords(atob((key.base64 ?? '').slice(0, 32)))));
+
+/** @param {{topic: string, record: Scheduled}} props */
+function Value({ topic, record }) {
+  const isShown = useDaemon().shows_records && record.state === 'waiting';
+  const path = api`topics/${topic}/records/${record.partition}/${record.stored_offset}` + query(ANY);
+  const { data } = useRead(isShown && path, async () => isShown && get(path));
+  return data ? html`<${PartPreview} part=${data.value} />` : NONE;
+}
 
 /** @param {string} topic
  * @param {string} zone
@@ -23,6 +32,7 @@ const columns = (topic, zone, open) => [
   { title: 'Record', cell: (record) => html`<a href=${link(['topics', topic, 'records', record.partition, record.stored_offset])}>${place(record)}</a>` },
   { title: 'Id', wide: true, less: 2, cell: (record) => record.id ?? NONE },
   { title: 'Key', wide: true, less: 1, cell: keyOf },
+  { title: 'Value', wide: true, cell: (record) => html`<${Value} topic=${topic} record=${record} />` },
   { title: 'State', cell: ({ state }) => html`<${Badge} kind=${state === 'cancelled' ? 'warn' : ''}>${state}<//>` },
   { title: `Due or delivered (${zone})`, cell: (record) => timeIn(record.due_ms ?? record.delivered_ms, zone) },
   {
@@ -35,17 +45,19 @@ const columns = (topic, zone, open) => [
 ];
 
 /** @param {DialogProps} props */
-const Cancel = ({ record, change, onClose }) => html`<${Confirm} title="Cancel a record" button="Do not deliver it" act=${() => change({})} onClose=${onClose}>
+const Cancel = ({ topic, record, change, onClose }) => html`<${Confirm} title="Cancel a record" button="Do not deliver it" dismiss="Keep it" act=${() => change({})} onClose=${onClose}>
   <p>The record <b>${record.id ?? place(record)}</b> will never be delivered.</p>
+  <p><${Value} topic=${topic} record=${record} /></p>
 <//>`;
 
 /** @param {DialogProps} props */
-function Reschedule({ record, change, onClose }) {
+function Reschedule({ topic, record, change, onClose }) {
   const [zone] = useZone();
   const [form, bind] = useForm({ due: toInput(record.due_ms, zone) });
   return html`<${FormDialog} title="Reschedule a record" button="Reschedule" act=${() => change({ due_ms: fromInput(form.due, zone) })} onClose=${onClose}>
     <p>The record <b>${record.id ?? place(record)}</b> will be delivered at the new time, or at once if that has passed.</p>
-    <${Field} label=${`Due (${zone})`}><input type="datetime-local" step="1" required ...${bind('due')} /><//>
+    <p><${Value} topic=${topic} record=${record} /></p>
+    <${Field} label=${`Due (${zone})`}><input type="datetime-local" step="1" max="9999-12-31T23:59:59" required ...${bind('due')} /><//>
   <//>`;
 }
 
@@ -72,7 +84,7 @@ function SearchForm({ topic, search, reload }) {
 
 /** @param {{topic: string, search: Search}} props */
 function WaitingRecords({ topic, search }) {
-  const may = useTopicRights(topic);
+  const { about, may } = useTopic(topic, false);
   const [zone] = useZone();
   const isLookup = Boolean(search.id || search.offset);
   const polled = usePolled(api`topics/${topic}/scheduled` + query(search), !isLookup);
@@ -92,12 +104,13 @@ function WaitingRecords({ topic, search }) {
     ${records.length > 0 && html`<div class="stacked"><${Table} caption="Waiting records" columns=${columns(topic, zone, may('WRITE') && open)} rows=${records} id=${place} /></div>`}
     ${records.length > 0 || next || search.from
       ? html`<${Pages} what=${`${plural(records.length, 'record')} on this page`} next=${next} after=${search.from} to=${to} />`
-      : !incomplete && html`<${Empty}>${isLookup ? 'This record is unknown. Retention may have removed it.' : 'No record is waiting.'}<//>`}`;
+      : !incomplete && html`<${Empty}>${isLookup ? 'This record is unknown. Retention may have removed it.' : 'No record is waiting.'}<//>`}
+    ${about?.queue && html`<p class="intro">Jobs that wait for a retry also count as delayed. They are on the <a href=${link(['queues', about.queue])}>queue's page</a>.</p>`}`;
   return html`
     <${SearchForm} topic=${topic} search=${search} reload=${polled.load} />
     ${isUnconfirmed && html`<p class="note" role="status">The change is stored, but its result was not known yet. Look the record up to see its state.</p>`}
     <${Loaded} from=${polled}>${show}<//>
-    ${subject && html`<${subject.action === 'cancel' ? Cancel : Reschedule} record=${subject.record} change=${change} onClose=${onClose} />`}
+    ${subject && html`<${subject.action === 'cancel' ? Cancel : Reschedule} topic=${topic} record=${subject.record} change=${change} onClose=${onClose} />`}
   `;
 }
 

@@ -161,8 +161,10 @@ struct conn_end {
 static bool close_if_it_is(struct conn *conn, void *arg)
 {
     struct conn_end *end = arg;
+    struct str address = http_query_find(&end->call->query, "address"); /* ids begin again after a restart */
 
-    end->found = conn_stats(conn).id == end->id && !conn_stats(conn).internal;
+    end->found = conn_stats(conn).id == end->id && !conn_stats(conn).internal &&
+                 (str_is_null(address) || str_equal_text(address, conn_peer(conn)));
     if (end->found) {
         audit_change(end->call->principal, "conn.closed_by_operator", "peer=%s", conn_peer(conn));
         conn_set_close_cause(conn, CONN_CAUSE_OPERATOR);

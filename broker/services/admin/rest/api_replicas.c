@@ -1,10 +1,9 @@
 #include "broker/services/admin/rest/api_replicas.h"
 
 #include "broker/core/metadata/metadata.h"
-#include "broker/core/options/options.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
-#include "broker/services/admin/stats/replica_facts.h"
+#include "broker/services/admin/stats/health_checks.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
@@ -91,112 +90,52 @@ void put_replicas(struct http_call *call, const struct metadata_image *image,
 
 /* ---- partitions with a problem ---- */
 
-enum partition_problem {
-    NO_PROBLEM,
-    REASSIGNED,
-    UNDER_REPLICATED,
-    UNDER_MIN_INSYNC,
-    NO_LEADER
-}; /* in order of increasing severity */
-
-static const char *const problem_names[] = {[REASSIGNED] = "reassigned",
-                                            [UNDER_REPLICATED] = "under_replicated",
-                                            [UNDER_MIN_INSYNC] = "under_min_insync",
-                                            [NO_LEADER] = "no_leader"};
-
-struct problem_search {
-    struct http_call *call;
-    const struct metadata_image *image;
-    struct api_list list;
-    bool failed;
-};
-
-struct problem_partition {
-    const struct metadata_topic *topic;
-    int32_t index;
-    enum partition_problem problem;
-};
-
-static int64_t min_in_sync_of(const struct problem_search *search, const struct metadata_topic *topic)
-{
-    const struct metadata_configs *configs =
-        metadata_configs_find(search->image, METADATA_RESOURCE_TOPIC, metadata_topic_name(topic));
-    struct str own = metadata_config_get(configs, STR_LITERAL("min.insync.replicas"));
-    int64_t wanted;
-
-    if (!str_is_null(own) && str_parse_i64(own, &wanted))
-        return wanted;
-    return OPTION_NOW(search->call->admin->api->options, min_insync_replicas);
-}
-
-static enum partition_problem partition_problem_of(const struct problem_search *search,
-                                                   const struct metadata_topic *topic,
-                                                   const struct metadata_partition *partition)
-{
-    if (partition->leader == METADATA_NO_LEADER)
-        return NO_LEADER;
-    if (partition_is_under_replicated(partition))
-        return partition->isr_count < min_in_sync_of(search, topic) ? UNDER_MIN_INSYNC : UNDER_REPLICATED;
-    return partition_is_reassigned(partition) ? REASSIGNED : NO_PROBLEM;
-}
-
 /* The item's name is unique, so it can serve as a paging cursor, and is zero-padded, so partitions sort by
- * number. */
-static bool add_problem_partition(struct problem_search *search, const struct metadata_topic *topic,
-                                  int32_t index, enum partition_problem problem)
+ * number. Returns false if out of memory. */
+static bool list_troubled_partitions(struct http_call *call, const struct cluster_health *health,
+                                     struct api_list *list)
 {
-    struct arena *arena = search->call->arena;
-    struct problem_partition *item = arena_alloc(arena, sizeof *item);
-    const char *name = arena_printf(arena, "%s/%010d", topic->name, (int)index);
+    for (size_t i = 0; i < health->troubled_count; i++) {
+        const struct judged_partition *item = &health->troubled[i];
+        const char *name;
 
-    if (item == NULL || name == NULL)
-        return false;
-    *item = (struct problem_partition){topic, index, problem};
-    return api_list_add(search->call, &search->list, problem, str_of(name), item);
-}
-
-static bool consider_partitions(void *arg, const struct metadata_topic *topic)
-{
-    struct problem_search *search = arg;
-    struct str name = metadata_topic_name(topic);
-
-    if (!api_list_wants(&search->list, name) || !api_may(search->call, ACL_DESCRIBE, ACL_TOPIC, name))
-        return true;
-    for (int32_t i = 0; i < topic->partition_count && !search->failed; i++) {
-        enum partition_problem problem = partition_problem_of(search, topic, topic->partitions[i]);
-
-        search->failed = problem != NO_PROBLEM && !add_problem_partition(search, topic, i, problem);
+        if (!api_list_wants(list, item->topic) || !api_may(call, ACL_DESCRIBE, ACL_TOPIC, item->topic))
+            continue;
+        name = arena_printf(call->arena, "%.*s/%010d", STR_FORMAT(item->topic), (int)item->index);
+        if (name == NULL || !api_list_add(call, list, item->problem, str_of(name), item))
+            return false;
     }
-    return !search->failed;
+    return true;
 }
 
 void handle_get_problem_partitions(struct http_call *call)
 {
-    struct problem_search search = {.call = call};
+    struct buf *to = &call->response_body;
+    struct health_scan scan;
+    struct api_list list;
 
-    if (!api_list_begin(call, true, &search.list))
+    if (!api_list_begin(call, true, &list))
         return;
-    search.image = api_image(call);
-    if (search.image == NULL)
-        return;
-    metadata_topic_each(search.image, consider_partitions, &search);
-    if (search.failed) {
+    health_scan_partitions(call->admin->api, &scan);
+    if (!list_troubled_partitions(call, &scan.health, &list)) {
+        health_scan_free(&scan);
         api_no_memory(call);
         return;
     }
-    api_list_select_page(&search.list);
-    api_list_open(call, &search.list);
-    json_open(&call->response_body, "partitions", '[');
-    for (size_t i = 0; i < search.list.page_count; i++) {
-        const struct problem_partition *item = search.list.page[i].item;
+    api_list_select_page(&list);
+    api_list_open(call, &list);
+    json_open(to, "partitions", '[');
+    for (size_t i = 0; i < list.page_count; i++) {
+        const struct judged_partition *item = list.page[i].item;
 
-        json_open(&call->response_body, NULL, '{');
-        json_put_text(&call->response_body, "topic", metadata_topic_name(item->topic));
-        json_put_number(&call->response_body, "partition", item->index);
-        json_put_text(&call->response_body, "problem", str_of(problem_names[item->problem]));
-        put_replicas(call, search.image, item->topic, item->index);
-        json_close(&call->response_body, '}');
+        json_open(to, NULL, '{');
+        json_put_text(to, "topic", item->topic);
+        json_put_number(to, "partition", item->index);
+        json_put_text(to, "problem", str_of(partition_problem_name(item->problem)));
+        put_replicas(call, scan.image, metadata_topic_find(scan.image, item->topic), item->index);
+        json_close(to, '}');
     }
-    json_close(&call->response_body, ']');
+    json_close(to, ']');
+    health_scan_free(&scan);
     api_list_end(call);
 }

@@ -56,6 +56,17 @@ static struct series *give_series(struct series *series)
     return series;
 }
 
+static int64_t count_of_check(const struct api_env *api, enum health_check check)
+{
+    struct health_scan scan;
+    int64_t count;
+
+    health_scan_all(api, &scan);
+    count = scan.health.report.counts[check];
+    health_scan_free(&scan);
+    return count;
+}
+
 /* Returns whether the check fails with this series. The status and the overview must agree. */
 static bool fails_with(struct series *series, enum health_check check)
 {
@@ -66,7 +77,7 @@ static bool fails_with(struct series *series, enum health_check check)
     node_health_read(&test_broker->api, &of_status);
     fails = of_status.details[check] != NULL;
     arena_free(of_status.arena);
-    assert_int_equal(health_checks_run(&test_broker->api).counts[check], fails);
+    assert_int_equal(count_of_check(&test_broker->api, check), fails);
     assert_int_equal(health_check_level(check), HEALTH_LEVEL_AT_RISK);
     return fails;
 }
@@ -318,7 +329,7 @@ static void a_stuck_control_thread_is_reported(void **state)
 
     (void)state;
     api.health = &stuck;
-    assert_int_equal(health_checks_run(&api).counts[CHECK_METADATA_BEHIND], 1);
+    assert_int_equal(count_of_check(&api, CHECK_METADATA_BEHIND), 1);
 }
 
 static struct disk_forecast forecast_after(unsigned samples, double used, double logged)
