@@ -64,11 +64,15 @@ tls:
   issuerRef: {}
   # For the source `secret`, the name of your Secret with tls.crt, tls.key and ca.crt.
   secretName: ""
-  # For the source `secret`, the subject of your certificate, such as CN=kafka,O=Example.
+  # For the source `secret`, a Secret of the same form with which the nodes log in to each other. Its CA must sign nothing else. By default the chart creates it.
+  nodesSecretName: ""
+  # The subject of your certificate for the nodes, such as CN=kafka,O=Example. It is a super user.
   subject: ""
+  # With your own CA, a cluster from chart 1.0.0 moves its nodes to an internal CA in the steps 1, 2 and 3. A new cluster begins at 3. With 0, each `helm upgrade` takes the next step.
+  internalCaStep: 0
 
 users:
-  # These users get random passwords, in the Secret RELEASE-users.
+  # These users get random passwords, each in a Secret RELEASE-user-NAME.
   generate: [admin]
   # The names of your own Secrets. Each key is a user, and its value is the password. The nodes follow a changed value, and delete the user of a removed key.
   secrets: []
