@@ -603,6 +603,49 @@ tests:
           - {labels: '{instance="logs"}', value: 5}
           - {labels: '{instance="single"}', value: 3}
 
+  # kafka_exporter's names have one job, as they do with that exporter.
+  - interval: 1m
+    input_series:
+      - {series: 'penstock_cluster_info{job="kafka", instance="a", cluster_id="shop"}', values: 1x5}
+      - {series: 'penstock_cluster_info{job="kafka", instance="b", cluster_id="shop"}', values: 1x5}
+      - {series: 'penstock_build_info{job="kafka", instance="single", version="1"}', values: 1x5}
+      - {series: 'penstock_group_members{job="kafka", instance="single", group="g"}', values: 1x5}
+      - {series: 'penstock_partition_end_offset{job="kafka", instance="single", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_group_partition_offset{job="kafka-partitions", instance="single", group="g", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_group_partition_lag_records{job="kafka-partitions", instance="single", group="g", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_leader{job="kafka-partitions", instance="single", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_leader_is_preferred{job="kafka-partitions", instance="single", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_replicas{job="kafka-partitions", instance="single", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_in_sync_replicas{job="kafka-partitions", instance="single", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_under_replicated{job="kafka-partitions", instance="single", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_build_info{job="kafka", instance="a", version="1"}', values: 1x5}
+      - {series: 'penstock_group_members{job="kafka", instance="a", group="g"}', values: 1x5}
+      - {series: 'penstock_partition_end_offset{job="kafka", instance="a", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_group_partition_offset{job="kafka-partitions", instance="a", group="g", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_group_partition_lag_records{job="kafka-partitions", instance="a", group="g", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_leader{job="kafka-partitions", instance="a", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_leader_is_preferred{job="kafka-partitions", instance="a", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_replicas{job="kafka-partitions", instance="a", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_in_sync_replicas{job="kafka-partitions", instance="a", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_partition_under_replicated{job="kafka-partitions", instance="a", topic="t", partition="0"}', values: 1x5}
+      - {series: 'penstock_build_info{job="kafka", instance="b", version="1"}', values: 1x5}
+    promql_expr_test:
+      - expr: group by (job) ({__name__=~"kafka_.*"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{job="kafka"}', value: 1}
+      - expr: count by (instance) (kafka_consumergroup_lag and on (job, instance, consumergroup) kafka_consumergroup_members)
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{instance="shop"}', value: 1}
+          - {labels: '{instance="single"}', value: 1}
+      - expr: kafka_broker_info
+        eval_time: 4m
+        exp_samples:
+          - {labels: 'kafka_broker_info{job="kafka", instance="single", address="single"}', value: 1}
+          - {labels: 'kafka_broker_info{job="kafka", instance="shop", cluster_id="shop", address="a"}', value: 1}
+          - {labels: 'kafka_broker_info{job="kafka", instance="shop", cluster_id="shop", address="b"}', value: 1}
+
   # The object store. A short outage raises no alert.
   - interval: 1m
     input_series:
