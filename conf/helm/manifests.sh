@@ -12,14 +12,16 @@ render() {
     cat
     cat <<'END'
 #
-# Clients in any namespace start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything.
+# Clients start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything, so the NetworkPolicy
+# admits only the pods of this namespace. It has no effect unless your network plugin enforces such policies.
 # The Helm chart sets up TLS and users; see broker/docs/operate/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
 END
-    helm template penstock "$here/penstock" --set "secured=false,$1" | sed '1d; /^# Source: /d; /^$/d; /\/\(chart\|managed-by\|version\): /d'
+    helm template penstock "$here/penstock" --set "secured=false,$1" --set-json 'networkPolicy.clients=[{"podSelector": {}}]' |
+        sed '1d; /^# Source: /d; /^$/d; /\/\(chart\|managed-by\|version\): /d'
 }
 
 small=resources.requests.cpu=100m,resources.requests.memory=256Mi
-render replicas=1,image.tag=latest,clusterDomain=,service.headless=true,networkPolicy.enabled=false,$small >"$target/penstock.yaml" <<'END'
+render replicas=1,image.tag=latest,clusterDomain=,service.headless=true,$small >"$target/penstock.yaml" <<'END'
 # One broker with a persistent volume: kubectl apply -f penstock.yaml
 #
 # The image comes from `make image`: load it into your registry and name it here.

@@ -4,7 +4,8 @@
 # and never change it. `replicas` may grow to 6; the further pods are only brokers. Use another namespace than for penstock.yaml.
 # The cluster needs three workers to survive the loss of one. With fewer it runs, but its pods share machines.
 #
-# Clients in any namespace start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything.
+# Clients start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything, so the NetworkPolicy
+# admits only the pods of this namespace. It has no effect unless your network plugin enforces such policies.
 # The Helm chart sets up TLS and users; see broker/docs/operate/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
 # Only the nodes may reach the ports that they use among themselves.
 apiVersion: networking.k8s.io/v1
@@ -20,6 +21,7 @@ spec:
     matchLabels: {"app":"penstock"}
   ingress:
     - ports: [{port: 9092}, {port: 9644}]
+      from: [{"podSelector":{}}]
     - from:
         - podSelector:
             matchLabels: {"app":"penstock"}

@@ -2,8 +2,28 @@
 #
 # The image comes from `make image`: load it into your registry and name it here.
 #
-# Clients in any namespace start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything.
+# Clients start at penstock.NAMESPACE:9092. Any client that reaches that port can read and write everything, so the NetworkPolicy
+# admits only the pods of this namespace. It has no effect unless your network plugin enforces such policies.
 # The Helm chart sets up TLS and users; see broker/docs/operate/kubernetes.md. conf/helm/manifests.sh generates this file from the chart.
+# Only the nodes may reach the ports that they use among themselves.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: penstock
+  labels:
+    app: penstock
+    app.kubernetes.io/instance: penstock
+    app.kubernetes.io/name: penstock
+spec:
+  podSelector:
+    matchLabels: {"app":"penstock"}
+  ingress:
+    - ports: [{port: 9092}, {port: 9644}]
+      from: [{"podSelector":{}}]
+    - from:
+        - podSelector:
+            matchLabels: {"app":"penstock"}
+---
 # Each pod has its own settings. A pod that is not listed here does not start.
 apiVersion: v1
 kind: ConfigMap

@@ -88,7 +88,7 @@ def users_follow_their_secret():
 
     before = containers(), shell("kubectl -n shop get secret kafka-tls -o 'jsonpath={.data}'")
     shell(UPGRADE + "--set 'users.generate={admin,billing,carol}'")
-    generated = shell("kubectl -n shop get secret kafka-users -o 'jsonpath={.data.carol}' | base64 -d")
+    generated = shell("kubectl -n shop get secret kafka-user-carol -o 'jsonpath={.data.password}' | base64 -d")
     poll(lambda: logs_in(generated), "the new user")
     shell(UPGRADE + "--set 'users.generate={admin,billing}'")
     poll(lambda: "carol" not in shell("admin users list"), "the user's deletion")
@@ -149,7 +149,7 @@ def a_single_node_keeps_its_data_and_secrets_when_it_is_reinstalled():
     login = " -b one.solo:9092 -X security.protocol=SASL_SSL -X ssl.ca.location=solo.crt -X sasl.mechanism=SCRAM-SHA-256"
     login += " -X sasl.username=dave -X sasl.password=secret"
     shell("kubectl -n solo create secret generic own --from-literal=dave=secret;" + install)
-    shell(r"kubectl -n solo get secret one-tls -o 'jsonpath={.data.ca\.crt}' | base64 -d > solo.crt")
+    shell(r"kubectl -n solo get secret one-ca-cert -o 'jsonpath={.data.ca\.crt}' | base64 -d > solo.crt")
     poll(lambda: host.succeeds(client("topics create orders" + login)), "the node's Service")
     shell("echo kept | " + client("produce -t orders" + login))
     read_passwords = "kubectl -n solo get secret one-users -o 'jsonpath={.data}'"

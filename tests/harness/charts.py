@@ -8,8 +8,10 @@ from tests.harness.releases import RELEASES
 
 CHART = Path(ROOT, "conf/helm/penstock")
 FIRST_COMMIT = RELEASES["0.4.0"]
+ONLINE = ("--dry-run=server", "--disable-openapi-validation", "--take-ownership")
+UPGRADE = (*ONLINE, "--is-upgrade")
 KINDS = {"v1": ["ConfigMap", "PersistentVolumeClaim", "Secret", "Service"], "apps/v1": ["StatefulSet"],
-         "networking.k8s.io/v1": ["NetworkPolicy"], "policy/v1": ["PodDisruptionBudget"]}
+         "networking.k8s.io/v1": ["NetworkPolicy"], "policy/v1": ["PodDisruptionBudget"], "cert-manager.io/v1": ["Certificate", "Issuer"]}
 
 
 def has_first_chart() -> bool:
@@ -19,8 +21,12 @@ def has_first_chart() -> bool:
 
 def first_chart(folder: Path) -> Path:
     """Unpacks the chart of release 0.4.0, which gave the release's name to the objects of a dependency too."""
+    return chart_at(FIRST_COMMIT, folder)
+
+
+def chart_at(commit: str, folder: Path) -> Path:
     folder.mkdir()
-    archive = subprocess.check_output(["git", "archive", FIRST_COMMIT, "conf/helm", "conf/prometheus"], cwd=ROOT)
+    archive = subprocess.check_output(["git", "archive", commit, "conf/helm", "conf/prometheus"], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
     return folder / "conf/helm/penstock"
 
@@ -51,6 +57,16 @@ class ApiMock(ThreadingHTTPServer):
         self.objects: list[dict] = []
         self.url = "http://127.0.0.1:%d" % self.server_port
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def install(self, objects: dict[tuple[str, str], dict], is_rolled_out: bool = True) -> None:
+        """Serves them as the objects of the release "kafka"."""
+        self.objects = list(objects.values())
+        for each in self.objects:
+            each["metadata"].setdefault("annotations", {})["meta.helm.sh/release-name"] = "kafka"
+            if each["kind"] == "StatefulSet":
+                replicas = each["spec"]["replicas"]
+                each["metadata"]["generation"] = 1
+                each["status"] = {"observedGeneration": 1, "readyReplicas": replicas, "updatedReplicas": replicas if is_rolled_out else 1}
 
     def pages(self) -> dict[str, dict]:
         groups = [{"name": name.split("/")[0], "versions": [{"groupVersion": name, "version": "v1"}]} for name in KINDS if "/" in name]

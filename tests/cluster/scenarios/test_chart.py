@@ -1,17 +1,15 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """What the Helm chart renders, alone, as a dependency and in an upgrade. tests/deploy/test_kubernetes.py installs it."""
-import json, os, re, shutil, subprocess, sys
+import base64, json, os, re, shutil, subprocess, sys
 from pathlib import Path
 
 from tests import ROOT
 from tests.clients.install import Skip, conda_programs
-from tests.harness.charts import CHART, ApiMock, first_chart, has_first_chart, parent_of, parse_objects
+from tests.harness.charts import CHART, ONLINE, UPGRADE, ApiMock, chart_at, first_chart, has_first_chart, parent_of, parse_objects
 from tests.harness.penstock import BUILD, TMP, left_out, run
 from tests.harness.releases import commit_of, has_commit
 
 CONF = Path(ROOT, "conf")
-ONLINE = ("--dry-run=server", "--disable-openapi-validation", "--take-ownership")
-UPGRADE = (*ONLINE, "--is-upgrade")
 PLAIN = "secured=false,"  # a render then makes no keys
 
 
@@ -48,7 +46,7 @@ def the_chart_sets_a_disk_limit():
 
 def own_secrets_make_the_output_reproducible():
     users = "users.generate=null,users.secrets={own},monitoring.podMonitor=true,monitoring.passwordSecret=own,"
-    for tls in ("tls.source=certManager", "tls.source=secret,tls.secretName=mine,tls.subject=CN=mine"):
+    for tls in ("tls.source=certManager", "tls.source=secret,tls.secretName=mine,tls.nodesSecretName=nodes,tls.subject=CN=mine,tls.internalCaStep=3"):
         assert render(users + tls) == render(users + tls)
 
 
@@ -70,7 +68,7 @@ def the_values_keep_their_backslashes():
     config = {"num.partitions": r"a\\b\n", "log.retention.ms": "\\w\\", "penstock.tier.backup": r"c\d"}
     Path(TMP, "escapes.json").write_text(json.dumps({"config": config, "users": {"superUsers": [r"CORP\tom"]}}))
     objects = parse_objects(render("replicas=1,tls.source=certManager", "-f", Path(TMP, "escapes.json")))
-    variables = {each["name"]: each.get("value") for each in objects["StatefulSet", "kafka"]["spec"]["template"]["spec"]["containers"][0]["env"]}
+    variables = variables_of(objects)
     assert variables["KAFKA_SUPER_USERS"].endswith(r";User:CORP\\tom")
     for key, value in config.items():
         name = "KAFKA_" + key.upper().replace(".", "_")
@@ -87,6 +85,9 @@ def the_operator_gets_every_rule():
 def mistakes_are_explained():
     for values, message in (("replicas=2", "at least 3"), ("replica=3", "'replica' not allowed"), ("external.type=NodePort", "set external.host"),
                             ("external.type=LoadBalancer", "set external.domain"), ("tls.source=secret", "set tls.secretName"),
+                            ("tls.source=secret,tls.secretName=a", "set tls.nodesSecretName"), ("tls.nodesSecretName=a", "need tls.source"),
+                            ("tls.source=secret,tls.secretName=a,tls.nodesSecretName=b", "set tls.subject"),
+                            ("tls.source=certManager,tls.issuerRef.name=a", "set tls.internalCaStep"),
                             ("tls.issuerRef.name=a", "needs tls.source"), ("secured=false,users.secrets={a}", "need secured=true"),
                             ("secured=null", "must not be empty"), ("networkPolicy.enabled=null", "must not be empty"),
                             ("secured=false,external.type=LoadBalancer,external.domain=a", "set external.sourceRanges"),
@@ -148,9 +149,7 @@ def the_schema_and_the_broker_know_the_same_fields():
 def install(chart, values="", flags=ONLINE):
     api.objects = []
     objects = parse_objects(render(values, *flags, chart=chart))
-    api.objects = list(objects.values())
-    for each in api.objects:
-        each["metadata"].setdefault("annotations", {})["meta.helm.sh/release-name"] = "kafka"
+    api.install(objects)
     return objects
 
 
@@ -170,7 +169,77 @@ def an_upgrade_keeps_the_names_the_claims_and_the_secrets():
     for before, after in (old, CHART), (parent_of(old, Path(TMP, "old-parent")), PARENT), (PARENT, PARENT):
         installed = lasting_parts(install(before))
         upgraded = lasting_parts(parse_objects(render("", *UPGRADE, chart=after)))
-        assert installed.items() <= upgraded.items() and upgraded.keys() - installed.keys() <= {("ConfigMap", "kafka-penstock-installed-name")}
+        assert installed.items() <= upgraded.items() and upgraded.keys() - installed.keys() <= {
+            ("ConfigMap", "kafka-penstock-installed-name"), ("Secret", "kafka-ca-cert"), ("Secret", "kafka-user-admin")}
+
+
+def an_applications_secrets_hold_nothing_else():
+    names = "admin", "billing", "Billing", "a_b", "a.b", "_"
+    objects = install(CHART, "users.generate={%s}" % ",".join(names))
+    secrets = {name: each["data"] for (kind, name), each in objects.items() if kind == "Secret"}
+    assert all(re.fullmatch("[a-z0-9-]*[a-z0-9]", name) for name in secrets)
+    assert secrets["kafka-ca-cert"] == {"ca.crt": secrets["kafka-tls"]["ca.crt"]}
+    logins = {name: {"username": base64.b64encode(name.encode()).decode(), "password": secrets["kafka-users"][name]} for name in names}
+    assert secrets["kafka-user-billing"] == logins["billing"] and all(login in secrets.values() for login in logins.values())
+    upgraded = parse_objects(render("users.generate={billing}", *UPGRADE))
+    assert upgraded["Secret", "kafka-user-billing"]["data"] == logins["billing"] and ("Secret", "kafka-user-admin") not in upgraded
+    certificate = parse_objects(render("tls.source=certManager"))["Certificate", "kafka-ca-cert"]["spec"]
+    assert "client auth" not in certificate["usages"] and "dnsNames" not in certificate
+
+
+def variables_of(objects):
+    return {each["name"]: each.get("value") for each in objects["StatefulSet", "kafka"]["spec"]["template"]["spec"]["containers"][0]["env"]}
+
+
+def the_nodes_do_not_trust_a_companys_ca():
+    for values in "tls.source=secret,tls.secretName=mine,tls.subject=CN=mine", "tls.source=certManager,tls.issuerRef.name=company":
+        objects = install(CHART, values)
+        variables = variables_of(objects)
+        for listener in "NODES", "CONTROLLER":
+            assert variables["KAFKA_LISTENER_NAME_%s_SSL_TRUSTSTORE_CERTIFICATES" % listener] == "${dir:/run/penstock/nodes:ca.crt}"
+        assert variables["KAFKA_SUPER_USERS"] == "User:CN=kafka.shop;User:admin"
+        assert lasting_parts(parse_objects(render(values, *UPGRADE))) == lasting_parts(objects)
+    issuers = {each["spec"]["secretName"]: each["spec"]["issuerRef"]["name"] for each in objects.values() if each["kind"] == "Certificate"}
+    assert issuers == {"kafka-tls": "company", "kafka-nodes-tls": "kafka-nodes-ca", "kafka-nodes-ca": "kafka-nodes-self-signed"}
+    assert {("Issuer", "kafka-nodes-ca"), ("Issuer", "kafka-nodes-self-signed")} <= objects.keys()
+
+
+def no_step_to_the_internal_ca_is_skipped():
+    """test_chart_internal_ca.py takes the steps with running nodes."""
+    def upgrade(values="", is_rolled_out=True):
+        objects = parse_objects(render(own + values, *UPGRADE))
+        api.install(objects, is_rolled_out)
+        return objects["StatefulSet", "kafka"]["metadata"]["annotations"]["penstock/internal-ca-step"]
+
+    own = "tls.source=secret,tls.secretName=mine,tls.subject=CN=mine,"
+    install(CHART, own + "tls.nodesSecretName=mine")
+    assert "one at a time" in template(own + "tls.internalCaStep=2", *UPGRADE).stderr
+    assert upgrade(is_rolled_out=False) == "1"
+    assert "one at a time" in template(own + "tls.internalCaStep=2", *UPGRADE).stderr
+    assert [upgrade(), upgrade(), upgrade(), upgrade()] == ["1", "2", "3", "3"]
+    assert "one at a time" in template(own + "tls.internalCaStep=1", *UPGRADE).stderr
+    for secret in "mine", "other":
+        assert "cannot change" in template(own + "tls.nodesSecretName=" + secret, *UPGRADE).stderr
+    assert upgrade("tls.internalCaStep=2") == "2"
+    install(CHART, own + "tls.nodesSecretName=mine,replicas=1")
+    assert upgrade("replicas=1") == "3"
+
+
+def a_number_is_never_rounded():
+    path = Path(TMP, "numbers.yaml")
+    for text in "config: {log.retention.ms: %s}", "topics: [{name: a, config: {retention.ms: %s}}]", "queues: [{name: a, backoff_ms: [1, %s]}]":
+        for number in "9223372036854775807", "9007199254740993", "-9223372036854775808":
+            path.write_text(text % number)
+            assert "put the number in quotes" in template(PLAIN, "-f", path).stderr
+        for number in '"9223372036854775807"', "9007199254740991":
+            path.write_text(text % number)
+            assert number.strip('"') in render(PLAIN, "-f", path)
+
+
+def the_plain_manifests_admit_only_their_namespace():
+    for manifest in (CONF / "kubernetes").glob("*.yaml"):
+        for rule in parse_objects(manifest.read_text())["NetworkPolicy", "penstock"]["spec"]["ingress"]:
+            assert [list(peer) for peer in rule["from"]] == [["podSelector"]], manifest
 
 
 def an_upgrade_cannot_leave_the_volumes_behind():
@@ -246,7 +315,7 @@ def a_dependency_has_one_name():
     api.objects = []
     for flags, name in ((), "kafka"), (ONLINE, "kafka-penstock"):
         objects = parse_objects(render("penstock.replicas=1", *flags, chart=PARENT))
-        assert {each for kind, each in objects if kind == "Secret"} == {name + "-ca", name + "-tls", name + "-users"}
+        assert {each for kind, each in objects if kind == "Secret"} == {name + end for end in ("-ca", "-ca-cert", "-tls", "-users", "-user-admin")}
         assert {each for kind, each in objects if kind == "Service"} == {name, name + "-0"}
 
 
@@ -255,10 +324,7 @@ def a_dependency_keeps_the_names_of_its_installation():
     if not has_commit("1.0.0"):
         return left_out("the history lacks the chart of 1.0.0")
     home = Path(TMP, "1.0.0")
-    home.mkdir()
-    archive = subprocess.check_output(["git", "archive", commit_of("1.0.0"), "conf/helm", "conf/prometheus"], cwd=ROOT)
-    subprocess.run(["tar", "-x", "-C", home], input=archive, check=True)
-    parent = parent_of(home / "conf/helm/penstock", home / "parent")
+    parent = parent_of(chart_at(commit_of("1.0.0"), home), home / "parent")
     for flags, name, second in ((), "kafka", "kafka-penstock"), (ONLINE, "kafka-penstock", "kafka"):
         installed = install(parent, flags=flags)
         upgraded = parse_objects(render("", *UPGRADE, chart=PARENT))
@@ -283,4 +349,5 @@ run(the_plain_manifests_are_current, the_chart_names_this_releases_images, the_c
     the_usual_values_reach_the_objects, a_list_or_a_map_may_be_left_empty, an_upgrade_keeps_the_names_the_claims_and_the_secrets,
     an_upgrade_cannot_leave_the_volumes_behind, the_values_name_a_dependency_unless_it_has_data, a_dependency_keeps_the_names_of_its_installation,
     a_dependency_leaves_the_releases_name_to_a_parent_from_helm_create, two_aliases_get_different_names, a_dependency_has_one_name,
-    the_schema_and_the_broker_know_the_same_fields)
+    the_schema_and_the_broker_know_the_same_fields, an_applications_secrets_hold_nothing_else, the_nodes_do_not_trust_a_companys_ca,
+    no_step_to_the_internal_ca_is_skipped, a_number_is_never_rounded, the_plain_manifests_admit_only_their_namespace)

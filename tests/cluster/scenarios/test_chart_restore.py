@@ -1,17 +1,17 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Runs the commands that the Helm chart renders for a backup and a restore, without Kubernetes.
 
-A folder stands for each pod's root, and a loopback address for its Service. tests/deploy/test_restores.py uses a real kubelet, and TLS."""
+tests/deploy/test_restores.py uses a real kubelet, and TLS."""
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 from tests import ROOT
 from tests.clients.install import Skip, conda_programs
+from tests.cluster.chart_pods import Pod, stop
 from tests.cluster.combined import START_SECONDS, controller_settings
 from tests.harness.charts import parse_objects
-from tests.harness.penstock import BUILD, Broker, run, wait_for
+from tests.harness.penstock import run, wait_for
 from tests.harness.stores import KEY_ID, SECRET, S3Mock, isolate
 
 VALUES = (r"secured=false,backup.secretName=keys,clusterId=cmVzdG9yZWQtY2x1c3Rlcg,config.super\.users=User:ANONYMOUS,"
@@ -26,45 +26,9 @@ def render(values: str) -> Objects:
     return parse_objects(text.decode())
 
 
-class Pod(Broker):
-    patience = START_SECONDS
-
-    def __init__(self, release: str, index: int, owner: dict) -> None:
-        super().__init__("%s-%d" % (release, index))
-        (self.container,) = owner["spec"]["template"]["spec"]["containers"]
-        self.address = "127.0.0.1%d" % index
-        self.environment = {"PATH": self.environment["PATH"], "PENSTOCK_DEFAULT_LOG_DIRS": self.dir + "/var/lib/penstock",
-                            "PENSTOCK_DEFAULT_PENSTOCK_HTTP_LISTENER": self.localized("http://:9644")}
-        Path(self.dir, "var/lib/penstock").mkdir(parents=True, exist_ok=True)
-        fields = {"metadata.namespace": "shop", "metadata.name": "kafka-%d" % index}
-        for source in self.container["envFrom"]:
-            self.environment |= SECRETS[source["secretRef"]["name"]]
-        for each in self.container["env"]:
-            self.environment[each["name"]] = self.localized(each.get("value") or fields[each["valueFrom"]["fieldRef"]["fieldPath"]])
-
-    def localized(self, text: str) -> str:
-        text = re.sub(r"\$\((\w+)\)", lambda found: self.environment[found[1]], text)
-        text = re.sub(r"/(etc|var/lib)/penstock", lambda found: self.dir + found[0], text)
-        return re.sub(r"kafka-(\d)\.shop\.svc\.cluster\.local", r"127.0.0.1\1", text).replace("://:", "://%s:" % self.address)
-
-    def mount(self, path: str, source: dict) -> None:
-        folder = Path(self.localized(path))
-        folder.mkdir(parents=True)
-        for name, text in source["data"].items():
-            (folder / name).write_text(self.localized(text))
-
-    def command(self, port: int = 0) -> list[str]:
-        program, *words = self.container.get("command", ["penstockd", "--environment"]) + self.container["args"]
-        return [BUILD + "/" + program, *map(self.localized, words), *(word for setting in self.settings for word in ("--set", setting))]
-
-    def admin(self, words: str, stdin: str = "", check: bool = True) -> subprocess.CompletedProcess:
-        return subprocess.run([BUILD + "/penstock", *words.split(), "-b", self.address + ":9092"], input=stdin,
-                              stdout=subprocess.PIPE, text=True, check=check)
-
-
 def start(release: str, replicas: int) -> list[Pod]:
     objects = render("replicas=%d" % replicas)
-    pods = [Pod(release, index, objects["StatefulSet", "kafka"]) for index in range(replicas)]
+    pods = [Pod(release, index, objects["StatefulSet", "kafka"], SECRETS) for index in range(replicas)]
     for pod in pods:
         pod.mount("/etc/penstock", objects["ConfigMap", "kafka-cluster" if replicas > 1 else "kafka-single"])
         pod.settings = controller_settings() if replicas > 1 else []
@@ -72,16 +36,10 @@ def start(release: str, replicas: int) -> list[Pod]:
     return [pod.wait_until_ready() for pod in pods]
 
 
-def stop(pods: list[Pod]) -> None:
-    for pod in pods:
-        pod.process.terminate()
-    assert not any(pod.process.wait(START_SECONDS) for pod in pods)
-
-
 def restore(release: str, values: str, code: int = 0) -> str:
     objects = render("restore.enabled=true," + values)
     assert ("StatefulSet", "kafka") not in objects and ("PersistentVolumeClaim", "data-kafka-0") in objects
-    job = Pod(release, 0, objects["Job", "kafka-restore"]).launch()
+    job = Pod(release, 0, objects["Job", "kafka-restore"], SECRETS).launch()
     assert job.process.wait(START_SECONDS) == code, job.text()
     return job.text()
 

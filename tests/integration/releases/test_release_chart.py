@@ -85,6 +85,8 @@ def options_in(text):
 
 
 def render(chart, name, values, version):
+    if chart == CHART and "tls.secretName=mine" in values:
+        values += ",tls.nodesSecretName=mine"  # the upgrade step for a CA that signs nothing else
     done = subprocess.run(["helm", "template", name, chart, "-n", "shop", "--set", values.strip(",")], capture_output=True, text=True)
     if done.returncode != 0:
         print(values, *re.findall("Error: .*", done.stderr), flush=True)

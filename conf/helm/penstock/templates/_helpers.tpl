@@ -152,6 +152,24 @@ securityContext:
 {{- concat .Values.users.generate ($scrapes | ternary (list "prometheus") list) | uniq | toJson }}
 {{- end }}
 
+{{- /* Takes a user's name. A Secret's name allows fewer characters, so a hash keeps apart the names that have to change. */}}
+{{- define "penstock.userSecretSuffix" }}
+{{- $plain := regexReplaceAll "[^a-z0-9]+" (lower .) "-" | trunc 100 | trimAll "-" }}
+{{- print "user-" $plain }}{{ if ne $plain . }}--{{ sha256sum . | trunc 8 }}{{ end }}
+{{- end }}
+
+{{- /* Takes the path of a value, and the value. Helm reads the numbers of a file as floats, which are exact only below 2^53. */}}
+{{- define "penstock.refuseRoundedNumbers" }}
+{{- $value := last . }}
+{{- if has (kindOf $value) (list "map" "slice") }}
+{{- range $key, $each := $value }}
+{{- include "penstock.refuseRoundedNumbers" (list (printf "%s.%v" (first $) $key) $each) }}
+{{- end }}
+{{- else if and (kindIs "float64" $value) (or (ge $value 0x1p53) (le $value -0x1p53)) }}
+{{- fail (printf "%s is so large that Helm would round it; put the number in quotes" (first .)) }}
+{{- end }}
+{{- end }}
+
 {{- /* The file for penstock.apply.file. Is empty if there is nothing to apply. */}}
 {{- define "penstock.resources" }}
 {{- $acls := .Values.acls }}

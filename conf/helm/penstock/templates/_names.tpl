@@ -2,11 +2,13 @@
 
   .FullName   that name
   .Selector   the labels that select the nodes' pods
-  .Installed  the StatefulSet that an upgrade will change, or an empty dict */}}
+  .Installed  the StatefulSet that an upgrade will change, or an empty dict
+  .Running    the StatefulSet with that name, even if Helm has not installed it, or an empty dict */}}
 {{- define "penstock.fullname" }}
 {{- if not .FullName }}
 {{- include "penstock.completeValues" . }}
 {{- include "penstock.chooseNames" . }}
+{{- $_ := lookup "apps/v1" "StatefulSet" .Release.Namespace .FullName | set . "Running" }}
 {{- end }}
 {{- .FullName }}
 {{- end }}

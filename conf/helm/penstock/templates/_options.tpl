@@ -20,7 +20,6 @@ min.insync.replicas: 2
 {{- end }}
 
 {{- if .Values.secured }}
-{{- $subject := eq .Values.tls.source "secret" | ternary .Values.tls.subject (print "CN=" (include "penstock.commonName" .)) }}
 listener.security.protocol.map: SASL_SSL:SASL_SSL,EXTERNAL:SASL_SSL,NODES:SSL,CONTROLLER:SSL
 inter.broker.listener.name: NODES
 listener.name.nodes.ssl.client.auth: required
@@ -32,11 +31,29 @@ ssl.keystore.key: ${dir:/run/penstock/tls:tls.key}
 ssl.keystore.certificate.chain: ${dir:/run/penstock/tls:tls.crt}
 ssl.truststore.type: PEM
 ssl.truststore.certificates: ${dir:/run/penstock/tls:ca.crt}
+{{- $step := include "penstock.internalCaStep" . | int }}
+{{- range include "penstock.isCluster" . | empty | ternary (list "nodes") (list "nodes" "controller") }}
+{{- if ge $step 1 }}
+{{- /* The controller overlooks a certificate that begins on the last line of another. */}}
+listener.name.{{ . }}.ssl.truststore.certificates: "${dir:/run/penstock/nodes:ca.crt}{{ if lt $step 3 }}\n${dir:/run/penstock/tls:ca.crt}{{ end }}"
+{{- end }}
+{{- if ge $step 2 }}
+listener.name.{{ . }}.ssl.keystore.key: ${dir:/run/penstock/nodes:tls.key}
+listener.name.{{ . }}.ssl.keystore.certificate.chain: ${dir:/run/penstock/nodes:tls.crt}
+{{- end }}
+{{- end }}
 ssl.allow.san.changes: true
+{{- $subjects := list }}
+{{- if not .Values.tls.nodesSecretName }}
+{{- $subjects = list (print "CN=" (include "penstock.commonName" .)) }}
+{{- end }}
+{{- if include "penstock.needsSubject" . }}
+{{- $subjects = append $subjects .Values.tls.subject | uniq }}
+{{- end }}
 sasl.enabled.mechanisms: SCRAM-SHA-512,SCRAM-SHA-256
 penstock.scram.users.dir: /run/penstock/users
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users: {{ prepend .Values.users.superUsers $subject | join ";User:" | print "User:" | quote }}
+super.users: {{ concat $subjects .Values.users.superUsers | join ";User:" | print "User:" | quote }}
 penstock.http.listener: https://:9644
 penstock.http.auth.listener: SASL_SSL
 {{- else if .Values.external.type }}

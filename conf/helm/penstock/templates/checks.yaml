@@ -57,20 +57,46 @@
 {{- if and (eq .Values.external.type "LoadBalancer") (not .Values.external.domain) }}
 {{- fail "set external.domain to the DNS domain that will have the names of the load balancers" }}
 {{- end }}
-{{- if and (eq .Values.tls.source "secret") (not (and .Values.tls.secretName .Values.tls.subject)) }}
-{{- fail "set tls.secretName, and tls.subject to the subject of its certificate" }}
+{{- if and (eq .Values.tls.source "secret") (not .Values.tls.secretName) }}
+{{- fail "set tls.secretName to the Secret with your certificate" }}
 {{- end }}
-{{- if and .Values.tls.secretName (ne .Values.tls.source "secret") }}
-{{- fail "tls.secretName needs tls.source=secret" }}
+{{- if and (or .Values.tls.secretName .Values.tls.nodesSecretName) (ne .Values.tls.source "secret") }}
+{{- fail "tls.secretName and tls.nodesSecretName need tls.source=secret" }}
 {{- end }}
 {{- if and .Values.tls.issuerRef (ne .Values.tls.source "certManager") }}
 {{- fail "tls.issuerRef needs tls.source=certManager" }}
+{{- end }}
+{{- if and (include "penstock.needsSubject" .) (not .Values.tls.subject) }}
+{{- fail "set tls.subject to the subject of your certificate for the nodes" }}
+{{- end }}
+{{- $nodesSecret := include "penstock.nodesSecret" . }}
+{{- if and $nodesSecret (not (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}
+{{- if and .Values.tls.secretName (not .Values.tls.nodesSecretName) }}
+{{- fail "the chart cannot look into your cluster, so each render would give the nodes another CA; set tls.nodesSecretName" }}
+{{- end }}
+{{- if and (include "penstock.isCluster" .) (not .Values.tls.internalCaStep) }}
+{{- fail "the chart cannot look into your cluster; set tls.internalCaStep to 3 for a new one, or to 1, 2 and 3 in turn for one from chart 1.0.0" }}
+{{- end }}
+{{- end }}
+{{- if and .Running (include "penstock.isCluster" .) }}
+{{- $from := include "penstock.installedInternalCaStep" . | int }}
+{{- $to := include "penstock.internalCaStep" . | int }}
+{{- $installedSecret := dig "metadata" "annotations" "penstock/nodes-secret" "" .Running }}
+{{- if and $installedSecret (gt (max $from $to) 1) (ne $installedSecret $nodesSecret) }}
+{{- fail (printf "the nodes log in to each other with the Secret %s, which cannot change; undo your change of tls" $installedSecret) }}
+{{- end }}
+{{- if or (gt $to (include "penstock.nextInternalCaStep" . | int)) (lt $to (sub $from 1)) }}
+{{- fail (printf "the nodes are at tls.internalCaStep=%d; change it by one at a time, and wait for each rollout" $from) }}
+{{- end }}
 {{- end }}
 {{- if and (not .Values.secured) (or .Values.acls .Values.users.secrets) }}
 {{- fail "acls and users.secrets need secured=true" }}
 {{- end }}
 {{- if and .Values.secured (not (or .Values.users.generate .Values.users.secrets)) }}
 {{- fail "name a user in users.generate, or a Secret in users.secrets" }}
+{{- end }}
+{{- range list "config" "topics" "queues" "groups" }}
+{{- include "penstock.refuseRoundedNumbers" (list . (get $.Values .)) }}
 {{- end }}
 {{- range $key, $value := .Values.config }}
 {{- if has $key (list "node.id" "broker.id" "process.roles" "listeners") }}
@@ -84,7 +110,7 @@
 {{- fail "set backup.url to the bucket, such as s3://BUCKET/PREFIX" }}
 {{- end }}
 {{- if .Values.restore.enabled }}
-{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if .Running }}
 {{- fail "a restore needs a new release; set restore.enabled=false, or uninstall this release and delete its claims" }}
 {{- end }}
 {{- range untilStep 1 (int .Values.replicas) 1 }}
@@ -101,7 +127,7 @@
 {{- end }}
 {{- end }}
 {{- $wanted := include "penstock.fixedValues" . }}
-{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "penstock/fixed-values" $wanted }}
+{{- $installed := dig "metadata" "annotations" "penstock/fixed-values" $wanted .Running }}
 {{- if ne $installed $wanted }}
 {{- fail (printf "the release has %q, which cannot change to %q; keep those values, or install another release" $installed $wanted) }}
 {{- end }}

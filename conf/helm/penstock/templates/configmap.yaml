@@ -31,9 +31,10 @@ data:
     bootstrap.servers={{ $name }}-0.{{ .Release.Namespace }}.{{ include "penstock.domain" . }}:9094
       {{- if $isCluster }},{{ $name }}-1.{{ .Release.Namespace }}.{{ include "penstock.domain" . }}:9094{{ end }}
     security.protocol=SSL
-    ssl.ca.location=/run/penstock/tls/ca.crt
-    ssl.certificate.location=/run/penstock/tls/tls.crt
-    ssl.key.location=/run/penstock/tls/tls.key
+    {{- $folder := ge (include "penstock.internalCaStep" . | int) 2 | ternary "nodes" "tls" }}
+    ssl.ca.location=/run/penstock/{{ $folder }}/ca.crt
+    ssl.certificate.location=/run/penstock/{{ $folder }}/tls.crt
+    ssl.key.location=/run/penstock/{{ $folder }}/tls.key
     {{- else }}
     bootstrap.servers=127.0.0.1:9092
     {{- end }}

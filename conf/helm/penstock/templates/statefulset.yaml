@@ -19,6 +19,10 @@ metadata:
   annotations:
     penstock/chart: {{ .Chart.Name }}
     penstock/fixed-values: {{ include "penstock.fixedValues" . | quote }}
+    {{- with include "penstock.nodesSecret" . }}
+    penstock/nodes-secret: {{ quote . }}
+    penstock/internal-ca-step: {{ include "penstock.internalCaStep" $ | quote }}
+    {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   {{- if $isCluster }}
@@ -99,6 +103,9 @@ spec:
             - {name: config, mountPath: /etc/penstock}
             {{- if .Values.secured }}
             - {name: tls, mountPath: /run/penstock/tls}
+            {{- if include "penstock.nodesSecret" . }}
+            - {name: nodes-tls, mountPath: /run/penstock/nodes}
+            {{- end }}
             - {name: users, mountPath: /run/penstock/users}
             {{- end }}
             {{- if .Values.racks.enabled }}
@@ -113,6 +120,10 @@ spec:
         {{- if .Values.secured }}
         - name: tls
           secret: {secretName: {{ .Values.tls.secretName | default (print $name "-tls") }}, defaultMode: 0440}
+        {{- with include "penstock.nodesSecret" . }}
+        - name: nodes-tls
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
         - name: users
           projected:
             defaultMode: 0440

@@ -1,16 +1,19 @@
 {{- $name := include "penstock.fullname" . }}
-{{- if and .Values.secured (eq .Values.tls.source "chart") }}
+{{- $isForNodes := and (eq .Values.tls.source "secret") (not .Values.tls.nodesSecretName) }}
+{{- if and .Values.secured (or (eq .Values.tls.source "chart") $isForNodes) }}
+{{- $prefix := include "penstock.caPrefix" . }}
 {{- $commonName := include "penstock.commonName" . }}
-{{- $days := .Values.tls.days | default 730 | int }}
+{{- /* Users who renew their own certificate have no other reason for a regular `helm upgrade`. */}}
+{{- $days := $isForNodes | ternary 3650 (.Values.tls.days | default 730) | int }}
 {{- $hosts := include "penstock.hosts" . | fromJson }}
-{{- $old := lookup "v1" "Secret" .Release.Namespace (print $name "-tls") }}
+{{- $old := lookup "v1" "Secret" .Release.Namespace (print $prefix "-tls") }}
 
 {{- $ca := dict }}
-{{- with (lookup "v1" "Secret" .Release.Namespace (print $name "-ca")).data }}
+{{- with (lookup "v1" "Secret" .Release.Namespace (print $prefix "-ca")).data }}
 {{- $ca = buildCustomCert (get . "tls.crt") (get . "tls.key") }}
 {{- else }}
 {{- if $old }}
-{{- fail (printf "the Secret %s-ca is missing, and the running nodes would not trust a new CA; restore it, or uninstall and install the release" $name) }}
+{{- fail (printf "the Secret %s-ca is missing, and the running nodes would not trust a new CA; restore it, or uninstall and install the release" $prefix) }}
 {{- end }}
 {{- $ca = genCA (print "Penstock CA " (trunc 50 $commonName)) 3650 }}
 {{- end }}
@@ -30,7 +33,7 @@ apiVersion: v1
 kind: Secret
 type: kubernetes.io/tls
 metadata:
-  name: {{ $name }}-ca
+  name: {{ $prefix }}-ca
   labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 data:
@@ -41,10 +44,20 @@ apiVersion: v1
 kind: Secret
 type: kubernetes.io/tls
 metadata:
-  name: {{ $name }}-tls
+  name: {{ $prefix }}-tls
   labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations:
     penstock/checksum: {{ quote $request }}
     penstock/renew-after: {{ quote $renewAfter }}
 data: {{ toJson $data }}
+{{- if not $isForNodes }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-ca-cert
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
+data:
+  ca.crt: {{ b64enc $ca.Cert }}
+{{- end }}
 {{- end }}

@@ -5,7 +5,7 @@
 {{- range include "penstock.generatedUsers" . | fromJsonArray }}
 {{- $_ := set $passwords . (get $old . | default (randAlphaNum 32 | b64enc)) }}
 {{- end }}
-# Like the volumes, this Secret survives `helm uninstall`.
+# Only the nodes mount this Secret. Like the volumes, it survives `helm uninstall`.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -13,4 +13,14 @@ metadata:
   labels: {{- include "penstock.labels" $ | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 data: {{ toJson $passwords }}
+{{- range $user, $password := $passwords }}
+---
+apiVersion: v1
+kind: Secret
+type: kubernetes.io/basic-auth
+metadata:
+  name: {{ $name }}-{{ include "penstock.userSecretSuffix" $user }}
+  labels: {{- include "penstock.labels" $ | nindent 4 }}
+data: {username: {{ b64enc $user | quote }}, password: {{ quote $password }}}
+{{- end }}
 {{- end }}
