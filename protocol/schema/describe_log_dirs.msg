@@ -58,6 +58,8 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
             IsTiered bool 2+ # the records stay in the object store
             LosesRemotePart bool 2+ # older records that only the object store has go too, and SizeBytes lacks them
         }
+        LimitUsedBytes int64 2+ tag 1010 ignorable # all that counts toward LimitBytes
+        LimitSparedBytes int64 2+ tag 1011 ignorable # the part that the limit cannot delete
     }
     ReportsHealth bool 2+ tag 1001 ignorable # the broker fills the tags from 1001 to 1019
     HasController bool 2+ tag 1002 ignorable # an active controller has responded to the broker lately

@@ -298,17 +298,22 @@ static bool keep_frame(struct call *call, struct str frame, struct wire_reader *
 
 /* Decodes the body. If it is malformed, discards the call and returns false. Trailing bytes are ignored,
  * as in Kafka: librdkafka sends some after a Metadata request for all topics. */
-static bool decode_body(struct call *call, struct wire_reader *reader)
+/* Returns NULL, or discards the call and returns why. */
+static const char *decode_body(struct call *call, struct wire_reader *reader)
 {
     const struct api *api = api_find(call->row->key);
+    enum pst_status status;
 
     call->request = arena_alloc(call->arena, message_struct_size(api->request));
-    if (call->request == NULL ||
-        message_decode(api->request, call->version, reader, call->arena, call->request) != PST_OK) {
-        call_discard(call);
-        return false;
-    }
-    return true;
+    status = call->request == NULL
+                 ? PST_FULL
+                 : message_decode(api->request, call->version, reader, call->arena, call->request);
+    if (status == PST_OK)
+        return NULL;
+    call_discard(call);
+    return status == PST_FULL
+               ? "request too large for the broker's memory; send fewer entries in each request"
+               : "request body malformed";
 }
 
 /* A cluster permission applies to the whole request, so it is checked here and not in the handler. */
@@ -355,6 +360,7 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
     struct request_header header;
     enum sasl_verdict auth;
     struct call *call;
+    const char *why;
     bool known_version;
 
     if (session == NULL)
@@ -402,8 +408,9 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
         api_respond_unsupported_api_versions(call);
         return FRAME_TAKEN;
     }
-    if (!decode_body(call, &reader))
-        return refuse_frame(conn, "request body malformed", header.api_key, header.api_version);
+    why = decode_body(call, &reader);
+    if (why != NULL)
+        return refuse_frame(conn, why, header.api_key, header.api_version);
     call_begin_response(call);
     if (auth == AUTH_ILLEGAL_STATE)
         refuse_request(call, KAFKA_ILLEGAL_SASL_STATE);
