@@ -513,18 +513,21 @@ static bool grow_dirs(struct arena *arena, struct pst_log_dirs *result, size_t c
     bool *cordoned = arena_array(arena, result->count + count, sizeof *cordoned);
     const int64_t **deleted_bytes = arena_array(arena, result->count + count, sizeof *deleted_bytes);
     struct pst_dir_limit *limits = arena_array(arena, result->count + count, sizeof *limits);
+    struct pst_dir_limit_use *uses = arena_array(arena, result->count + count, sizeof *uses);
 
-    if (dirs == NULL || cordoned == NULL || deleted_bytes == NULL || limits == NULL)
+    if (dirs == NULL || cordoned == NULL || deleted_bytes == NULL || limits == NULL || uses == NULL)
         return false;
     if (result->count > 0) {
         memcpy(dirs, result->dirs, result->count * sizeof *dirs);
         memcpy(limits, result->limits, result->count * sizeof *limits);
+        memcpy(uses, result->limit_uses, result->count * sizeof *uses);
         memcpy(cordoned, result->cordoned, result->count * sizeof *cordoned);
         memcpy(deleted_bytes, result->deleted_bytes, result->count * sizeof *deleted_bytes);
     }
     result->dirs = dirs;
     result->cordoned = cordoned;
     result->limits = limits;
+    result->limit_uses = uses;
     result->deleted_bytes = deleted_bytes;
     return true;
 }
@@ -552,6 +555,9 @@ static pst_err_t collect_dirs(struct pst_client *client, const int32_t *brokers,
             dir->broker = brokers[i];
             ((struct pst_dir_limit *)(uintptr_t)result->limits)[result->count] = (struct pst_dir_limit){
                 response->results[k].limit_bytes, response->results[k].history_from_ms};
+            ((struct pst_dir_limit_use *)(uintptr_t)result->limit_uses)[result->count] =
+                (struct pst_dir_limit_use){response->results[k].limit_used_bytes,
+                                           response->results[k].limit_spared_bytes};
             ((bool *)(uintptr_t)result->cordoned)[result->count++] = response->results[k].is_cordoned;
             if (!copy_dir(arena, dir, &response->results[k]) ||
                 !add_deleted_bytes(arena, result, &response->results[k]) ||

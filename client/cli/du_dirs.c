@@ -42,12 +42,15 @@ void du_print_limits(const struct pst_log_dirs *found, bool whole_bytes)
 {
     for (size_t i = 0; i < found->count; i++) {
         const struct pst_log_dir *dir = &found->dirs[i];
+        int64_t other_bytes = found->limit_uses[i].used_bytes - sum_dir_bytes(dir);
 
         if (found->limits[i].limit_bytes <= 0 || dir->code != PST_ERR_NONE)
             continue;
         cli_printf(stdout, "broker %" PRId32 " %s", dir->broker, dir->path);
         print_labelled_size(" uses ", whole_bytes, sum_dir_bytes(dir));
         print_labelled_size(" of its limit of ", whole_bytes, found->limits[i].limit_bytes);
+        if (other_bytes > found->limits[i].limit_bytes / 20)
+            print_labelled_size("; other files count with ", whole_bytes, other_bytes);
         if (found->limits[i].history_from_ms > 0)
             print_history_age(found->limits[i].history_from_ms);
         putchar('\n');

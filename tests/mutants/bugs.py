@@ -357,9 +357,10 @@ RULE_BUGS = {
 }
 
 LIMIT_UNIT, LIMIT_BROKER = "tests/unit/broker/core/log/manager/test_disk_limit.c", "tests/integration/storage/test_disk_limit_rules.py"
+LIMIT_CLEANUP = "tests/unit/broker/core/log/manager/test_limit_cleanup.c"
 LOG_LIMIT, LIMIT_PLAN = "broker/core/log/log_limit.c", "broker/core/log/manager/limit_plan.c"
 DISK_LIMIT_BUGS = {
-    "deletes compacted records": Bug(LIMIT_UNIT, LOG_LIMIT, "config->compact", "false"),
+    "deletes compacted records": Bug(LIMIT_UNIT, LOG_LIMIT, "if (config->compact)", "if (false)"),
     "deletes records without retention": Bug(LIMIT_UNIT, LOG_LIMIT, "config->retention_ms < 0", "false"),
     "ignores a pause": Bug(LIMIT_UNIT, LOG_LIMIT, "config->cleanup_paused", "false"),
     "ignores an unconfirmed retention": Bug(LIMIT_UNIT, LIMIT_PLAN, "log_manager_may_retain(plan->manager, entry)", "true"),
@@ -368,19 +369,25 @@ DISK_LIMIT_BUGS = {
     "deletes unfinished jobs": Bug(LIMIT_UNIT, LOG_LIMIT, "log_kept_from(log)", "INT64_MAX"),
     "trusts a floor that is ahead of the follower": Bug(LIMIT_UNIT, LOG_LIMIT, "log->end_offset >= high_watermark", "high_watermark > 0"),
     "trusts an earlier leader's floor": Bug(LIMIT_UNIT, LOG_LIMIT, "log->leader_floor = 0;", ""),
-    "deletes dead letters": Bug(LIMIT_BROKER, LOG_LIMIT, "config->is_exempt_from_limit", "false"),
+    "deletes dead letters": Bug(LIMIT_BROKER, LOG_LIMIT, "config->limit_exemption == LIMIT_EXEMPTS_DEAD_LETTERS", "false"),
     "deletes an open transaction": Bug(LIMIT_UNIT, LOG_LIMIT, "offsets.last_stable", "INT64_MAX"),
     "does not wait for the backup": Bug(LIMIT_UNIT, LOG_LIMIT, "log_tiered_end(log)", "INT64_MAX"),
     "takes tiered segments in their turn": Bug(LIMIT_UNIT, LIMIT_PLAN, "RANK_TIERED + next->newest_ms", "next->newest_ms + 1"),
     "drops the remote part": Bug(LIMIT_UNIT, "broker/core/log/retention.c", "limit_end <= 0 || log->config.is_tiered", "limit_end <= 0"),
     "deletes from a mirror's copy": Bug(LIMIT_UNIT, LOG_LIMIT, "config->writer != LOG_WRITER_CLIENTS", "false"),
-    "deletes although it cannot be met": Bug(LIMIT_UNIT, LIMIT_PLAN, "plan->spared_bytes > plan->limit_bytes", "false"),
+    "deletes although it cannot be met": Bug(LIMIT_UNIT, LIMIT_PLAN, "rank >= 0 && exceeds_limit(plan, plan->spared_bytes)", "false"),
+    "does not wait for a compaction": Bug(LIMIT_CLEANUP, LIMIT_PLAN, "plan->awaited_bytes += choice->dirty_bytes", "(void)0"),
+    "takes finished jobs in their turn": Bug(LIMIT_CLEANUP, LIMIT_PLAN, "RANK_FINISHED + next->newest_ms", "next->newest_ms + 1"),
+    "does not wait for the floors": Bug(LIMIT_CLEANUP, LOG_LIMIT, "now_us < log_dir_limit(log->dir)->floors_due_us", "false"),
+    "lets no delayed record move": Bug(LIMIT_CLEANUP, LOG_LIMIT, "log_dir_limit(log->dir)->is_reached", "false"),
+    "does not count open segments": Bug(LIMIT_CLEANUP, "broker/core/log/files/trash.c", "bytes += open->segment->size_bytes", "(void)0"),
 }
 # The simulations must find these bugs too.
 LIMIT_HISTORY_BUGS = ["deletes compacted records", "deletes records without retention", "ignores a pause", "deletes unfinished jobs",
                       "deletes dead letters", "deletes an open transaction"]
 LIMIT_CRASH_BUGS = [*LIMIT_HISTORY_BUGS, "ignores an unconfirmed retention", "does not wait for the backup", "takes tiered segments in their turn",
-                    "drops the remote part", "deletes from a mirror's copy"]
+                    "drops the remote part", "deletes from a mirror's copy", "does not wait for a compaction", "takes finished jobs in their turn",
+                    "does not wait for the floors", "lets no delayed record move", "does not count open segments"]
 
 JOURNAL_CASES, HISTORIES = "tests/sim/test_crash_journal.c", "tests/sim/broker/test_histories.c"
 FLUSHER, TICKET, ROUND, CHECKPOINT, REPLAY, RECOVERY = (

@@ -444,13 +444,6 @@ static void note_undeletable_file(struct log *log, int64_t base_offset, const ch
         trash_report_stuck(log->env.trash, log->dir, path, error);
 }
 
-/* The disk limit does not count deleted files, so a minute's worth of them could fill the disk. That also
- * holds for a follower, whose leader decides most deletions. */
-static int64_t file_delete_delay_ms(struct log *log)
-{
-    return log_dir_has_limit(log->dir) ? 0 : log_config_of(log).file_delete_delay_ms;
-}
-
 /* A deletion must not need memory, because a file that stays brings its records back at the next start. */
 bool log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
 {
@@ -464,7 +457,7 @@ bool log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
         if (log_is_closed(log) && log->env.files->unlink(to) == 0)
             return true; /* its writer could fill the disk before the trash's next step */
         if (log->env.trash == NULL ||
-            trash_add(log->env.trash, log->dir, to, file_delete_delay_ms(log)) != PST_OK)
+            trash_add(log->env.trash, log->dir, to, log_config_of(log).file_delete_delay_ms) != PST_OK)
             log->env.files->unlink(to);
     } else if (errno != ENOENT && errno != EIO) {
         /* The disk may be full, or an earlier file with the new name may be stuck. */
@@ -513,6 +506,7 @@ void log_discard_segments(struct log *log, struct segment **taken, unsigned coun
         segment_keep_files(taken[i]);
         discard_segment_files(log, taken[i]->base_offset);
         taken[i]->replaced = true; /* a late seal must not write its indexes */
+        trash_watch_readers(log->env.trash, log->dir, taken[i]);
         segment_unref(taken[i]);
     }
     free(taken);
@@ -838,6 +832,14 @@ enum pst_status log_close(struct log *log)
     return status;
 }
 
+void log_watch_readers(struct log *log)
+{
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = 0; i < log->segment_count; i++)
+        trash_watch_readers(log->env.trash, log->dir, log->segments[i]);
+    pthread_mutex_unlock(&log->state_lock);
+}
+
 enum pst_status log_delete(struct log *log)
 {
     char *to = log_dir_unique_path(log->path, DELETED_DIR_SUFFIX);
@@ -854,6 +856,7 @@ enum pst_status log_delete(struct log *log)
         status = trash_add(log->env.trash, log->dir, to, log->config.file_delete_delay_ms);
     if (status == PST_OK)
         log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->size_bytes);
+    log_watch_readers(log);
     free(to);
     log_free(log);
     return status;

@@ -74,6 +74,9 @@ enum log_floor {
     LOG_FLOOR_MOVES,
 };
 
+/* Why the disk limit spares a log whatever its retention is. */
+enum limit_exemption { LIMIT_EXEMPTS_NOTHING, LIMIT_EXEMPTS_DEAD_LETTERS, LIMIT_EXEMPTS_OWN_STATE };
+
 /* The topic settings that the log applies. Names and units are those of Kafka's topic configs. */
 struct log_config {
     int64_t segment_bytes;
@@ -99,12 +102,12 @@ struct log_config {
     int compression_level;
     bool is_durable; /* every append waits for a flush, whatever flush_messages says */
     bool log_append_time;
-    bool compact;              /* cleanup.policy has "compact": records need keys */
-    bool delete_expired;       /* cleanup.policy has "delete" */
-    bool counts_from_arrival;  /* nobody has set retention_ms, so a segment's file must be that old too */
-    bool cleanup_paused;       /* no compaction, and no retention by time or size */
-    bool has_disk_limit;       /* the broker has one; see log_limit.h */
-    bool is_exempt_from_limit; /* it has dead letters or the broker's own state */
+    bool compact;             /* cleanup.policy has "compact": records need keys */
+    bool delete_expired;      /* cleanup.policy has "delete" */
+    bool counts_from_arrival; /* nobody has set retention_ms, so a segment's file must be that old too */
+    bool cleanup_paused;      /* no compaction, and no retention by time or size */
+    bool has_disk_limit;      /* the broker has one; see log_limit.h */
+    uint8_t limit_exemption;  /* an enum limit_exemption */
     /* Clients can neither read nor write, so that partition_install can fill the log. Markers still
      * arrive while it has an open transaction. */
     bool is_closed;
@@ -472,9 +475,11 @@ int64_t log_kept_from(const struct log *log); /* never blocks */
 /* Returns the bytes that the last pass of retention has left only because of log_keep_from, and the offset at
  * which they end. The two may be from different passes. Never blocks. */
 int64_t log_kept_bytes(const struct log *log, int64_t *ret_end_offset);
+/* The files of a roll could take more space than the cleanup of a smaller segment frees. */
+#define LOG_CLEANUP_BYTES_MIN 32768
 /* Rolls a compacted log's active segment once its records are older than max.compaction.lag.ms, so that
- * they are compacted even if nothing more is appended, or if the disk is full. Runs on a worker. */
-void log_roll_overdue(struct log *log);
+ * they are compacted even if nothing more is appended, or if their space is needed. Runs on a worker. */
+void log_roll_overdue(struct log *log, bool needs_space);
 /* Applies retention.ms and retention.bytes, deletes segments below the log start, and removes expired
  * producers. Returns the number of deleted segments. Runs on a worker. */
 unsigned log_retain(struct log *log);

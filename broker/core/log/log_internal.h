@@ -278,6 +278,8 @@ struct segment **log_take_front(struct log *log, unsigned count);
 void log_discard_segments(struct log *log, struct segment **taken, unsigned count);
 /* Like log_discard_segments for the result of log_take_front, once the new log start is durable. */
 void log_discard_front(struct log *log, struct segment **taken, unsigned count);
+/* Calls trash_watch_readers for all segments of a log whose folder is deleted. */
+void log_watch_readers(struct log *log);
 /* Tries again to delete the segments that have stayed below the first one. The caller holds files_lock. */
 void log_discard_leftovers(struct log *log);
 /* Renames one file of a segment to "….deleted" and hands it to the trash. A missing file is not an error.

@@ -12,8 +12,6 @@
 /* Some tools write "for ever" as a huge number. Debezium does so for its schema history. */
 #define ENDLESS_RETENTION_MS    (INT64_C(100) * 365 * 86400000)
 #define ENDLESS_RETENTION_BYTES INT64_C(1000000000000000000)
-/* Above the limit, the owner of a floor needs two rounds, a second apart, to find it. */
-#define FLOOR_WAIT_US           8000000
 /* A broker at its limit asks for a confirmation every second. */
 #define CONFIRMED_US            3000000
 
@@ -45,9 +43,11 @@ void log_await_floor(struct log *log)
 
 static bool may_await_floor(const struct log *log)
 {
-    int64_t end_us = log->floor_wait_end_us;
+    int64_t end_us = log->floor_wait_end_us, now_us = clock_monotonic_us(log->env.clock);
 
-    return log_limit_floor(log) == 0 && (end_us == 0 || clock_monotonic_us(log->env.clock) < end_us);
+    if (log_dir_has_limit(log->dir) && now_us < log_dir_limit(log->dir)->floors_due_us)
+        return true;
+    return log_limit_floor(log) == 0 && (end_us == 0 || now_us < end_us);
 }
 
 void log_confirm_floor(struct log *log, int64_t stored_start, int64_t asked_us)
@@ -84,8 +84,10 @@ static const char *reason_to_spare(const struct log_config *config)
         return NULL;
     if (config->compact)
         return "is compacted";
-    if (config->is_exempt_from_limit)
-        return "holds dead letters or the broker's own state";
+    if (config->limit_exemption == LIMIT_EXEMPTS_DEAD_LETTERS)
+        return LIMIT_DEAD_LETTERS_TEXT;
+    if (config->limit_exemption == LIMIT_EXEMPTS_OWN_STATE)
+        return "holds the broker's own state";
     if (config->writer != LOG_WRITER_CLIENTS)
         return "is a copy of another cluster's topic";
     if (!config->delete_expired || keeps_records_for_ever(config))
@@ -153,6 +155,37 @@ int64_t log_bytes_above(struct log *log, int64_t offset)
     return bytes;
 }
 
+int64_t log_side_bytes_above(struct log *log, int64_t offset)
+{
+    int64_t bytes = 0;
+
+    pthread_mutex_lock(&log->state_lock);
+    for (unsigned i = log->segment_count; i > 0 && log_end_of_segment(log, i - 1) > offset; i--) {
+        struct segment *segment = log->segments[i - 1];
+        int64_t base_offset = segment->base_offset;
+
+        if (segment->is_measured) {
+            bytes += segment->side_bytes;
+            continue;
+        }
+        segment_ref(segment);
+        pthread_mutex_unlock(&log->state_lock);
+        segment_measure_side_files(segment);
+        bytes += segment->side_bytes;
+        segment_unref(segment);
+        pthread_mutex_lock(&log->state_lock);
+        i = log_segment_index(log, base_offset) + 1; /* the list may have changed */
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return bytes;
+}
+
+bool log_limit_wants_moves(const struct log *log, const struct log_config *config)
+{
+    return config->floor == LOG_FLOOR_MOVES && !config->is_tiered && reason_to_spare(config) == NULL &&
+           log_dir_has_limit(log->dir) && log_dir_limit(log->dir)->is_reached;
+}
+
 bool log_saves_deleted_records(struct log *log)
 {
     struct log_config config = log_config_of(log);
@@ -199,6 +232,8 @@ bool log_limit_segment(struct log *log, int64_t offset, int64_t *read_bytes, str
 
     pthread_mutex_lock(&log->state_lock);
     ret->size_bytes = segment->size_bytes;
+    ret->side_bytes = segment->side_bytes;
+    ret->is_active = segment == log_active(log);
     has_records = ret->size_bytes > 0 && !segment->incomplete;
     pthread_mutex_unlock(&log->state_lock);
     if (is_found && has_records && read_bytes != NULL)
@@ -235,7 +270,8 @@ void log_apply_limit(struct log *log, int64_t end_offset)
 
 int64_t log_roll_bytes_min(const struct log_config *config)
 {
-    if (!config->has_disk_limit || reason_to_spare(config) != NULL)
+    /* Compaction never takes the active segment, so a large one would keep old values. */
+    if (!config->has_disk_limit || (reason_to_spare(config) != NULL && !config->compact))
         return config->segment_bytes;
     return min_i64(config->segment_bytes, LIMIT_SEGMENT_BYTES_MIN);
 }

@@ -7,6 +7,9 @@
 #include "broker/core/log/log.h"
 
 #define LIMIT_SEGMENT_BYTES_MIN (INT64_C(1) << 20)
+/* Above the limit, the owner of a floor needs two rounds, a second apart, to find it. */
+#define FLOOR_WAIT_US           8000000
+#define LIMIT_DEAD_LETTERS_TEXT "holds dead letters; redrive or discard them"
 
 /* The limit may take the segments that end at or below an offset. */
 struct limit_bound {
@@ -21,6 +24,12 @@ struct limit_bound {
 struct limit_bound log_limit_bound(const struct log *log, const struct log_config *config);
 /* Returns the size of the segments that end above `offset`. Never blocks. */
 int64_t log_bytes_above(struct log *log, int64_t offset);
+/* Returns the size of the indexes and snapshots of those segments, and measures the files that have changed.
+ */
+int64_t log_side_bytes_above(struct log *log, int64_t offset);
+/* Whether the limit needs the space of the finished records above a floor that moves, so that all segments
+ * count for log_kept_bytes. `config` is the log's. Never blocks. */
+bool log_limit_wants_moves(const struct log *log, const struct log_config *config);
 
 /* A log with config.floor loses only records below this offset: its own floor, or its leader's. This function
  * and the next three never block. */
@@ -43,9 +52,11 @@ void log_await_confirmation(struct log *log);
 struct limit_segment {
     int64_t end_offset;
     int64_t size_bytes;
-    int64_t newest_ms; /* wall clock, from 0 to the present */
-    bool is_gap;       /* it goes only together with the next segment */
-    bool has_expired;  /* by retention.ms */
+    int64_t side_bytes; /* as log_side_bytes_above has last measured them */
+    int64_t newest_ms;  /* wall clock, from 0 to the present */
+    bool is_active;
+    bool is_gap;      /* it goes only together with the next segment */
+    bool has_expired; /* by retention.ms */
 };
 
 /* Describes the local segment that holds `offset`, or else the first one. Returns false at the log's end.

@@ -218,6 +218,8 @@ static void note_kept_segments(struct log *log, unsigned count, int64_t unexpire
     int64_t bytes = 0;
     unsigned expired;
 
+    if (log_limit_wants_moves(log, &log->config))
+        limits.unexpired_from = INT64_MAX;
     limits.floor = INT64_MAX;
     expired = count_expired(log, limits);
     /* Moving a record within the active segment would free nothing. */

@@ -41,17 +41,16 @@ static void note_sealed(struct log *log, int64_t next_offset)
  * segment that was deleted or compacted meanwhile needs no indexes. */
 static enum pst_status write_seal_files(struct log *log, const struct seal_job *job)
 {
-    struct segment *segment = job->segment;
+    struct segment *segment = job->segment, *next;
     enum pst_status status = PST_OK;
-    bool next_begins;
     bool saved;
 
     pthread_mutex_lock(&log->files_lock);
     /* If the first append after a start rolled the segment, its indexes are saved and may be unloaded. */
     pthread_mutex_lock(&log->state_lock);
     saved = segment->indexes_saved;
-    next_begins =
-        log->segments[log_segment_index(log, job->snapshot_offset)]->base_offset == job->snapshot_offset;
+    next = log->segments[log_segment_index(log, job->snapshot_offset)];
+    segment_ref(next);
     pthread_mutex_unlock(&log->state_lock);
     if (!segment->replaced && !saved)
         status = segment_write_indexes(segment);
@@ -61,9 +60,12 @@ static enum pst_status write_seal_files(struct log *log, const struct seal_job *
         segment_cache_indexes(segment, &log->indexes);
         pthread_mutex_unlock(&log->state_lock);
     }
-    if (next_begins && status == PST_OK)
+    if (next->base_offset == job->snapshot_offset && status == PST_OK)
         status = producer_snapshot_write(log->env.files, log->path, job->snapshot_offset,
                                          buf_view(&job->snapshot));
+    segment->is_measured = false;
+    next->is_measured = false;
+    segment_unref(next);
     pthread_mutex_unlock(&log->files_lock);
     return status;
 }
@@ -276,31 +278,29 @@ fail:
 
 /* Replayed records may all be older than the lag. This interval keeps each from getting its own segment. */
 #define OVERDUE_ROLLS_APART_MS 60000
-/* On a full disk, the files of a roll could take more than the compaction of a smaller segment frees. */
-#define FULL_DISK_ROLL_BYTES   32768
 
 /* The caller holds append_lock. */
-static bool is_overdue(const struct log *log)
+static bool is_overdue(const struct log *log, bool needs_space)
 {
     const struct segment *active = log_active(log);
     int64_t now_ms = clock_wall_ms(log->env.clock);
     int64_t lag_ms = log->config.max_compaction_lag_ms;
 
-    if (log->dir != NULL && log_dir_is_full(log->dir) && active->size_bytes >= FULL_DISK_ROLL_BYTES)
-        return log->config.compact && !log->config.cleanup_paused; /* no producer can cause the roll */
+    if (needs_space && active->size_bytes >= LOG_CLEANUP_BYTES_MIN)
+        return log->config.compact && !log->config.cleanup_paused;
     return log->config.compact && lag_ms > 0 && active->size_bytes > 0 && active->first_timestamp_ms >= 0 &&
            now_ms - active->first_timestamp_ms > lag_ms &&
            now_ms - active->created_ms >= min_i64(lag_ms, OVERDUE_ROLLS_APART_MS);
 }
 
-void log_roll_overdue(struct log *log)
+void log_roll_overdue(struct log *log, bool needs_space)
 {
     enum pst_status status = PST_OK;
 
     if (!log_may(log, LOG_ROLL))
         return;
     pthread_mutex_lock(&log->append_lock);
-    if (is_overdue(log)) {
+    if (is_overdue(log, needs_space)) {
         reserve_enter(log_dir_reserve(log->dir), RESERVE_FOR_PREPARATION);
         status = log_roll(log);
         reserve_leave();

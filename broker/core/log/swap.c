@@ -47,6 +47,8 @@ static void replace_in_list(struct log *log, unsigned at, unsigned count, struct
              k++) /* the cached positions are stale */
             if (log->tail[k].segment_base_offset == old->base_offset)
                 log->tail[k] = (struct tail_batch){.base_offset = -1};
+        if (old->references > 2) /* those of the list and of the round */
+            trash_watch_readers(log->env.trash, log->dir, old);
         segment_unref(old);
     }
     log->segments[at] = cleaned;

@@ -428,28 +428,42 @@ static void print_broker_change(const struct cli *cli, int32_t id, const struct 
            change->incoming_bytes > 0 ? units_format_size(change->incoming_bytes, size) : "");
 }
 
-/* Replicas that do not fit would push out the records of other topics.  Also true without a limit. */
+/* Replicas that fit only beside the spared records push out others, which the plan then says.  Also true
+ * without a limit. */
 static bool fits_disk_limit(const struct layout *layout, int32_t broker, int64_t bytes)
 {
     char wanted[UNITS_TEXT_BYTES], room[UNITS_TEXT_BYTES];
-    int64_t room_bytes = -1;
+    int64_t room_bytes = 0, unused_bytes = 0;
+    bool has_limit = false;
 
     for (size_t i = 0; layout->dirs != NULL && i < layout->dirs->count; i++) {
         const struct pst_log_dir *dir = &layout->dirs->dirs[i];
-        int64_t left_bytes = layout->dirs->limits[i].limit_bytes;
+        const struct pst_dir_limit_use *use = &layout->dirs->limit_uses[i];
+        int64_t limit_bytes = layout->dirs->limits[i].limit_bytes, record_bytes = 0;
 
-        if (dir->broker != broker || dir->code != 0 || left_bytes <= 0)
+        if (dir->broker != broker || dir->code != 0 || limit_bytes <= 0)
             continue;
         for (size_t k = 0; k < dir->replica_count; k++)
-            left_bytes -= dir->replicas[k].size_bytes;
-        room_bytes = max_i64(room_bytes, 0) + max_i64(left_bytes, 0);
+            record_bytes += dir->replicas[k].size_bytes;
+        has_limit = true;
+        unused_bytes += max_i64(limit_bytes - max_i64(use->used_bytes, record_bytes), 0);
+        room_bytes += max_i64(limit_bytes - (use->used_bytes > 0 ? use->spared_bytes : record_bytes), 0);
     }
-    if (room_bytes < 0 || bytes <= room_bytes)
+    if (!has_limit || bytes <= unused_bytes)
         return true;
-    cli_error(layout->cli,
-              "broker %d would receive %s, but has only %s left under its disk limit; raise " DISK_LIMIT_KEY
-              ", delete records, or move fewer partitions",
-              broker, units_format_size(bytes, wanted), units_format_size(room_bytes, room));
+    if (bytes <= room_bytes) {
+        cli_error(
+            layout->cli,
+            "warning: to stay under its disk limit, broker %d would delete about %s of its oldest records, "
+            "which can include those that it receives",
+            broker, units_format_size(bytes - unused_bytes, wanted));
+        return true;
+    }
+    cli_error(
+        layout->cli,
+        "broker %d would receive %s, but has only %s left under its disk limit, beside the records that "
+        "must stay; raise " DISK_LIMIT_KEY ", delete records, or move fewer partitions",
+        broker, units_format_size(bytes, wanted), units_format_size(room_bytes, room));
     return false;
 }
 

@@ -389,6 +389,12 @@ struct pst_dir_limit {
     int64_t history_from_ms;
 };
 
+/* What counts toward that limit.  Both sizes are 0 without a limit, and for a broker of version 1. */
+struct pst_dir_limit_use {
+    int64_t used_bytes;   /* the records, their indexes, and other files of the broker */
+    int64_t spared_bytes; /* the part that the limit cannot delete */
+};
+
 struct pst_log_dirs {
     const struct pst_log_dir *dirs;
     size_t count;
@@ -399,7 +405,8 @@ struct pst_log_dirs {
     /* One array per directory, with one entry per replica: at least this part of its size_bytes belongs to
      * deleted records, which stay until their segment is removed.  Only Penstock reports more than 0. */
     const int64_t *const *deleted_bytes;
-    const struct pst_dir_limit *limits; /* one per directory */
+    const struct pst_dir_limit *limits;         /* one per directory */
+    const struct pst_dir_limit_use *limit_uses; /* likewise */
 };
 
 /* Describes the log directories of one broker, or of all brokers if `broker` is -1. */

@@ -39,7 +39,7 @@ storage:
   enabled: true
   # The size of each pod's volume.
   size: 10Gi
-  # Experimental. Above this size or share of a volume, such as 8Gi or 80%, a broker deletes its oldest records. With "", there is no limit. Give a size if the volumes share a disk, as with local-path or NFS.
+  # Above this size or share of a volume, such as 8Gi or 80%, a broker deletes its oldest records. With "", there is no limit. Give a size if the volumes share a disk, as with local-path or NFS.
   limit: ""
   # The volumes' storage class. The default is the cluster's default class.
   className: ""

@@ -192,6 +192,7 @@ class Comparison:
         logs, sizes = [log for topic in self.model.topics.values() for log in topic.partitions], partition_sizes(self.client)
         excess = sum(sizes[log.topic.name, log.index] for log in logs if must_yield(self.model, log)) * percent // 100
         limit = sum(sizes.values()) - excess - (len(VALUE) // 2 if percent == 100 else 0)
+        limit += limit // 50  # for the journal, which counts too
         set_limit(self.broker, str(limit))
         wait_for(lambda: sum(partition_sizes(self.client).values()) <= limit, "the records to meet the disk limit", self.observer.patience_s)
         set_limit(self.broker, None)

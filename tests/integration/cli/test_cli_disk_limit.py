@@ -57,8 +57,9 @@ def a_lower_limit_shows_its_plan_and_needs_execute() -> None:
     wait_for(lambda: first_dir(broker)["history_from_ms"] == NOW_MS - 51 * HOUR_MS, "the history after a restart")
     shown, metrics = broker.get("/dirs")["dirs"][0], scrape(broker)
     assert (shown["limit_bytes"], shown["history_from_ms"]) == (10**7, NOW_MS - 51 * HOUR_MS)
-    for name, value in ("bytes", 10**7), ("used_bytes", shown["used_bytes"]), ("history_timestamp_seconds", shown["history_from_ms"] // 1000):
+    for name, value in ("bytes", 10**7), ("history_timestamp_seconds", shown["history_from_ms"] // 1000):
         assert metrics['penstock_log_dir_limit_%s{dir="%s"}' % (name, broker.dir)] == value
+    assert shown["used_bytes"] <= metrics['penstock_log_dir_limit_used_bytes{dir="%s"}' % broker.dir] <= 10**7
     broker.stop()
 
 

@@ -27,7 +27,7 @@ class Cluster:
         self.errors: dict[tuple[int, int], int] = {}  # of DescribeConfigs, by broker and resource type
         self.topic, self.replicas, self.acls = "t", [1], []
         self.moves, self.set_names = 0, set()
-        self.limit_bytes = 0  # of broker 2
+        self.limit_bytes = self.used_bytes = self.spared_bytes = 0  # of broker 2
 
     def describe(self, node_id: int, resource: dict) -> dict:
         code = self.errors.get((node_id, resource["resourceType"]), 0)
@@ -37,7 +37,8 @@ class Cluster:
 
     def log_dirs(self, node_id: int) -> list[dict]:
         if node_id == 2:
-            return [{"logDir": "/%d" % i, "usableBytes": free, "limitBytes": self.limit_bytes} for i, free in enumerate(self.free_bytes)]
+            return [{"logDir": "/%d" % i, "usableBytes": free, "limitBytes": self.limit_bytes, "limitUsedBytes": self.used_bytes,
+                     "limitSparedBytes": self.spared_bytes} for i, free in enumerate(self.free_bytes)]
         return [{"logDir": "/0", "usableBytes": 0, "topics": [{"name": self.topic, "partitions": [
             {"partitionIndex": i, "partitionSize": self.partition_bytes} for i in self.partitions]}]}]
 
@@ -322,6 +323,10 @@ def a_move_must_fit_under_the_disk_limit() -> None:
     for cluster.limit_bytes, fits in (2 * 10 ** 7, True), (10 ** 7, False):
         result = penstock(cluster, "partitions", "move", "t", "--replicas", "2")
         assert (result.returncode == 0) == fits != ("only 10.0 MB left under its disk limit" in result.stderr), result
+    cluster.limit_bytes, cluster.used_bytes = 10 ** 8, 99 * 10 ** 6
+    for cluster.spared_bytes, status, text in (8 * 10 ** 7, 0, "would delete about 19.0 MB of its oldest records"), (9 * 10 ** 7, 1, "only 10.0 MB left"):
+        result = penstock(cluster, "partitions", "move", "t", "--replicas", "2")
+        assert result.returncode == status and text in result.stderr, result
 
 
 def a_drain_cordons_first_and_moves_what_came_meanwhile() -> None:

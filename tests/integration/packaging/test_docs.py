@@ -21,7 +21,6 @@ RECIPES = ["conf/mirrormaker/README.md", "conf/packages/INSTALL.md"]  # installe
 NOTES = re.compile(r"(.*/)?[A-Z]+\.md|tests/bench/.*")
 # For each experimental part that the README names: its guides, as a page or a section, and its help, as a command or a flag.
 EXPERIMENTAL = {
-    "the disk limit": (["broker/docs/operate/disk-limit.md"], []),
     "`undelete --merge`": (["broker/docs/repair/undelete.md#What a merge does"], ["undelete --merge"]),
 }
 
@@ -131,7 +130,7 @@ def wrong_limits(page):
 
 
 def missing_labels():
-    parts = re.search(r"except that (.*) are experimental", read("README.md"))[1].split(" and ")
+    parts = re.search(r"except that (.*) (?:is|are) experimental", read("README.md"))[1].split(" and ")
     if parts != list(EXPERIMENTAL):
         yield "the README's experimental parts are not those of this test: %s" % parts
     for guides, commands in EXPERIMENTAL.values():

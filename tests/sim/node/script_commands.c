@@ -146,7 +146,7 @@ static void run_set(void)
     SET(delete_expired);
     SET(cleanup_paused);
     SET(has_disk_limit);
-    SET(is_exempt_from_limit);
+    SET(limit_exemption);
     SET(ttl_ms);
     SET(is_closed);
     SET(is_being_filled);
@@ -420,7 +420,7 @@ static void run_roll(void)
 
 static void run_roll_overdue(void)
 {
-    log_roll_overdue(LOG);
+    log_roll_overdue(LOG, log_dir_is_full(node.dir));
 }
 
 /* ---- truncating and deleting ---- */
@@ -818,7 +818,7 @@ static void run_indexes(void)
 {
     const struct segment *active = log_active(LOG);
 
-    say(script_text("offsets=%u times=%u unindexed=%" PRId64 " newest_offset=%" PRId64, active->offset_count,
+    say(script_text("offsets=%u times=%u unindexed=%" PRIu32 " newest_offset=%" PRId64, active->offset_count,
                     active->time_count, active->bytes_since_index, active->max_timestamp_offset));
     say_age("first", active->first_timestamp_ms);
     say_age("newest", active->max_timestamp_ms);

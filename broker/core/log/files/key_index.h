@@ -8,10 +8,10 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_KEY_INDEX_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_KEY_INDEX_H
 
+#include "broker/core/log/files/listing.h"
 #include "common/buf.h"
 #include "common/os/file_ops.h"
 
-#define KEY_INDEX_SUFFIX  ".keyindex"
 #define KEY_RUN_ENTRIES   (1u << 20)  /* a run ends with the batch that reaches this count */
 #define KEY_RUN_BYTES_MAX (64u << 20) /* of its entries */
 

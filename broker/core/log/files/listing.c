@@ -2,7 +2,6 @@
 
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/files/segment.h"
-#include "broker/core/log/files/trash.h"
 #include "common/array.h"
 #include "common/minmax.h"
 #include "common/str.h"

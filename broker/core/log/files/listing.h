@@ -8,6 +8,8 @@
 #include <stdint.h>
 
 #define REMOTE_CHECKPOINT_FILE "remote-log-checkpoint"
+#define DELETED_FILE_SUFFIX    ".deleted"
+#define KEY_INDEX_SUFFIX       ".keyindex"
 #define SUMMARY_FILE           ".summaries.deleted"
 #define UNKNOWN_END_FILE       ".unknown-end.deleted" /* see lost_end.h */
 

@@ -49,6 +49,7 @@ struct log_dir {
     const struct file_ops *files;
     char *path;
     struct reserve reserve;
+    dev_t device;
     int lock_fd;
     bool has_meta;
     bool can_map;
@@ -179,7 +180,10 @@ static void detect_file_system(struct log_dir *dir)
     /* These overwrite an allocated block in place. A copy-on-write file system would allocate again. */
     static const unsigned long mappable[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, TMPFS_TYPE};
     struct statfs info;
+    struct stat file;
 
+    if (stat(dir->path, &file) == 0)
+        dir->device = file.st_dev;
     if (statfs(dir->path, &info) != 0)
         return;
     for (size_t i = 0; i < ARRAY_LENGTH(mappable); i++)
@@ -392,6 +396,11 @@ bool log_dir_is_in_memory(const struct log_dir *dir)
     return dir != NULL && dir->is_in_memory;
 }
 
+bool log_dir_shares_disk(const struct log_dir *dir, const struct log_dir *other)
+{
+    return !log_dir_is_offline(dir) && !log_dir_is_offline(other) && dir->device == other->device;
+}
+
 void log_dir_set_journal(struct log_dir *dir, struct journal *journal)
 {
     dir->journal = journal;
@@ -480,6 +489,14 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
         dir->reclaim_checks--;
 }
 
+void log_dir_refresh_room(struct log_dir *dir)
+{
+    struct reserve_space space;
+
+    if (log_dir_room_bytes(dir) <= COUNTED_ROOM_BYTES && measure_log_dir(dir, &space))
+        set_room(dir, &space);
+}
+
 bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
 {
     int64_t room_bytes;
@@ -505,7 +522,8 @@ void log_dir_note_busy(struct log_dir *dir)
         atomic_store_explicit(&dir->has_appends, true, memory_order_relaxed);
 }
 
-/* A burst can fill a small disk between two periodic checks of its limit. */
+/* A burst can fill a small disk between two periodic checks of its limit. The check also refreshes the room.
+ */
 static void take_counted_room(struct log_dir *dir, int64_t size_bytes)
 {
     int64_t room_bytes = atomic_fetch_sub_explicit(&dir->room_bytes, size_bytes, memory_order_relaxed);

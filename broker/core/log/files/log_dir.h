@@ -65,6 +65,9 @@ bool log_dir_can_map(const struct log_dir *dir);
 bool log_dir_is_in_memory(
     const struct log_dir *dir); /* on tmpfs, where a sync costs nothing; false for NULL */
 
+/* Whether both are online, and on one file system. Any thread; never blocks. */
+bool log_dir_shares_disk(const struct log_dir *dir, const struct log_dir *other);
+
 /* The directory's journal (../journal.h), which sets and clears itself while no log is open. It is NULL if
  * the directory has none, or `dir` is NULL. */
 void log_dir_set_journal(struct log_dir *dir, struct journal *journal);
@@ -77,6 +80,8 @@ const struct reserve *log_dir_reserve(const struct log_dir *dir);
  * client appends are refused (log_dir_is_full) until the reserve and another tenth of it are free. Each
  * change is logged. Runs on one worker at a time; blocks. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
+/* Lets log_dir_has_room see the space that deletions have freed since that check. Any worker; blocks. */
+void log_dir_refresh_room(struct log_dir *dir);
 bool log_dir_is_full(const struct log_dir *dir);
 #define LOG_DIR_INODES_MIN 8                           /* what a new partition needs */
 bool log_dir_needs_cleanup(const struct log_dir *dir); /* it is full, or lacks inodes; false for NULL */
@@ -145,10 +150,13 @@ int32_t log_dir_pause_us(const struct log_dir *dir, enum disk_writer writer, int
 
 /* The state of the disk limit, which manager/limit_watch.h keeps up to date. Any thread may read it. */
 struct log_dir_limit {
-    _Atomic int64_t bytes;           /* 0: there is no limit, and the other fields mean nothing */
-    _Atomic int64_t used_bytes;      /* the directory's logs, and uncertain records that are set aside */
-    _Atomic int64_t segment_bytes;   /* the logs that the limit may shorten roll at this size */
+    _Atomic int64_t bytes;          /* 0: there is no limit, and the other fields mean nothing */
+    _Atomic int64_t used_bytes;     /* all that counts toward the limit */
+    _Atomic int64_t neighbor_bytes; /* the part of used_bytes that is in other directories of the same disk */
+    _Atomic int64_t spared_bytes;   /* the part that the last pass could not have deleted */
+    _Atomic int64_t segment_bytes;  /* the logs that the limit may shorten roll at this size */
     _Atomic int64_t history_from_ms; /* wall clock; those logs reach back to this time; 0: they are empty */
+    _Atomic int64_t floors_due_us;   /* monotonic; until then, the floors may be from before is_reached */
     _Atomic bool is_reached;         /* the records were above the limit in the last seconds */
     _Atomic bool awaits_store;       /* the segments that go next wait for the object store */
     /* On a disk with little room, appends submit this job to this pool. Both are set before `bytes`. */

@@ -12,6 +12,7 @@
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_types.h"
 #include "common/array.h"
+#include "common/array_length.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "common/minmax.h"
@@ -212,6 +213,21 @@ bool segment_is_open(const struct segment *segment)
 {
     return segment->fd >= 0 || txn_index_is_open(segment->txns) ||
            (segment->former_txns != NULL && txn_index_is_open(segment->former_txns));
+}
+
+void segment_measure_side_files(struct segment *segment)
+{
+    static const char *const suffixes[] = {".index", ".timeindex", ".txnindex", ".snapshot",
+                                           KEY_INDEX_SUFFIX};
+    char path[PATH_BYTES];
+    struct stat info;
+    int64_t bytes = 0;
+
+    segment->is_measured = true; /* first, so that a write during the measurement causes another */
+    for (size_t i = 0; i < ARRAY_LENGTH(suffixes); i++)
+        if (stat(path_beside(path, segment, suffixes[i], ""), &info) == 0)
+            bytes += info.st_size;
+    segment->side_bytes = (uint32_t)min_i64(bytes, UINT32_MAX);
 }
 
 void segment_keep_files(struct segment *segment)

@@ -77,7 +77,8 @@ struct segment {
     int64_t max_timestamp_offset; /* last offset of the batch with max_timestamp_ms */
     int64_t first_timestamp_ms;   /* of the first batch; -1 if the segment is empty */
     int64_t created_ms;
-    int64_t bytes_since_index;
+    uint32_t bytes_since_index;
+    _Atomic uint32_t side_bytes; /* the last result of segment_measure_side_files */
     bool sealed;
     bool missing;    /* another process has removed the file; state_lock */
     bool incomplete; /* the file is missing, or shorter than size_bytes; state_lock */
@@ -96,6 +97,7 @@ struct segment {
     _Atomic bool trim_unsynced;   /* a power loss may bring back zeros beyond the end */
     bool txns_damaged;            /* `txns` is empty because its file is damaged; log_recover rebuilds it */
     _Atomic bool lacks_aborts;    /* damage has stopped that rebuild; see aborts_known_end */
+    _Atomic bool is_measured;     /* side_bytes is current; clear this after writing such a file */
     unsigned aborted_expected;    /* of an incomplete segment: the entries that `txns` should have */
     struct index_entry cached;    /* of a sealed segment's saved indexes */
     uint32_t active_index_bytes;  /* what active_index.h has counted */
@@ -227,6 +229,8 @@ bool segment_ends_in_zeros(const struct segment *segment, int64_t position);
  * index from an earlier shutdown would pass for complete. Checked indexes give the segment its summary.
  * Blocks. */
 MUST_CHECK enum pst_status segment_write_indexes(struct segment *segment);
+/* Sets side_bytes to the size of the indexes, and of the producer snapshot at the base offset. Blocks. */
+void segment_measure_side_files(struct segment *segment);
 /* Whether the offset index file exists, as it does after a seal. */
 bool segment_has_index(const struct segment *segment);
 /* Unlinks the offset index and the time index. Blocks. */

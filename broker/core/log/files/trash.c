@@ -1,6 +1,7 @@
 #include "broker/core/log/files/trash.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/segment.h"
 #include "broker/core/log/files/text_file.h"
 #include "common/list.h"
 #include "common/os/logger.h"
@@ -17,14 +18,22 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+struct open_segment {
+    struct list link;
+    const struct log_dir *dir;
+    struct segment *segment; /* a reference */
+    int64_t deleted_us;      /* monotonic */
+};
+
 struct trash_item {
     struct list link;
     struct log_dir *dir;
     int64_t due_us;
-    int stuck_error; /* from trash_report_stuck, and the item is then only watched; otherwise 0 */
-    bool is_taken;   /* a thread is removing it */
-    bool is_unsaved; /* it waits for trash_release */
-    char *failure;   /* why the last removal failed; NULL if none has */
+    int64_t unsaved_bytes; /* of its segments, if is_unsaved */
+    int stuck_error;       /* from trash_report_stuck, and the item is then only watched; otherwise 0 */
+    bool is_taken;         /* a thread is removing it */
+    bool is_unsaved;       /* it waits for trash_release */
+    char *failure;         /* why the last removal failed; NULL if none has */
     char path[];
 };
 
@@ -33,6 +42,7 @@ struct trash {
     const struct file_ops *files;
     pthread_mutex_t lock;
     struct list items;
+    struct list open_segments;
     _Atomic bool ignores_unsaved;
 };
 
@@ -46,6 +56,7 @@ struct trash *trash_new(const struct clock *clock, const struct file_ops *files)
     trash->files = files;
     pthread_mutex_init(&trash->lock, NULL);
     list_init(&trash->items);
+    list_init(&trash->open_segments);
     return trash;
 }
 
@@ -55,12 +66,23 @@ static void trash_item_free(struct trash_item *item)
     free(item);
 }
 
+static void free_open_segments(struct list *segments)
+{
+    LIST_FOR_EACH (link, segments) {
+        struct open_segment *open = CONTAINER_OF(link, struct open_segment, link);
+
+        segment_unref(open->segment);
+        free(open);
+    }
+}
+
 void trash_free(struct trash *trash)
 {
     if (trash == NULL)
         return;
     LIST_FOR_EACH (link, &trash->items)
         trash_item_free(CONTAINER_OF(link, struct trash_item, link));
+    free_open_segments(&trash->open_segments);
     pthread_mutex_destroy(&trash->lock);
     free(trash);
 }
@@ -80,6 +102,7 @@ static enum pst_status add_trash_item(struct trash *trash, struct log_dir *dir, 
 {
     size_t length = strlen(path) + 1;
     struct trash_item *item = malloc(sizeof *item + length);
+    struct segment_listing listing;
 
     if (item == NULL)
         return PST_NOMEM;
@@ -87,6 +110,10 @@ static enum pst_status add_trash_item(struct trash *trash, struct log_dir *dir, 
     memcpy(item->path, path, length);
     item->is_unsaved = dir != NULL && !trash->ignores_unsaved && text_ends_with(path, DELETED_DIR_SUFFIX) &&
                        text_file_find(path, TRASH_UNSAVED_FILE) == PST_OK;
+    if (item->is_unsaved && listing_read(path, &listing) == PST_OK) {
+        item->unsaved_bytes = listing_bytes_from(&listing, INT64_MIN);
+        free(listing.segments);
+    }
     pthread_mutex_lock(&trash->lock);
     list_push_back(&trash->items, &item->link);
     pthread_mutex_unlock(&trash->lock);
@@ -95,7 +122,7 @@ static enum pst_status add_trash_item(struct trash *trash, struct log_dir *dir, 
 
 enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *path, int64_t delay_ms)
 {
-    return add_trash_item(trash, dir, path, delay_ms, 0);
+    return add_trash_item(trash, dir, path, log_dir_has_limit(dir) ? 0 : delay_ms, 0);
 }
 
 void trash_report_stuck(struct trash *trash, struct log_dir *dir, const char *path, int error)
@@ -147,6 +174,62 @@ void trash_release(struct trash *trash, const char *path)
 void trash_ignore_unsaved(struct trash *trash)
 {
     trash->ignores_unsaved = true;
+}
+
+/* ---- deleted records that keep their space ---- */
+
+void trash_watch_readers(struct trash *trash, struct log_dir *dir, struct segment *segment)
+{
+    struct open_segment *open;
+
+    if (trash == NULL || !log_dir_has_limit(dir) || segment->references == 1 ||
+        (open = malloc(sizeof *open)) == NULL)
+        return;
+    segment_ref(segment);
+    *open = (struct open_segment){.dir = dir, .segment = segment, .deleted_us = due_after(trash, 0)};
+    pthread_mutex_lock(&trash->lock);
+    list_push_back(&trash->open_segments, &open->link);
+    pthread_mutex_unlock(&trash->lock);
+}
+
+/* The last close of a file frees its blocks, which can take as long as an unlink. */
+static void close_finished_segments(struct trash *trash, const struct log_dir *dir)
+{
+    struct list finished;
+
+    list_init(&finished);
+    pthread_mutex_lock(&trash->lock);
+    LIST_FOR_EACH (link, &trash->open_segments) {
+        const struct open_segment *open = CONTAINER_OF(link, struct open_segment, link);
+
+        if ((dir == NULL || open->dir == dir) && open->segment->references == 1) {
+            list_remove(link);
+            list_push_back(&finished, link);
+        }
+    }
+    pthread_mutex_unlock(&trash->lock);
+    free_open_segments(&finished);
+}
+
+int64_t trash_kept_bytes(struct trash *trash, const struct log_dir *dir, int64_t open_ms)
+{
+    int64_t until_us = due_after(trash, -open_ms), bytes = 0;
+
+    pthread_mutex_lock(&trash->lock);
+    LIST_FOR_EACH (link, &trash->open_segments) {
+        const struct open_segment *open = CONTAINER_OF(link, struct open_segment, link);
+
+        if (open->dir == dir && open->deleted_us <= until_us && open->segment->references > 1)
+            bytes += open->segment->size_bytes;
+    }
+    LIST_FOR_EACH (link, &trash->items) {
+        const struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
+
+        if (item->dir == dir && is_kept_for_backup(trash, item))
+            bytes += item->unsaved_bytes;
+    }
+    pthread_mutex_unlock(&trash->lock);
+    return bytes;
 }
 
 /* ---- removing a path ---- */
@@ -328,6 +411,7 @@ static unsigned remove_items(struct trash *trash, const struct log_dir *dir, con
 
 unsigned trash_step(struct trash *trash, const struct log_dir *dir, unsigned unlink_max)
 {
+    close_finished_segments(trash, dir);
     return remove_items(trash, dir, NULL, unlink_max);
 }
 

@@ -11,6 +11,7 @@
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_TRASH_H
 #define PENSTOCK_BROKER_CORE_LOG_FILES_TRASH_H
 
+#include "broker/core/log/files/listing.h"
 #include "common/os/clock.h"
 #include "common/os/file_ops.h"
 #include "common/status.h"
@@ -18,13 +19,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DELETED_FILE_SUFFIX ".deleted"
-#define DELETED_DIR_SUFFIX  "-delete"
-#define TRASH_RETRY_MS      10000
-#define TRASH_LATE_MS       10000
-#define TRASH_UNSAVED_FILE  ".topic.unsaved" /* in a deleted folder that the backup still needs */
+#define DELETED_DIR_SUFFIX "-delete"
+#define TRASH_RETRY_MS     10000
+#define TRASH_LATE_MS      10000
+#define TRASH_UNSAVED_FILE ".topic.unsaved" /* in a deleted folder that the backup still needs */
 
 struct log_dir;
+struct segment;
 struct trash;
 
 /* Both arguments must outlive the trash. Returns NULL if out of memory. */
@@ -33,10 +34,18 @@ struct trash *trash_new(const struct clock *clock, const struct file_ops *files)
 void trash_free(struct trash *trash);
 
 /* Lists the file or directory at `path`, which is copied, for removal in delay_ms, or as soon as `dir` is
- * full. If `dir` is NULL, the removal is tried only once. After PST_NOMEM the path stays until the next
- * start. */
+ * full. Under a disk limit there is no delay, because a minute's worth of deleted files could fill the disk.
+ * If `dir` is NULL, the removal is tried only once. After PST_NOMEM the path stays until the next start. */
 MUST_CHECK enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *path,
                                      int64_t delay_ms);
+
+/* Call this for a deleted segment before dropping a reference to it. If others still read its file, the trash
+ * keeps a reference until they have finished, so that trash_kept_bytes can count it. Does nothing unless
+ * `dir` has a disk limit. Both pointers may be NULL. Never blocks. */
+void trash_watch_readers(struct trash *trash, struct log_dir *dir, struct segment *segment);
+/* Returns the size of the deleted records in `dir` that cannot be removed yet, because a reader has kept them
+ * open for open_ms, or the backup still needs them. Never blocks. */
+int64_t trash_kept_bytes(struct trash *trash, const struct log_dir *dir, int64_t open_ms);
 
 /* Reports a file that the caller could neither rename nor remove, with that errno, until the file is gone.
  * The trash does not remove it, because a file that is in use may get its name. */

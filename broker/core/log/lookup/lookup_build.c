@@ -147,6 +147,7 @@ static enum pst_status index_next_run(struct log *log, struct indexed_segment *i
         status = PST_BUSY;
         if (begin_key_index_change(log)) {
             status = key_index_append(&indexed->index, run, &entries);
+            indexed->segment->is_measured = false;
             end_key_index_change(log);
         }
     }

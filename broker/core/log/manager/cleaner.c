@@ -3,6 +3,7 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/log/log_limit.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "broker/core/log/manager/log_visits.h"
 #include "common/meter/pace.h"
@@ -23,8 +24,11 @@
     "its oldest records are only in the bucket. Set cleanup.policy=delete for the topic, or copy its "       \
     "records to a new compacted topic"
 
-#define LOAD_MIN 0.01
-#define LOAD_MAX 0.99
+/* A requested round rewrites at most this many times the bytes that are new. */
+#define REWRITES_MAX 10
+
+#define LOAD_MIN     0.01
+#define LOAD_MAX     0.99
 
 struct cleaner_thread {
     struct worker_job job;
@@ -39,6 +43,7 @@ struct cleaner {
     struct workers *workers;
     int64_t last_ms; /* time of the last check; used only by cleaner_tick */
     _Atomic bool stopping;
+    _Atomic bool has_requests;   /* since the last check began */
     _Atomic uint64_t read_bytes; /* since the broker started */
     _Atomic uint64_t written_bytes;
     _Atomic unsigned waiting; /* logs that needed compaction at the last check */
@@ -162,15 +167,22 @@ static void warn_of_remote_part(struct manager_log *entry)
 static bool needs_compaction(const struct cleaner *cleaner, struct manager_log *entry,
                              struct log_dirty_range *range)
 {
+    bool is_requested = entry->is_round_requested;
+    bool needs_space = is_requested || log_dir_is_full(log_dir_of(entry->log));
+    int64_t end_offset = log_offsets(entry->log).end;
     bool needed = false;
 
     warn_of_remote_part(entry);
     if (log_is_compacted(entry->log) && !log_is_offline(entry->log)) {
-        log_roll_overdue(entry->log);
+        log_roll_overdue(entry->log, needs_space);
         log_measure_dirty_range(entry->log, range);
         warn_future_timestamps(entry, range);
-        range->overdue |= range->first_dirty < entry->round_end || log_dir_is_full(log_dir_of(entry->log));
+        range->overdue |= range->first_dirty < entry->round_end || needs_space;
         needed = log_wants_compaction(entry->log, range);
+    }
+    if (is_requested && !needed) { /* as with min.compaction.lag.ms, or an open transaction */
+        entry->declined_end = end_offset;
+        entry->is_round_requested = false;
     }
     if (!needed)
         entry->dirty_since_ms = 0;
@@ -402,12 +414,15 @@ static bool compact_dirty_logs(struct cleaner_thread *thread)
 
     cleaner->waiting = waiting;
     while (!cleaner->stopping && (entry = log_queue_hold_first(&queue, manager)) != NULL) {
+        bool is_requested = entry->is_round_requested;
         struct log_dirty_range range;
 
         cleaner->waiting = waiting--;
         if (claim_for_round(cleaner, entry, &range)) {
             has_begun = true;
             has_unsaved |= compact(cleaner, entry, &range);
+            if (is_requested)
+                entry->is_round_requested = false;
             pthread_mutex_lock(&manager->mutex);
             entry->cleaning = false;
             pthread_cond_broadcast(&manager->idle);
@@ -439,6 +454,34 @@ static void run_cleaner(struct worker_job *job)
     pthread_mutex_lock(&cleaner->mutex);
     thread->busy = false;
     pthread_mutex_unlock(&cleaner->mutex);
+}
+
+/* ---- rounds for the disk limit ---- */
+
+int64_t cleaner_dirty_bytes(struct log_manager *manager, struct manager_log *entry)
+{
+    struct log *log = entry->log;
+    int64_t from = log_cleaned_offset(log), declined_end = entry->declined_end, bytes;
+    bool has_failed;
+
+    if (manager->cleaner == NULL || !log_is_compacted(log) || log_config_of(log).cleanup_paused ||
+        log_holds_history(log) || settings_now(manager->cleaner).threads == 0)
+        return 0;
+    pthread_mutex_lock(&manager->mutex);
+    has_failed = entry->failed_rounds > 0;
+    pthread_mutex_unlock(&manager->mutex);
+    bytes = log_bytes_above(log, declined_end <= log_offsets(log).end ? max_i64(from, declined_end) : from);
+    return !has_failed && (entry->is_round_requested || bytes >= log_size_bytes(log) / REWRITES_MAX) ? bytes
+                                                                                                     : 0;
+}
+
+void cleaner_request_round(struct log_manager *manager, struct manager_log *entry)
+{
+    if (cleaner_dirty_bytes(manager, entry) == 0) /* a round has just ended */
+        return;
+    entry->is_round_requested = true;
+    log_mark_busy(entry->log);
+    manager->cleaner->has_requests = true;
 }
 
 /* ---- statistics ---- */
@@ -551,7 +594,7 @@ void cleaner_tick(struct cleaner *cleaner)
     int64_t now_ms = cleaner_now_ms(cleaner);
     struct cleaner_settings settings = settings_now(cleaner);
 
-    if (now_ms - cleaner->last_ms < settings.backoff_ms)
+    if (!atomic_exchange(&cleaner->has_requests, false) && now_ms - cleaner->last_ms < settings.backoff_ms)
         return;
     cleaner->last_ms = now_ms;
     for (unsigned i = 0; i < settings.threads; i++) {

@@ -16,6 +16,7 @@
 
 struct cleaner;
 struct log_manager;
+struct manager_log;
 
 #define CLEANER_THREADS_MAX  64u
 #define CLEANER_BACKOFFS_MAX 16
@@ -36,8 +37,15 @@ MUST_CHECK enum pst_status cleaner_new(struct log_manager *manager, const struct
 void cleaner_set(struct cleaner *cleaner, const struct cleaner_settings *settings);
 /* Abandons the running rounds and waits for the threads. Accepts NULL. */
 void cleaner_free(struct cleaner *cleaner);
-/* Starts the threads when backoff_ms have passed; never blocks. */
+/* Starts the threads when backoff_ms have passed, or a round is requested; never blocks. */
 void cleaner_tick(struct cleaner *cleaner);
+/* Returns the bytes that a log has got since its last round. Returns 0 if it can have no round now, or if
+ * those bytes are too few to pay for rewriting the rest. For this function and the next, the caller holds the
+ * entry. Any thread; neither waits for the disk. */
+int64_t cleaner_dirty_bytes(struct log_manager *manager, struct manager_log *entry);
+/* Has a log with such bytes compacted as on a full disk: soon, with its active segment, and whatever its
+ * dirty ratio is. */
+void cleaner_request_round(struct log_manager *manager, struct manager_log *entry);
 /* Statistics since the broker started. */
 struct cleaner_counts {
     uint64_t read_bytes;

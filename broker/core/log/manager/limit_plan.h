@@ -9,24 +9,31 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "common/heap.h"
 
+/* A deleted segment counts toward the limit once a reader has kept it open for this long. */
+#define LIMIT_OPEN_MS 1000
+
 /* One log's part in a plan. */
 struct limit_choice {
     struct log *log;
     struct str topic; /* valid as long as `log` */
     int32_t partition;
     bool is_tiered;     /* the chosen records stay in the object store */
+    bool has_floor;     /* the chosen records are finished */
     int64_t end_offset; /* the segments up to here are chosen; 0: none */
     int64_t chosen_bytes;
     int64_t newest_ms;    /* of the chosen records that only the limit deletes; 0: there are none */
     int64_t spared_bytes; /* what the limit may not take, for bound.reason */
+    int64_t dirty_bytes;  /* what the compaction that the plan wants may free; 0: it wants none */
     struct limit_bound bound;
 
-    /* The rest is private. */
     struct manager_log *entry;
+
+    /* The rest is private. */
     struct heap_node node;
     int64_t next_offset; /* beyond end_offset if segments wait for the floor */
     struct limit_segment next;
     int64_t surplus_bytes; /* above retention.bytes */
+    int64_t small_bytes;   /* an active segment below this size is not worth a roll ahead of its turn */
 };
 
 struct limit_plan {
@@ -34,13 +41,18 @@ struct limit_plan {
     struct log_manager *manager;
     unsigned dir;
     int64_t limit_bytes;
-    bool is_preview;  /* trusts the time indexes, and shows what goes once a paused cleanup has resumed */
-    bool skips_store; /* spares the segments that wait for the object store */
+    int64_t tolerated_bytes; /* the plan may leave this excess */
+    bool is_preview;    /* trusts the time indexes, and shows what goes once a paused cleanup has resumed */
+    bool skips_store;   /* spares the segments that wait for the object store */
+    bool skips_cleanup; /* counts on no compaction, floor, confirmation or finishing reader */
     /* out */
     struct limit_choice *choices; /* one for each log that has records */
     size_t count;
     int64_t used_bytes;
-    int64_t spared_bytes; /* if these exceed the limit, the plan loses no record */
+    int64_t file_bytes;    /* the part of used_bytes in indexes, snapshots and the journal */
+    int64_t freed_bytes;   /* what can go at once */
+    int64_t awaited_bytes; /* what counts as freed, but waits for a cleanup or for the object store */
+    int64_t spared_bytes;  /* if these exceed the limit, the plan loses no record */
     const struct limit_choice
         *first_waiting;                /* has the first chosen segment that waits for the store; or NULL */
     const struct limit_choice *oldest; /* has the oldest segment that the limit could delete; or NULL */

@@ -1,5 +1,6 @@
 #include "broker/core/log/manager/limit_watch.h"
 
+#include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/manager/log_manager_internal.h"
 #include "common/minmax.h"
@@ -16,11 +17,14 @@
 #define REACHED_MS             3000
 #define HISTORY_REFRESH_MS     2000
 #define HISTORY_MS_PER_LOG     10
-#define RETRY_MS_PER_LOG       1 /* after a pass that has had to wait */
+#define PASSES_PER_LIMIT       64 /* at least, while a directory grows by its limit */
+#define RETRY_MS_PER_LOG       1  /* after a pass that has had to wait */
 /* In percent of the limit: writers begin to pause at the first overrun, and almost stand at the second. */
 #define OVERRUN_FREE_PERCENT   2.0
 #define OVERRUN_FULL_PERCENT   8.0
 #define OVERRUN_MAX_PERCENT    20
+/* Beyond this overrun, the limit no longer waits for a cleanup that loses no record. */
+#define OVERRUN_WAIT_PERCENT   5
 /* Below this limit, a few requests would already be such an overrun. */
 #define OVERRUN_BASE_BYTES_MIN (INT64_C(512) << 20)
 
@@ -28,13 +32,24 @@
 
 /* ---- measuring ---- */
 
+/* A log that has just been opened is no growth, so its excess may wait like that of a lowered limit. */
+static int64_t recount_log(struct limit_watch *watch, struct manager_log *entry)
+{
+    int64_t grown_bytes = log_size_bytes(entry->log) - entry->counted_bytes;
+
+    if (!entry->is_counted)
+        watch->lowest_bytes += grown_bytes;
+    entry->is_counted = true;
+    entry->counted_bytes += grown_bytes;
+    return grown_bytes;
+}
+
 static void count_log_size(struct log_manager *manager, struct manager_log *entry)
 {
     struct limit_watch *watch = &manager->dirs[entry->dir].limit_watch;
-    int64_t grown_bytes = entry->hidden ? 0 : log_size_bytes(entry->log) - entry->counted_bytes;
+    int64_t grown_bytes = entry->hidden ? 0 : recount_log(watch, entry);
 
-    entry->counted_bytes += grown_bytes;
-    watch->used_bytes += grown_bytes;
+    watch->log_bytes += grown_bytes;
     if (grown_bytes <= 0)
         return;
     watch->period_bytes += grown_bytes;
@@ -49,12 +64,16 @@ static void count_all_log_sizes(struct log_manager *manager)
 
     manager->limit_table_version = manager->table_version;
     for (unsigned i = 0; i < manager->dir_count; i++)
-        manager->dirs[i].limit_watch.used_bytes = manager->dirs[i].limit_watch.aside_bytes;
+        manager->dirs[i].limit_watch.log_bytes = 0;
     while (hashmap_next(manager->logs, &cursor, NULL, &value)) {
         struct manager_log *entry = value;
+        struct limit_watch *watch = &manager->dirs[entry->dir].limit_watch;
 
-        entry->counted_bytes = entry->hidden ? 0 : log_size_bytes(entry->log);
-        manager->dirs[entry->dir].limit_watch.used_bytes += entry->counted_bytes;
+        if (entry->hidden)
+            entry->counted_bytes = 0;
+        else
+            recount_log(watch, entry);
+        watch->log_bytes += entry->counted_bytes;
     }
 }
 
@@ -79,6 +98,42 @@ static void count_changed_log_sizes(struct log_manager *manager)
     }
 }
 
+/* The online directories on one file system. */
+struct shared_disk {
+    int64_t size_bytes;     /* 0: unknown */
+    int64_t dir_count;      /* at least 1 */
+    int64_t neighbor_bytes; /* what the other directories use */
+    int64_t allowed_bytes;  /* what all may use together */
+};
+
+/* If the directories' limits add up to the whole disk, they would not protect it. The directories then share
+ * its safe part. */
+static struct shared_disk survey_disk(const struct log_manager *manager, const struct manager_dir *dir,
+                                      int64_t limit_bytes)
+{
+    struct shared_disk disk = {.size_bytes = log_dir_disk_bytes(dir->dir), .dir_count = 1};
+
+    for (const struct manager_dir *other = manager->dirs; other < manager->dirs + manager->dir_count;
+         other++) {
+        if (other != dir && log_dir_shares_disk(dir->dir, other->dir)) {
+            disk.dir_count++;
+            disk.neighbor_bytes += other->limit_watch.log_bytes + other->limit_watch.other_bytes;
+        }
+    }
+    limit_bytes = min_i64(limit_bytes, INT64_MAX / disk.dir_count);
+    disk.allowed_bytes = limit_bytes * disk.dir_count;
+    if (disk.size_bytes > 0 && disk.allowed_bytes >= disk.size_bytes / 100 * 99)
+        disk.allowed_bytes = max_i64(limit_bytes, disk.size_bytes / 100 * SAFE_DISK_PERCENT);
+    return disk;
+}
+
+/* Each directory keeps an equal part of the allowed bytes, and can use what the others leave. */
+static int64_t counted_neighbor_bytes(const struct shared_disk *disk, int64_t limit_bytes)
+{
+    return clamp_i64(disk->neighbor_bytes - (disk->allowed_bytes - limit_bytes), 0,
+                     limit_bytes - disk->allowed_bytes / disk->dir_count);
+}
+
 /* Returns the size that the active segments share. If the spared records left less room than that, the limit
  * would delete active segments, with their newest records. */
 static int64_t active_segments_bytes(int64_t limit_bytes, int64_t spared_bytes)
@@ -98,35 +153,41 @@ static void publish_dir_limit(const struct log_manager *manager, struct manager_
 {
     struct log_dir_limit *limit = log_dir_limit(dir->dir);
     struct limit_watch *watch = &dir->limit_watch;
-    int64_t disk_bytes = log_dir_disk_bytes(dir->dir);
-    int64_t bytes = disk_limit_bytes(manager->limit, disk_bytes);
-    int64_t aside_bytes = limit_set_aside_bytes(dir->dir, bytes, dir->limit_pass.spared_bytes);
+    int64_t bytes = disk_limit_bytes(manager->limit, log_dir_disk_bytes(dir->dir));
+    int64_t spared_bytes = limit->spared_bytes;
+    int64_t aside_bytes = limit_set_aside_bytes(dir->dir, bytes, spared_bytes);
+    struct shared_disk disk = survey_disk(manager, dir, bytes);
 
-    watch->used_bytes += aside_bytes - watch->aside_bytes;
-    watch->aside_bytes = aside_bytes;
+    watch->other_bytes = aside_bytes + dir->limit_pass.file_bytes +
+                         trash_kept_bytes(manager->env.trash, dir->dir, LIMIT_OPEN_MS);
+    limit->neighbor_bytes = counted_neighbor_bytes(&disk, bytes);
+    watch->used_bytes = watch->log_bytes + watch->other_bytes + limit->neighbor_bytes;
+    watch->lowest_bytes = min_i64(watch->lowest_bytes, max_i64(watch->used_bytes, bytes));
     if (watch->period_bytes > bytes / SEGMENTS_PER_LOG) {
         watch->period++;
         watch->period_bytes = 0;
         watch->grown_logs_before = watch->grown_logs;
         watch->grown_logs = 0;
     }
-    limit->segment_bytes = min_i64(active_segments_bytes(bytes, dir->limit_pass.spared_bytes + aside_bytes) /
+    limit->segment_bytes = min_i64(active_segments_bytes(bytes, spared_bytes + aside_bytes) /
                                        max_i64(max_i64(watch->grown_logs, watch->grown_logs_before), 1),
                                    largest_segment_bytes(bytes));
     limit->used_bytes = watch->used_bytes;
     if (atomic_exchange(&limit->bytes, bytes) == bytes)
         return;
     watch->pass_bytes = -1;
-    watch->least_bytes = max_i64(watch->used_bytes, bytes);
+    watch->lowest_bytes = watch->least_bytes = max_i64(watch->used_bytes, bytes);
     disk_backlog_set_overrun(log_dir_backlog(dir->dir), 0);
     limit->is_reached = false;
     dir->limit_pass.obstacle[0] = '\0';
-    if (disk_bytes > 0 && bytes > disk_bytes / 100 * SAFE_DISK_PERCENT)
-        LOG_WARN("log.dir.limit.high",
-                 "dir=%s limit_bytes=%" PRId64 " disk_bytes=%" PRId64
-                 " reason=\"indexes and other files come on top of the records, so the disk may still fill\" "
-                 "help=\"set " DISK_LIMIT_KEY " to %d%% or less\"",
-                 log_dir_path(dir->dir), bytes, disk_bytes, SAFE_DISK_PERCENT);
+    if (disk.size_bytes > 0 && disk.allowed_bytes > disk.size_bytes / 100 * SAFE_DISK_PERCENT)
+        LOG_WARN(
+            "log.dir.limit.high",
+            "dir=%s limit_bytes=%" PRId64 " disk_bytes=%" PRId64 " dirs_on_disk=%" PRId64
+            " reason=\"compaction, bursts and other programs need room too, so the disk may still fill\" "
+            "help=\"set " DISK_LIMIT_KEY " to %" PRId64 "%% or less\"",
+            log_dir_path(dir->dir), bytes, disk.size_bytes, disk.dir_count,
+            SAFE_DISK_PERCENT / disk.dir_count);
 }
 
 /* ---- slowing writers down ---- */
@@ -138,15 +199,14 @@ static void pace_limit_writers(struct manager_dir *dir)
     const struct log_dir_limit *limit = log_dir_limit(dir->dir);
     struct disk_backlog *backlog = log_dir_backlog(dir->dir);
     struct limit_watch *watch = &dir->limit_watch;
-    bool can_delete =
-        limit->bytes > 0 && !dir->limit_pass.is_stuck && !dir->limit_pass.is_blocked && !limit->awaits_store;
+    bool can_delete = limit->bytes > 0 && (watch->state == LIMIT_IDLE || watch->state == LIMIT_DELETING);
     int64_t percent_bytes = max_i64(limit->bytes, OVERRUN_BASE_BYTES_MIN) / 100;
     int64_t overrun_bytes;
 
     if (!can_delete || watch->used_bytes < watch->least_bytes)
         watch->least_bytes = max_i64(watch->used_bytes, limit->bytes);
     overrun_bytes = min_i64(watch->used_bytes - watch->least_bytes, OVERRUN_MAX_PERCENT * percent_bytes);
-    if (dir->limit_pass.is_running || backlog->overrun_bytes > 0)
+    if (limit_pass_is_running(dir) || backlog->overrun_bytes > 0)
         disk_backlog_set_overrun(backlog,
                                  ((double)overrun_bytes / (double)percent_bytes - OVERRUN_FREE_PERCENT) /
                                      (OVERRUN_FULL_PERCENT - OVERRUN_FREE_PERCENT));
@@ -155,18 +215,19 @@ static void pace_limit_writers(struct manager_dir *dir)
 /* ---- starting passes ---- */
 
 /* A pass visits all logs. Unless it has something to delete, it runs the less often the more logs there are.
- * Below the limit, it only measures how far back the records reach. */
+ * Below the limit, it measures the other files and how far back the records reach, and asks for compactions.
+ */
 static bool is_limit_pass_due(const struct manager_dir *dir, int64_t now_ms)
 {
     const struct log_dir_limit *limit = log_dir_limit(dir->dir);
     const struct limit_watch *watch = &dir->limit_watch;
     int64_t waited_ms = now_ms - watch->pass_ms;
 
-    if (dir->limit_pass.is_running || limit->bytes == 0 || log_dir_is_stalled(dir->dir))
+    if (limit_pass_is_running(dir) || limit->bytes == 0 || log_dir_is_stalled(dir->dir))
         return false;
-    if (watch->pass_bytes < 0)
+    if (watch->pass_bytes < 0 || watch->used_bytes - watch->pass_bytes > limit->bytes / PASSES_PER_LIMIT)
         return true;
-    if (dir->limit_pass.is_blocked || limit->awaits_store)
+    if (watch->state == LIMIT_WAITING)
         return waited_ms >= (int64_t)dir->partitions * RETRY_MS_PER_LOG;
     return watch->used_bytes > limit->bytes ||
            (watch->used_bytes != watch->pass_bytes &&
@@ -178,11 +239,14 @@ static void check_dir_limit(struct log_manager *manager, unsigned index, int64_t
     struct manager_dir *dir = &manager->dirs[index];
     struct log_dir_limit *limit = log_dir_limit(dir->dir);
     struct limit_watch *watch = &dir->limit_watch;
+    int64_t used_before = watch->used_bytes;
 
-    if (watch->used_bytes > limit->used_bytes)
-        manager->limit_growth_ms = now_ms;
     publish_dir_limit(manager, dir);
+    if (watch->used_bytes > used_before)
+        manager->limit_growth_ms = now_ms;
     pace_limit_writers(dir);
+    if (watch->used_bytes > limit->bytes && !limit->is_reached)
+        limit->floors_due_us = now_ms * 1000 + FLOOR_WAIT_US;
     if (watch->used_bytes > limit->bytes)
         watch->reached_until_ms = now_ms + REACHED_MS;
     limit->is_reached = limit->bytes > 0 && now_ms < watch->reached_until_ms;
@@ -205,6 +269,38 @@ void log_manager_check_limit(struct log_manager *manager)
         check_dir_limit(manager, i, now_ms);
     manager->is_limit_urgent = now_ms - manager->limit_growth_ms < URGENT_MS;
     pthread_mutex_unlock(&manager->mutex);
+}
+
+/* ---- for plans and passes ---- */
+
+int64_t log_manager_neighbor_bytes(struct log_manager *manager, unsigned dir, int64_t limit_bytes)
+{
+    struct shared_disk disk;
+
+    pthread_mutex_lock(&manager->mutex);
+    if (!manager->has_limit) /* for a preview */
+        count_all_log_sizes(manager);
+    disk = survey_disk(manager, &manager->dirs[dir], limit_bytes);
+    pthread_mutex_unlock(&manager->mutex);
+    return counted_neighbor_bytes(&disk, limit_bytes);
+}
+
+/* The excess that a lowered limit has found may wait too. Growth gets at most a quarter of the disk's room.
+ */
+int64_t log_manager_tolerated_bytes(struct log_manager *manager, unsigned dir, int64_t limit_bytes)
+{
+    int64_t growth_bytes = max_i64(limit_bytes, OVERRUN_BASE_BYTES_MIN) / 100 * OVERRUN_WAIT_PERCENT;
+    struct shared_disk disk;
+    int64_t found_bytes;
+
+    pthread_mutex_lock(&manager->mutex);
+    disk = survey_disk(manager, &manager->dirs[dir], limit_bytes);
+    found_bytes = max_i64(manager->dirs[dir].limit_watch.lowest_bytes - limit_bytes, 0);
+    pthread_mutex_unlock(&manager->mutex);
+    if (disk.size_bytes > 0)
+        growth_bytes =
+            clamp_i64((disk.size_bytes - disk.allowed_bytes) / 4 / disk.dir_count, 0, growth_bytes);
+    return found_bytes + growth_bytes;
 }
 
 /* ---- for other parts of the broker ---- */
@@ -253,7 +349,7 @@ bool log_manager_limit_has_room(struct log_manager *manager, unsigned dir, const
     if (limit_bytes == 0 || log_size_bytes(log) == 0)
         return true;
     pthread_mutex_lock(&manager->mutex);
-    bytes = manager->dirs[dir].limit_watch.aside_bytes;
+    bytes = manager->dirs[dir].limit_watch.other_bytes;
     while (hashmap_next(manager->logs, &cursor, NULL, &value)) {
         const struct manager_log *entry = value;
 

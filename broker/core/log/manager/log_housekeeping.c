@@ -261,9 +261,12 @@ static void run_limit_check(struct worker_job *job)
     struct log_manager *manager = CONTAINER_OF(job, struct log_manager, limit_check);
 
     log_manager_check_limit(manager);
-    for (unsigned i = 0; i < manager->dir_count && !manager->stopping; i++)
-        if (manager->is_limit_urgent && !log_dir_is_stalled(manager->dirs[i].dir))
+    for (unsigned i = 0; i < manager->dir_count && !manager->stopping; i++) {
+        if (manager->is_limit_urgent && !log_dir_is_stalled(manager->dirs[i].dir)) {
             add_removal_job(manager, &manager->dirs[i]);
+            log_dir_refresh_room(manager->dirs[i].dir);
+        }
+    }
 }
 
 static void run_periodic(struct worker_job *job)
@@ -384,7 +387,7 @@ void log_manager_settle(struct log_manager *manager)
             pthread_cond_wait(&manager->idle, &manager->mutex);
     }
     for (unsigned i = 0; i < manager->dir_count; i++) {
-        while (manager->dirs[i].limit_pass.is_running)
+        while (limit_pass_is_running(&manager->dirs[i]))
             pthread_cond_wait(&manager->idle, &manager->mutex);
     }
     while (manager->removal_jobs > 0)

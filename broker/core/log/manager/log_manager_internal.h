@@ -73,11 +73,23 @@ enum periodic {
     PERIODIC_COUNT,
 };
 
+/* What the passes of one directory's disk limit are doing. */
+enum limit_state {
+    LIMIT_IDLE,     /* the last pass has found no excess, or has deleted a part of it */
+    LIMIT_DELETING, /* a pass runs after such a one */
+    LIMIT_STUCK,    /* the last pass could not delete what it had chosen */
+    LIMIT_WAITING,  /* the excess waits for a cleanup, for the object store, or for the operator */
+    LIMIT_RETRYING, /* a pass runs after one of the last two states */
+};
+
 /* The check of one directory's disk limit (limit_watch.c); mutex. Times are monotonic. */
 struct limit_watch {
-    int64_t used_bytes;  /* the sum of manager_log.counted_bytes, and aside_bytes */
-    int64_t aside_bytes; /* from limit_set_aside_bytes */
-    int64_t least_bytes; /* the lowest used_bytes since the passes could delete, but at least the limit */
+    enum limit_state state;
+    int64_t log_bytes;    /* the sum of manager_log.counted_bytes */
+    int64_t other_bytes;  /* what else counts in this directory */
+    int64_t used_bytes;   /* both, and the part of the other directories on its disk */
+    int64_t lowest_bytes; /* the lowest used_bytes under this limit, but at least the limit */
+    int64_t least_bytes;  /* the same since the passes could delete */
     int64_t reached_until_ms;
     /* A period lasts until the logs have grown by a quarter of the limit. */
     unsigned period;
@@ -93,19 +105,16 @@ struct limit_pass {
     struct worker_job job;
     struct log_manager *manager;
     unsigned dir;
-    bool is_running;                 /* mutex */
-    bool has_helped;                 /* this pass has found no excess, or has deleted a part of it */
-    bool is_stuck;                   /* the last pass has not helped; mutex */
-    bool is_blocked;                 /* the last pass could not meet the limit; mutex */
-    int64_t blocked_since_ms;        /* monotonic; mutex */
-    char obstacle[LIMIT_TEXT_BYTES]; /* empty until that has lasted; mutex */
+    int64_t file_bytes;              /* as in the last plan; mutex */
+    int64_t report_from_ms;          /* monotonic; 0 while the limit can be met; mutex */
+    char obstacle[LIMIT_TEXT_BYTES]; /* empty until that time; mutex */
+    bool has_read_history;           /* the next two fields have been read from their file */
     int64_t deleted_until_ms;        /* wall clock; the newest record that the limit has deleted */
+    int64_t saved_until_ms;          /* the value in the file */
     /* Identifies the first segment that waits for the object store. */
     uintptr_t waiting_log;
     int64_t waiting_offset;
     int64_t waiting_since_ms; /* monotonic */
-
-    int64_t spared_bytes; /* in the last plan; mutex */
 };
 
 struct manager_dir {
@@ -150,6 +159,12 @@ static inline bool manager_dir_hangs(const struct manager_dir *dir)
     return dir->is_silent || dir->has_abandoned || log_dir_is_stalled(dir->dir);
 }
 
+/* The caller holds the mutex. */
+static inline bool limit_pass_is_running(const struct manager_dir *dir)
+{
+    return dir->limit_watch.state == LIMIT_DELETING || dir->limit_watch.state == LIMIT_RETRYING;
+}
+
 #define TOPIC_DELETED_FILE ".topic.deleted" /* in a partition's folder; see log_manager_mark_deleted */
 
 /* A log's end offset at one moment.  It says nothing about records appended after a later truncation. */
@@ -164,24 +179,27 @@ struct manager_log {
     size_t topic_length;
     int32_t partition;
     unsigned dir;
-    enum log_loss loss;          /* as found when the log was opened */
-    unsigned users;              /* jobs that hold this entry; mutex */
-    bool cleaning;               /* being compacted or moved, which exclude each other; mutex */
-    bool hidden;                 /* switching directories, so jobs must skip it; mutex */
-    _Atomic bool future_warned;  /* the cleaner has warned of timestamps in the future */
-    _Atomic bool needs_download; /* its remote part prevents the compaction that its settings ask for */
-    bool uncleanable;            /* compaction failed, and a retry would too; mutex */
+    enum log_loss loss;              /* as found when the log was opened */
+    unsigned users;                  /* jobs that hold this entry; mutex */
+    bool cleaning;                   /* being compacted or moved, which exclude each other; mutex */
+    bool hidden;                     /* switching directories, so jobs must skip it; mutex */
+    _Atomic bool future_warned;      /* the cleaner has warned of timestamps in the future */
+    _Atomic bool needs_download;     /* its remote part prevents the compaction that its settings ask for */
+    _Atomic bool is_round_requested; /* see cleaner_request_round */
+    bool is_counted;                 /* the disk limit has seen the log; mutex */
+    bool uncleanable;                /* compaction failed, and a retry would too; mutex */
     /* Index of the move's destination, whose checkpoints also list the log, or -1. Written under
      * mutex. */
     _Atomic int copied_to;
-    _Atomic int64_t start_there; /* the destination's checkpoint has at least this log start */
-    struct end_sample synced;    /* durable even if the recovery point is lower; files_bound's mutex */
-    struct end_sample syncing;   /* becomes `synced` when the running sync ends; same mutex */
-    char *compaction_failure;    /* why the last round failed; NULL if it did not; mutex */
-    bool failed_when_full;       /* its directory was full then; mutex */
-    unsigned failed_rounds;      /* in a row; mutex */
-    _Atomic int64_t round_end;   /* where the last round would have ended with room for all keys */
-    int64_t next_round_ms;       /* monotonic time before which the cleaner skips the log; mutex */
+    _Atomic int64_t start_there;  /* the destination's checkpoint has at least this log start */
+    struct end_sample synced;     /* durable even if the recovery point is lower; files_bound's mutex */
+    struct end_sample syncing;    /* becomes `synced` when the running sync ends; same mutex */
+    char *compaction_failure;     /* why the last round failed; NULL if it did not; mutex */
+    bool failed_when_full;        /* its directory was full then; mutex */
+    unsigned failed_rounds;       /* in a row; mutex */
+    _Atomic int64_t round_end;    /* where the last round would have ended with room for all keys */
+    _Atomic int64_t declined_end; /* the end offset when a requested round last had nothing to do */
+    int64_t next_round_ms;        /* monotonic time before which the cleaner skips the log; mutex */
     /* What each checkpoint of its directory has for the log, or -1, and on which line; checkpoint_lock. */
     _Atomic int64_t checkpointed[CHECKPOINT_KIND_COUNT];
     unsigned lines[CHECKPOINT_KIND_COUNT];
@@ -334,6 +352,11 @@ enum pst_status log_manager_forget_topic_in(struct log_manager *manager, unsigne
 
 /* Measures the directories, and starts the passes that are due. Never waits for the disk. */
 void log_manager_check_limit(struct log_manager *manager);
+/* Returns how much of the other directories on the same disk counts toward this limit. Takes the mutex. */
+int64_t log_manager_neighbor_bytes(struct log_manager *manager, unsigned dir, int64_t limit_bytes);
+/* Returns how far the directory may exceed this limit while it waits for a cleanup that loses no record.
+ * Takes the mutex. */
+int64_t log_manager_tolerated_bytes(struct log_manager *manager, unsigned dir, int64_t limit_bytes);
 /* No pass may be running in this directory. The caller holds the mutex. */
 void log_manager_start_limit_pass(struct log_manager *manager, unsigned dir);
 

@@ -547,6 +547,7 @@ void log_move_remove_source(struct log_move *move)
         log_raise_start(move->replacement, start, &start) != PST_OK)
         log_manager_report(move->manager, target(move),
                            "records deleted during a move are visible again; repeat the deletion");
+    log_watch_readers(move->log);
     if (log_close(move->log) != PST_OK || trash_path == NULL ||
         env->files->rename(move->old_path, trash_path) != 0 ||
         file_sync_dir(env->files, log_dir_path(old_dir)) != PST_OK)

@@ -108,9 +108,13 @@ static void resolve_disk_limit(const struct broker_options *options, const struc
 
     config->has_disk_limit =
         disk_limit_parse(str_of(options->disk_limit), &limit) && disk_limit_is_set(limit);
-    config->is_exempt_from_limit = metadata_name_is_internal(topic) || str_equal_text(topic, SCHEMAS_TOPIC) ||
-                                   topic_is_of_queue(image, topic, QUEUE_DEAD) ||
-                                   extra_config_number(image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, topic) != 0;
+    if (metadata_name_is_internal(topic) || str_equal_text(topic, SCHEMAS_TOPIC))
+        config->limit_exemption = LIMIT_EXEMPTS_OWN_STATE;
+    else if (topic_is_of_queue(image, topic, QUEUE_DEAD) ||
+             extra_config_number(image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, topic) != 0)
+        config->limit_exemption = LIMIT_EXEMPTS_DEAD_LETTERS;
+    else
+        config->limit_exemption = LIMIT_EXEMPTS_NOTHING;
 }
 
 static void resolve_topic(struct replica_manager *replicas, const struct metadata_image *image,

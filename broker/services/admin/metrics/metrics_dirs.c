@@ -221,7 +221,7 @@ static void write_disk_limit(struct log_manager *logs, struct buf *to)
     write_limit_gauge(logs, to, "penstock_log_dir_limit_bytes",
                       "The disk limit of the log directory, if it has one.", limit_bytes_of);
     write_limit_gauge(logs, to, "penstock_log_dir_limit_used_bytes",
-                      "Size of the records that count toward the disk limit.", limit_use_of);
+                      "Size of the records and other files that count toward the disk limit.", limit_use_of);
     write_limit_gauge(
         logs, to, "penstock_log_dir_limit_history_timestamp_seconds",
         "The time to which the records reach back in the topics that the disk limit may shorten.",

@@ -4,17 +4,6 @@
 #include "broker/core/log/manager/log_manager.h"
 #include "common/minmax.h"
 
-#include <sys/stat.h>
-
-static bool is_on_disk_of(const struct log_dir *dir, const struct log_dir *other)
-{
-    struct stat one;
-    struct stat two;
-
-    return !log_dir_is_offline(other) && stat(log_dir_path(dir), &one) == 0 &&
-           stat(log_dir_path(other), &two) == 0 && one.st_dev == two.st_dev;
-}
-
 /* A directory that is more than a tenth above its limit is not held by it. */
 static void add_disk_limits(const struct log_manager *logs, unsigned first, struct disks *disk)
 {
@@ -22,14 +11,14 @@ static void add_disk_limits(const struct log_manager *logs, unsigned first, stru
         const struct log_dir_limit *limit = log_dir_limit(log_manager_dir(logs, i));
         int64_t bytes = min_i64(limit->bytes, disk->total_bytes), used_bytes = limit->used_bytes;
 
-        if (bytes == 0 || !is_on_disk_of(log_manager_dir(logs, first), log_manager_dir(logs, i)))
+        if (bytes == 0 || !log_dir_shares_disk(log_manager_dir(logs, first), log_manager_dir(logs, i)))
             continue;
         if (used_bytes - bytes > bytes / 10) {
             disk->limit_bytes = disk->limited_bytes = 0;
             return;
         }
-        disk->limit_bytes += bytes;
-        disk->limited_bytes += used_bytes;
+        disk->limit_bytes += bytes - limit->neighbor_bytes;
+        disk->limited_bytes += used_bytes - limit->neighbor_bytes;
     }
 }
 
@@ -40,7 +29,7 @@ struct disks disk_of_dir(const struct log_manager *logs, unsigned index)
     struct disks one = {0};
 
     for (unsigned i = 0; i < index && !is_left_out; i++)
-        is_left_out = is_on_disk_of(dir, log_manager_dir(logs, i));
+        is_left_out = log_dir_shares_disk(dir, log_manager_dir(logs, i));
     if (is_left_out || log_dir_space(dir, &one.total_bytes, &one.free_bytes) != PST_OK)
         return (struct disks){0};
     add_disk_limits(logs, index, &one);

@@ -1073,7 +1073,7 @@ static bool is_rolled(bool compact, int64_t age_ms, bool second)
     spec.timestamp_ms += age_ms;
     if (second)
         log_fixture_append(&fixture, &spec);
-    log_roll_overdue(fixture.log);
+    log_roll_overdue(fixture.log, false);
     rolled = path_exists(path_in(fixture.path, "00000000000000000001.log"));
     assert_int_equal(log_fixture_read_all(&fixture), second ? 2 : 1);
     log_fixture_free(&fixture);

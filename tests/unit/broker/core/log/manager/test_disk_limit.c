@@ -63,11 +63,29 @@ static void pass_seconds(unsigned count)
     }
 }
 
+/* The indexes and snapshots of all segments take less than the added half. */
+static int64_t room_for(int64_t segment_count)
+{
+    return segment_count * segment_bytes + segment_bytes / 2;
+}
+
+static int64_t side_bytes(struct log *log)
+{
+    return log_side_bytes_above(log, -1);
+}
+
 static void limit_to(int64_t segment_count)
 {
     log_set_config(older, &config);
-    log_manager_set_limit(manager, (struct disk_limit){.bytes = segment_count * segment_bytes});
+    log_manager_set_limit(manager, (struct disk_limit){.bytes = room_for(segment_count)});
     pass_seconds(5);
+}
+
+/* A limit that has just been reached first waits for the floors to rise. */
+static void limit_beyond_floor_wait(int64_t segment_count)
+{
+    limit_to(segment_count);
+    pass_seconds(4);
 }
 
 #define EXPECT_STARTS(of_older, of_newer)                                                                    \
@@ -147,7 +165,7 @@ static void the_oldest_segments_go_and_no_more(void **state)
         append_aged(newer, 0, 1000);
     pass_seconds(5);
     EXPECT_STARTS(4, 1);
-    assert_int_equal(limit_state()->used_bytes, 6 * segment_bytes);
+    assert_int_equal(limit_state()->used_bytes, 6 * segment_bytes + side_bytes(newer));
     assert_int_equal(limit_state()->history_from_ms, FIXTURE_NOW_MS - 9 * HOUR_MS);
     assert_int_equal(log_dir_deleted_bytes(log_dir_of(older), LOG_DELETED_BY_DISK_LIMIT), 5 * segment_bytes);
     snprintf(pattern, sizeof pattern, "%s/*/*.deleted", fixture.root);
@@ -177,8 +195,8 @@ static void a_former_leaders_tail_leaves_less_room_for_segments_and_moves(void *
     before = limit_state()->segment_bytes;
     assert_true(log_manager_limit_has_room(manager, 0, newer));
     log_dir_set_aside(log_dir_of(older))->bytes[SET_ASIDE_UNCERTAIN] = 2 * segment_bytes;
-    log_manager_set_limit(manager, (struct disk_limit){.bytes = 8 * segment_bytes});
-    assert_int_equal(limit_state()->segment_bytes, before / 2);
+    log_manager_set_limit(manager, (struct disk_limit){.bytes = room_for(8)});
+    assert_in_range(limit_state()->segment_bytes, before / 2, before * 6 / 10);
     assert_false(log_manager_limit_has_room(manager, 0, newer));
 }
 
@@ -258,7 +276,7 @@ static void a_compacted_log_is_spared(void **state)
 static void dead_letters_are_spared(void **state)
 {
     (void)state;
-    config.is_exempt_from_limit = true;
+    config.limit_exemption = LIMIT_EXEMPTS_DEAD_LETTERS;
     expect_older_spared("dead letters");
 }
 
@@ -350,11 +368,11 @@ static void only_records_below_the_floor_go(void **state)
     EXPECT_STARTS(0, 0); /* the floor may not be known yet */
     expect_older_spared("unfinished jobs");
     log_keep_from(older, 1);
-    limit_to(4);
+    limit_beyond_floor_wait(4);
     EXPECT_STARTS(1, 3);
     config.floor = LOG_FLOOR_MOVES;
     log_keep_from(older, 2);
-    limit_to(2);
+    limit_beyond_floor_wait(2);
     EXPECT_STARTS(2, 4);
 }
 
@@ -364,11 +382,11 @@ static void a_follower_deletes_below_its_leaders_floor(void **state)
     config.floor = LOG_FLOOR_MOVES;
     log_follow_floor(older, 1, 4);
     log_follow_floor(older, 3, 5); /* the follower lacks a committed record */
-    limit_to(6);
+    limit_beyond_floor_wait(6);
     EXPECT_STARTS(1, 1);
     log_follow_floor(older, 3, 4);
     log_follow_floor(older, 2, 5);
-    limit_to(4);
+    limit_beyond_floor_wait(4);
     EXPECT_STARTS(2, 2);
     log_follow_floor(older, 4, 4);
     log_become_follower(older);
@@ -386,6 +404,7 @@ static void jobs_in_a_cluster_go_only_after_a_recent_confirmation(void **state)
     limit_to(6);
     log_apply_limit(older, 2);
     EXPECT_STARTS(0, 0);
+    limit_state()->floors_due_us = 0;
     asked_us = clock_monotonic_us(fixture.env.clock);
     log_confirm_floor(older, 1, asked_us);
     log_confirm_floor(older, 4, asked_us - 1); /* an earlier request's response */
@@ -396,6 +415,7 @@ static void jobs_in_a_cluster_go_only_after_a_recent_confirmation(void **state)
     limit_to(5); /* its first pass is three seconds after the request */
     EXPECT_STARTS(1, 1);
     log_confirm_floor(older, 4, asked_us + 2000000); /* a late response does not prolong the wait */
+    limit_state()->floors_due_us = 0;
     pass_seconds(5);
     EXPECT_STARTS(1, 2);
     log_confirm_floor(older, 4, clock_monotonic_us(fixture.env.clock));
@@ -417,7 +437,7 @@ static void an_open_transaction_is_spared(void **state)
     assert_int_equal(log_fixture_end_txn(&fixture, true).outcome, APPEND_OK);
     fixture.log = NULL;
     pass_seconds(3);
-    EXPECT_STARTS(9, 4);
+    EXPECT_STARTS(8, 4);
 }
 
 static void a_change_after_the_plan_still_spares(void **state)
@@ -500,7 +520,7 @@ static void a_restart_after_an_object_saves_only_what_lies_beyond_it(void **stat
 static void expect_plan(int64_t segment_count, bool is_preview, const char *expected)
 {
     struct limit_plan plan = {
-        .manager = manager, .limit_bytes = segment_count * segment_bytes, .is_preview = is_preview};
+        .manager = manager, .limit_bytes = room_for(segment_count), .is_preview = is_preview};
     int64_t ends[2] = {0}, newest_ms = 0;
     char text[LIMIT_TEXT_BYTES];
 
@@ -558,8 +578,9 @@ static void a_preview_shows_what_goes_after_each_wait(void **state)
     expect_plan(7, false, "0 0, 0 h, newer");
     older->env.replicated = true;
     log_keep_from(older, 4);
-    expect_plan(7, true, "1 0, 20 h, older");
-    expect_plan(7, false, "0 0, 0 h, older");
+    expect_plan(7, true, "1 0, 0 h, newer");
+    expect_plan(7, false, "0 0, 0 h, newer");
+    config.floor = LOG_FLOOR_NONE;
     newer->segments[0]->max_timestamp_ms = FIXTURE_NOW_MS - 50 * HOUR_MS;
     newer->segments[0]->timestamp_source = TIMESTAMP_CLAIMED;
     expect_plan(7, true, "0 1, 50 h, newer");
@@ -610,7 +631,7 @@ static void a_pass_that_outlives_its_limit_or_its_disk_deletes_nothing(void **st
 
 static void run_pass(int64_t segment_count)
 {
-    limit_state()->bytes = segment_count * segment_bytes;
+    limit_state()->bytes = room_for(segment_count);
     log_manager_start_limit_pass(manager, 0);
     workers_drain(fixture.workers);
 }
@@ -717,9 +738,15 @@ static void a_pass_is_stuck_only_if_it_leaves_an_excess_as_it_was(void **state)
     config.uploads = true;
     log_set_config(older, &config);
     run_pass(8);
-    assert_false(manager->dirs[0].limit_pass.is_stuck);
+    assert_int_equal(manager->dirs[0].limit_watch.state, LIMIT_IDLE);
     run_pass(7);
-    assert_true(manager->dirs[0].limit_pass.is_stuck);
+    assert_int_equal(manager->dirs[0].limit_watch.state, LIMIT_WAITING);
+    config.uploads = false;
+    log_set_config(older, &config);
+    manager->stopping = true;
+    run_pass(7);
+    manager->stopping = false;
+    assert_int_equal(manager->dirs[0].limit_watch.state, LIMIT_STUCK);
 }
 
 static void each_log_gives_the_store_its_own_minute(void **state)
@@ -800,7 +827,7 @@ static void each_upload_gives_the_store_another_minute(void **state)
         workers_drain(fixture.workers);
         EXPECT_STARTS(1, pass < 2 ? 0 : 2);
         assert_int_equal(limit_state()->awaits_store, pass < 2);
-        assert_int_equal(manager->dirs[0].limit_pass.is_stuck, pass < 2);
+        assert_int_equal(manager->dirs[0].limit_watch.state, pass < 2 ? LIMIT_WAITING : LIMIT_IDLE);
     }
 }
 
@@ -854,13 +881,14 @@ static void an_idle_directory_gets_no_pass(void **state)
 
     (void)state;
     limit_to(6);
+    pass_seconds(3); /* the last pass measures what the deletion has left */
     pass_ms = manager->dirs[0].limit_watch.pass_ms;
     pass_seconds(70);
     assert_int_equal(manager->dirs[0].limit_watch.pass_ms, pass_ms);
     assert_false(log_manager_limit_is_urgent(manager));
     assert_int_equal(log_manager_delete(manager, newer), PST_OK);
-    pass_seconds(1);
-    assert_int_equal(limit_state()->used_bytes, 2 * segment_bytes);
+    pass_seconds(2);
+    assert_int_equal(limit_state()->used_bytes, 2 * segment_bytes + side_bytes(older));
 }
 
 static void an_idle_check_needs_no_tick_of_its_own(void **state)
@@ -891,11 +919,13 @@ static void append_megabytes(unsigned count)
 /* Returns whether writers pause after they have appended this much during one pass. */
 static bool outrun_pass(unsigned megabytes)
 {
-    manager->dirs[0].limit_pass.is_running = true;
+    enum limit_state before = manager->dirs[0].limit_watch.state;
+
+    manager->dirs[0].limit_watch.state = before == LIMIT_IDLE ? LIMIT_DELETING : LIMIT_RETRYING;
     append_megabytes(megabytes);
     log_manager_check_limit(manager);
     disk_backlog_set_late_removals(log_dir_backlog(log_dir_of(newer)), false); /* as each tick does */
-    manager->dirs[0].limit_pass.is_running = false;
+    manager->dirs[0].limit_watch.state = before;
     return do_writers_pause();
 }
 
