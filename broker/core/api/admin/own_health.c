@@ -26,7 +26,11 @@ static void fill_dir_state(struct log_dir *dir, struct describe_log_dirs_respons
     result->is_stalled = disk.is_stalled;
     result->set_aside_bytes = disk.set_aside_bytes;
     result->limit_bytes = log_dir_limit(dir)->bytes;
-    result->history_from_ms = result->limit_bytes > 0 ? log_dir_limit(dir)->history_from_ms : 0;
+    if (result->limit_bytes > 0) {
+        result->history_from_ms = log_dir_limit(dir)->history_from_ms;
+        result->limit_used_bytes = log_dir_limit(dir)->used_bytes;
+        result->limit_spared_bytes = log_dir_limit(dir)->spared_bytes;
+    }
 }
 
 /* Returns false if out of memory. */
