@@ -22,7 +22,7 @@ export function SendJob({ queue, onDone, onClose }) {
     <${Field} label="Body"><textarea required rows="5" ...${bind('body')} /><//>
     <${Field} label="Key"><input placeholder="none" ...${bind('key')} /><//>
     <${Field} label="Delay" hint="Such as 30s or 2h"><input placeholder="none" ...${bind('delay')} /><//>
-    <${Field} label="Id" hint="Names a delayed job, and replaces the one that has this id"><input placeholder="none" maxlength="255" ...${bind('id')} /><//>
+    <${Field} label="Id" hint="Until the job is due, another with this id replaces it"><input placeholder="none" maxlength="255" ...${bind('id')} /><//>
   <//>`;
 }
 
