@@ -1,6 +1,7 @@
 #include "broker/core/log/files/trash.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/log_types.h"
 #include "broker/core/log/files/segment.h"
 #include "broker/core/log/files/text_file.h"
 #include "common/list.h"

@@ -8,6 +8,7 @@
 #include "tests/harness/c/manager_close.h"
 #include "tests/harness/c/quiet_manager.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
@@ -483,6 +484,33 @@ static void the_history_survives_a_restart(void **state)
     assert_int_equal(log_dir_limit(log_dir_of(orders))->history_from_ms, newest_lost_ms);
 }
 
+static int history_error;
+
+static int open_unless_history(const char *path, int flags, mode_t mode)
+{
+    if (strstr(path, "limit-history") == NULL)
+        return posix_files.open(path, flags, mode);
+    errno = history_error;
+    return -1;
+}
+
+static void a_history_that_cannot_be_saved_stops_no_deletion(void **state)
+{
+    char path[PATH_BYTES];
+
+    (void)state;
+    files_without_syncs.open = open_unless_history;
+    history_error = ENOSPC;
+    limit_to(8);
+    history_error = EIO;
+    limit_to(6);
+    files_without_syncs.open = posix_files.open;
+    assert_int_equal(lost_orders(), 4);
+    assert_int_equal(access(path_printf(path, "%s/penstock-limit-history", paths[0]), F_OK), -1);
+    limit_to(7);
+    assert_int_equal(access(path, F_OK), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int main(void)
@@ -510,6 +538,7 @@ int main(void)
         TEST(freed_space_is_seen_before_the_next_second),
         TEST(the_obstacle_names_dead_letters_beside_a_larger_topic),
         TEST(the_history_survives_a_restart),
+        TEST(a_history_that_cannot_be_saved_stops_no_deletion),
     };
 
     files_without_syncs = posix_files;
