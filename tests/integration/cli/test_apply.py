@@ -243,7 +243,7 @@ def a_reviewer_sees_a_plan_without_the_right_to_execute_it() -> None:
     assert "create topic b" in apply(broker, "topics: [{name: a}, {name: b}]", error="not fully validated")
     assert apply(broker, "topics: [{name: a}, {name: b}]", "--execute", status=1, error="AUTHORIZATION_FAILED") == ""
     assert apply(broker, "topics: [{name: a}]", "--execute", "--delete", "topics", status=1, error="cannot delete topic old") == ""
-    file_option("acls: [{allow: ANONYMOUS, operations: delete, cluster: kafka-cluster}]")
+    file_option(rights.replace("acls: [", "acls: [{allow: ANONYMOUS, operations: delete, cluster: kafka-cluster}, "))
     assert "deleted topic old" in apply(broker.restart(), "topics: []", "--execute", "--delete", "topics")
     broker.stop()
 
