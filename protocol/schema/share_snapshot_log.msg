@@ -22,7 +22,7 @@ message ShareSnapshotValue value 0 0 flexible 0+ {
         DueMs int64 0+ tag 1000 ignorable
         LockOwner int64 0+ tag 1001 ignorable
         Cause int8 0+ tag 1002 ignorable
-        Reason string 0+ null 0+ tag 1003 default null ignorable
+        # Tag 1003 is taken: 1.0.0 has stored a worker's reason in it.
         WaitMs int32 0+ tag 1004 ignorable
     }
 }

@@ -144,19 +144,6 @@ const void *share_state_request_of(const struct share_state_call *call, struct a
     }
 }
 
-/* The response outlives the call's items. Returns false if out of memory. */
-static bool copy_reasons_into(struct arena *arena,
-                              struct read_share_group_state_response_partition_result *entry)
-{
-    for (int32_t i = 0; i < entry->state_batches_count; i++) {
-        struct str *reason = &entry->state_batches[i].reason;
-
-        if (reason->length > 0 && (reason->at = arena_str_dup(arena, *reason)) == NULL)
-            return false;
-    }
-    return true;
-}
-
 const void *share_state_response_of(const struct share_state_call *call, struct arena *arena)
 {
     switch (call->operation) {
@@ -177,8 +164,6 @@ const void *share_state_response_of(const struct share_state_call *call, struct 
             entry->start_offset = item->start_offset;
             entry->writer_epoch = item->error == KAFKA_NONE ? item->writer_epoch : -1;
             PUT_STATE_BATCHES()
-            if (!copy_reasons_into(arena, entry))
-                return NULL;
         });
     default:
         BUILD_RESPONSE(write_share_group_state_response, {});
@@ -241,10 +226,6 @@ read_stored_batches(const struct read_share_group_state_response_partition_resul
     if (list.at == NULL)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     STATE_BATCHES_COPY(list.at, entry->state_batches, list.count)
-    if (!state_batches_keep_reasons(&list)) {
-        free(list.at);
-        return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    }
     item->batches = list.at;
     item->batch_count = list.count;
     return KAFKA_NONE;

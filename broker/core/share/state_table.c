@@ -23,8 +23,7 @@ struct str share_key_format(struct str group_id, const struct uuid *topic_id, in
 static void charge_stored_state(struct stored_state *state)
 {
     const struct state_batches *list = &state->batches;
-    size_t bytes =
-        sizeof *state + 2 * state->key.length + list->capacity * sizeof *list->at + list->reason_bytes;
+    size_t bytes = sizeof *state + 2 * state->key.length + list->capacity * sizeof *list->at;
 
     memory_state_add((int64_t)bytes - state->charged_bytes);
     state->charged_bytes = (int64_t)bytes;

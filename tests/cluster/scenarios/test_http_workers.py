@@ -104,7 +104,7 @@ def receipts_outlive_their_node_and_their_leader() -> None:
     worker.settle("accept", [*kept, extended, *again])
     eventually(lambda: alter(admin[survivor], TOPIC, "dlq.jobs", {"max.message.bytes": None})[0] == 0, PATIENCE_SECONDS)
     letters = eventually(lambda: read_records(admin[survivor], "dlq.jobs"), PATIENCE_SECONDS)
-    assert letters[0].headers["__dlq.errors.reason"] == b"no such address"
+    assert b"rejected by" in letters[0].headers["__dlq.errors.message"] and "__dlq.errors.reason" not in letters[0].headers
     waiting = worker.begin_waiting()
     await_waiting(nodes[survivor], 1)
     nodes[survivor].stop()

@@ -26,6 +26,7 @@ class Queue:
         self.letters: dict[int, tuple[Record, set[bytes]]] = {}  # the records that were given up, and the possible causes
         self.backing_off: dict[int, Record] = {}
         self.reasons: dict[int, bytes | None] = {}  # of the acknowledgements that have finished records
+        self.reloaded: set[int] = set()  # given up before a restart, which forgets their reasons
         self.keeps_locks = False  # its members are HTTP workers
         self.optional: set[int] = set()  # offered, but an earlier record of their key may be unfinished
         self.seen_end = 0  # of the log, at the last fetch
@@ -123,6 +124,7 @@ class Queue:
             self.hand_back(offset)
         self.is_loaded = False
         self.unwritten |= self.letters.keys()
+        self.reloaded |= self.letters.keys()
         self.owed &= self.finished
 
     def is_gone(self, offset: int) -> bool:
@@ -134,7 +136,8 @@ class Queue:
         original, causes = self.letters[offset]
         require(any(cause in header(letter, LETTER + "message") for cause in causes), "a dead letter has the wrong reason", letter, causes)
         require(int(header(letter, LETTER + "delivery.count")) == self.counts[offset], "a dead letter has the wrong delivery count", letter)
-        require(header(letter, LETTER + "reason") == self.reasons.get(offset), "a dead letter lacks its worker's reason", letter)
+        reason = header(letter, LETTER + "reason")
+        require(reason == self.reasons.get(offset) or (reason is None and offset in self.reloaded), "a dead letter lacks its worker's reason", letter)
         content = letter.key, letter.value, [one for one in letter.headers if not one[0].startswith(LETTER)]
         wanted = (original.key, original.value, original.headers) if self.settings.get(COPY_RECORD) == "true" else (None, None, [])
         require(content == wanted or (self.is_gone(offset) and content == (None, None, [])), "a dead letter has the wrong content", letter, original)

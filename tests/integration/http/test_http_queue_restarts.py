@@ -1,8 +1,9 @@
-"""What the queue over HTTP stores of locks, retry times and reasons, what that costs, and what it reports of dropped jobs."""
+"""What the queue over HTTP stores of locks, retry times and causes, what that costs, and what it reports of dropped jobs."""
 import contextlib
 import re
 import shutil
 import time
+from pathlib import Path
 
 from tests.harness.admin import GROUP, TOPIC, alter, create
 from tests.harness.batches import batch
@@ -197,7 +198,7 @@ def a_release_need_not_use_an_attempt() -> None:
         assert worker.send(action, jobs, **more)[0] == 400, more
 
 
-def a_dead_letter_has_its_reason_after_a_crash() -> None:
+def a_reason_is_stored_only_in_its_dead_letter() -> None:
     create(broker.client(), "dlq.why", LETTERS)
     worker = new_queue(broker, "why", {"errors.deadletterqueue.topic.name": "dlq.why", "share.delivery.count.limit": "2"})
     accept_letters("dlq.why", False)
@@ -208,7 +209,6 @@ def a_dead_letter_has_its_reason_after_a_crash() -> None:
     worker.settle("reject", jobs[3:4], reason=None)
     worker.settle("release", jobs[4:], reason="first")
     worker.settle("release", worker.take(1), reason="last")
-    crash()
     client = broker.client()
     accept_letters("dlq.why", True)
     assert_empty(worker)
@@ -216,7 +216,18 @@ def a_dead_letter_has_its_reason_after_a_crash() -> None:
     letters = [one.headers for one in read_records(client, "dlq.why")]
     assert [one.get("__dlq.errors.reason") for one in letters] == [*[b"no\0such\naddress"] * 2, "€".encode() * 333, None, b"last"]
     assert [b"rejected by" in one["__dlq.errors.message"] for one in letters] == [True] * 4 + [False]
-    assert dropped("why") == 0
+    accept_letters("dlq.why", False)
+    worker.add(1)
+    worker.settle("reject", worker.take(1), reason="card 4111")
+    crash()
+    accept_letters("dlq.why", True)
+    assert_empty(worker)
+    wait_for(lambda: len(read_records(broker.client(), "dlq.why")) > 5, "the last dead letter")
+    last = read_records(broker.client(), "dlq.why")[-1].headers
+    assert b"rejected by" in last["__dlq.errors.message"] and "__dlq.errors.reason" not in last and dropped("why") == 0
+    with broker.suspended():
+        state = b"".join(path.read_bytes() for path in Path(broker.dir).glob("__share_group_state-*/*.log"))
+    assert b"why" in state and b"card 4111" not in state and b"such\naddress" not in state
 
 
 def a_dead_letter_says_that_its_lock_ran_out() -> None:
@@ -275,6 +286,6 @@ run(a_short_job_costs_one_write, a_clean_restart_repeats_no_job, long_locks_and_
     a_lock_that_ends_in_an_outage_can_still_be_used, a_clock_that_goes_back_does_not_stretch_a_delay,
     new_jobs_after_lost_ones_run, a_queue_without_a_worker_goes_on_after_lost_jobs, a_state_of_this_run_is_not_cut,
     a_stop_waits_for_the_kafka_consumers_of_a_queue,
-    a_release_need_not_use_an_attempt, a_dead_letter_has_its_reason_after_a_crash, a_dead_letter_says_that_its_lock_ran_out,
+    a_release_need_not_use_an_attempt, a_reason_is_stored_only_in_its_dead_letter, a_dead_letter_says_that_its_lock_ran_out,
     dropped_jobs_are_logged_and_counted, a_full_disk_stops_deliveries)
 broker.stop()

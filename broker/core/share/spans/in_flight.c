@@ -314,7 +314,6 @@ static void count_interrupted_delivery(const struct delivery_rules *rules, struc
     span->due_ms = 1;
 }
 
-/* The span borrows the reason. */
 static struct span span_of_stored(const struct delivery_rules *rules, const struct state_batch *batch,
                                   int64_t limit)
 {
@@ -325,11 +324,8 @@ static struct span span_of_stored(const struct delivery_rules *rules, const stru
                         .state = batch->delivery_state == RECORD_ACQUIRED ? RECORD_AVAILABLE
                                                                           : (uint8_t)batch->delivery_state};
 
-    if (span.state == RECORD_ARCHIVING) {
+    if (span.state == RECORD_ARCHIVING)
         span.cause = (uint8_t)batch->cause < ARCHIVE_CAUSES ? (uint8_t)batch->cause : CAUSE_UNKNOWN;
-        span.reason = (char *)(uintptr_t)batch->reason.at;
-        span.reason_length = (uint16_t)min_size(batch->reason.length, REASON_BYTES_MAX);
-    }
     if (span.state == RECORD_AVAILABLE) {
         span.due_ms = batch->due_ms;
         /* Release 0.7.0 has stored some suspects with CAUSE_EXHAUSTED. */
@@ -811,8 +807,7 @@ static struct state_batch stored_form_of(const struct delivery_rules *rules, con
                                 .delivery_state = (int8_t)span->state,
                                 .delivery_count = span->delivery_count,
                                 .cause = (int8_t)span->cause,
-                                .due_ms = span->awaits_turn ? 0 : span->due_ms,
-                                .reason = span_reason(span)};
+                                .due_ms = span->awaits_turn ? 0 : span->due_ms};
 
     if (span->state != RECORD_ACQUIRED)
         return batch;

@@ -10,6 +10,7 @@
 #include "broker/core/share/spans/counts.h"
 #include "broker/core/share/spans/span_tree.h"
 #include "broker/core/share/spans/state_batch.h"
+#include "common/str.h"
 #include "protocol/error_codes.h"
 
 #define BACKOFF_STEPS_MAX   32
@@ -187,8 +188,7 @@ int64_t in_flight_archive(struct in_flight *flight, int64_t first, int64_t last)
 
 /* Returns the changes since the last call in a malloc'ed array, which is NULL if there are none. Call it on a
  * settled state. An acquired record is stored as it was before its delivery, with the lock of a receipt. The
- * times are monotonic. A span's reason stays in its place until the span is archived, so the changes borrow
- * it. */
+ * times are monotonic. A reason is never stored, because it may quote a record that is later erased. */
 struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *ret_count);
 /* Marks everything as changed. */
 void in_flight_touch(struct in_flight *flight);

@@ -24,45 +24,11 @@ bool state_batches_are_valid(int64_t start_offset, const struct state_batch *bat
     return start_offset >= -1 && start_offset <= SHARE_OFFSET_MAX;
 }
 
-static size_t count_reason_bytes(const struct state_batch *batches, uint32_t count)
-{
-    size_t bytes = 0;
-
-    for (uint32_t i = 0; i < count; i++)
-        bytes += batches[i].reason.length;
-    return bytes;
-}
-
-bool state_batches_keep_reasons(struct state_batches *list)
-{
-    size_t bytes = count_reason_bytes(list->at, list->count);
-    /* The room grows with the cost of this copy, so that the cost of a new reason does not. */
-    size_t spare = list->count < LONG_LIST_BATCHES ? 0 : (list->count * sizeof *list->at + bytes) / 8;
-    struct state_batch *at =
-        bytes == 0 ? NULL : realloc(list->at, list->capacity * sizeof *at + bytes + spare);
-    char *text;
-
-    if (at == NULL)
-        return bytes == 0;
-    list->at = at;
-    list->reason_bytes = bytes + spare;
-    list->spare_bytes = spare;
-    text = (char *)(at + list->capacity);
-    for (uint32_t i = 0; i < list->count; i++) {
-        struct str *reason = &at[i].reason;
-
-        if (reason->length > 0)
-            reason->at = memcpy(text, reason->at, reason->length);
-        text += reason->length;
-    }
-    return true;
-}
-
 static bool are_state_batches_alike(const struct state_batch *a, const struct state_batch *b)
 {
     return a->delivery_state == b->delivery_state && a->delivery_count == b->delivery_count &&
            a->due_ms == b->due_ms && a->wait_ms == b->wait_ms && a->lock_owner == b->lock_owner &&
-           a->cause == b->cause && str_equal(a->reason, b->reason);
+           a->cause == b->cause;
 }
 
 static void append_state_batch(struct state_batches *to, const struct state_batch *like, int64_t first,
@@ -154,7 +120,6 @@ static bool can_splice_changes(const struct state_batches *to, const struct stat
     uint32_t first;
 
     if (to->count < LONG_LIST_BATCHES || count > SPLICES_MAX ||
-        count_reason_bytes(changes, count) > to->spare_bytes ||
         to->capacity - to->count < count * (TOUCHED_MAX + 2))
         return false;
     for (uint32_t i = 0; i < count; i++) /* the change before this one can add a neighbour */
@@ -163,24 +128,12 @@ static bool can_splice_changes(const struct state_batches *to, const struct stat
     return true;
 }
 
-/* Returns the change with its reason in the list's spare bytes. */
-static struct state_batch keep_reason_of(struct state_batches *list, struct state_batch change)
-{
-    char *spare = (char *)(list->at + list->capacity) + list->reason_bytes - list->spare_bytes;
-
-    if (change.reason.length > 0)
-        change.reason.at = memcpy(spare, change.reason.at, change.reason.length);
-    list->spare_bytes -= change.reason.length;
-    return change;
-}
-
 static void splice_change(struct state_batches *to, const struct state_batch *change)
 {
     uint32_t first;
     uint32_t touched = find_touched_batches(to, change, &first);
     struct state_batch *place = &to->at[first];
-    struct state_batch kept = keep_reason_of(to, *change);
-    const struct state_batch *lists[2] = {place, &kept};
+    const struct state_batch *lists[2] = {place, change};
     const uint32_t counts[2] = {touched, 1};
     struct state_batch room[2 * (TOUCHED_MAX + 1)];
     struct state_batches merged = {.at = room};
@@ -252,10 +205,6 @@ enum pst_status state_batches_merge(struct state_batches *to, const struct state
     if (merged.at == NULL)
         return PST_NOMEM;
     overlay_state_batches(lists, counts, start_offset, &merged);
-    if (!state_batches_keep_reasons(&merged)) {
-        free(merged.at);
-        return PST_NOMEM;
-    }
     free(to->at);
     *to = merged;
     return PST_OK;

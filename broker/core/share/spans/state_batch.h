@@ -4,7 +4,6 @@
 #define PENSTOCK_BROKER_CORE_SHARE_SPANS_STATE_BATCH_H
 
 #include "common/status.h"
-#include "common/str.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -45,11 +44,9 @@ struct state_batch {
     int32_t wait_ms;    /* from the write to due_ms, so that a clock that is behind cannot make the wait any
                            longer */
     int64_t lock_owner; /* who holds them, in a delivery that delivery_count leaves out; or 0 */
-    struct str reason;  /* why the worker has given up archiving records; or null */
 };
 
-/* Copies between struct state_batch and the generated structs, which have the same fields. The copies borrow
- * the reasons. */
+/* Copies between struct state_batch and the generated structs, which have the same fields. */
 #define STATE_BATCHES_COPY(to, from, count)                                                                  \
     for (int64_t copied = 0; copied < (int64_t)(count); copied++) {                                          \
         (to)[copied].first_offset = (from)[copied].first_offset;                                             \
@@ -59,7 +56,6 @@ struct state_batch {
         (to)[copied].due_ms = (from)[copied].due_ms;                                                         \
         (to)[copied].wait_ms = (from)[copied].wait_ms;                                                       \
         (to)[copied].lock_owner = (from)[copied].lock_owner;                                                 \
-        (to)[copied].reason = (from)[copied].reason;                                                         \
         (to)[copied].delivery_count = (from)[copied].delivery_count;                                         \
     }
 
@@ -68,13 +64,7 @@ struct state_batches {
     struct state_batch *at;
     uint32_t count;
     size_t capacity;
-    size_t reason_bytes; /* in the same allocation, after the batches */
-    size_t spare_bytes;  /* the last of those, which are free for more reasons */
 };
-
-/* Makes a list whose `at` comes from malloc hold its own copy of the reasons. Returns false, and changes
- * nothing, if out of memory. */
-MUST_CHECK bool state_batches_keep_reasons(struct state_batches *list);
 
 bool state_batches_are_valid(int64_t start_offset, const struct state_batch *batches, uint32_t count);
 

@@ -376,7 +376,6 @@ static void a_long_list_is_changed_in_place_with_the_same_result(void **state)
     struct state_batches list = {0};
     struct state_batches copied = {0};
     unsigned moves = 0;
-    char reason[40];
 
     (void)state;
     for (int64_t start = 0; start < 5000; start++) {
@@ -391,11 +390,8 @@ static void a_long_list_is_changed_in_place_with_the_same_result(void **state)
             changes[i].delivery_state = (int8_t)(2 * dice_roll(&dice, 3));
             changes[i].delivery_count = (int16_t)dice_roll(&dice, 3);
             changes[i].lock_owner = dice_roll(&dice, 2);
-            if (dice_roll(&dice, 2) == 0)
-                changes[i].reason = str_of_bytes(reason, 1 + dice_roll(&dice, sizeof reason));
             at = changes[i].last_offset + 1;
         }
-        memset(reason, (uint8_t)start, sizeof reason);
         copied.capacity = copied.count;
         assert_int_equal(state_batches_merge(&copied, changes, count, start), PST_OK);
         assert_int_equal(state_batches_merge(&list, changes, count, start), PST_OK);
@@ -407,8 +403,7 @@ static void a_long_list_is_changed_in_place_with_the_same_result(void **state)
 
             assert_true(one->first_offset == other->first_offset && one->last_offset == other->last_offset &&
                         one->delivery_state == other->delivery_state &&
-                        one->delivery_count == other->delivery_count &&
-                        one->lock_owner == other->lock_owner && str_equal(one->reason, other->reason));
+                        one->delivery_count == other->delivery_count && one->lock_owner == other->lock_owner);
         }
     }
     assert_true(moves < 500);
