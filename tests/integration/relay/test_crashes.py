@@ -10,7 +10,7 @@ import shutil
 import sys
 
 from tests.harness.admin import TOPIC, alter, create, own_settings
-from tests.harness.batches import Sent
+from tests.harness.batches import Sent, batch
 from tests.harness.client import Client, Closed
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
@@ -203,7 +203,8 @@ def a_position_without_a_leader_epoch_still_counts() -> None:
     topic_id = base64.urlsafe_b64decode(ask(client, "Metadata", 12, {"topics": [{"name": "target"}]})["topics"][0]["topicId"] + "==")
     for topic, offset in (("behind", 1), ("ahead", 9)):
         create(client, topic)
-        send(client, topic, plain(b"old"), producer=(3 << 61 | int.from_bytes(topic_id[8:], "big") % (1 << 61), 0, offset))
+        old = batch([b"old"], producer=(3 << 61 | int.from_bytes(topic_id[8:], "big") % (1 << 61), 0, offset))
+        assert client.produce(topic, old[:12] + (-0x5053).to_bytes(4, "big", signed=True) + old[16:])[0] == 0  # the brokers' leader epoch
         assert alter(client, TOPIC, topic, {"penstock.copy.of": "target"})[0] == 0
     wait_for(lambda: "relay.rewound topic=ahead" in broker.text(), "the warning", 120)
     send(client, "target", plain(b"3"))

@@ -47,7 +47,7 @@ struct produce_ack {
 /* Checks the rules of the request, as opposed to those of the log: exactly one batch with magic 2, and no
  * zstd before version 7. */
 static enum kafka_error check_produce_records(const struct wire_records *records, int16_t version,
-                                              bool *ret_has_key)
+                                              int64_t *ret_producer_id)
 {
     struct record_batch_info info;
     enum pst_status status;
@@ -63,7 +63,7 @@ static enum kafka_error check_produce_records(const struct wire_records *records
         return KAFKA_INVALID_RECORD; /* an incomplete batch, or more than one */
     if ((info.attributes & RECORD_BATCH_CODEC_MASK) == COMPRESS_ZSTD && version < 7)
         return KAFKA_UNSUPPORTED_COMPRESSION_TYPE;
-    *ret_has_key = producer_id_is_key(info.producer_id);
+    *ret_producer_id = info.producer_id;
     return KAFKA_NONE;
 }
 
@@ -389,7 +389,7 @@ static void append_partition(struct produce *produce, const struct produce_reque
     };
     struct partition *partition = NULL;
     bool needs_verification = false;
-    bool has_key = false;
+    int64_t producer_id = NO_PRODUCER_ID;
     enum kafka_error lookup_error = find_produced_partition(call, topic, data->index, &partition);
     enum kafka_error error;
 
@@ -398,14 +398,17 @@ static void append_partition(struct produce *produce, const struct produce_reque
         return;
     }
     /* Kafka's order: the topic and the permission, the records, acks, and only then the leadership. */
-    error = check_produce_records(&data->records, call->version, &has_key);
+    error = check_produce_records(&data->records, call->version, &producer_id);
     if (error == KAFKA_NONE && (produce->acks < ACKS_ALL || produce->acks > 1))
         error = KAFKA_INVALID_REQUIRED_ACKS;
     if (error == KAFKA_NONE)
         error = lookup_error;
     if (error == KAFKA_NONE)
         error = check_partition(call, partition, produce->acks);
-    if (error == KAFKA_NONE && has_key && !call_may_send_key(call))
+    /* With a link's producer id, a client could make the link skip or repeat records. */
+    if (error == KAFKA_NONE && producer_id >= PRODUCER_IDS_LASTING && !is_batch_of_a_broker(call, &append))
+        error = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    if (error == KAFKA_NONE && producer_id_is_key(producer_id) && !call_may_send_key(call))
         error = KAFKA_THROTTLING_QUOTA_EXCEEDED;
     if (error == KAFKA_NONE && partition->takes_dead_letters)
         append.is_progress = is_batch_of_a_broker(call, &append);
