@@ -9,6 +9,7 @@
 #include "broker/core/security/audit.h"
 #include "broker/core/server/network/broker_client.h"
 #include "broker/core/server/network/socket_server.h"
+#include "broker/services/apply/file_acls.h"
 #include "broker/services/apply/file_check.h"
 #include "common/os/clock.h"
 #include "common/os/file_ops.h"
@@ -43,6 +44,7 @@ struct start_apply {
     struct broker_client client;
     struct apply_items file, list;   /* emptied once they are applied */
     struct apply_items restrictions; /* the file's ACLs that must precede the first client */
+    struct apply_items dropped;      /* the ACLs that the file has created, and no longer lists */
     struct ticker ticker;
     int64_t pause_us;
     unsigned attempts;
@@ -172,12 +174,6 @@ static bool try_to_apply(struct apply_target *target, struct apply_items *wanted
     return true;
 }
 
-/* With allow.everyone.if.no.acl.found, an allow closes its resource to all other users. */
-static bool takes_access_away(const struct acl *acl, const struct broker_options *options)
-{
-    return acl->permission == ACL_DENY || options->allow_everyone_if_no_acl_found;
-}
-
 static bool is_other_acl(void *wanted, const struct acl *acl)
 {
     return !acl_matches_filter(acl, wanted);
@@ -188,7 +184,7 @@ static bool is_other_acl(void *wanted, const struct acl *acl)
 static bool newly_leaves_access_open(const struct api_env *api, struct acl acl)
 {
     const struct metadata_image *image = metadata_acquire(api->metadata);
-    bool is_open = takes_access_away(&acl, api->options) && acl_naming_flaw(&acl) != NULL &&
+    bool is_open = acl_takes_access_away(&acl, api->options) && acl_naming_flaw(&acl) != NULL &&
                    metadata_acl_each(image, is_other_acl, &acl);
 
     metadata_release(image);
@@ -226,7 +222,7 @@ static bool collect_restrictions(struct start_apply *apply, const struct broker_
     for (size_t i = 0; i < apply->file.count; i++) {
         const struct apply_item *item = &apply->file.at[i];
 
-        if (item->kind != APPLY_ACL || !(takes_all_acls || takes_access_away(&item->acl, options)))
+        if (item->kind != APPLY_ACL || !(takes_all_acls || acl_takes_access_away(&item->acl, options)))
             continue;
         apply->restrictions.kinds = APPLY_ACL;
         if (!apply_items_add(&apply->restrictions, *item, &apply->target.problem))
@@ -247,6 +243,55 @@ static bool enforce_restrictions(struct start_apply *apply)
         pause_start_apply(&apply->sender, FIRST_PAUSE_US);
     }
     return false;
+}
+
+static bool claim_file_acls(struct start_apply *apply)
+{
+    const struct api_env *api = apply->client.api;
+
+    apply_items_free(&apply->dropped);
+    buf_reset(&apply->target.problem);
+    if (apply->path[0] == '\0' || api->authorizer == NULL ||
+        file_acls_claim(api, &apply->file, &apply->dropped, &apply->target.problem))
+        return true;
+    log_problem_lines(apply, true);
+    return false;
+}
+
+static bool delete_dropped_acls(struct start_apply *apply)
+{
+    struct apply_plan plan = {0};
+    bool is_done;
+
+    if (!claim_file_acls(apply))
+        return false;
+    is_done = apply_plan_make(&(struct apply_items){.kinds = APPLY_ACL}, &apply->dropped, APPLY_ACL, &plan) &&
+              apply_target_change(&apply->target, &plan);
+    free(plan.changes);
+    arena_clear(apply->target.arena);
+    return is_done && claim_file_acls(apply) && apply->dropped.count == 0;
+}
+
+/* A step can fail in a cluster while the controllers elect a leader, or this node's metadata is behind. */
+static bool repeat_acl_step(struct start_apply *apply, bool (*step)(struct start_apply *apply))
+{
+    for (unsigned i = 1; !step(apply); i++) {
+        if (i == ACL_ATTEMPTS_MAX || !in_cluster(apply->client.api->peers))
+            return false;
+        pause_start_apply(&apply->sender, FIRST_PAUSE_US);
+    }
+    return true;
+}
+
+/* A new allow may replace a dropped one, so it must exist before that is deleted. */
+static bool apply_acls_before_clients(struct start_apply *apply, bool is_standalone)
+{
+    return repeat_acl_step(apply, claim_file_acls) &&
+           collect_restrictions(apply, apply->client.api->options,
+                                is_standalone || apply->dropped.count > 0) &&
+           (is_standalone ? try_to_apply(&apply->target, &apply->restrictions)
+                          : enforce_restrictions(apply)) &&
+           (apply->dropped.count == 0 || repeat_acl_step(apply, delete_dropped_acls));
 }
 
 /* The list must not create a topic without the settings that the file has for it. */
@@ -398,12 +443,10 @@ enum pst_status start_apply_run(struct start_apply *apply, struct socket_server 
                         "see apply.failed above. If its names are right, add force: true to it\n");
         return PST_INVALID;
     }
-    if (!collect_restrictions(apply, network->api->options, is_standalone))
-        return PST_NOMEM;
-    if (!(is_standalone ? try_to_apply(&apply->target, &apply->restrictions) : enforce_restrictions(apply))) {
+    if (!apply_acls_before_clients(apply, is_standalone)) {
         buf_append_text(messages,
                         SEVERITY_ERROR "penstock.apply.file: an ACL has failed; see apply.failed above. "
-                                       "The broker creates ACLs as the first of super.users\n");
+                                       "The broker creates and deletes ACLs as the first of super.users\n");
         return PST_INVALID;
     }
     apply->has_ended = is_standalone;
@@ -429,6 +472,7 @@ void start_apply_free(struct start_apply *apply)
     apply_items_free(&apply->file);
     apply_items_free(&apply->list);
     apply_items_free(&apply->restrictions);
+    apply_items_free(&apply->dropped);
     buf_free(&apply->target.problem);
     arena_free(apply->target.arena);
     principal_unref(apply->client.user);

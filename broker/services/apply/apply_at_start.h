@@ -14,8 +14,9 @@ struct start_apply;
 MUST_CHECK enum pst_status start_apply_new(const struct broker_options *options, struct start_apply **ret,
                                            struct buf *messages);
 /* Call it once the loops run.  A standalone broker makes the changes now, and returns PST_INVALID if an
- * ACL fails.  A node of a cluster does that only for the ACLs that take access away.  A thread makes its
- * other changes, and tries again, because a topic may need brokers that start only when this one is ready. */
+ * ACL fails.  A node of a cluster does that only for the ACLs that take access away, or for all if the file
+ * has dropped one.  A thread makes its other changes, and tries again, because a topic may need brokers that
+ * start only when this one is ready. */
 MUST_CHECK enum pst_status start_apply_run(struct start_apply *apply, struct socket_server *network,
                                            struct buf *messages);
 /* Reports what is left of the file, until the cluster matches a corrected one.  Thread: any. */

@@ -1,5 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """All nodes of a cluster apply the same file, although its topics need nodes that start later. A new deny precedes the first client."""
+import json
 from pathlib import Path
 
 from tests.cluster.nodes import Cluster, eventually
@@ -34,6 +35,25 @@ with cluster:
     path.write_text(path.read_text().replace("partitions: 2", "partitions: 4"))
     first.cli("apply", str(path), "--execute")
     eventually(lambda: first.cli("export").count("partitions: 4") == 2)
+
+    def users_with_acls():
+        return {json.loads(line)["principal"] for line in first.cli("acls", "list", "-J").splitlines()}
+
+    def restart(nodes, acls):
+        path.write_text("acls: [{deny: eve, operations: all, topic: orders}, %s]" % acls)
+        for node in nodes:
+            node.stop()
+            node.start().wait_for_event(" apply.done ")
+
+    # A dropped allow goes with the first node, and a dropped deny with the last. Those of commands stay.
+    first.cli("acls", "allow", "dave", "read", "topic", "orders")
+    kept = {"User:eve", "User:dave", "User:carol"}
+    restart(brokers, "{allow: [alice, carol], operations: read, topic: orders}, {deny: mallory, operations: read, topic: orders}")
+    restart([first], "{allow: carol, operations: read, topic: orders}")
+    assert users_with_acls() == kept | {"User:mallory"}
+    restart(others, "{allow: carol, operations: read, topic: orders}")
+    eventually(lambda: users_with_acls() == kept)
+    first.cli("acls", "delete", "carol")
 
     # The controller does not know this super user, so it refuses the new ACLs.
     for broker, kind, is_open in zip(brokers, ("allow", "allow", "deny"), ("false", "true", "false"), strict=True):
