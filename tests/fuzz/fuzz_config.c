@@ -106,12 +106,13 @@ static void check_user_note(struct str value, struct str name)
 
     BUG_ON(arena == NULL);
     extra_user_parse(name, value, &user);
-    note =
-        value.length > EXTRA_VALUE_BYTES_MAX ? str_null() : extra_user_format(arena, value, &principal, true);
+    note = value.length > EXTRA_VALUE_BYTES_MAX
+               ? str_null()
+               : extra_user_format(arena, value, &principal, true, name.length % 2 == 1);
     if (!str_is_null(note)) {
         BUG_ON(memchr(note.at, '$', note.length) != NULL || !extra_user_parse(note, value, &user));
-        BUG_ON(!user.was_checked || !str_equal(user.principal.name, name) ||
-               !str_equal(user.principal.host, principal.host));
+        BUG_ON(!user.was_checked || user.had_password != (name.length % 2 == 1) ||
+               !str_equal(user.principal.name, name) || !str_equal(user.principal.host, principal.host));
     }
     arena_free(arena);
 }

@@ -49,8 +49,8 @@ def copy_groups(target: Broker) -> dict:
 
 
 def resume_commands(warnings: str) -> list[list[str]]:
-    """Returns the arguments of each command that a promotion has printed for a stopped filtered topic."""
-    return [command.split() for command in sorted(set(re.findall(r"resumes it after the promotion: penstock (.*)", warnings)))]
+    """Returns the arguments of each command that a promotion has printed for a stopped filtered topic or paused dead letters."""
+    return [command.split() for command in sorted(set(re.findall(r"resumes (?:it|them) after the promotion: penstock (.*)", warnings)))]
 
 
 def promote_by_force_and_resume(node: Broker) -> None:

@@ -12,8 +12,6 @@
 
 #include <stdlib.h>
 
-#define CREDENTIAL_KEY_BYTES_MAX (64u << 10)
-
 /* ---- reading ---- */
 
 struct credential_collector {
@@ -72,27 +70,11 @@ bool metadata_credentials(const struct metadata_image *image, struct arena *aren
     return true;
 }
 
-/* The key must match the one that image/record.c builds. */
-static struct opaque_record *find_credential(const struct metadata_image *image, struct str user,
-                                             int8_t mechanism)
-{
-    struct opaque_record *opaque = NULL;
-    struct buf key;
-
-    buf_init(&key, CREDENTIAL_KEY_BYTES_MAX);
-    buf_printf(&key, "scram:%d:", mechanism);
-    buf_append_str(&key, user);
-    if (key.status == PST_OK)
-        opaque = persistent_map_find(&image->opaque, buf_view(&key));
-    buf_free(&key);
-    return opaque;
-}
-
 const struct user_scram_credential_record *metadata_credential_find(const struct metadata_image *image,
                                                                     struct str user, int8_t mechanism,
                                                                     struct arena *arena)
 {
-    const struct opaque_record *opaque = find_credential(image, user, mechanism);
+    const struct opaque_record *opaque = image_find_credential(image, user, mechanism);
 
     return opaque == NULL ? NULL : record_read(opaque->record, &user_scram_credential_record_schema, arena);
 }
@@ -115,7 +97,7 @@ static void check_credential(const struct metadata_image *image,
         refuse_credential(credential, KAFKA_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
     else if (mechanism != SCRAM_SHA_256 && mechanism != SCRAM_SHA_512)
         refuse_credential(credential, KAFKA_UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism");
-    else if (credential->remove && find_credential(image, credential->user, mechanism) == NULL)
+    else if (credential->remove && image_find_credential(image, credential->user, mechanism) == NULL)
         refuse_credential(credential, KAFKA_RESOURCE_NOT_FOUND,
                           "Attempt to delete a user credential that does not exist");
     else if (credential->remove)

@@ -303,7 +303,10 @@ const char *advice_on_dead_letter_error(enum kafka_error error)
         return "give the brokers' principal WRITE on the dead letter topic";
     case KAFKA_GROUP_AUTHORIZATION_FAILED:
         return "the user who set errors.deadletterqueue.topic.name may not write to that topic, or the user "
-               "who turned copies on may not read the source: allow it, or set them again as another user";
+               "who turned copies on may not read the source, or one of them was deleted: allow it, or set "
+               "them again as another user";
+    case KAFKA_INVALID_REQUEST:
+        return topic_link_problem(LINK_PAUSED);
     case KAFKA_STALE_CONTROLLER_EPOCH:
         return topic_link_problem(LINK_ACLS_STALE);
     case KAFKA_INCONSISTENT_TOPIC_ID:
@@ -442,6 +445,8 @@ static enum kafka_error find_dead_letter_topic(struct share_partition *share, st
     if (shares_of(share)->settings.authorizer != NULL &&
         quorum_may_be_stale(shares_of(share)->settings.metadata))
         return KAFKA_STALE_CONTROLLER_EPOCH;
+    if (link == LINK_PAUSED)
+        return KAFKA_INVALID_REQUEST;
     if (link != LINK_ALLOWED)
         return link == LINK_TOPIC_REPLACED ? KAFKA_INCONSISTENT_TOPIC_ID : KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (!dead_letter_topic_name_is_allowed(shares_of(share)->settings.options, share->group->id, name,

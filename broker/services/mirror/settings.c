@@ -218,6 +218,8 @@ static void keep_setting_note(struct settings_update *update, struct str resourc
         return;
     key = arena_printf(update->batch->arena, SOURCE_SETTINGS_PREFIX "%d/%.*s/%.*s", update->type,
                        STR_FORMAT(resource), STR_FORMAT(name));
+    if (key != NULL && hashmap_get(update->kept, str_of(key)) != NULL)
+        return; /* the first note about a setting counts */
     value = str_is_null(text) || text.length > EXTRA_VALUE_BYTES_MAX || extra_value_has_reference(text)
                 ? "!its value is hidden, or cannot be stored"
                 : arena_printf(update->batch->arena, "%c%.*s", kind, STR_FORMAT(text));
@@ -351,30 +353,71 @@ static bool ask_for_source_links(struct settings_update *update,
            (topic_batch_describe(update->batch, body, &update->links, &fault) && fault == NULL);
 }
 
-/* Returns why the source has stopped the setting's link, or a null string. Several groups can have a link
- * into one topic, and a group that the mirror may not describe can be any of those without a name. */
-static struct str problem_of_source_link(const struct settings_update *update, struct str resource,
-                                         const struct describe_configs_response_resource_result *config)
+/* What the source reports of a link. */
+struct reported_link {
+    struct str problem; /* why it has stopped, or null */
+    bool is_hidden;     /* the mirror's user may not see the links of its target */
+    bool has_user;      /* who has logged in, and so can lose a permission */
+};
+
+static void take_link_entry(struct reported_link *link, const struct str fields[LINK_ENTRY_FIELDS])
+{
+    if (str_is_null(link->problem))
+        link->problem = fields[LINK_ENTRY_PROBLEM];
+    link->has_user |= !str_equal_text(fields[LINK_ENTRY_USER], "User:ANONYMOUS");
+}
+
+/* Several groups can have a link into one topic, and a group that the mirror may not describe can be any of
+ * those without a name. */
+static struct reported_link find_source_link(const struct settings_update *update, struct str resource,
+                                             const struct describe_configs_response_resource_result *config)
 {
     struct str target = target_of_link(resource, config);
     struct str fields[LINK_ENTRY_FIELDS];
-    struct str of_hidden_group = str_null();
+    struct reported_link link = {0};
 
     for (int32_t i = 0; target.length > 0 && i < update->links->results_count; i++) {
         const struct describe_configs_response_result *result = &update->links->results[i];
 
-        for (int32_t k = 0; k < result->configs_count && str_equal(result->resource_name, target); k++) {
+        if (!str_equal(result->resource_name, target))
+            continue;
+        link.is_hidden = result->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        for (int32_t k = 0; k < result->configs_count; k++) {
             if (!link_entry_split(result->configs[k].name, result->configs[k].value, fields) ||
                 !str_equal_text(fields[LINK_ENTRY_DIRECTION], "in") ||
                 !str_equal(fields[LINK_ENTRY_SETTING], config->name))
                 continue;
-            if (update->type == METADATA_RESOURCE_TOPIC || str_equal(fields[LINK_ENTRY_OTHER], resource))
-                return fields[LINK_ENTRY_PROBLEM];
-            if (str_is_null(fields[LINK_ENTRY_OTHER]) && str_is_null(of_hidden_group))
-                of_hidden_group = fields[LINK_ENTRY_PROBLEM];
+            if (update->type == METADATA_RESOURCE_TOPIC || str_equal(fields[LINK_ENTRY_OTHER], resource)) {
+                link = (struct reported_link){0};
+                take_link_entry(&link, fields);
+                return link;
+            }
+            if (str_is_null(fields[LINK_ENTRY_OTHER]))
+                take_link_entry(&link, fields);
         }
     }
-    return of_hidden_group;
+    return link;
+}
+
+/* A link acts here for the user who promotes. The source cannot tell whether the user who has turned copies
+ * on may still read the group's topics, so it never confirms a link with copies and a user. */
+static void pause_unconfirmed_dead_letters(struct settings_update *update,
+                                           const struct describe_configs_response_result *group)
+{
+    struct reported_link link = {0};
+    bool has_copies = false;
+
+    for (int32_t i = 0; i < group->configs_count; i++) {
+        const struct describe_configs_response_resource_result *config = &group->configs[i];
+
+        if (str_equal_text(config->name, config_rows[GROUP_DEAD_LETTERS_TOPIC].name))
+            link = find_source_link(update, group->resource_name, config);
+        if (str_equal_text(config->name, config_rows[GROUP_DEAD_LETTERS_COPY].name))
+            has_copies = str_equal_any_case(config->value, STR_LITERAL("true"));
+    }
+    if (!str_is_null(link.problem) || link.is_hidden || (has_copies && link.has_user))
+        keep_setting_note(update, group->resource_name, str_of(config_rows[GROUP_DEAD_LETTERS_PAUSED].name),
+                          '=', STR_LITERAL("true"));
 }
 
 static struct str find_filter_starts(const struct settings_update *update, struct str topic)
@@ -435,7 +478,9 @@ static const char *note_filter_starts(struct settings_update *update, struct str
 static void note_source_setting(struct settings_update *update, struct str resource,
                                 const struct describe_configs_response_resource_result *config)
 {
-    struct str stop = problem_of_source_link(update, resource, config);
+    struct str stop = update->type == METADATA_RESOURCE_TOPIC
+                          ? find_source_link(update, resource, config).problem
+                          : str_null();
     bool is_filtered =
         str_equal_text(config->name, config_rows[TOPIC_COPY_OF].name) && topic_name_is_valid(config->value);
     const char *problem = is_filtered ? note_filter_starts(update, resource, config->value) : NULL;
@@ -464,6 +509,7 @@ static void note_described_resource(struct settings_update *update,
             str_equal_text(result->configs[i].name, config_rows[GROUP_QUEUE_STATE].name))
             return; /* the whole queue stays behind */
     }
+    pause_unconfirmed_dead_letters(update, result);
     for (int32_t i = 0; i < result->configs_count; i++) {
         if (is_setting_noted(update, &result->configs[i]))
             note_source_setting(update, result->resource_name, &result->configs[i]);

@@ -1,5 +1,6 @@
 #include "client/cli/mirror/carried_settings.h"
 
+#include "client/cli/core/print.h"
 #include "client/cli/mirror/inherited_settings.h"
 #include "protocol/access/topic_name.h"
 #include "protocol/api.h"
@@ -10,6 +11,7 @@
 #define SETTINGS_PER_REQUEST 200
 #define NO_FILTER_TEXT       STR_LITERAL("its filter is not carried over; set both in one command")
 #define DEAD_LETTER_SETTINGS "errors.deadletterqueue."
+#define DEAD_LETTERS_PAUSED  "penstock.share.dead.letters.paused"
 
 typedef struct describe_log_dirs_response_mirror_setting carried_row;
 
@@ -103,9 +105,47 @@ static bool is_row_chosen(const struct carrier *carrier, const carried_row *row)
     return row->resource_type != PST_RESOURCE_TOPIC || (topic != NULL && topic->is_chosen);
 }
 
+static bool is_pause_row(const carried_row *row)
+{
+    return str_equal_text(row->name, DEAD_LETTERS_PAUSED) &&
+           str_equal_any_case(row->value, STR_LITERAL("true"));
+}
+
+/* Without their topic, a group would drop its dead letters. So it gets that topic, but is paused first. */
+static void pause_dead_letters(struct carrier *carrier)
+{
+    const struct describe_log_dirs_response *response = &carrier->broker->response;
+    struct str paused = str_null();
+
+    for (int32_t i = 0; i < response->mirror_settings_count; i++) {
+        carried_row row = response->mirror_settings[i];
+        char room[CLI_SHELL_WORD_BYTES];
+        const char *group;
+
+        if (!carrier->is_current && str_equal_text(row.name, DEAD_LETTER_SETTINGS "topic.name") &&
+            row.value.length > 0) {
+            row.name = STR_LITERAL(DEAD_LETTERS_PAUSED);
+            row.value = STR_LITERAL("true");
+        }
+        if (!is_pause_row(&row) || str_equal(row.resource_name, paused))
+            continue;
+        paused = row.resource_name;
+        group = arena_str_dup(carrier->view->arena, paused);
+        carry_rows(carrier, &row, 1);
+        cli_error(
+            carrier->cli,
+            "warning: the source has not confirmed that the dead letters of the group %.*s may be written, "
+            "so they "
+            "wait; this resumes them after the promotion: penstock configs delete -G %s " DEAD_LETTERS_PAUSED,
+            STR_FORMAT(paused), cli_shell_word(group != NULL ? group : "GROUP", "GROUP", room));
+    }
+}
+
 /* A group's topic for dead letters has its settings only after the check, which would therefore fail. */
 static bool is_row_sent(const struct carrier *carrier, const carried_row *row)
 {
+    if (is_pause_row(row))
+        return false;
     if (row->resource_type != PST_RESOURCE_TOPIC)
         return !carrier->only_checks || !str_starts_with(row->name, DEAD_LETTER_SETTINGS);
     return !str_equal_text(row->name, FILTER_SETTING);
@@ -279,6 +319,7 @@ static enum view_outcome carry_settings(const struct cli *cli, struct mirror_vie
         return VIEW_RETRY;
     }
     carry_rows_of_type(&carrier, PST_RESOURCE_TOPIC);
+    pause_dead_letters(&carrier);
     carry_rows_of_type(&carrier, PST_RESOURCE_GROUP);
     if (!only_checks)
         remove_inherited_settings(&carrier);

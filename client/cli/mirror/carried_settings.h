@@ -2,7 +2,8 @@
  * each one that this cluster does not take. The view must have asked for the settings. Main thread.
  *
  * `is_current` means that the source has shown its settings to this run of the command. Otherwise a filtered
- * topic may have been stopped or changed there, and so stays stopped. */
+ * topic may have been stopped or changed there, and so stays stopped, and the groups' dead letters are
+ * paused. */
 #ifndef PENSTOCK_CLIENT_CLI_MIRROR_CARRIED_SETTINGS_H
 #define PENSTOCK_CLIENT_CLI_MIRROR_CARRIED_SETTINGS_H
 

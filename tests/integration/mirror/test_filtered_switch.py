@@ -1,5 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """After a promotion, a filtered topic goes on with the first record that it lacks, or the command says why its link stays behind."""
+import re
 
 from tests.harness.admin import GROUP, TOPIC, alter, create, own_settings
 from tests.harness.batches import batch, record
@@ -10,6 +11,7 @@ from tests.harness.switching import FAST_GROUPS, FAST_SOURCE, NOW, promote_by_fo
 from tests.harness.teams import TeamBroker, grant
 
 COPY_OF, LETTERS_TO = "penstock.copy.of", "errors.deadletterqueue.topic.name"
+PAUSED = "penstock.share.dead.letters.paused"
 RESUME = ["configs", "set", "-t", "view", COPY_OF + "=orders"]
 WIDEN = ["configs", "set", "-t", "view", "penstock.copy.filter=tag:a|b"]
 LARGE = b"x" * 1000  # it waits until the filtered topic's limit is raised
@@ -125,6 +127,10 @@ def promote_without_link(node: Target, reason: str, *arguments: str) -> None:
     assert RESUME in resume_commands(plan)
 
 
+def paused_groups(node: Target) -> list[str]:
+    return re.findall(r"dead letters of the group (\S+) may be written", node.mirror("promote").stderr)
+
+
 def a_link_that_the_source_has_stopped_stays_behind():
     source = TeamBroker("strict", FAST_GROUPS).start()
     admin, alice = source.client(120), source.client_of("alice")
@@ -140,11 +146,12 @@ def a_link_that_the_source_has_stopped_stays_behind():
     for value, tag in (b"other", b"b"), (b"withheld", b"a"):
         assert admin.produce("orders", tagged(value, tag))[0] == 0
     await_copy(source, node, "orders", "allowed", "dlq.all")
-    wait_for(lambda: node.mirror("promote").stderr.count("the source has stopped") == 2, "the warnings", 60)
+    wait_for(lambda: node.mirror("promote").stderr.count("the source has stopped") == 1 and paused_groups(node) == ["view"], "the warnings", 60)
     source.stop()
     promote_without_link(node, "the source has stopped", "--force")
-    assert not committed_records(node, "view") and not own_settings(node.client(), GROUP, "view")
-    assert COPY_OF not in own_settings(node.client(), TOPIC, "allowed") and LETTERS_TO in own_settings(node.client(), GROUP, "allowed")
+    assert not committed_records(node, "view") and COPY_OF not in own_settings(node.client(), TOPIC, "allowed")
+    for group in "view", "allowed":
+        assert own_settings(node.client(), GROUP, group) == {LETTERS_TO: "dlq.all", PAUSED: "true"}
     assert alter(node.client(), TOPIC, "view", {COPY_OF: "orders"})[0] == 0
     assert [one.value for one in wait_for(lambda: committed_records(node, "view"), "the copy", 60)] == [b"withheld"]
     node.stop()
@@ -163,9 +170,9 @@ def a_hidden_group_with_a_stopped_link_holds_back_no_other():
     login = "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=bob", "sasl.password=secret"
     node = Target([source.port_of("USERS")], "hiding-standby", FAST_GROUPS, properties=(*FAST_SOURCE, *login)).start()
     await_copy(source, node, "dlq.all")
-    wait_for(lambda: "of the group hidden: the source has stopped" in node.mirror("promote").stderr, "the warning", 60)
+    wait_for(lambda: paused_groups(node) == ["hidden"], "the warning", 60)
     node.mirror("promote", *NOW)
-    assert LETTERS_TO in own_settings(node.client(), GROUP, "visible") and not own_settings(node.client(), GROUP, "hidden")
+    assert own_settings(node.client(), GROUP, "visible") == {LETTERS_TO: "dlq.all"} and PAUSED in own_settings(node.client(), GROUP, "hidden")
     node.stop()
     source.stop()
 

@@ -74,7 +74,8 @@ static bool note_extra_users(const struct extra_changes *changes, struct extra_c
         if (!extra_acts_for_its_user((enum extra_config)i) && !has_limited_room(call))
             continue;
         change->users[i] =
-            extra_user_format(call->arena, change->values[i], call->principal, call->env->authorizer != NULL);
+            extra_user_format(call->arena, change->values[i], call->principal, call->env->authorizer != NULL,
+                              extra_user_has_password(changes->image, call->principal));
         if (str_is_null(change->users[i]))
             return extras_refuse(change->resource, KAFKA_POLICY_VIOLATION,
                                  "The broker cannot record the user with the setting: the user's name is too "
@@ -90,7 +91,7 @@ static struct extra_reservation *begin_extra_reservation(const struct call *call
 
     if (!has_limited_room(call))
         return extra_reservation_new(call->env->metadata, str_null(), call->arena);
-    note = extra_user_format(call->arena, STR_LITERAL(""), call->principal, true);
+    note = extra_user_format(call->arena, STR_LITERAL(""), call->principal, true, false);
     return str_is_null(note)
                ? NULL
                : extra_reservation_new(call->env->metadata, extra_user_encoded_name(note), call->arena);

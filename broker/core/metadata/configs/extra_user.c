@@ -1,9 +1,12 @@
 #include "broker/core/metadata/configs/extra_user.h"
 
 #include "broker/core/metadata/configs/config_check.h"
+#include "broker/core/metadata/image/image_entries.h"
+#include "common/auth/scram.h"
 #include "common/url.h"
 
-#define NOTE_BYTES_MAX (3 * (EXTRA_VALUE_BYTES_MAX + EXTRA_USER_BYTES_MAX) + 16)
+#define NOTE_BYTES_MAX (3 * (EXTRA_VALUE_BYTES_MAX + EXTRA_USER_BYTES_MAX) + 32)
+#define PASSWORD_FIELD "scram"
 
 /* Of the visible ASCII characters, only $, % and the comma are escaped. */
 static void put_note_field(struct buf *to, struct str text)
@@ -11,8 +14,15 @@ static void put_note_field(struct buf *to, struct str text)
     url_escape(to, text, "!\"#&'()*+/:;<=>?@[\\]^`{|}");
 }
 
+bool extra_user_has_password(const struct metadata_image *image, const struct principal *principal)
+{
+    return str_equal_text(principal->type, "User") &&
+           (image_find_credential(image, principal->name, SCRAM_SHA_256) != NULL ||
+            image_find_credential(image, principal->name, SCRAM_SHA_512) != NULL);
+}
+
 struct str extra_user_format(struct arena *arena, struct str value, const struct principal *principal,
-                             bool was_checked)
+                             bool was_checked, bool has_password)
 {
     const char *copy = NULL;
     struct buf note;
@@ -27,6 +37,7 @@ struct str extra_user_format(struct arena *arena, struct str value, const struct
     put_note_field(&note, principal->type);
     buf_append_text(&note, ":");
     put_note_field(&note, principal->name);
+    buf_append_text(&note, has_password ? "," PASSWORD_FIELD : "");
     if (note.status == PST_OK)
         copy = arena_str_dup(arena, buf_view(&note));
     buf_free(&note);
@@ -58,6 +69,7 @@ bool extra_user_parse(struct str note, struct str value, struct extra_user *ret)
     ret->was_checked = str_equal_text(take_note_field(&note, ret->text, sizeof ret->text), "checked");
     host = take_note_field(&note, ret->text, sizeof ret->text);
     name = take_note_field(&note, ret->text + host.length, sizeof ret->text - host.length);
+    ret->had_password = str_equal_text(note, PASSWORD_FIELD);
     ret->full_name = name;
     ret->principal.host = host;
     atomic_init(&ret->principal.references, 0);
@@ -67,7 +79,10 @@ bool extra_user_parse(struct str note, struct str value, struct extra_user *ret)
 
 struct str extra_user_encoded_name(struct str note)
 {
-    const char *comma = note.length == 0 ? NULL : memrchr(note.at, ',', note.length);
+    const char *comma;
 
+    if (str_ends_with(note, "," PASSWORD_FIELD))
+        note.length -= strlen("," PASSWORD_FIELD);
+    comma = note.length == 0 ? NULL : memrchr(note.at, ',', note.length);
     return comma == NULL ? str_null() : str_of_bytes(comma + 1, (size_t)(note.at + note.length - comma - 1));
 }

@@ -51,6 +51,12 @@ bool topic_link_is_unbound(const struct metadata_image *image, enum extra_config
 
 /* ---- deciding ---- */
 
+/* A super user, or a user whom an ACL for everybody covers, would still be authorized. */
+static bool is_link_user_deleted(const struct metadata_image *image, const struct extra_user *user)
+{
+    return user->had_password && !extra_user_has_password(image, &user->principal);
+}
+
 enum link_state topic_link_state(const struct metadata_image *image, const struct authorizer *authorizer,
                                  enum extra_config which, struct str owner)
 {
@@ -60,6 +66,9 @@ enum link_state topic_link_state(const struct metadata_image *image, const struc
     struct extra_user user;
     struct uuid id;
 
+    if (which == EXTRA_GROUP_DEAD_LETTERS_TOPIC &&
+        extra_config_number(image, EXTRA_GROUP_DEAD_LETTERS_PAUSED, owner) != 0)
+        return LINK_PAUSED;
     if (authorizer == NULL || other.length == 0)
         return LINK_ALLOWED;
     if (!has_checked_user(image, which, owner, &user)) {
@@ -68,6 +77,8 @@ enum link_state topic_link_state(const struct metadata_image *image, const struc
 
         return is_gone ? LINK_TOPIC_REPLACED : LINK_ALLOWED;
     }
+    if (is_link_user_deleted(image, &user))
+        return LINK_USER_DELETED;
     if (which != EXTRA_GROUP_DEAD_LETTERS_TOPIC &&
         !authorize(authorizer, &user.principal, ACL_READ, ACL_TOPIC, from))
         return LINK_READ_DENIED;
@@ -81,10 +92,13 @@ enum link_state dead_letter_link_state(const struct metadata_image *image,
 {
     struct extra_user user;
 
-    if (extra_config_number(image, EXTRA_GROUP_DEAD_LETTERS_COPY, group) != 0 &&
-        has_checked_user(image, EXTRA_GROUP_DEAD_LETTERS_COPY, group, &user) &&
-        !authorize(authorizer, &user.principal, ACL_READ, ACL_TOPIC, source))
-        return LINK_READ_DENIED;
+    if (authorizer != NULL && extra_config_number(image, EXTRA_GROUP_DEAD_LETTERS_COPY, group) != 0 &&
+        has_checked_user(image, EXTRA_GROUP_DEAD_LETTERS_COPY, group, &user)) {
+        if (is_link_user_deleted(image, &user))
+            return LINK_USER_DELETED;
+        if (!authorize(authorizer, &user.principal, ACL_READ, ACL_TOPIC, source))
+            return LINK_READ_DENIED;
+    }
     return topic_link_state(image, authorizer, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group);
 }
 
@@ -97,6 +111,11 @@ const char *topic_link_problem(enum link_state state)
     case LINK_WRITE_DENIED:
         return "the user who set the link may not write to its target; allow that user Write, or set the "
                "link again as another user";
+    case LINK_USER_DELETED:
+        return "the user who set the link was deleted; set the link again as another user";
+    case LINK_PAUSED:
+        return "the dead letters are paused; if their readers may get them, delete the group's setting "
+               "penstock.share.dead.letters.paused";
     case LINK_ACLS_STALE:
         return "the link is paused, because this broker's ACLs may be out of date; check that the broker is "
                "ready and reaches the controllers";

@@ -1,9 +1,9 @@
 /* Links: the settings by which the broker moves records into or out of a topic other than the setting's own.
  * They are penstock.copy.of, penstock.deliver.to and a group's errors.deadletterqueue.topic.name.
  *
- * A link acts for the user who has set it, and works while that user may move the records. A link that no
- * authorizer has checked, or that an earlier release has stored, has no such user. It works only with the
- * topic that had the name when a broker with an authorizer first saw the link (reconfig/extra_sweep.h).
+ * A link acts for the user who has set it, and works while that user exists and may move the records. A link
+ * that no authorizer has checked, or that an earlier release has stored, has no such user. It works only with
+ * the topic that had the name when a broker with an authorizer first saw the link (reconfig/extra_sweep.h).
  *
  * `owner` is the topic or group that has the setting. Thread: any. */
 #ifndef PENSTOCK_BROKER_CORE_METADATA_CONFIGS_TOPIC_LINKS_H
@@ -18,6 +18,8 @@ enum link_state {
     LINK_READ_DENIED,
     LINK_WRITE_DENIED,
     LINK_TOPIC_REPLACED,
+    LINK_USER_DELETED,
+    LINK_PAUSED,     /* penstock.share.dead.letters.paused */
     LINK_ACLS_STALE, /* no image shows that; see quorum_may_be_stale */
 };
 
@@ -31,7 +33,7 @@ static inline bool extra_config_is_link(enum extra_config which)
 bool topic_link_user(const struct metadata_image *image, enum extra_config which, struct str owner,
                      struct extra_user *ret);
 /* Decides whether records may move. A missing or invalid setting counts as allowed, and so does every link
- * if the authorizer is NULL. */
+ * that is not paused if the authorizer is NULL. */
 enum link_state topic_link_state(const struct metadata_image *image, const struct authorizer *authorizer,
                                  enum extra_config which, struct str owner);
 /* The same for a group's dead letters from one topic. If they are copies, the user who has turned copies on

@@ -1,5 +1,6 @@
 #include "broker/core/metadata/image/image_internal.h"
 
+#include "common/buf.h"
 #include "common/bug.h"
 
 #include <stdlib.h>
@@ -294,4 +295,22 @@ int16_t metadata_feature_level(const struct metadata_image *image, struct str na
 int64_t metadata_next_producer_id(const struct metadata_image *image)
 {
     return image->next_producer_id;
+}
+
+#define CREDENTIAL_KEY_BYTES_MAX (64u << 10)
+
+/* The key must match the one that record.c builds. */
+struct opaque_record *image_find_credential(const struct metadata_image *image, struct str user,
+                                            int8_t mechanism)
+{
+    struct opaque_record *opaque = NULL;
+    struct buf key;
+
+    buf_init(&key, CREDENTIAL_KEY_BYTES_MAX);
+    buf_printf(&key, "scram:%d:", mechanism);
+    buf_append_str(&key, user);
+    if (key.status == PST_OK)
+        opaque = persistent_map_find(&image->opaque, buf_view(&key));
+    buf_free(&key);
+    return opaque;
 }

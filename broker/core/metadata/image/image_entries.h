@@ -51,6 +51,10 @@ MUST_CHECK enum pst_status configs_entry_remove(struct metadata_configs *configs
 /* Calls `fn` for every struct opaque_record of the image, in no particular order. Stops and returns false as
  * soon as `fn` returns false. */
 bool image_each_opaque(const struct metadata_image *image, bool (*fn)(void *arg, void *opaque), void *arg);
+/* Returns the record of a user's SCRAM password for a mechanism, or NULL if there is none or memory runs out.
+ */
+struct opaque_record *image_find_credential(const struct metadata_image *image, struct str user,
+                                            int8_t mechanism);
 struct opaque_record *opaque_entry_new(struct str key, struct str record);
 void opaque_entry_unref(void *opaque);
 
