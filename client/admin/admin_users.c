@@ -1,5 +1,6 @@
 /* Describes, sets and deletes SCRAM credentials. */
 #include "client/core/call.h"
+#include "client/core/client.h"
 #include "client/core/result.h"
 #include "common/auth/scram.h"
 #include "msg/alter_user_scram_credentials.h"
@@ -133,11 +134,19 @@ static pst_err_t check_changes(const struct pst_password_change *changes, size_t
     return PST_ERR_NONE;
 }
 
-/* A request may name each user only once, so a second change for a user goes into the next request. */
-static bool is_for_later(const struct pst_password_change *changes, const bool *sent, size_t index)
+/* A request may name each user only once, so a second change for a user goes into the next request. The
+ * client's own mechanism comes last, because the broker closes a connection whose password has changed. */
+static bool is_for_later(const struct pst_client *client, const struct pst_password_change *changes,
+                         const bool *sent, size_t count, size_t index)
 {
-    for (size_t i = 0; i < index; i++)
-        if (!sent[i] && strcmp(changes[i].user, changes[index].user) == 0)
+    const char *own = pst_config_get(client->config, "sasl.mechanism");
+    bool is_own = strcmp(pst_scram_name(changes[index].mechanism), own) == 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (!sent[i] && strcmp(changes[i].user, changes[index].user) == 0 &&
+            (changes[i].mechanism == changes[index].mechanism
+                 ? i < index
+                 : is_own || (i < index && strcmp(pst_scram_name(changes[i].mechanism), own) != 0)))
             return true;
     return false;
 }
@@ -164,7 +173,8 @@ static bool add_password(struct alter_user_scram_credentials_request *request, s
 }
 
 /* Adds all changes that fit into one request.  Returns false if memory runs out. */
-static bool fill_changes(struct alter_user_scram_credentials_request *request, struct arena *arena,
+static bool fill_changes(const struct pst_client *client,
+                         struct alter_user_scram_credentials_request *request, struct arena *arena,
                          const struct pst_password_change *changes, const bool *sent, bool *chosen,
                          size_t count)
 {
@@ -174,7 +184,7 @@ static bool fill_changes(struct alter_user_scram_credentials_request *request, s
     if (request->deletions == NULL || request->upsertions == NULL)
         return false;
     for (size_t i = 0; i < count; i++) {
-        chosen[i] = !sent[i] && !is_for_later(changes, sent, i);
+        chosen[i] = !sent[i] && !is_for_later(client, changes, sent, count, i);
         if (!chosen[i])
             continue;
         if (changes[i].password == NULL) {
@@ -225,7 +235,7 @@ static pst_err_t send_changes(struct pst_client *client, struct pst_password_cha
     struct reply reply;
 
     *ret_count = 0;
-    if (chosen == NULL || !fill_changes(&request, arena, changes, sent, chosen, count))
+    if (chosen == NULL || !fill_changes(client, &request, arena, changes, sent, chosen, count))
         error_set_code(error, code);
     else
         code = call_send(client, &call, &reply, error);

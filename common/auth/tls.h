@@ -60,6 +60,10 @@ void tls_context_unref(struct tls_context *context); /* accepts NULL */
  * A server lets the kernel encrypt where it can. A peer's request for a key update then ends the input, as if
  * the peer had closed its side. */
 struct transport transport_tls(struct tls_context *context, int fd, const char *host);
+/* Whether `current`, a successor of the transport's context, has revoked a certificate of the peer's chain,
+ * or no longer trusts its CA. An expired certificate or CRL does not count. The peer must have presented a
+ * certificate. Only the first call with each context takes some microseconds. Thread: the connection's. */
+bool tls_peer_is_withdrawn(const struct transport *transport, struct tls_context *current);
 
 /* Times are seconds since 1970; INT64_MAX means never. */
 struct tls_expiry {

@@ -86,3 +86,41 @@ enum pst_status tls_use_crls(struct tls_context *context, const char *path, stru
     X509_STORE_set_verify_cb(store, tls_allow_missing_ca_crl);
     return status;
 }
+
+static bool is_certificate_revoked(const X509_STORE_CTX *store, X509 *certificate)
+{
+    STACK_OF(X509_CRL) *crls = X509_STORE_CTX_get1_crls(store, X509_get_issuer_name(certificate));
+    bool is_revoked = false;
+
+    for (int i = 0; i < sk_X509_CRL_num(crls); i++)
+        is_revoked |= X509_CRL_get0_by_cert(sk_X509_CRL_value(crls, i), NULL, certificate) == 1;
+    sk_X509_CRL_pop_free(crls, X509_CRL_free);
+    return is_revoked;
+}
+
+/* A renewed CA has the same name and key. */
+static bool is_anchor_trusted(X509_STORE_CTX *store, const X509 *anchor)
+{
+    STACK_OF(X509) *named = X509_STORE_CTX_get1_certs(store, X509_get_subject_name(anchor));
+    bool is_trusted = false;
+
+    for (int i = 0; i < sk_X509_num(named); i++)
+        is_trusted |= EVP_PKEY_eq(X509_get0_pubkey(sk_X509_value(named, i)), X509_get0_pubkey(anchor)) == 1;
+    sk_X509_pop_free(named, X509_free);
+    return is_trusted;
+}
+
+bool tls_chain_still_holds(const struct tls_context *context, const STACK_OF(X509) * chain)
+{
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
+    int count = sk_X509_num(chain);
+    bool holds = count > 0 && store != NULL &&
+                 X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(context->ssl), NULL, NULL) == 1 &&
+                 is_anchor_trusted(store, sk_X509_value(chain, count - 1));
+
+    for (int i = 0; holds && i < count; i++)
+        holds = !is_certificate_revoked(store, sk_X509_value(chain, i));
+    X509_STORE_CTX_free(store);
+    ERR_clear_error();
+    return holds;
+}

@@ -37,6 +37,9 @@ MUST_CHECK enum pst_status tls_use_crls(struct tls_context *context, const char 
 /* A verify callback. The peer's certificate needs a CRL from its issuer; a CA certificate is checked only
  * if there is a CRL for it. */
 int tls_allow_missing_ca_crl(int ok, X509_STORE_CTX *check);
+/* Whether the context still trusts the end of a chain that was verified earlier, and has revoked none of its
+ * certificates. Verifies no signature. Returns false if out of memory. */
+bool tls_chain_still_holds(const struct tls_context *context, const STACK_OF(X509) * chain);
 
 /* ---- tls_socket.c ---- */
 

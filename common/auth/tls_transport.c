@@ -22,6 +22,7 @@
 
 struct tls_stream {
     struct tls_context *context;
+    struct tls_context *rechecked; /* the last successor that has accepted the peer, or NULL */
     SSL *ssl;
     struct tls_side side;
     char *host;              /* clients only */
@@ -211,6 +212,19 @@ static const char *tls_peer_name(const struct transport *transport)
     const struct tls_stream *stream = transport->state;
 
     return stream == NULL ? NULL : stream->name;
+}
+
+bool tls_peer_is_withdrawn(const struct transport *transport, struct tls_context *current)
+{
+    struct tls_stream *stream = transport->state;
+
+    if (current == stream->context || current == stream->rechecked)
+        return false;
+    if (!tls_chain_still_holds(current, SSL_get0_verified_chain(stream->ssl)))
+        return true;
+    tls_context_unref(stream->rechecked);
+    stream->rechecked = tls_context_ref(current);
+    return false;
 }
 
 /* ---- kernel TLS ---- */
@@ -497,6 +511,7 @@ static void stream_free(struct tls_stream *stream)
     SSL_free(stream->ssl);
     buf_free(&stream->socket.unsent);
     tls_context_unref(stream->context);
+    tls_context_unref(stream->rechecked);
     free(stream->name);
     free(stream->error_text);
     free(stream->host);

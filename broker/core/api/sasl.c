@@ -67,6 +67,7 @@ struct sasl_session {
     struct password_step *held;              /* NULL unless an answer waits */
     int64_t ends_us;                         /* when the client must re-authenticate; 0: never */
     int64_t reauth_us;                       /* when the last re-authentication began; 0: none yet */
+    struct password_stamp stamp;             /* of the last login */
 };
 
 static bool is_reauthentication(const struct sasl_session *auth)
@@ -159,6 +160,18 @@ void sasl_session_free(struct sasl_session *auth)
         free_password_step(auth->held);
     end_exchange(auth);
     free(auth);
+}
+
+bool sasl_session_close_if_withdrawn(struct session *session)
+{
+    struct sasl_session *auth = session->auth;
+
+    if (auth == NULL || auth->stamp.hash == 0 ||
+        auth->mechanism->sasl->is_current(auth->mechanism->sasl, session->principal->name, &auth->stamp))
+        return false;
+    conn_set_close_cause(session->conn, CONN_CAUSE_OPERATOR);
+    conn_close(session->conn, "the user's password was changed or deleted");
+    return true;
 }
 
 /* ---- which requests each state allows ---- */
@@ -268,6 +281,7 @@ static enum sasl_outcome apply_sasl_step(struct session *session, const struct s
         outcome = SASL_NOMEM;
     if (outcome == SASL_DONE) {
         *ret_lifetime_ms = begin_lifetime(session, step);
+        auth->stamp = step->stamp;
         auth->state = AUTH_COMPLETE;
         session->open = true;
         conn_set_logged_in(session->conn);

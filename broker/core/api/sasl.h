@@ -17,6 +17,8 @@
  * logged. */
 MUST_CHECK bool sasl_session_begin(struct session *session);
 void sasl_session_free(struct sasl_session *auth); /* accepts NULL */
+/* Closes the connection and returns true if the password with which it has logged in is no longer stored. */
+bool sasl_session_close_if_withdrawn(struct session *session);
 
 enum sasl_verdict {
     AUTH_SERVE,

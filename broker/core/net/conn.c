@@ -238,6 +238,8 @@ static void idle_check(struct loop_timer *timer)
             close_for(conn, CONN_CAUSE_IDLE, NULL);
         if (conn->login != NULL)
             conn_check_login(conn, now_us);
+        if (!conn->closing && conn->context->owner->on_second != NULL)
+            conn->context->owner->on_second(conn);
     }
     if (overrun)
         loop_timer_start(loop, &loop->overrun_timer, 0);
@@ -341,4 +343,9 @@ const char *conn_host(const struct conn *conn)
 const char *conn_certificate(const struct conn *conn)
 {
     return transport_peer_name(&conn->transport);
+}
+
+const struct transport *conn_transport(const struct conn *conn)
+{
+    return &conn->transport;
 }

@@ -20,6 +20,7 @@
 
 struct conn;
 struct response_slot;
+struct transport;
 
 /* The owner's decision about a frame. */
 enum frame_verdict {
@@ -49,6 +50,8 @@ struct conn_owner {
      * stays open while this returns true. `active_us` is the monotonic time of its last traffic. May
      * be NULL. */
     bool (*is_in_use)(struct conn *conn, int64_t active_us);
+    /* Called about once a second, and may close the connection. May be NULL. */
+    void (*on_second)(struct conn *conn);
 };
 
 #define CONN_IDLE_MS_NEVER (INT64_MAX / 2000) /* does not overflow in microseconds */
@@ -85,6 +88,8 @@ const char *conn_peer(const struct conn *conn);
 const char *conn_host(const struct conn *conn);
 /* Returns the subject of the client's verified certificate, or NULL if there is none. */
 const char *conn_certificate(const struct conn *conn);
+/* For questions about the peer, and not for I/O. */
+const struct transport *conn_transport(const struct conn *conn);
 
 /* Statistics of a connection, for operators. */
 struct conn_stats {

@@ -12,11 +12,9 @@
 #define KEY         "penstock.scram.initial.users"
 #define ARENA_BYTES (64u << 20)
 
-enum pst_status initial_users_parse(const struct broker_options *options, struct arena *arena,
-                                    struct jaas_module *ret)
+enum pst_status scram_users_parse(const char *list, struct arena *arena, struct jaas_module *ret)
 {
-    const char *text =
-        arena == NULL ? NULL : arena_printf(arena, "users required %s;", options->scram_initial_users);
+    const char *text = arena == NULL ? NULL : arena_printf(arena, "users required %s;", list);
     struct buf reason;
     enum pst_status status;
 
@@ -32,16 +30,25 @@ enum pst_status initial_users_parse(const struct broker_options *options, struct
     return status;
 }
 
-enum pst_status initial_users_check(const struct broker_options *options, struct buf *reason)
+static enum pst_status check_user_list(const struct broker_options *options, const char *key,
+                                       const char *list, struct buf *reason)
 {
     struct arena *arena = arena_new(ARENA_BYTES);
     struct jaas_module users;
-    enum pst_status status = initial_users_parse(options, arena, &users);
+    enum pst_status status = scram_users_parse(list, arena, &users);
 
     arena_free(arena);
     return status == PST_OK ? PST_OK
-                            : options_refuse(options, KEY, reason,
+                            : options_refuse(options, key, reason,
                                              "expected NAME=\"PASSWORD\" for each user, separated by spaces");
+}
+
+enum pst_status initial_users_check(const struct broker_options *options, struct buf *reason)
+{
+    enum pst_status status = check_user_list(options, KEY, options->scram_initial_users, reason);
+
+    return status == PST_OK ? check_user_list(options, "penstock.scram.users", options->scram_users, reason)
+                            : status;
 }
 
 static bool has_password(const struct metadata_image *image, const struct jaas_option *user,
@@ -129,7 +136,7 @@ enum pst_status initial_users_create(const struct broker_options *options, struc
         return PST_OK;
     }
     arena = arena_new(ARENA_BYTES);
-    status = initial_users_parse(options, arena, &users);
+    status = scram_users_parse(options->scram_initial_users, arena, &users);
     if (status == PST_OK && users.option_count > 0)
         status = add_or_compare(metadata, &users, arena);
     if (status != PST_OK)

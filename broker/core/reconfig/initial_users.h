@@ -8,10 +8,10 @@ struct arena;
 struct jaas_module;
 struct metadata;
 
-/* Parses the option: each option of *ret is a user with its password. Fails with PST_INVALID or PST_NOMEM. */
-MUST_CHECK enum pst_status initial_users_parse(const struct broker_options *options, struct arena *arena,
-                                               struct jaas_module *ret);
-/* Validates the option. Fails with PST_INVALID and appends "key=[hidden]: what is wrong" to `reason`. Any
+/* Parses this option or penstock.scram.users: each option of *ret is a user with its password. Fails with
+ * PST_INVALID or PST_NOMEM. */
+MUST_CHECK enum pst_status scram_users_parse(const char *list, struct arena *arena, struct jaas_module *ret);
+/* Validates both options. Fails with PST_INVALID and appends "key=[hidden]: what is wrong" to `reason`. Any
  * thread. */
 MUST_CHECK enum pst_status initial_users_check(const struct broker_options *options, struct buf *reason);
 /* Creates the users if the broker is standalone and has no SCRAM user yet. Otherwise logs each user whose

@@ -23,6 +23,12 @@ enum sasl_outcome {
     SASL_NOMEM, /* out of memory */
 };
 
+/* Identifies the stored password with which a client has logged in. */
+struct password_stamp {
+    uint64_t hash;       /* 0 if the credential cannot change while the broker runs */
+    uint64_t checked_at; /* private to the mechanism */
+};
+
 struct sasl_step {
     /* The step appends its token for the client. With SASL_REFUSED it appends the error message, or
      * nothing for the default message. */
@@ -34,8 +40,9 @@ struct sasl_step {
     /* With SASL_REFUSED, the reason for the log only, valid until the exchange ends. NULL if the response
      * has the reason. */
     const char *reason;
-    int64_t valid_to_ms; /* with SASL_DONE, when the credential expires; 0 means never */
-    bool has_no_token;   /* with SASL_DONE: the client expects no token, not even an empty one */
+    int64_t valid_to_ms;         /* with SASL_DONE, when the credential expires; 0 means never */
+    bool has_no_token;           /* with SASL_DONE: the client expects no token, not even an empty one */
+    struct password_stamp stamp; /* with SASL_DONE */
 };
 
 struct sasl_exchange {
@@ -49,6 +56,9 @@ struct sasl_mechanism {
     struct sasl_exchange *(*begin)(struct sasl_mechanism *mechanism); /* NULL if out of memory */
     void (*free)(struct sasl_mechanism *mechanism);
     bool has_passwords; /* which a client could guess */
+    /* Whether the user still has this password. Cheap enough for every request. NULL if the mechanism's
+     * stamps have no hash. */
+    bool (*is_current)(struct sasl_mechanism *mechanism, struct str user, struct password_stamp *stamp);
 };
 
 #endif

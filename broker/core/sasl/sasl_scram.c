@@ -15,8 +15,15 @@ struct scram_exchange {
     struct sasl_exchange base;
     const struct sasl_scram *scram;
     struct scram_server server;
-    bool challenged; /* the next message must be the client's proof */
+    bool challenged;        /* the next message must be the client's proof */
+    uint64_t password_hash; /* of the credential in the challenge */
 };
+
+static uint64_t hash_of_credential(const struct scram_stored_credential *credential,
+                                   enum scram_mechanism kind)
+{
+    return str_hash(str_of_bytes(credential->keys.stored, scram_key_bytes(kind))) | 1;
+}
 
 static enum sasl_outcome outcome_of(enum pst_status status, enum sasl_outcome good)
 {
@@ -46,6 +53,7 @@ static enum sasl_outcome challenge(struct scram_exchange *exchange, struct str t
         buf_append_text(step->response, SASL_OTHER_USER);
         return SASL_REFUSED;
     }
+    exchange->password_hash = hash_of_credential(&credential, scram->kind);
     status =
         scram_server_challenge(server, &credential.keys, str_of_bytes(credential.salt, credential.salt_bytes),
                                credential.iterations, str_null(), step->response);
@@ -61,6 +69,7 @@ static enum sasl_outcome scram_step(struct sasl_exchange *base, struct str token
     if (!exchange->challenged)
         return challenge(exchange, token, step);
     step->user = exchange->server.user;
+    step->stamp = (struct password_stamp){.hash = exchange->password_hash};
     status = scram_server_verify(&exchange->server, token, step->response);
     if (status != PST_OK)
         step->reason = status == PST_DENIED ? "wrong password" : "the client's last message is malformed";
@@ -86,6 +95,24 @@ static struct sasl_exchange *scram_begin(struct sasl_mechanism *mechanism)
     return &exchange->base;
 }
 
+static bool is_scram_password_current(struct sasl_mechanism *mechanism, struct str user,
+                                      struct password_stamp *stamp)
+{
+    const struct sasl_scram *scram = CONTAINER_OF(mechanism, struct sasl_scram, base);
+    uint64_t version = scram_accounts_version(scram->accounts);
+    struct scram_stored_credential credential;
+    bool is_current;
+
+    if (stamp->checked_at == version)
+        return true;
+    is_current = scram_accounts_find(scram->accounts, scram->kind, user, &credential) &&
+                 hash_of_credential(&credential, scram->kind) == stamp->hash;
+    OPENSSL_cleanse(&credential, sizeof credential);
+    if (is_current)
+        stamp->checked_at = version;
+    return is_current;
+}
+
 static void scram_free(struct sasl_mechanism *mechanism)
 {
     free(CONTAINER_OF(mechanism, struct sasl_scram, base));
@@ -98,8 +125,10 @@ enum pst_status sasl_scram_new(enum scram_mechanism kind, struct scram_accounts 
 
     if (scram == NULL)
         return PST_NOMEM;
-    *scram = (struct sasl_scram){
-        {scram_mechanism_name(kind), scram_begin, scram_free, .has_passwords = true}, kind, accounts};
+    *scram = (struct sasl_scram){{scram_mechanism_name(kind), scram_begin, scram_free, .has_passwords = true,
+                                  .is_current = is_scram_password_current},
+                                 kind,
+                                 accounts};
     *ret = &scram->base;
     return PST_OK;
 }

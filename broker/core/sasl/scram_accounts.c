@@ -19,6 +19,7 @@
 struct scram_accounts {
     pthread_mutex_t lock; /* guards `image` until the reader holds a reference */
     const struct metadata_image *image;
+    _Atomic uint64_t version; /* rises after `image` has changed */
     uint8_t proof_key[PROOF_BYTES];
     pthread_mutex_t proofs_lock; /* a leaf lock */
     /* Proofs of passwords that were correct, each in the slot that its first byte selects. A proof reveals
@@ -58,7 +59,13 @@ void scram_accounts_follow(struct scram_accounts *accounts, const struct metadat
     old = accounts->image;
     accounts->image = image;
     pthread_mutex_unlock(&accounts->lock);
+    accounts->version++;
     metadata_release(old);
+}
+
+uint64_t scram_accounts_version(const struct scram_accounts *accounts)
+{
+    return accounts->version;
 }
 
 /* Returns a reference, or NULL before the first image. */

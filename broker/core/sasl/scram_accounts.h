@@ -20,6 +20,9 @@ struct scram_stored_credential {
 struct scram_accounts *scram_accounts_new(void); /* NULL if out of memory */
 void scram_accounts_free(struct scram_accounts *accounts);
 void scram_accounts_follow(struct scram_accounts *accounts, const struct metadata_image *image);
+/* Returns a number that rises when a credential may have changed, and is 0 only before the first image. Any
+ * thread. */
+uint64_t scram_accounts_version(const struct scram_accounts *accounts);
 /* Returns false if the user has no usable credential for the mechanism. */
 bool scram_accounts_find(struct scram_accounts *accounts, enum scram_mechanism mechanism, struct str user,
                          struct scram_stored_credential *ret);

@@ -2,10 +2,10 @@
  * certificates to users.
  *
  * The stores are read at startup, and reloaded when their settings or files change. Open connections keep
- * their session; new ones get the new certificate. As in Kafka, a new certificate must have the old one's
- * subject and host names, unless ssl.allow.dn.changes and ssl.allow.san.changes are set. The other nodes of a
- * cluster must accept it too (node_certificate.h). A refused key is logged and the old key stays in use, but
- * a valid new trust store and CRLs still apply. */
+ * their session while the client's certificate stays trusted; new ones get the new certificate. As in Kafka,
+ * a new certificate must have the old one's subject and host names, unless ssl.allow.dn.changes and
+ * ssl.allow.san.changes are set. The other nodes of a cluster must accept it too (node_certificate.h). A
+ * refused key is logged and the old key stays in use, but a valid new trust store and CRLs still apply. */
 #ifndef PENSTOCK_BROKER_CORE_SECURITY_CERTIFICATES_H
 #define PENSTOCK_BROKER_CORE_SECURITY_CERTIFICATES_H
 

@@ -81,7 +81,7 @@ static enum pst_status add_first_records(struct image_change *change, const void
     const struct first_records *first = arg;
     struct arena *arena = arena_new(ARENA_BYTES);
     struct jaas_module users;
-    enum pst_status status = initial_users_parse(first->options, arena, &users);
+    enum pst_status status = scram_users_parse(first->options->scram_initial_users, arena, &users);
 
     for (size_t i = 0; i < sizeof first_levels / sizeof first_levels[0] && status == PST_OK; i++) {
         /* a later row of the same feature replaces the level */

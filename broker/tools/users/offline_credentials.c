@@ -2,12 +2,14 @@
 
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/text_file.h"
+#include "broker/core/metadata/acls.h"
 #include "broker/core/metadata/image/image.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define LOOKUP_ARENA_BYTES (1u << 20)
@@ -56,6 +58,29 @@ static bool find_stored_mechanisms(struct metadata *metadata, struct str user, u
     return true;
 }
 
+static bool is_no_allow_of(void *user, const struct acl *acl)
+{
+    struct str name = acl->principal;
+
+    return acl->permission != ACL_ALLOW || !str_take_prefix(&name, "User:") ||
+           !str_equal(name, *(struct str *)user);
+}
+
+/* Only a running broker knows whether the removal of an allow would open its resource to everybody. `kept`
+ * has the first user's mechanisms. */
+static bool would_leave_allows(struct metadata *metadata, struct metadata_altered_credential *credentials,
+                               unsigned count, unsigned kept)
+{
+    const struct metadata_image *image = metadata_acquire(metadata);
+    bool has_allows = kept != 0 && !metadata_acl_each(image, is_no_allow_of, &credentials[0].user);
+
+    metadata_release(image);
+    for (unsigned i = 0; i < count; i++)
+        if (credentials[i].remove)
+            kept &= ~(1u << credentials[i].mechanism);
+    return has_allows && kept == 0;
+}
+
 static enum pst_status alter_in(const struct log_dir *dir, struct metadata_altered_credential *credentials,
                                 unsigned count, unsigned *ret_mechanisms, char **ret_text)
 {
@@ -75,8 +100,14 @@ static enum pst_status alter_in(const struct log_dir *dir, struct metadata_alter
         return status;
     if (ret_mechanisms != NULL && !find_stored_mechanisms(metadata, credentials[0].user, ret_mechanisms))
         status = PST_NOMEM;
+    else if (ret_mechanisms != NULL && would_leave_allows(metadata, credentials, count, *ret_mechanisms))
+        status = PST_INVALID;
     else
         metadata_alter_credentials(metadata, credentials, count, &op);
+    if (status == PST_INVALID)
+        *ret_text = strdup(
+            "the user has ACLs, which only a running broker can remove; delete the user without --data. To "
+            "lock the user out until then, set a new password with penstock users create --data");
     if (op.error != KAFKA_NONE)
         status = metadata_is_offline(metadata) ? PST_IO : PST_NOSPACE;
     metadata_close(metadata);

@@ -16,7 +16,8 @@
  *
  * Errors, all explained in `reason`:
  * - PST_BUSY: a daemon is using the directory.
- * - PST_INVALID: the metadata is in another directory.
+ * - PST_INVALID: the metadata is in another directory, or the first user would be deleted and leave allows
+ * behind.
  * - PST_NOMEM, PST_NOSPACE, PST_DENIED, PST_IO, PST_CORRUPT, PST_UNSUPPORTED. */
 MUST_CHECK enum pst_status offline_alter_credentials(const char *dir, int32_t node_id,
                                                      struct metadata_altered_credential *credentials,

@@ -113,3 +113,17 @@ void warn_of_open_listeners(const struct cli *cli)
         cli_error(cli, "warning: the listener that this command has used asks for no login, so clients can "
                        "connect there without a password. " LOGIN_GUIDE);
 }
+
+bool broker_may_allow_everyone(const struct cli *cli)
+{
+    const struct pst_configs *configs = describe_one_broker(cli);
+    const struct pst_resource_configs *broker =
+        configs == NULL || configs->count == 0 ? NULL : &configs->resources[0];
+    bool may_allow = broker == NULL || broker->value_count == 0;
+
+    for (size_t i = 0; broker != NULL && i < broker->value_count; i++)
+        may_allow |= strcmp(broker->values[i].name, "allow.everyone.if.no.acl.found") == 0 &&
+                     !str_equal_text(str_of(broker->values[i].value), "false");
+    pst_result_free(configs);
+    return may_allow;
+}

@@ -9,10 +9,12 @@
 #include "client/cli/core/offline.h"
 #include "client/cli/core/password.h"
 #include "client/cli/core/table.h"
+#include "client/cli/ops/cli_sender.h"
 #include "common/auth/scram.h"
 #include "protocol/access/acl_flaws.h"
 #include "protocol/access/user_names.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/user_allows.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,8 +27,9 @@ static const char usage[] =
     "Users authenticate with SCRAM, so the password is never sent or stored.  At a terminal, create prompts\n"
     "for the password.  Scripts pass it on standard input, in PENSTOCK_PASSWORD or in a file.\n"
     "\n"
-    "delete removes only the password.  The user's ACLs stay, so the filtered topics, delay topics and\n"
-    "dead letters that the user has set up go on.  To stop them, also run: penstock acls delete USER\n";
+    "A changed password closes the connections that have logged in with the old one.  delete also removes\n"
+    "the ACLs that allow the user something, and stops the filtered topics, delay topics and dead letters\n"
+    "that the user has set up.\n";
 
 static const char examples[] = "  echo 'correct horse' | penstock users create alice\n"
                                "  penstock users list\n"
@@ -305,9 +308,39 @@ static int add_user(void *arg)
                      name);
     warn_of_replaced_password(users, name, before);
     warn_of_kept_password(users, name, before);
-    if (users->data == NULL)
+    if (users->data == NULL && !cli_authenticates_as(&users->cli, name)) /* or its password is outdated now */
         warn_of_open_listeners(&users->cli);
     return CLI_OK;
+}
+
+#define ACLS_BYTES_MAX (512u << 20)
+
+static bool remove_allows(const struct users *users, const char *name)
+{
+    const struct cli *cli = &users->cli;
+    struct cli_sender sender = cli_sender_of(cli, CLI_TIMEOUT_MS);
+    struct user_allows allows = {.sender = &sender.base,
+                                 .arena = arena_new(ACLS_BYTES_MAX),
+                                 .user = str_of(name),
+                                 .is_sender = cli_authenticates_as(cli, name),
+                                 .may_be_open = broker_may_allow_everyone(cli),
+                                 .only_counts = cli->dry_run};
+    enum kafka_error error = allows.arena == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : user_allows_remove(&allows);
+
+    if (error != KAFKA_NONE)
+        cli_report_code(cli, error,
+                        allows.problem.length == 0 ? NULL : arena_str_dup(allows.arena, allows.problem),
+                        "%s: not deleted", name);
+    else if (allows.allow_count > 0 && !cli->quiet)
+        cli_error(cli, "%s: %s %u %s", name, cli->dry_run ? "would remove" : "removed", allows.allow_count,
+                  allows.allow_count == 1 ? "allow" : "allows");
+    if (error == KAFKA_NONE && allows.deny_count > 0)
+        cli_error(cli,
+                  "%s: a deny takes the place of each resource's last allow, because "
+                  "allow.everyone.if.no.acl.found could open that resource; see penstock acls list",
+                  name);
+    arena_free(allows.arena);
+    return error == KAFKA_NONE;
 }
 
 static int delete_users(void *arg)
@@ -335,7 +368,8 @@ static int delete_users(void *arg)
             done =
                 cli_confirm(&users->cli, "You are authenticated as this user. If it is the only super user, "
                                          "only --data on the stopped broker restores access. Delete it?");
-        done = done && (users->data != NULL || alter_user(users, name, NULL, there));
+        if (done && users->data == NULL)
+            done = (there != before || remove_allows(users, name)) && alter_user(users, name, NULL, there);
         if (done) {
             cli_print_change(&users->cli, "delete", "deleted", "user", name);
             warn_of_kept_password(users, name, before);
@@ -343,9 +377,6 @@ static int delete_users(void *arg)
             code = CLI_FAILED;
         }
     }
-    if (code == CLI_OK)
-        cli_hint(&users->cli, "a user's ACLs stay, and links between topics still act on them; penstock acls "
-                              "delete USER removes them");
     return code;
 }
 

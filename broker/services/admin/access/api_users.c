@@ -1,6 +1,9 @@
 #include "broker/services/admin/access/api_users.h"
 
 #include "broker/core/metadata/credentials.h"
+#include "broker/core/options/options.h"
+#include "broker/core/request/env.h"
+#include "broker/core/server/network/broker_client.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/local_client.h"
 #include "common/auth/scram.h"
@@ -8,6 +11,7 @@
 #include "protocol/access/user_names.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/user_allows.h"
 
 #include "msg/alter_user_scram_credentials.h"
 #include "msg/describe_user_scram_credentials.h"
@@ -219,10 +223,41 @@ void handle_patch_user(struct http_call *call)
         apply_user_change(call, &change, 204);
 }
 
+struct allows_call {
+    struct request_sender sender;
+    struct http_call *call;
+};
+
+static enum kafka_error send_for_allows(struct request_sender *sender,
+                                        const struct outgoing_request *outgoing)
+{
+    struct http_call *call = CONTAINER_OF(sender, struct allows_call, sender)->call;
+    enum pst_status status =
+        local_client_send(call, outgoing->api_key, outgoing->version, outgoing->request, outgoing->response);
+
+    return error_of_send(call->admin->api, outgoing->api_key, status);
+}
+
+/* Ends the call and returns false after a failure. */
+static bool remove_allows_of_user(struct http_call *call, struct str user)
+{
+    struct allows_call sender = {{.send = send_for_allows}, call};
+    struct user_allows allows = {.sender = &sender.sender,
+                                 .arena = call->arena,
+                                 .user = user,
+                                 .is_sender = str_equal(call->principal->name, user),
+                                 .may_be_open = call->admin->api->options->allow_everyone_if_no_acl_found};
+    enum kafka_error error = user_allows_remove(&allows);
+
+    if (error != KAFKA_NONE)
+        http_kafka_problem(call, error, allows.problem, NULL);
+    return error == KAFKA_NONE;
+}
+
 void handle_delete_user(struct http_call *call)
 {
     struct user_change change = {.name = call->values[0]};
 
-    if (find_changed_user(call, &change, true))
+    if (find_changed_user(call, &change, true) && remove_allows_of_user(call, change.name))
         apply_user_change(call, &change, 204);
 }

@@ -57,7 +57,7 @@ export function Users({ values }) {
       empty="No user has a SCRAM password." command="penstock users create alice" /></div>
     ${user && !user.deletes && html`<${Password} user=${user.name} isOwn=${user.name === daemon.user} ...${dialog} />`}
     ${user?.deletes && html`<${Confirm} title="Delete user" button="Delete" word=${user.name} act=${remove} onClose=${dialog.onClose}>
-      <p>The user can no longer log in, and its console sessions end. Its ACLs and quotas stay, and so do the connections that its clients have open.</p>
+      <p>The user can no longer log in, and its sessions and connections end. The ACLs that allow it something are deleted, and the delay topics, filtered topics and dead letters that it has set up stop. Its denies and quotas stay.</p>
       ${user.name === daemon.user && html`<p class="note bad">This is your own user.</p>`}
     <//>`}
   `;
