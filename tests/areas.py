@@ -19,6 +19,7 @@ class Area(NamedTuple):
 STORAGE = "sim integration/storage fuzz/fuzz_log_recovery.c fuzz/fuzz_small_files.c integration/protocol/test_fetch.py "
 BUCKET = "integration/tier sim/test_bucket_* sim/node/test_backup_* sim/node/test_tier_* sim/node/test_store_faults.c "
 LOGINS = "*/test_login* */test_oauth.* */test_kerberos_* */test_secure_path.py */test_user_files.py */test_client_security.c */test_cli_security.py "
+LOGINS += "*/test_withdrawn_logins.py "
 FIRST_STEPS = "*/test_basics.py */test_cli.py "
 AREAS = {
     "common": Area("common/*.[ch] common/meter common/os common/text",

@@ -17,6 +17,7 @@
 #include "broker/core/request/session.h"
 #include "broker/core/request/user_memory.h"
 #include "broker/core/security/audit.h"
+#include "broker/core/security/certificates.h"
 #include "broker/core/share/share_connection.h"
 #include "common/minmax.h"
 #include "common/os/logged_causes.h"
@@ -381,6 +382,8 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
         share_connection_hurry(session->share);
         return FRAME_WAIT;
     }
+    if (sasl_session_close_if_withdrawn(session))
+        return FRAME_CLOSE;
     auth = sasl_session_check_request(session, header.api_key);
     if (auth == AUTH_CLOSE)
         return refuse_frame(conn, session->open ? "the SASL session has expired" : "not authenticated",
@@ -467,6 +470,36 @@ static bool may_hold_share_locks(struct conn *conn, int64_t active_us)
     return session != NULL && share_connection_may_hold_locks(session->share, active_us);
 }
 
+/* A user who changes her own password must still learn the result. */
+static bool is_changing_passwords(const struct session *session)
+{
+    return !list_is_empty(&session->calls) &&
+           CONTAINER_OF(session->calls.next, struct call, link)->row->key == API_ALTER_USER_SCRAM_CREDENTIALS;
+}
+
+static void close_if_certificate_withdrawn(struct conn *conn)
+{
+    const struct listener_context *context = conn_listener_data(conn);
+    struct tls_context *current = certificates_context(context->env->certificates, context->index);
+
+    if (tls_peer_is_withdrawn(conn_transport(conn), current)) {
+        conn_set_close_cause(conn, CONN_CAUSE_OPERATOR);
+        conn_close(conn, "the client's certificate was revoked, or its CA is no longer trusted");
+    }
+    tls_context_unref(current);
+}
+
+/* A connection that sends no further request may still have a fetch that waits for records. */
+static void close_if_withdrawn(struct conn *conn)
+{
+    struct session *session = conn_data(conn);
+
+    if (conn_certificate(conn) != NULL)
+        close_if_certificate_withdrawn(conn);
+    if (session != NULL && !is_changing_passwords(session))
+        sasl_session_close_if_withdrawn(session);
+}
+
 static void on_close(struct conn *conn)
 {
     struct session *session = conn_data(conn);
@@ -484,6 +517,7 @@ const struct conn_owner api_conn_owner = {
     .on_input_end = on_input_end,
     .has_room_for = has_room_for_request,
     .is_in_use = may_hold_share_locks,
+    .on_second = close_if_withdrawn,
     .on_sent = session_on_sent,
     .on_close = on_close,
 };

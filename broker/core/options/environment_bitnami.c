@@ -334,9 +334,12 @@ static void apply_sasl(struct environment *environment, const struct listener_ad
             has_scram || strstr(listener_option(options, listener->name, NULL, "sasl.enabled.mechanisms"),
                                 "SCRAM") != NULL;
     }
-    if (has_scram && users.scram[0] != '\0')
-        environment_set_default(environment, "penstock.scram.initial.users", users.scram,
-                                "KAFKA_CLIENT_USERS");
+    if (has_scram && users.scram[0] != '\0') {
+        environment_set_default(environment, "penstock.scram.users", users.scram, "KAFKA_CLIENT_USERS");
+        if (options_run_controller(options)) /* the nodes may need these users to reach each other */
+            environment_set_default(environment, "penstock.scram.initial.users", users.scram,
+                                    "KAFKA_CLIENT_USERS");
+    }
     if (!has_sasl && users.plain[0] != '\0')
         buf_append_text(environment->messages,
                         SEVERITY_WARNING "KAFKA_CLIENT_USERS has no effect: no listener uses "

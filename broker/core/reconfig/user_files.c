@@ -2,7 +2,9 @@
 
 #include "broker/core/metadata/credentials.h"
 #include "broker/core/options/options.h"
+#include "broker/core/reconfig/initial_users.h"
 #include "broker/core/security/audit.h"
+#include "common/auth/jaas.h"
 #include "common/auth/scram.h"
 #include "common/os/input_file.h"
 #include "common/os/logger.h"
@@ -115,23 +117,47 @@ static int is_user_file(const struct dirent *entry)
     return entry->d_name[0] != '.' && entry->d_name[strlen(entry->d_name) - 1] != '~';
 }
 
+static bool has_user_file(const struct user_check *check, struct str name)
+{
+    for (size_t i = 0; i < check->user_count; i++) {
+        if (str_equal(check->users[i].name, name))
+            return true;
+    }
+    return false;
+}
+
+/* A file wins over an entry of the same name. Returns false if out of memory. */
+static bool add_listed_user(struct user_check *check, const struct jaas_option *listed)
+{
+    if (has_user_file(check, listed->name))
+        return true;
+    check->users[check->user_count] =
+        (struct user_file){listed->name, str_dup(listed->value), listed->value.length};
+    return check->users[check->user_count++].password != NULL;
+}
+
 /* Returns whether the list is complete. An empty directory may be a volume that is not mounted. */
 static bool read_user_files(struct user_check *check)
 {
+    const char *dir = check->env.options->scram_users_dir;
     struct dirent **entries = NULL;
-    int count = scandir(check->env.options->scram_users_dir, &entries, is_user_file, alphasort);
-    bool is_complete = count > 0;
+    struct jaas_module listed = {0};
+    int count = dir[0] == '\0' ? 0 : scandir(dir, &entries, is_user_file, alphasort);
+    bool is_complete = dir[0] == '\0' || count > 0;
 
-    if (is_complete)
-        check->users = arena_array(check->arena, (size_t)count, sizeof *check->users);
-    else
+    if (!is_complete)
         warn_of_user_file(check, STR_LITERAL(""), count < 0 ? strerror(errno) : "the directory is empty");
+    else if (scram_users_parse(check->env.options->scram_users, check->arena, &listed) == PST_OK)
+        check->users = arena_array(check->arena, (size_t)count + listed.option_count, sizeof *check->users);
+    is_complete = check->users != NULL;
     for (int i = 0; i < count; i++) {
         is_complete = is_complete && add_user_file(check, entries[i]->d_name);
         free(entries[i]);
     }
     free(entries);
-    return is_complete;
+    for (size_t i = 0; i < listed.option_count; i++)
+        is_complete = is_complete && add_listed_user(check, &listed.options[i]);
+    return is_complete && check->user_count > 0;
 }
 
 /* ---- comparing ---- */
@@ -170,15 +196,6 @@ static uint64_t hash_users(const struct user_check *check, const struct metadata
 static bool is_from_user_file(const struct user_scram_credential_record *record)
 {
     return record != NULL && str_starts_with(record->salt, SALT_PREFIX);
-}
-
-static bool has_user_file(const struct user_check *check, struct str name)
-{
-    for (size_t i = 0; i < check->user_count; i++) {
-        if (str_equal(check->users[i].name, name))
-            return true;
-    }
-    return false;
 }
 
 /* Returns false if out of memory, as do the next two functions. */
@@ -279,9 +296,11 @@ static void write_user_changes(struct worker_job *job)
 /* The next check repeats what has failed. */
 static void user_changes_written(struct metadata_op *op)
 {
-    const struct principal author = {
-        .type = STR_LITERAL("Option"), .name = STR_LITERAL(KEY), .host = STR_LITERAL("-")};
     struct user_check *check = CONTAINER_OF(op, struct user_check, op);
+    const struct principal author = {
+        .type = STR_LITERAL("Option"),
+        .name = str_of(check->env.options->scram_users_dir[0] != '\0' ? KEY : "penstock.scram.users"),
+        .host = STR_LITERAL("-")};
     const struct credential_changes *changes = &check->changes[check->written++];
 
     for (unsigned i = 0; i < changes->count; i++) {
@@ -320,14 +339,19 @@ static void run_user_check(struct worker_job *job)
     workers_submit(check->env.control, &check->job);
 }
 
+static bool has_declared_users(const struct broker_options *options)
+{
+    return options->scram_users_dir[0] != '\0' || options->scram_users[0] != '\0';
+}
+
 void user_files_tick(struct user_files *files, const struct user_files_env *env)
 {
     int64_t now_us = clock_monotonic_us(env->clock);
     struct user_check *check;
     struct arena *arena;
 
-    if (env->options->scram_users_dir[0] == '\0' || atomic_load(&files->is_busy) ||
-        now_us < files->next_check_us || audit_is_blocked())
+    if (!has_declared_users(env->options) || atomic_load(&files->is_busy) || now_us < files->next_check_us ||
+        audit_is_blocked())
         return;
     files->next_check_us = now_us + CHECK_EVERY_US;
     arena = arena_new(ARENA_BYTES);
@@ -349,7 +373,7 @@ void user_files_await(struct user_files *files, const struct user_files_env *env
 {
     int64_t deadline_us = clock_monotonic_us(&real_clock) + START_WAIT_US;
 
-    files->is_starting = env->options->scram_users_dir[0] != '\0';
+    files->is_starting = has_declared_users(env->options);
     while ((files->is_starting || files->is_busy) && clock_monotonic_us(&real_clock) < deadline_us) {
         files->next_check_us = 0;
         user_files_tick(files, env);

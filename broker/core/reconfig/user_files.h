@@ -1,5 +1,5 @@
 /* Keeps SCRAM users in step with the files in penstock.scram.users.dir: a file's name is a user, and its
- * content the password.
+ * content the password. The entries of penstock.scram.users count as further files.
  *
  * The salt of such a credential has a fixed prefix. Any broker can therefore tell which users to delete with
  * their files, even if a file was removed while no broker ran. In a cluster only one broker writes, because

@@ -79,13 +79,13 @@ users:
   # The users to whom no ACL applies.
   superUsers: [admin]
 
-# Topics in the format of `penstock apply`. Each node applies them at its start, and deletes nothing.
+# Topics in the format of `penstock apply`. Each node applies them at its start, and deletes no topic.
 topics: []
 # Queues in the format of `penstock apply`.
 queues: []
 # The settings of groups, in the format of `penstock apply`.
 groups: []
-# ACLs in the format of `penstock apply`.
+# ACLs in the format of `penstock apply`. The nodes delete an ACL that they have created when you remove it here.
 acls: []
 # Quotas in the format of `penstock apply`.
 quotas: []

@@ -144,6 +144,8 @@ def the_schema_and_the_broker_know_the_same_fields():
     objects = parse_objects(render(PLAIN + "topics[0].name=a,groups[0].name=billing,queues[0].name=mail,queues[0].backoff_ms={1000,60000}"))
     text = objects["ConfigMap", "kafka-cluster"]["data"]["resources.yaml"]
     assert "mail" in text and "billing" in text and check(text).returncode == 0
+    text = render("replicas=3")  # a node needs the file to delete the last ACL
+    assert "KAFKA_PENSTOCK_APPLY_FILE" in text and check(parse_objects(text)["ConfigMap", "kafka-cluster"]["data"]["resources.yaml"]).returncode == 0
 
 
 def install(chart, values="", flags=ONLINE):
@@ -160,6 +162,8 @@ def lasting_parts(objects):
         if "template" in part:
             assert part["selector"]["matchLabels"].items() <= part["template"]["metadata"]["labels"].items()
             part["template"] = part["template"]["spec"]["containers"][0]["env"]
+            part["template"] = [one for one in part["template"] if one["name"] != "KAFKA_PENSTOCK_APPLY_FILE"]
+        part.pop("resources.yaml", None)  # the first chart has no such file while it would be empty
     return parts
 
 

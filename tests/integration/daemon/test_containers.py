@@ -128,8 +128,9 @@ def bitnamis_users_authenticate_with_every_mechanism():
     assert is_closed_to_anonymous(container)
     container.mount("/run/secrets/passwords", 'new,t"wo')
     container.restart()
-    assert container.authenticates("alice", "new") and container.authenticates("alice", "one", "SCRAM-SHA-512")
-    assert container.text().count("is not this user's SCRAM password") == 1, container.text()
+    for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"):
+        assert container.authenticates("alice", "new", mechanism) and not container.authenticates("alice", "one", mechanism), mechanism
+        assert container.authenticates("bob@example.org", 't"wo', mechanism), mechanism
     container.stop()
     container.mount("/run/secrets/passwords", "one")
     container.is_refused("one password for each")

@@ -73,7 +73,7 @@ penstock.tier.writer: $(NAMESPACE)/$(POD)
 {{- if .Values.racks.enabled }}
 broker.rack: ${dir:/run/penstock/rack:rack}
 {{- end }}
-{{- if include "penstock.resources" . }}
+{{- if or .Values.secured (include "penstock.resources" .) }}
 penstock.apply.file: /etc/penstock/resources.yaml
 {{- end }}
 {{- end }}

@@ -38,6 +38,7 @@ data:
     {{- else }}
     bootstrap.servers=127.0.0.1:9092
     {{- end }}
-  {{- with include "penstock.resources" . }}
+  {{- /* A secured node always needs the file, to delete the last ACL that the values have dropped. */}}
+  {{- with include "penstock.resources" . | default (.Values.secured | ternary "acls: []" "") }}
   resources.yaml: | {{- nindent 4 . }}
   {{- end }}
