@@ -79,4 +79,17 @@ def a_deletion_is_repeated_after_a_full_disk():
     broker.stop()
 
 
-run(files_decide_about_their_users_and_no_others, unusable_files_delete_nobody, a_deletion_is_repeated_after_a_full_disk)
+def listed_users_follow_their_setting():
+    broker = FileBroker("listed", {})
+    settings = [one for one in broker.settings if not one.startswith("penstock.scram.users.dir")]
+    broker.settings = [*settings, "penstock.scram.users=alice=first bob=kept carol=gone"]
+    broker.start().cli("users", "create", "dave", stdin="manual")
+    broker.kill()
+    broker.settings = [*settings, "penstock.scram.users=alice=second bob=kept"]
+    assert broker.start().names() == {"alice", "bob", "dave"}
+    assert broker.logs_in("alice", "second") and not broker.logs_in("alice", "first") and broker.logs_in("bob", "kept")
+    broker.stop()
+
+
+run(files_decide_about_their_users_and_no_others, listed_users_follow_their_setting, unusable_files_delete_nobody,
+    a_deletion_is_repeated_after_a_full_disk)
