@@ -3,6 +3,7 @@
 #include "common/hashmap.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct schema_cache {
@@ -10,6 +11,9 @@ struct schema_cache {
     const struct clock *clock;
     schema_get_fn get; /* NULL: HTTP */
     void *get_arg;
+    struct schema_cache *shared; /* not NULL: this cache only restricts that one */
+    schema_permit_fn permits;
+    void *permits_arg;
 
     pthread_mutex_t lock; /* guards the fields below; never held during a request */
     struct hashmap *schemas;
@@ -31,6 +35,18 @@ struct schema_cache *schema_cache_new(const struct registry_settings *settings, 
     }
     pthread_mutex_init(&cache->lock, NULL);
     list_init(&cache->by_use);
+    return cache;
+}
+
+struct schema_cache *schema_cache_restrict(struct schema_cache *shared, schema_permit_fn permits, void *arg)
+{
+    struct schema_cache *cache = schema_cache_new(&shared->settings, shared->clock);
+
+    if (cache != NULL) {
+        cache->shared = shared;
+        cache->permits = permits;
+        cache->permits_arg = arg;
+    }
     return cache;
 }
 
@@ -108,11 +124,57 @@ static struct schema *look_up_schema(struct schema_cache *cache, const struct sc
     return schema_ref(schema);
 }
 
+/* A parser's error may quote the schema. Other failures, and JSON that is shown without its schema, reveal
+ * nothing. */
+static bool is_schema_permitted(const struct schema_cache *cache, const struct schema *schema)
+{
+    const struct parsed_schema parsed = {schema->kind, schema->avro, schema->proto, schema->json};
+    const struct parsed_schema *content = schema_is_usable(schema) ? &parsed : NULL;
+
+    if (content == NULL ? !schema->is_unsupported : schema->kind == SCHEMA_JSON && schema->json == NULL)
+        return true;
+    if (schema->query.version != 0)
+        return cache->permits(cache->permits_arg, str_of(schema->query.subject), content);
+    for (size_t i = 0; i < schema->subject_count; i++) {
+        if (cache->permits(cache->permits_arg, schema->subjects[i], content))
+            return true;
+    }
+    return schema->subject_count == 0 && cache->permits(cache->permits_arg, STR_LITERAL(""), content);
+}
+
+static struct schema *get_permitted_schema(const struct schema_cache *cache, const struct schema_query *query,
+                                           struct schema *(*get)(struct schema_cache *,
+                                                                 const struct schema_query *))
+{
+    struct schema_query with_subjects = *query;
+    struct schema *schema, *refusal;
+
+    with_subjects.wants_subjects = query->version == 0;
+    schema = get(cache->shared, &with_subjects);
+    if (schema == NULL || is_schema_permitted(cache, schema))
+        return schema;
+    refusal = malloc(sizeof *refusal);
+    if (refusal != NULL) {
+        *refusal =
+            (struct schema){.query = *query, .id = query->id, .kind = SCHEMA_UNUSABLE, .references = 1};
+        snprintf(refusal->problem, sizeof refusal->problem, "%s",
+                 !schema_is_usable(schema) ? "it is too large, or cannot be parsed"
+                 : query->version == 0 && schema->subject_count == 0
+                     ? "the registry does not name its subjects, so you need the permission READ for topic "
+                       "_schemas"
+                     : "you need the permission DESCRIBE for the topic of its subject");
+    }
+    schema_unref(schema);
+    return refusal;
+}
+
 struct schema *schema_cache_find(struct schema_cache *cache, const struct schema_query *query)
 {
     int64_t now_us = schema_cache_now_us(cache);
     struct schema *schema;
 
+    if (cache->shared != NULL)
+        return get_permitted_schema(cache, query, schema_cache_find);
     pthread_mutex_lock(&cache->lock);
     schema = look_up_schema(cache, query, now_us);
     pthread_mutex_unlock(&cache->lock);
@@ -146,9 +208,12 @@ static int64_t lifetime_us(const struct schema *schema)
 
 struct schema *schema_cache_fetch(struct schema_cache *cache, const struct schema_query *query)
 {
-    struct schema *schema = schema_cache_find(cache, query);
+    struct schema *schema;
     int64_t now_us;
 
+    if (cache->shared != NULL)
+        return get_permitted_schema(cache, query, schema_cache_fetch);
+    schema = schema_cache_find(cache, query);
     if (schema != NULL || (schema = calloc(1, sizeof *schema)) == NULL)
         return schema;
     schema->query = *query;

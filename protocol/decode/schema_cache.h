@@ -19,6 +19,12 @@ struct schema_cache;
 /* Borrows the clock and the strings of the settings, which registry_settings_check has accepted. Returns NULL
  * if out of memory. */
 struct schema_cache *schema_cache_new(const struct registry_settings *settings, const struct clock *clock);
+/* Whether a user may see a schema because of this subject. An empty subject stands for all of them. `schema`
+ * is NULL if it cannot be parsed. */
+typedef bool (*schema_permit_fn)(void *arg, struct str subject, const struct parsed_schema *schema);
+/* Returns a cache that stores nothing, and gives out those schemas of `shared` that `permits` accepts for one
+ * of their subjects. Others are SCHEMA_UNUSABLE. Borrows `shared`. Returns NULL if out of memory. */
+struct schema_cache *schema_cache_restrict(struct schema_cache *shared, schema_permit_fn permits, void *arg);
 void schema_cache_free(struct schema_cache *cache); /* accepts NULL */
 /* For tests: replaces schema_fetch. */
 void schema_cache_set_source(struct schema_cache *cache, schema_get_fn get, void *arg);

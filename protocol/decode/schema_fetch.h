@@ -37,6 +37,7 @@ struct schema_query {
     int32_t version; /* of the subject, or SCHEMA_LATEST; 0: the ID decides */
     struct schema_id id;
     bool is_for_encoding; /* only then is a JSON Schema parsed */
+    bool wants_subjects;  /* the registry is also asked which subjects have the ID */
     /* IDs are unique only within a context, which the registry finds by the subject. May be empty. */
     char subject[SCHEMA_SUBJECT_BYTES];
 };
@@ -49,6 +50,8 @@ struct schema {
     const struct avro_schema *avro;
     const struct proto_schema *proto;
     const struct json_schema *json;
+    const struct str *subjects; /* with wants_subjects; none if the registry does not tell */
+    size_t subject_count;
     struct arena *arena;                /* holds them; may be NULL */
     char problem[SCHEMA_PROBLEM_BYTES]; /* names no URL and no login */
     bool is_url_wrong;   /* it is SCHEMA_UNKNOWN, but the status 404 had no error code of a registry */

@@ -289,6 +289,99 @@ static void load_in_any_form(struct schema_loader *loader, struct schema *schema
         refuse_loaded_schema(loader, "");
 }
 
+/* ---- the subjects of an ID ---- */
+
+/* Gets a JSON array, which is null if the registry lacks the path or refuses it. Returns false after another
+ * failure. */
+static bool get_registry_list(struct schema_loader *loader, const char *path, struct str *ret)
+{
+    const char *copy;
+
+    *ret = str_null();
+    buf_reset(&loader->body);
+    buf_reset(&loader->reason);
+    loader->path_count = 0;
+    if (path == NULL)
+        return give_up_loading(loader, SCHEMA_UNUSABLE, "out of memory");
+    loader->status = loader->get(loader->arg, path, &loader->body, &loader->reason);
+    if (loader->status == 0 || loader->status == 429 || loader->status >= 500)
+        return explain_registry_status(loader, loader->status);
+    if (loader->status != 200)
+        return true;
+    copy = arena_str_dup(loader->arena, buf_view(&loader->body));
+    if (copy == NULL)
+        return give_up_loading(loader, SCHEMA_UNUSABLE, "out of memory");
+    *ret = json_checked(str_of_bytes(copy, loader->body.length));
+    return true;
+}
+
+/* `subject` selects the ID's context, and may be empty. */
+static bool get_versions_of_id(struct schema_loader *loader, int64_t id, struct str subject, struct str *ret)
+{
+    const char *escaped = schema_subject_escape(loader->arena, subject);
+
+    return get_registry_list(
+        loader,
+        escaped == NULL ? NULL
+                        : arena_printf(loader->arena, "/schemas/ids/%lld/versions?deleted=true%s%s",
+                                       (long long)id, subject.length > 0 ? "&subject=" : "", escaped),
+        ret);
+}
+
+/* A GUID has an ID in each context that has the schema. The first one counts. */
+static bool get_versions_of_guid(struct schema_loader *loader, struct str *ret)
+{
+    char guid[SCHEMA_ID_TEXT_BYTES];
+    struct str ids, first, members[2], context;
+    int64_t id;
+
+    schema_id_format(&loader->schema->query.id, guid);
+    if (!get_registry_list(loader, arena_printf(loader->arena, "/schemas/guids/%s/ids", guid), &ids))
+        return false;
+    if (!json_next_item(&ids, NULL, &first))
+        return true;
+    json_find_members(first, (const char *const[]){"id", "context"}, 2, members);
+    if (str_is_null(members[0]) || !str_parse_i64(members[0], &id))
+        return true;
+    context = json_unquote(members[1], loader->arena);
+    return get_versions_of_id(loader, id,
+                              context.length > 1
+                                  ? str_of(arena_printf(loader->arena, ":%.*s:", STR_FORMAT(context)))
+                                  : STR_LITERAL(""),
+                              ret);
+}
+
+/* A failure shows in the loader's kind. */
+static void load_schema_subjects(struct schema_loader *loader, struct schema *schema)
+{
+    const struct schema_query *query = &schema->query;
+    struct str versions = str_null(), item, name, *subjects;
+    size_t count = 0;
+
+    arena_clear(loader->arena);
+    if (!(query->id.bytes[0] == 0
+              ? get_versions_of_id(loader, load_be32(query->id.bytes + 1),
+                                   str_of(loader->names_subject ? query->subject : ""), &versions)
+              : get_versions_of_guid(loader, &versions)))
+        return;
+    for (struct str rest = versions; json_next_item(&rest, NULL, &item);)
+        count++;
+    schema->subjects = subjects = arena_array(schema->arena, count + 1, sizeof *subjects);
+    if (subjects == NULL) {
+        give_up_loading(loader, SCHEMA_UNUSABLE, "out of memory");
+        return;
+    }
+    while (json_next_item(&versions, NULL, &item)) {
+        json_find_members(item, (const char *const[]){"subject"}, 1, &name);
+        name = json_unquote(name, loader->arena);
+        name.at = arena_str_dup(schema->arena, name);
+        if (name.at != NULL)
+            subjects[schema->subject_count++] = name;
+    }
+}
+
+/* ---- entry point ---- */
+
 void schema_load(schema_get_fn get, void *arg, struct schema *schema)
 {
     struct schema_loader loader = {
@@ -304,9 +397,12 @@ void schema_load(schema_get_fn get, void *arg, struct schema *schema)
         give_up_loading(&loader, SCHEMA_UNUSABLE, "out of memory");
     else
         load_in_any_form(&loader, schema);
+    if (query->wants_subjects && loader.kind < SCHEMA_UNKNOWN && needs_parsing(&loader, loader.kind))
+        load_schema_subjects(&loader, schema);
     schema->kind = loader.kind;
     if (!schema_is_usable(schema)) {
         snprintf(schema->problem, sizeof schema->problem, "%.*s", STR_FORMAT(buf_view(&loader.reason)));
+        schema->subject_count = 0;
         arena_free(schema->arena);
         schema->arena = NULL;
     }

@@ -1,7 +1,7 @@
 /* A record in any format, and whatever a schema registry responds: the result is JSON, a reason, or nothing.
  *
- * Input: a byte with the format and, in its upper half, the internal topic; then parts: the key and value,
- * the header with the schema ID (empty: none), and the registry's responses. */
+ * Input: a byte with the format and, in its upper half, the internal topic and whether ACLs apply; then
+ * parts: the key and value, the header with the schema ID (empty: none), and the registry's responses. */
 #include "common/bug.h"
 #include "common/json/json_scan.h"
 #include "protocol/decode/decoder.h"
@@ -19,6 +19,12 @@ static int respond_from_input(void *arg, const char *path, struct buf *body, str
     }
     buf_append_str(body, response);
     return response.length == 1 ? 300 + (uint8_t)response.at[0] : 200;
+}
+
+static bool permits_short_subject(void *arg, struct str subject, const struct parsed_schema *schema)
+{
+    (void)arg;
+    return (schema != NULL && schema_has_record_name(schema, subject)) || subject.length < 8;
 }
 
 static void decode_both_parts(struct decoder *decoder, const struct record *record)
@@ -40,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct wire_reader reader = wire_reader_of(data, size);
     uint8_t choice = wire_read_u8(&reader);
-    struct schema_cache *cache;
+    struct schema_cache *cache, *restricted;
     struct decoder decoder;
     struct str bytes, header;
     struct buf headers;
@@ -49,7 +55,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (cache = schema_cache_new(&(struct registry_settings){0}, &real_clock)) == NULL)
         return 0;
     schema_cache_set_source(cache, respond_from_input, &reader);
-    decoder_init(&decoder, choice >= 0x80 ? NULL : cache, "no registry");
+    restricted = (choice & 0x40) != 0 ? schema_cache_restrict(cache, permits_short_subject, NULL) : NULL;
+    decoder_init(&decoder, choice >= 0x80 ? NULL : restricted != NULL ? restricted : cache, "no registry");
     decoder.formats[RECORD_KEY] = decoder.formats[RECORD_VALUE] =
         (enum decode_format)((choice & 15) % DECODE_INTERNAL);
     decoder.topic = (enum internal_topic)(choice >> 4 & 3);
@@ -64,6 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                       &(struct record){.key = bytes, .value = bytes, .raw_headers = buf_view(&headers)});
     buf_free(&headers);
     decoder_free(&decoder);
+    schema_cache_free(restricted);
     schema_cache_free(cache);
     return 0;
 }

@@ -28,7 +28,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def log_message(self, *arguments: object) -> None:
         pass
 
-    def respond(self, status: int, body: dict | None) -> None:
+    def respond(self, status: int, body: dict | list | None) -> None:
         data = json.dumps(body or {"error_code": status, "message": "HTTP %d" % status}).encode()
         self.send_response(status)
         self.send_header("Content-Type", "application/vnd.schemaregistry.v1+json")
@@ -44,7 +44,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return self.respond(401, None)
         if self.path in registry.fixed:
             return self.respond(200 if registry.fixed[self.path] else 404, registry.fixed[self.path])
-        found = registry.find([unquote(part) for part in url.path.split("/")[1:]])
+        parts = [unquote(part) for part in url.path.split("/")[1:]]
+        if parts[0] == "schemas" and len(parts) == 4 and (found := registry.find(parts[:3])):
+            same = [one for one in registry.versions if one["id"] == found["id"]]
+            return self.respond(200, [{"context": ".", "id": found["id"]}] if parts[3] == "ids" else
+                                [{"subject": one["subject"], "version": one["version"]} for one in same])
+        found = registry.find(parts)
         if found and parse_qs(url.query).get("format") == ["serialized"] and found["id"] in registry.descriptors:
             found = dict(found, schema=registry.descriptors[found["id"]])
         by_id = url.path.startswith("/schemas/")

@@ -59,10 +59,10 @@ static bool acls_say(const struct schema_call *call, enum acl_question question,
 static bool is_record_of_topic(const struct schema_call *call, struct str subject, struct str topic,
                                bool if_empty)
 {
-    const struct version_list *list = schemas_of_subject(call->state, subject);
+    const struct version_list *list = call->state == NULL ? NULL : schemas_of_subject(call->state, subject);
     struct str name = str_of_bytes(subject.at + topic.length + 1, subject.length - topic.length - 1);
 
-    if (list->count > 0)
+    if (list != NULL && list->count > 0)
         return schema_is_named_after_record(call->state, list->at[0], name);
     return call->offered == NULL ? if_empty : schema_has_record_name(call->offered, name);
 }
@@ -268,6 +268,26 @@ static void find_needed_versions(struct schema_call *call)
     }
     hashmap_free(search.sources);
     free(search.pending);
+}
+
+bool schema_may_read_elsewhere(struct http_call *http, struct str subject, const struct parsed_schema *schema)
+{
+    struct schema_call call = {.http = http, .offered = schema, .must_be_quick = schema == NULL};
+    struct need_search search = {&call};
+    bool is_needed = false;
+    struct str context;
+
+    if (str_take_prefix(&subject, ":.") && !str_take_until(&subject, ':', &context))
+        return false;
+    if (schema_may(&call, ACL_DESCRIBE, subject))
+        return true;
+    search.sources = hashmap_new();
+    if (search.sources != NULL) {
+        find_readable_sources(&search);
+        is_needed = is_subject_of_source(&search, subject);
+    }
+    hashmap_free(search.sources);
+    return is_needed;
 }
 
 bool schema_is_needed(struct schema_call *call, const struct schema_version *version)

@@ -13,6 +13,10 @@ bool schema_is_needed(struct schema_call *call, const struct schema_version *ver
 /* Call it before call->state changes. */
 void schema_forget_needed(struct schema_call *call);
 
+/* Applies these rules to a subject of another registry. `schema` is one of its versions, or NULL. */
+bool schema_may_read_elsewhere(struct http_call *http, struct str subject,
+                               const struct parsed_schema *schema);
+
 /* Sets the error for a missing permission, and writes an audit line. Always returns false. */
 bool schema_refuse(struct schema_call *call, enum acl_operation operation, struct str subject);
 bool schema_require(struct schema_call *call, enum acl_operation operation, struct str subject);

@@ -5,8 +5,8 @@
 struct http_call;
 struct schema_cache;
 
-/* Returns the cache of schema.registry.url if that is set. Otherwise returns a new cache that reads the
- * built-in registry with the user's permissions, and lives until the call ends. Returns NULL if that registry
+/* Returns a cache with the schemas that the user may read, which lives until the call ends. They are from
+ * schema.registry.url if that is set, and otherwise from the built-in registry. Returns NULL if that one
  * is disabled or was never used, or if out of memory. */
 struct schema_cache *schema_cache_of_call(struct http_call *call);
 
