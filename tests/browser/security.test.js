@@ -1,5 +1,6 @@
 // Tests the login, and the screens for users, ACLs, quotas, transactions, errors and queues, on a broker with SASL and ACLs.
 import { strict as assert } from 'node:assert';
+import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { button, findBarriers, logIn, row, startBrowser, submit } from './browser.js';
 import { MARKUP, openTransaction, startSecuredDaemon } from './daemon.js';
@@ -66,6 +67,19 @@ test('log in, see only what ACLs allow, and log out', () =>
     await page.getByRole('heading', { name: 'Log in' }).waitFor();
     assert.deepEqual(await page.context().cookies(), []);
   }, { allowed: /401/ }));
+
+test('the cookie alone opens nothing, but other tabs and downloads work', () =>
+  asUser('root', 'topics', async (page) => {
+    const cookie = (await page.context().cookies()).map(({ name, value }) => `${name}=${value}`).join('; ');
+    for (const guess of [{}, { 'X-Requested-With': 'console' }]) assert.equal((await fetch(new URL('api/v1/topics', page.url()), { headers: { cookie, ...guess } })).status, 401);
+    daemon.command(['produce', '-t', 'closed'], 'salary\n');
+    const tab = await page.context().newPage();
+    await tab.goto(new URL('#/topics/closed', page.url()).href);
+    await button(tab, 'Export…').click();
+    const [file] = await Promise.all([tab.waitForEvent('download'), tab.getByRole('link', { name: 'Download CSV' }).click()]);
+    assert.equal(file.suggestedFilename(), 'closed.csv');
+    assert.match(readFileSync(await file.path(), 'utf8'), /salary/);
+  }));
 
 test('create a user, give it access, check that, and delete both', () =>
   asUser('root', 'security', async (page) => {
@@ -165,7 +179,7 @@ test('the ACLs of a Kafka Streams application', () =>
 test('set, change and delete quotas', () =>
   asUser('root', 'security/quotas', async (page) => {
     const dialog = page.getByRole('dialog');
-    const quotas = () => page.evaluate(async () => (await (await fetch('api/v1/quotas')).json()).quotas);
+    const quotas = async () => (await (await fetch(`${daemon.console}api/v1/quotas`, { headers: { Authorization: `Basic ${btoa('root:secret')}` } })).json()).quotas;
     await button(page, 'Set quotas').click();
     await dialog.getByLabel('Applies to').selectOption('Each client id of one user');
     await dialog.getByLabel('Name of the user').fill('batch');

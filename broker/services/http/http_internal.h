@@ -39,16 +39,18 @@ struct http_exchange {
     struct worker_job job;
     struct mail begin_mail;
     struct mail end_mail;
-    struct http_pool *pool;               /* the pool that counts this request, or NULL */
-    const char *authorization;            /* the header, in the arena; NULL if absent */
-    const char *host;                     /* likewise */
-    const char *cookies;                  /* likewise */
+    struct http_pool *pool;    /* the pool that counts this request, or NULL */
+    const char *authorization; /* the header, in the arena; NULL if absent */
+    const char *host;          /* likewise */
+    const char *cookies;       /* likewise */
+    /* X-Requested-With, or NULL. A page of another origin cannot send it. Unlike the cookie, it does not
+     * reach the host's other ports, so a session needs both. */
+    const char *session_secret;
     struct http_certificate *certificate; /* the client's, not yet verified; may be NULL */
     char peer[PEER_TEXT_BYTES];
     bool proxied;
     bool is_for_registry;
-    bool encrypted;   /* the client uses TLS, to the broker or to a proxy */
-    bool from_script; /* has X-Requested-With, which a page of another origin cannot send */
+    bool encrypted; /* the client uses TLS, to the broker or to a proxy */
     bool has_logged_in;
     bool in_session; /* a session cookie has authenticated the request */
     bool head_only;  /* the method is HEAD */

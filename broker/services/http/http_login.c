@@ -274,10 +274,11 @@ static bool find_session_user(const struct http_exchange *exchange, struct arena
     struct str token = session_token(exchange);
     uint64_t stamp = 0;
 
-    if (!http_sessions_use(sessions, token, clock_monotonic_us(env->clock), arena, ret, &stamp))
+    if (!http_sessions_use(sessions, token, str_of(exchange->session_secret), clock_monotonic_us(env->clock),
+                           arena, ret, &stamp))
         return false;
     if (!str_is_null(*ret) && stamp != logins_password_stamp(env->logins, *ret)) {
-        http_sessions_close(sessions, token);
+        http_sessions_close(sessions, token, str_of(exchange->session_secret));
         *ret = str_null();
     }
     return true;
@@ -380,7 +381,7 @@ static bool is_known_host(const struct http_exchange *exchange)
 /* A browser shows its own password dialog for Basic, so the console's requests get other schemes. */
 static const char *login_challenge(const struct http_exchange *exchange)
 {
-    if (!exchange->from_script)
+    if (exchange->session_secret == NULL)
         return "Basic realm=\"penstock\", charset=\"UTF-8\"";
     return http_login_takes_passwords(&exchange->call) ? "Session realm=\"penstock\""
                                                        : "Bearer realm=\"penstock\"";
@@ -453,10 +454,11 @@ static void log_attempt(const struct attempt *attempt)
  * check also holds if a proxy has removed that header. */
 static bool require_own_page(struct http_exchange *exchange)
 {
-    if (exchange->call.route->method == HTTP_GET || exchange->from_script)
+    if (exchange->session_secret != NULL)
         return true;
-    http_problem(&exchange->call, 403, NULL, NULL,
-                 "a change in a session needs the header X-Requested-With, with any value");
+    http_problem(
+        &exchange->call, 403, NULL, NULL,
+        "a session needs the header X-Requested-With, with a secret that stays the same for its requests");
     return false;
 }
 
@@ -486,7 +488,7 @@ static bool admit_request(struct http_exchange *exchange, const struct login_for
     call->principal = attempt.principal;
     exchange->has_logged_in = true;
     exchange->in_session = attempt.in_session;
-    return !attempt.in_session || require_own_page(exchange);
+    return true;
 }
 
 bool http_login(struct http_call *call)
@@ -597,8 +599,9 @@ bool http_login_start_session(struct http_call *call, struct str user, struct st
         respond_refused(exchange, true, "the password has just changed; log in again");
         return false;
     }
-    http_sessions_close(sessions, session_token(exchange));
-    if (!http_sessions_open(sessions, user, stamp, clock_monotonic_us(env->clock), token))
+    http_sessions_close(sessions, session_token(exchange), str_of(exchange->session_secret));
+    if (!http_sessions_open(sessions, user, str_of(exchange->session_secret), stamp,
+                            clock_monotonic_us(env->clock), token))
         return fail_login_for_memory(call);
     audit_change(call->principal, "session.started", "peer=%s", exchange->peer);
     set_session_cookie(exchange, token);
@@ -614,7 +617,8 @@ bool http_login_end_session(struct http_call *call)
         return false;
     if (!find_session_user(exchange, call->arena, &ended.name))
         ended.name = STR_LITERAL("?"); /* the session ends even without memory */
-    http_sessions_close(&exchange->server->sessions, session_token(exchange));
+    http_sessions_close(&exchange->server->sessions, session_token(exchange),
+                        str_of(exchange->session_secret));
     if (!str_is_null(ended.name))
         audit_change(&ended, "session.ended", "peer=%s", exchange->peer);
     set_session_cookie(exchange, "");

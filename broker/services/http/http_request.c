@@ -594,7 +594,7 @@ static void serve(struct http_exchange *exchange)
     exchange->proxied = is_proxied(request);
     /* a proxy may not say that it ends TLS, but the browser does */
     exchange->encrypted = head.encrypted || (head.origin != NULL && strncmp(head.origin, "https://", 8) == 0);
-    exchange->from_script = find_header(headers, "X-Requested-With") != NULL;
+    exchange->session_secret = arena_str_dup(call->arena, str_of(find_header(headers, "X-Requested-With")));
     exchange->head_only = evhttp_request_get_command(request) == EVHTTP_REQ_HEAD;
     call->if_none_match = str_of(arena_str_dup(call->arena, str_of(find_header(headers, "If-None-Match"))));
     if (refuse_missing_registry_root(exchange, path))

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -38,10 +39,11 @@ void http_sessions_destroy(struct http_sessions *sessions)
     pthread_mutex_destroy(&sessions->lock);
 }
 
-static bool digest_session_token(struct str token, uint8_t ret[DIGEST_BYTES])
+static bool digest_session_token(struct str token, struct str secret, uint8_t ret[DIGEST_BYTES])
 {
-    return token.length == HTTP_SESSION_TOKEN_LENGTH &&
-           EVP_Digest(token.at, token.length, ret, NULL, EVP_sha256(), NULL) == 1;
+    return token.length == HTTP_SESSION_TOKEN_LENGTH && !str_is_null(secret) &&
+           HMAC(EVP_sha256(), token.at, (int)token.length, (const uint8_t *)secret.at, secret.length, ret,
+                NULL) != NULL;
 }
 
 static bool has_session_expired(const struct http_session *session, int64_t now_us)
@@ -72,8 +74,8 @@ static void make_room_for_session(struct http_sessions *sessions, struct str use
         drop_http_session(idlest);
 }
 
-bool http_sessions_open(struct http_sessions *sessions, struct str user, uint64_t stamp, int64_t now_us,
-                        char ret_token[HTTP_SESSION_TOKEN_LENGTH + 1])
+bool http_sessions_open(struct http_sessions *sessions, struct str user, struct str secret, uint64_t stamp,
+                        int64_t now_us, char ret_token[HTTP_SESSION_TOKEN_LENGTH + 1])
 {
     uint8_t random[HTTP_SESSION_TOKEN_LENGTH / 2];
     struct http_session *session;
@@ -83,7 +85,7 @@ bool http_sessions_open(struct http_sessions *sessions, struct str user, uint64_
     for (size_t i = 0; i < sizeof random; i++)
         snprintf(ret_token + 2 * i, 3, "%02x", random[i]);
     session = malloc(sizeof *session + user.length);
-    if (session == NULL || !digest_session_token(str_of(ret_token), session->digest)) {
+    if (session == NULL || !digest_session_token(str_of(ret_token), secret, session->digest)) {
         free(session);
         return false;
     }
@@ -111,15 +113,15 @@ static struct http_session *find_http_session(struct http_sessions *sessions,
     return NULL;
 }
 
-bool http_sessions_use(struct http_sessions *sessions, struct str token, int64_t now_us, struct arena *arena,
-                       struct str *ret_user, uint64_t *ret_stamp)
+bool http_sessions_use(struct http_sessions *sessions, struct str token, struct str secret, int64_t now_us,
+                       struct arena *arena, struct str *ret_user, uint64_t *ret_stamp)
 {
     uint8_t digest[DIGEST_BYTES];
     struct http_session *session;
     bool has_memory = true;
 
     *ret_user = str_null();
-    if (!digest_session_token(token, digest))
+    if (!digest_session_token(token, secret, digest))
         return true;
     pthread_mutex_lock(&sessions->lock);
     session = find_http_session(sessions, digest);
@@ -138,12 +140,12 @@ bool http_sessions_use(struct http_sessions *sessions, struct str token, int64_t
     return has_memory;
 }
 
-void http_sessions_close(struct http_sessions *sessions, struct str token)
+void http_sessions_close(struct http_sessions *sessions, struct str token, struct str secret)
 {
     uint8_t digest[DIGEST_BYTES];
     struct http_session *session;
 
-    if (!digest_session_token(token, digest))
+    if (!digest_session_token(token, secret, digest))
         return;
     pthread_mutex_lock(&sessions->lock);
     session = find_http_session(sessions, digest);

@@ -57,9 +57,9 @@ def a_change_is_visible_with_its_response() -> None:
 def a_password_change_elsewhere_ends_a_session() -> None:
     script = {"X-Requested-With": "test", "Content-Type": "application/json"}
     cookie = brokers[1].send("/api/v1/session", "POST", script, body='{"user":"eve","password":"secret"}').headers["Set-Cookie"].split(";")[0]
-    assert [node.send("/api/v1/topics", headers={"Cookie": cookie}).status for node in brokers] == [401, 200, 401]
+    assert [node.send("/api/v1/topics", headers={"Cookie": cookie, **script}).status for node in brokers] == [401, 200, 401]
     assert brokers[2].ask("PATCH", "/users/eve", {"password": "secret"})[0] == 204
-    eventually(lambda: brokers[1].send("/api/v1/topics", headers={"Cookie": cookie}).status == 401, 60)
+    eventually(lambda: brokers[1].send("/api/v1/topics", headers={"Cookie": cookie, **script}).status == 401, 60)
 
 
 def any_broker_lists_and_aborts_a_transaction() -> None:

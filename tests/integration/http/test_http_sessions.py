@@ -40,7 +40,7 @@ def the_cookie_is_safe_and_scripts_need_none() -> None:
     eve = session(shared, "eve")
     assert user_of(shared, eve) == "eve" and shared.get("/overview", headers=eve)["has_session"]
     assert shared.ask("GET", "/dirs", headers=eve)[0] == 403  # ACLs apply
-    forged = {"Cookie": eve["Cookie"][:-64] + "0" * 64}
+    forged = {"Cookie": eve["Cookie"][:-64] + "0" * 64, **SCRIPT}
     assert user_of(shared, forged) == 401 and user_of(shared, forged, "root:secret") == "root"
     assert not shared.get("/overview", login="root:secret")["has_session"]
     assert [shared.send("/api/v1/overview", headers=headers).headers["WWW-Authenticate"].split()[0] for headers in ({}, SCRIPT)] == ["Basic", "Session"]
@@ -61,11 +61,20 @@ def no_other_site_can_act() -> None:
     foreign = [{**root, "Origin": "http://evil.example"}, {**root, "Origin": "http://127.0.0.1:1"}, {**root, "Origin": "null"},
                {**root, "Sec-Fetch-Site": "same-site"}, {"Cookie": root["Cookie"]}]
     for headers in foreign:
-        assert shared.ask("POST", "/topics", {"name": "forged"}, headers)[0] == 403, headers
+        assert shared.ask("POST", "/topics", {"name": "forged"}, headers)[0] == (403 if "X-Requested-With" in headers else 401), headers
         assert shared.ask("DELETE", "/session", headers=headers)[0] == 403, headers
         assert log_in(shared, "eve", headers=headers).status == 403, headers
     assert shared.ask("GET", "/topics/forged", headers=root)[0] == 404
     assert shared.ask("POST", "/topics", {"name": "t"}, root)[0] == 201
+
+
+def the_cookie_alone_is_worth_nothing() -> None:
+    """A browser sends it to every port of the host."""
+    root = session(shared, "root")
+    for stolen in {"Cookie": root["Cookie"]}, {**root, "X-Requested-With": "console"}, {**root, "X-Requested-With": ""}:
+        assert user_of(shared, stolen) == 401 and shared.ask("POST", "/topics", {"name": "stolen"}, stolen)[0] == 401
+        shared.ask("DELETE", "/session", headers=stolen)
+    assert user_of(shared, root) == "root" and user_of(shared, SCRIPT) == 401
 
 
 def logout_and_password_changes_end_sessions_and_their_streams() -> None:
@@ -99,7 +108,7 @@ def a_session_does_not_replace_a_required_certificate() -> None:
     assert log_in(broker, "app", context=without).status == 403
     cookie = log_in(broker, "app", context=certified).headers["Set-Cookie"]  # although the console is read-only
     assert cookie.endswith("; Secure")
-    assert [broker.send("/api/v1/topics", headers={"Cookie": cookie.split(";")[0]}, context=context).status
+    assert [broker.send("/api/v1/topics", headers={"Cookie": cookie.split(";")[0], **SCRIPT}, context=context).status
             for context in (certified, without)] == [200, 403]
     broker.stop()
 
@@ -111,7 +120,7 @@ def a_broker_without_passwords_starts_no_session() -> None:
 
 
 shared = secured("shared")
-run(the_cookie_is_safe_and_scripts_need_none, a_guess_is_delayed_and_logged, no_other_site_can_act,
+run(the_cookie_is_safe_and_scripts_need_none, a_guess_is_delayed_and_logged, no_other_site_can_act, the_cookie_alone_is_worth_nothing,
     logout_and_password_changes_end_sessions_and_their_streams, a_session_does_not_replace_a_required_certificate,
     a_broker_without_passwords_starts_no_session)
 shared.stop()

@@ -42,7 +42,7 @@ def a_login_without_memory_is_no_wrong_login():
         return broker.send("/api/v1/session", "POST", headers, body=json.dumps({"user": "alice", "password": "secret"}))
 
     headers = {"Content-Type": "application/json", "X-Requested-With": "test"}
-    cookie = {"Cookie": log_in().headers["Set-Cookie"].partition(";")[0]}
+    cookie = {"Cookie": log_in().headers["Set-Cookie"].partition(";")[0], "X-Requested-With": "test"}
     for send in (lambda: broker.send("/api/v1/topics", "GET", {}, "alice:secret"), lambda: broker.send("/api/v1/topics", "GET", cookie, "alice:outdated"),
                  log_in):
         statuses = []

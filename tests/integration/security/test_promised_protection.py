@@ -80,7 +80,8 @@ def variables_of(compose_file: str) -> dict[str, str]:
 
 def compose_files_with_unused_settings_still_start() -> None:
     """The leftovers are those of files whose secured listener was commented out."""
-    leftovers = {"KAFKA_SSL_CLIENT_AUTH": "required", "KAFKA_SSL_KEYSTORE_LOCATION": "/etc/kafka/secrets/gone.jks", "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
+    leftovers = {"KAFKA_SSL_CLIENT_AUTH": "required", "KAFKA_SSL_KEYSTORE_LOCATION": "/etc/kafka/secrets/gone.jks",
+                 "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
                  "KAFKA_LISTENER_NAME_EXTERNAL_SSL_CLIENT_AUTH": "required", "KAFKA_LISTENER_NAME_CONTROLLER_SSL_CLIENT_AUTH": "none",
                  "KAFKA_LISTENER_NAME_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG": 'org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b";',
                  "KAFKA_SUPER_USERS": "User:admin", "KAFKA_TLS_CLIENT_AUTH": "required"}
@@ -95,7 +96,8 @@ def compose_files_with_unused_settings_still_start() -> None:
 
 
 def bitnamis_default_for_certificates_does_not_stop_a_listener_with_passwords() -> None:
-    variables = {"KAFKA_CFG_LISTENERS": "SASL_SSL://127.0.0.1:0", "KAFKA_CFG_SSL_KEYSTORE_LOCATION": "%s/broker.pem" % CERTS, "KAFKA_CLIENT_PASSWORDS": "secret"}
+    variables = {"KAFKA_CFG_LISTENERS": "SASL_SSL://127.0.0.1:0", "KAFKA_CFG_SSL_KEYSTORE_LOCATION": "%s/broker.pem" % CERTS,
+                 "KAFKA_CLIENT_PASSWORDS": "secret"}
     done = check("--environment", **variables)
     assert done.returncode == 0, done
     assert "applies to no listener" in check("--environment", **variables, KAFKA_TLS_CLIENT_AUTH="required").stderr

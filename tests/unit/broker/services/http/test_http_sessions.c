@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #define MINUTE_US INT64_C(60000000)
+#define SECRET    STR_LITERAL("secret")
 
 typedef char token_text[HTTP_SESSION_TOKEN_LENGTH + 1];
 
@@ -32,8 +33,8 @@ static bool is_valid(const char *token, int64_t now_us)
     struct arena *arena = arena_new(4096);
     uint64_t stamp = 0;
     struct str user;
-    bool valid =
-        http_sessions_use(&sessions, str_of(token), now_us, arena, &user, &stamp) && !str_is_null(user);
+    bool valid = http_sessions_use(&sessions, str_of(token), SECRET, now_us, arena, &user, &stamp) &&
+                 !str_is_null(user);
 
     arena_free(arena);
     return valid && stamp == 7;
@@ -45,8 +46,8 @@ static void a_session_ends_when_idle_and_when_old(void **state)
     int64_t now_us = 0;
 
     (void)state;
-    assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), 7, 0, idle));
-    assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), 7, 0, busy));
+    assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), SECRET, 7, 0, idle));
+    assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), SECRET, 7, 0, busy));
     assert_string_not_equal(idle, busy);
     assert_false(is_valid(idle, HTTP_SESSION_IDLE_MINUTES * MINUTE_US));
     for (; now_us < MINUTE_US * 60 * HTTP_SESSION_HOURS; now_us += MINUTE_US)
@@ -59,11 +60,11 @@ static void one_user_cannot_displace_the_others(void **state)
     token_text other, first, used, token;
 
     (void)state;
-    assert_true(http_sessions_open(&sessions, STR_LITERAL("other"), 7, 0, other));
-    assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), 7, 0, used));
-    assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), 7, 0, first));
+    assert_true(http_sessions_open(&sessions, STR_LITERAL("other"), SECRET, 7, 0, other));
+    assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), SECRET, 7, 0, used));
+    assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), SECRET, 7, 0, first));
     for (unsigned i = 0; i < 2 * HTTP_SESSIONS_MAX; i++) {
-        assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), 7, 0, token));
+        assert_true(http_sessions_open(&sessions, STR_LITERAL("a"), SECRET, 7, 0, token));
         assert_true(is_valid(used, 0));
     }
     assert_false(is_valid(first, 0));
@@ -78,11 +79,11 @@ static void the_idlest_session_makes_room(void **state)
     (void)state;
     for (unsigned i = 0; i <= HTTP_SESSIONS_MAX; i++) {
         snprintf(user, sizeof user, "%u", i);
-        assert_true(http_sessions_open(&sessions, str_of(user), 7, 0, tokens[i]));
+        assert_true(http_sessions_open(&sessions, str_of(user), SECRET, 7, 0, tokens[i]));
     }
     assert_false(is_valid(tokens[0], 0));
     assert_true(is_valid(tokens[1], 0));
-    http_sessions_close(&sessions, str_of(tokens[1]));
+    http_sessions_close(&sessions, str_of(tokens[1]), SECRET);
     assert_false(is_valid(tokens[1], 0) || is_valid("", 0) || is_valid(NULL, 0));
 }
 
