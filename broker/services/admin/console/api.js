@@ -67,6 +67,13 @@ export function query(values) {
 /** Fires `refused` when a request gets status 401: the session may have ended. */
 export const logins = new EventTarget();
 
+/** The broker accepts a session's cookie only together with this secret.  The cookie also reaches the host's other ports, but localStorage does not. */
+function sessionSecret() {
+  const name = 'penstock.session';
+  if (!localStorage.getItem(name)) localStorage.setItem(name, crypto.getRandomValues(new Uint32Array(4)).join('-'));
+  return localStorage.getItem(name);
+}
+
 /** Returns what read(response, renew) returns.  It fails after `ms` without a response; renew() starts that time again. */
 async function request(path, { signal, headers, ...options }, ms, read) {
   const control = new AbortController();
@@ -78,7 +85,7 @@ async function request(path, { signal, headers, ...options }, ms, read) {
   renew();
   try {
     // X-Requested-With proves that this page sent the request; Accept makes a login proxy answer 401 instead of redirecting
-    const response = await fetch(`api/v1/${path}`, { ...options, signal: AbortSignal.any([control.signal, signal].filter(Boolean)), headers: { 'X-Requested-With': 'console', Accept: 'application/json, */*', ...headers } });
+    const response = await fetch(`api/v1/${path}`, { ...options, signal: AbortSignal.any([control.signal, signal].filter(Boolean)), headers: { 'X-Requested-With': sessionSecret(), Accept: 'application/json, */*', ...headers } });
     if (response.ok) return await read(response, renew);
     if (response.status === 401 && path !== 'overview' && path !== 'session') logins.dispatchEvent(new Event('refused'));
     throw new Problem(response.status, await response.json().catch(() => ({})), response.headers.get('WWW-Authenticate'));
@@ -91,6 +98,15 @@ async function request(path, { signal, headers, ...options }, ms, read) {
 }
 
 export const get = (path, signal) => request(path, { signal }, READ_TIMEOUT_MS, (response) => response.json());
+
+/** Fetches a file, and lets the browser save it. */
+export const saveFile = (path) =>
+  request(path, {}, READ_TIMEOUT_MS, async (response, renew) => {
+    const watched = response.body.pipeThrough(new TransformStream({ transform: (piece, out) => (renew(), out.enqueue(piece)) }));
+    const href = URL.createObjectURL(await new Response(watched, { headers: { 'Content-Type': 'application/octet-stream' } }).blob());
+    Object.assign(document.createElement('a'), { href, download: /filename="(.*)"/.exec(response.headers.get('Content-Disposition'))?.[1] ?? '' }).click();
+    setTimeout(() => URL.revokeObjectURL(href), READ_TIMEOUT_MS);
+  });
 
 let changes = 0;
 

@@ -1,6 +1,7 @@
 // The form of a record search, and its dialogs for columns and export.
 import { html, useLayoutEffect, useState } from './preact.js';
 import { api, query } from './api.js';
+import { Download } from './download.js';
 import { Dialog, Field, FormDialog, go, link, options } from './parts.js';
 import { fieldsOf, splitFields } from './record_json.js';
 import { fromInput, toInput } from './record_time.js';
@@ -102,14 +103,14 @@ export function ColumnsDialog({ topic, values, rows, onClose }) {
 
 export function ExportDialog({ topic, values, onClose }) {
   const from = values.from?.startsWith('newest') ? null : values.from;
-  const address = (format) => `api/v1/${api`topics/${topic}/records`}${query({ ...values, from, follow: null, limit: null, export: format })}`;
+  const pathOf = (format) => `${api`topics/${topic}/records`}${query({ ...values, from, follow: null, limit: null, export: format })}`;
   return html`<${Dialog} title="Export" onClose=${onClose}>
     <form>
       <p>The file has all records that match this search, also those that are not loaded here, with whole keys and values. If it lacks any, its last line says so.</p>
       <p class="dim">In CSV, times are in UTC, and text that a spreadsheet would run as a formula gets a ' in front.</p>
       <div class="buttons">
-        <a class="button" href=${address('jsonl')} download>Download JSON lines</a>
-        <a class="button" href=${address('csv')} download>Download CSV</a>
+        <${Download} class="button" path=${pathOf('jsonl')}>Download JSON lines<//>
+        <${Download} class="button" path=${pathOf('csv')}>Download CSV<//>
       </div>
     </form>
   <//>`;

@@ -1,6 +1,7 @@
 // Keys, values and headers: as a line in a table, and in full.
 import { html, useRef, useState } from './preact.js';
 import { query, useDaemon, usesOwnRegistry } from './api.js';
+import { Download } from './download.js';
 import { Badge, Copy, Preview, Table, TransactionState, link } from './parts.js';
 import { JsonLine, JsonTree, parseJson } from './record_json.js';
 import { offsetName, timeIn } from './record_time.js';
@@ -74,7 +75,7 @@ function Part({ title, part, path, Title }) {
         ${way === 'JSON' && tree.items?.some((item) => item.items?.length) && html`<button type="button" onClick=${() => setAll(all === false)}>${all === false ? 'Unfold all' : 'Fold all'}</button>`}
         <select aria-label=${`Show the ${title.toLowerCase()} as`} value=${way} onChange=${(e) => choose(e.target.value)}>${ways.map((name) => html`<option>${name}</option>`)}</select>
         <${Copy} text=${text} />
-        <a class="button" href=${`api/v1/${path}${query(ANY)}`} download>Download</a>
+        <${Download} class="button" path=${`${path}${query(ANY)}`}>Download<//>
       </span>
     </div>
     ${part.problem && html`<p class="note">Not decoded: ${part.problem}</p>`}
@@ -114,7 +115,7 @@ export function RecordParts({ record, path, inList }) {
         { title: 'Name', wide: true, cell: (h) => h.name },
         { title: 'Value', wide: true, most: true, cell: (h) => html`<${HeaderValue} part=${h.value} />` },
         { title: 'Size', number: true, less: 2, cell: (h) => h.value && bytes(h.value.bytes) },
-        { title: 'Download', cell: (h) => h.value && html`<a href=${`api/v1/${path}/headers/${h.i}${query(ANY)}`} download aria-label=${`Download ${h.name}`}>Download</a>` },
+        { title: 'Download', cell: (h) => h.value && html`<${Download} path=${`${path}/headers/${h.i}${query(ANY)}`} aria-label=${`Download ${h.name}`}>Download<//>` },
       ]} />`}
   `;
 }
