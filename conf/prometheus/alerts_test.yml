@@ -725,6 +725,29 @@ tests:
           - {labels: '{alertname="PenstockDiskFullSoon", instance="other"}', value: 1}
           - {labels: '{alertname="PenstockDiskFullSoon", instance="none"}', value: 1}
           - {labels: '{alertname="PenstockDiskLimitExceeded", instance="kept"}', value: 1}
+  - name: a queue that is paused or waits for a retry is not stalled
+    interval: 1m
+    input_series:
+      - {series: 'penstock_group_lag_records{instance="a", group="paused", topic="paused"}', values: 3x30}
+      - {series: 'penstock_group_committed_records_total{instance="a", group="paused", topic="paused"}', values: 7x30}
+      - {series: 'penstock_group_members{instance="a", group="paused"}', values: 1x30}
+      - {series: 'penstock_queue_paused{instance="b", queue="paused"}', values: 1x30}
+      - {series: 'penstock_queue_jobs{instance="b", queue="paused", state="ready"}', values: 3x30}
+      - {series: 'penstock_group_lag_records{instance="a", group="retrying", topic="retrying"}', values: 3x30}
+      - {series: 'penstock_group_committed_records_total{instance="a", group="retrying", topic="retrying"}', values: 7x30}
+      - {series: 'penstock_group_members{instance="a", group="retrying"}', values: 1x30}
+      - {series: 'penstock_queue_paused{instance="b", queue="retrying"}', values: 0x30}
+      - {series: 'penstock_queue_jobs{instance="b", queue="retrying", state="ready"}', values: 0x30}
+      - {series: 'penstock_group_lag_records{instance="a", group="stuck", topic="stuck"}', values: 3x30}
+      - {series: 'penstock_group_committed_records_total{instance="a", group="stuck", topic="stuck"}', values: 7x30}
+      - {series: 'penstock_group_members{instance="a", group="stuck"}', values: 1x30}
+      - {series: 'penstock_queue_paused{instance="b", queue="stuck"}', values: 0x30}
+      - {series: 'penstock_queue_jobs{instance="b", queue="stuck", state="ready"}', values: 3x30}
+    promql_expr_test:
+      - expr: count by (group) (ALERTS{alertname="PenstockGroupStalled", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{group="stuck"}', value: 1}
   - name: a streams group that lacks topics for longer than their creation takes
     interval: 1m
     input_series:

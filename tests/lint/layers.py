@@ -40,6 +40,7 @@ LAYERS = {
     "protocol/ops/transactions": "lists, describes and aborts transactions",
     "protocol/ops/redrive": "sends dead letters back, for the command line and the JSON API",
     "protocol/ops/queue": "a queue as one object: its names, rules and status",
+    "protocol/ops/groups": "the lag of groups; resets and deletions of their offsets",
     "protocol/ops/mirror": "the status of mirrored topics, for the command line and the JSON API",
     "protocol/ops/apply": "topics, ACLs and quotas as a file, for the command line and the daemon",
     "protocol/decode/base": "what all schema languages share",

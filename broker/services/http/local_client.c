@@ -12,11 +12,9 @@ enum pst_status local_client_send_within(struct http_call *call, int timeout_ms,
 {
     const struct broker_client client =
         http_broker_client(call->admin, call->principal, call->arena, timeout_ms);
-    enum pst_status status;
+    enum pst_status status =
+        send_to_broker(&client, client.api->node_id, api_key, version, request, ret_response);
 
-    if (other_brokers_redirect(call, api_key, version, request, ret_response))
-        return PST_OK;
-    status = send_to_broker(&client, client.api->node_id, api_key, version, request, ret_response);
     if (status == PST_OK)
         other_brokers_complete(call, api_key, version, request, ret_response);
     return status;

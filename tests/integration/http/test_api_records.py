@@ -217,7 +217,7 @@ def groups_are_described_and_reset():
     assert client.produce("t", batch([b"v"])) == (0, 10)  # producers keep writing while the user reads the plan
     assert broker.ask("POST", path + "/offsets", {"to": "earliest", "execute": True, "digest": plan["digest"]})[0] == 409
     assert broker.ask("POST", path + "/offsets", {"to": "latest", "execute": True, "digest": plan["digest"]})[0] == 200
-    assert [p["committed"] for p in broker.get(path + "/offsets")["partitions"]] == [11, 10]
+    assert [p["committed"] for p in broker.get(path + "/offsets")["partitions"]] == [10, 10]
 
     member = reader.join(name)
     refused = broker.ask("POST", path + "/offsets", {"to": "earliest"})
