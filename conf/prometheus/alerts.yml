@@ -271,6 +271,7 @@ groups:
           summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}, and its lag is growing"
           action: Its consumers are too slow or too few.
       # No commit in the topic while records wait or arrive, or one partition whose oldest unread record stays the same.
+      # A queue that is paused, or whose jobs all wait for a retry, is not stalled.
       - alert: PenstockGroupStalled
         expr: >-
           (
@@ -279,6 +280,8 @@ groups:
             or penstock_group_lag_seconds > 900 and deriv(penstock_group_lag_seconds[15m]) > 0.99
           )
           and on (instance, group) penstock_group_members > 0
+          unless on (job, group) label_replace(
+            penstock_queue_paused == 1 or sum without (state) (penstock_queue_jobs{state=~"ready|running"}) == 0, "group", "$1", "queue", "(.*)")
         for: 5m
         labels: {severity: page}
         annotations:

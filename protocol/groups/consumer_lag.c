@@ -57,8 +57,12 @@ const char *lag_verdict(const struct lag_evidence *evidence)
     const struct lag_total *total = &evidence->total;
     bool is_recent = evidence->oldest_ms >= 0 && evidence->oldest_ms < LAG_HEALTHY_MS;
 
+    if (evidence->is_paused)
+        return "paused";
     if (total->records > 0 && !evidence->has_members)
         return "stopped";
+    if (total->records > 0 && evidence->is_retrying)
+        return "retrying";
     if (evidence->lacks_topics || (total->records > 0 && evidence->waiting_s >= LAG_STALLED_S))
         return "stalled";
     if (total->uncommitted > 0)

@@ -51,10 +51,12 @@ struct lag_evidence {
     int64_t oldest_ms; /* age of the oldest unread record of all partitions; -1: not known for some */
     int64_t waiting_s; /* for how long the group has had unread records and has not committed */
     bool lacks_topics; /* a streams group whose members get no tasks, because its topics are not ready */
+    bool is_paused;    /* a queue that gives its workers no jobs */
+    bool is_retrying;  /* a share group whose unfinished records all wait for their next attempt */
 };
 
-/* Returns a static string: "keeping up", "behind", "stalled", "stopped", "missed records", "no commits",
- * "empty" or "unknown". */
+/* Returns a static string: "keeping up", "behind", "stalled", "stopped", "paused", "retrying", "missed
+ * records", "no commits", "empty" or "unknown". */
 const char *lag_verdict(const struct lag_evidence *evidence);
 
 #endif

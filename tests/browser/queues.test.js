@@ -85,13 +85,6 @@ test("a queue's status, the reason of a dead letter, and a redrive", () =>
     assert.deepEqual(cutOff, []);
   }));
 
-test("the dialog says that the group of a queue's redrives stays", () =>
-  browser.inPage('groups', async (page) => {
-    await page.getByRole('link', { name: 'penstock-redrive:mail.dead:mail' }).click();
-    await button(page, 'Delete group…').click();
-    await page.getByText('it stays as long as it has offsets').waitFor();
-  }));
-
 test('an unknown figure is not shown as 0', () =>
   browser.inPage('queues', async (page) => {
     const queue = describe('mail');

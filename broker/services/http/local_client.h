@@ -1,6 +1,6 @@
 /* Sends a Kafka request to this broker on behalf of the HTTP user, as any client would. Permissions and
  * validation are therefore implemented once, in the Kafka handlers. The request is charged to quotas, and
- * http_quota.h enforces their delays. Requests about groups cover the whole cluster; see other_brokers.h.
+ * http_quota.h enforces their delays. ListGroups covers the whole cluster; see other_brokers.h.
  *
  * Thread: the handler's. Blocks until the response arrives. */
 #ifndef PENSTOCK_BROKER_SERVICES_HTTP_LOCAL_CLIENT_H

@@ -1,9 +1,7 @@
 #include "broker/services/http/other_brokers.h"
 
-#include "broker/core/api/dispatch.h"
 #include "broker/core/coordinator/coordinator.h"
 #include "broker/core/metadata/metadata.h"
-#include "broker/core/request/peer_access.h"
 #include "broker/services/http/context.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -15,8 +13,7 @@
 #include <stdlib.h>
 
 #define GROUPS_TOPIC     "__consumer_offsets"
-#define GROUP_CHANGE_MS  10000 /* a change waits for the replicas of the group's partition */
-#define LOG_DIRS_VERSION 3     /* the first with a top-level error */
+#define LOG_DIRS_VERSION 3 /* the first with a top-level error */
 
 struct silent_broker {
     int32_t id;
@@ -66,19 +63,6 @@ int32_t other_coordinator_of(const struct api_env *api, struct str group)
     int32_t id = in_cluster(api->peers) ? coordinator_broker_of(api->metadata, GROUPS_TOPIC, group) : -1;
 
     return id == api->node_id ? -1 : id;
-}
-
-bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t version, const void *request,
-                            void *ret_response)
-{
-    const struct api_row *row = dispatch_find(api_key);
-    struct str group =
-        row->resource == ACL_GROUP ? peer_access_subject(api_key, version, request) : str_null();
-    int32_t coordinator = str_is_null(group) ? -1 : other_coordinator_of(call->admin->api, group);
-    int timeout_ms = row->operation == ACL_DESCRIBE ? PEER_CALL_MS : GROUP_CHANGE_MS;
-
-    return coordinator >= 0 && http_send_to_broker(call, coordinator, timeout_ms, api_key, version, request,
-                                                   ret_response) == PST_OK;
 }
 
 /* ---- ListGroups ---- */

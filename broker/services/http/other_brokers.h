@@ -21,13 +21,8 @@ MUST_CHECK enum pst_status http_send_to_broker(struct http_call *call, int32_t b
 /* Returns the broker that coordinates the group, or -1 if this broker does or none does. */
 int32_t other_coordinator_of(const struct api_env *api, struct str group);
 
-/* ---- for local_client, which so serves requests about groups for the whole cluster ---- */
+/* ---- for local_client, which so lists the groups of the whole cluster ---- */
 
-/* Sends a request about one group to its coordinator, if that is another broker and the user has the
- * permissions. An OffsetFetch may name several groups of one coordinator. Returns false if there is no such
- * response; this broker's response then has the error. */
-bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t version, const void *request,
-                            void *ret_response);
 /* Adds the other brokers' groups to this broker's response to ListGroups. Sets call->lacks_groups if it
  * has missed a coordinator. */
 void other_brokers_complete(struct http_call *call, int16_t api_key, int16_t version, const void *request,

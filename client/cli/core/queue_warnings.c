@@ -61,23 +61,3 @@ void warn_of_redrive_offset_deletion(const struct cli *cli, const char *group)
                   "or discarded, and its next redrive runs them again",
                   STR_FORMAT(queue));
 }
-
-void warn_of_kept_redrive_group(const struct cli *cli, const char *group)
-{
-    struct str queue = part_owner_name(PART_QUEUE_REDRIVES, str_of(group));
-    const struct pst_group_infos *found;
-    char room[PART_NAME_BYTES];
-    const char *dead;
-
-    if (str_is_null(queue) || pst_describe_groups(cli->client, &group, 1, CLI_CONNECT_MS, &found, NULL) != 0)
-        return;
-    dead = part_name_in(PART_QUEUE_DEAD, queue, room, sizeof room).at;
-    if (found->groups->code == 0 && strcmp(found->groups->state, "Dead") != 0 &&
-        (!cli->dry_run || is_part_of_queue(cli, dead, queue)))
-        cli_error(cli,
-                  "warning: the queue %.*s keeps this group as long as it has offsets, so that redriven and "
-                  "discarded jobs do not run again; to get those jobs back, use `penstock groups "
-                  "delete-offsets %s -t %s`",
-                  STR_FORMAT(queue), group, dead);
-    pst_result_free(found);
-}

@@ -10,8 +10,6 @@
 void warn_of_queue_reset(const struct cli *cli, const char *group);
 void warn_of_queue_record_deletion(const struct cli *cli, const char *topic);
 void warn_of_redrive_offset_deletion(const struct cli *cli, const char *group);
-/* Call it after a group's deletion, or its dry run, has succeeded.  Only a dry run reads the settings. */
-void warn_of_kept_redrive_group(const struct cli *cli, const char *group);
 /* For the dry run of a deletion, which cannot ask the broker.  `name` is that of a topic or a group. */
 void warn_of_queue_part(const struct cli *cli, const char *name);
 

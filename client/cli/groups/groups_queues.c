@@ -287,17 +287,13 @@ static void print_waiting_link(const struct waiting_link *link)
     cli_printf(stdout, "%s%s\n", link->problem[0] == '\0' ? "" : "; ", link->problem);
 }
 
-static int compare_row_topic(const void *topic, const void *row)
-{
-    return strcmp(topic, ((const struct group_row *)row)->topic);
-}
-
-void waiting_topics_print(const struct groups *groups, const struct group_rows *rows)
+void waiting_topics_print(const struct groups *groups, const struct group_lag *rows)
 {
     for (size_t i = 0; rows->count > 0 && i < groups->waiting.count; i++) {
         struct waiting_link *link = &groups->waiting.links[i];
+        struct str target = str_of(link->target);
 
-        if (bsearch(link->target, rows->rows, rows->count, sizeof *rows->rows, compare_row_topic) != NULL) {
+        if (bsearch(&target, rows->at, (size_t)rows->count, sizeof *rows->at, str_compare_elements) != NULL) {
             measure_waiting_link(groups, link);
             print_waiting_link(link);
         }

@@ -1,7 +1,8 @@
-/* kafka-consumer-groups.  `penstock groups` resets and deletes the offsets. */
+/* kafka-consumer-groups.  `penstock groups` makes the changes. */
 #include "client/cli/core/print.h"
 #include "client/cli/kafka/kafka_groups_tables.h"
 #include "client/cli/kafka/tools.h"
+#include "protocol/access/redrive_group.h"
 #include "protocol/error_codes.h"
 
 #include <ctype.h>
@@ -72,7 +73,7 @@ static size_t collect_group_flags(struct cli_flag flags[FLAGS_MAX])
         const struct cli_flag *flag = &groups_syntax.flags[i];
 
         if (flag->verbs == NULL || !text_starts_with(flag->verbs, "reset-offsets") ||
-            strcmp(flag->name, "share") == 0)
+            strcmp(flag->name, "share") == 0 || strcmp(flag->name, "digest") == 0)
             continue;
         flags[count] = *flag;
         flags[count++].letter = '\0';
@@ -125,7 +126,7 @@ static bool choose_groups(struct group_tool *tool)
         return false;
     }
     if (!check_group_filter(cli, tool->states, STATES) || !check_group_filter(cli, tool->types, TYPES) ||
-        !cli_connect(cli))
+        !groups_connect(&tool->groups))
         return false;
     if (tool->names.count > 0)
         return true;
@@ -178,7 +179,7 @@ static int list_consumer_groups(void *arg)
 }
 
 /* As in Kafka, a missing group is no failure. */
-static bool describe_consumer_group(const struct group_tool *tool, const struct pst_group_info *group)
+static bool describe_consumer_group(struct group_tool *tool, const struct pst_group_info *group)
 {
     if (group->code != 0 && group->code != KAFKA_GROUP_ID_NOT_FOUND) {
         cli_report_code(&tool->groups.cli, group->code, group->text, "%s", group->group_id);
@@ -194,7 +195,8 @@ static bool describe_consumer_group(const struct group_tool *tool, const struct 
     if (group->member_count == 0)
         cli_printf(stderr, "Consumer group '%s' has no active members.\n", group->group_id);
     if (!tool->members)
-        return (tool->states != NULL ? group_table_state : group_table_offsets)(&tool->groups, group);
+        return tool->states != NULL ? group_table_state(&tool->groups, group)
+                                    : group_table_offsets(&tool->groups, group);
     group_table_members(group, tool->groups.is_verbose);
     return true;
 }
@@ -224,7 +226,8 @@ static int describe_consumer_groups(void *arg)
     return done ? CLI_OK : CLI_FAILED;
 }
 
-/* Returns the exit status.  As in Kafka, a missing group is no failure. */
+/* Returns the exit status.  As in Kafka, a missing group is no failure.  Neither is a queue's group that
+ * stays, so that --all-groups works. */
 static int print_group_removals(const struct pst_group_removal *removals, size_t count)
 {
     size_t failed = 0, printed = 0;
@@ -237,7 +240,9 @@ static int print_group_removals(const struct pst_group_removal *removals, size_t
             puts("\nError: Deletion of some consumer groups failed:");
         cli_printf(stdout, "* Group '%s' could not be deleted due to: %s\n", removals[i].group_id,
                    removals[i].outcome.text);
-        if (removals[i].outcome.code != KAFKA_GROUP_ID_NOT_FOUND)
+        if (removals[i].outcome.code != KAFKA_GROUP_ID_NOT_FOUND &&
+            !(removals[i].outcome.code == KAFKA_POLICY_VIOLATION &&
+              text_starts_with(removals[i].group_id, REDRIVE_GROUP_PREFIX)))
             code = CLI_FAILED;
     }
     if (failed == count)
@@ -255,20 +260,27 @@ static int print_group_removals(const struct pst_group_removal *removals, size_t
 static int delete_consumer_groups(void *arg)
 {
     struct group_tool *tool = arg;
-    struct pst_error error = {PST_ERR_NO_MEMORY, "out of memory"};
+    const struct group_client *client = &tool->groups.client;
     struct pst_group_removal *removals;
-    int code = CLI_FAILED;
+    int code;
 
     if (!choose_groups(tool))
         return CLI_FAILED;
     removals = calloc(tool->names.count + 1, sizeof *removals);
-    for (size_t i = 0; removals != NULL && i < tool->names.count; i++)
+    if (removals == NULL) {
+        cli_error(&tool->groups.cli, "out of memory");
+        return CLI_FAILED;
+    }
+    for (size_t i = 0; i < tool->names.count; i++) {
         removals[i].group_id = tool->names.at[i];
-    if (removals != NULL &&
-        pst_delete_groups(tool->groups.cli.client, removals, tool->names.count, CLI_TIMEOUT_MS, &error) == 0)
-        code = print_group_removals(removals, tool->names.count);
-    else
-        cli_report_error(&tool->groups.cli, "delete", &error);
+        arena_clear(client->arena);
+        if (groups_delete_one(&tool->groups, tool->names.at[i]))
+            continue;
+        removals[i].outcome.code = client->error;
+        snprintf(removals[i].outcome.text, sizeof removals[i].outcome.text, "%.*s",
+                 (int)sizeof removals[i].outcome.text - 1, client->problem);
+    }
+    code = print_group_removals(removals, tool->names.count);
     free(removals);
     return code;
 }
@@ -293,8 +305,7 @@ static int change_group_offsets(void *arg)
         groups->on_done = tool->reset ? group_table_reset : group_table_deleted;
     }
     for (size_t i = 0; i < tool->names.count && (code & CLI_USAGE) == 0; i++) {
-        cli_disconnect(&groups->cli);
-        groups->is_share = false;
+        arena_clear(groups->client.arena);
         groups->cli.argv[1] = (char *)(uintptr_t)tool->names.at[i];
         code |= tool->reset ? groups_reset(groups) : groups_delete_offsets(groups);
     }
@@ -310,13 +321,14 @@ int kafka_consumer_groups(int argc, char **argv)
     struct cli_flag flags[FLAGS_MAX];
     const struct cli_syntax syntax = {KAFKA_TOOL("kafka-consumer-groups"), .flags = flags,
                                       .flag_count = collect_group_flags(flags), .verbs = verbs};
-    struct group_tool tool = {.groups.refuses_share = true};
+    struct group_tool tool = {.groups.is_kafka_tool = true};
     int code = tool_read(&tool.groups.cli, &syntax, argc, argv, &tool);
 
     if (code == CLI_OK)
         code = tool_run_action(&tool.groups.cli, &tool);
     free(tool.names.at);
     pst_result_free(tool.listed);
+    arena_free(tool.groups.client.arena);
     cli_end(&tool.groups.cli);
     return code;
 }

@@ -1,6 +1,8 @@
 #include "client/cli/kafka/kafka_groups_tables.h"
 #include "client/cli/core/print.h"
 #include "client/cli/kafka/tools.h"
+#include "common/minmax.h"
+#include "protocol/ops/groups/lag.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -33,13 +35,13 @@ static struct member_widths measure_members(const struct pst_group_info *group)
     return widths;
 }
 
-static int topic_column_width(const struct group_rows *rows)
+static int topic_column_width(const struct offsets_plan *plan)
 {
-    int width = GROUP_COLUMN_WIDTH;
+    size_t width = GROUP_COLUMN_WIDTH;
 
-    for (size_t i = 0; i < rows->count; i++)
-        width = tool_widen(width, rows->rows[i].topic);
-    return width;
+    for (int32_t i = 0; i < plan->count; i++)
+        width = max_size(width, plan->at[i].topic.length);
+    return (int)width;
 }
 
 static void print_offset_cell(bool is_known, int64_t number)
@@ -50,44 +52,46 @@ static void print_offset_cell(bool is_known, int64_t number)
         printf("%-15s ", "-");
 }
 
-static void print_offset_rows(const struct pst_group_info *group, const struct group_rows *rows,
-                              bool is_verbose)
+static void print_offset_rows(const struct groups *groups, const struct pst_group_info *group,
+                              const struct group_lag *rows)
 {
-    static const struct pst_group_member none = {.member_id = "-", .client_id = "-", .host = "-"};
+    static const struct group_reader none = {{"-", 1}, {"-", 1}, {"-", 1}};
     struct member_widths widths = measure_members(group);
-    int topic_width = topic_column_width(rows);
+    int topic_width = GROUP_COLUMN_WIDTH;
 
+    for (int32_t i = 0; i < rows->count; i++)
+        topic_width = tool_widen(topic_width, groups_text(groups, rows->at[i].topic));
     printf("%-*s %-*s PARTITION  %sCURRENT-OFFSET  LOG-END-OFFSET  LAG             %-*s %-*s CLIENT-ID\n",
-           widths.group, "GROUP", topic_width, "TOPIC", is_verbose ? "LEADER-EPOCH    " : "", widths.id,
-           "CONSUMER-ID", widths.host, "HOST");
-    for (size_t i = 0; i < rows->count; i++) {
-        const struct group_row *row = &rows->rows[i];
-        const struct pst_group_member *member = row->member != NULL ? row->member : &none;
+           widths.group, "GROUP", topic_width, "TOPIC", groups->is_verbose ? "LEADER-EPOCH    " : "",
+           widths.id, "CONSUMER-ID", widths.host, "HOST");
+    for (const struct partition_lag *row = rows->at; row < rows->at + rows->count; row++) {
+        const struct group_reader *member = row->member != NULL ? row->member : &none;
         int64_t committed = row->offsets.committed, end = row->offsets.end;
 
-        cli_printf(stdout, "%-*s %-*s %-10d ", widths.group, group->group_id, topic_width, row->topic,
-                   row->partition);
-        if (is_verbose)
+        if (committed < 0 && row->member == NULL)
+            continue;
+        cli_printf(stdout, "%-*s %-*.*s %-10d ", widths.group, group->group_id, topic_width,
+                   STR_FORMAT(row->topic), row->partition);
+        if (groups->is_verbose)
             print_offset_cell(row->leader_epoch >= 0, row->leader_epoch);
         print_offset_cell(committed >= 0, committed);
         print_offset_cell(end >= 0, end);
         print_offset_cell(committed >= 0 && end >= 0, end - committed);
-        cli_printf(stdout, "%-*s %-*s %s\n", widths.id, member->member_id, widths.host, member->host,
-                   member->client_id);
+        cli_printf(stdout, "%-*.*s %-*.*s %.*s\n", widths.id, STR_FORMAT(member->id), widths.host,
+                   STR_FORMAT(member->host), STR_FORMAT(member->client_id));
     }
 }
 
-bool group_table_offsets(const struct groups *groups, const struct pst_group_info *group)
+bool group_table_offsets(struct groups *groups, const struct pst_group_info *group)
 {
-    const struct pst_group_offsets *offsets = NULL;
-    struct group_rows rows = {0};
-    bool known = group_rows_describe(&rows, groups, group, &offsets);
+    struct group_state state = {str_of(group->group_id), group->coordinator, str_of(group->type)};
 
-    if (known && rows.count > 0)
-        print_offset_rows(group, &rows, groups->is_verbose);
-    free(rows.rows);
-    pst_result_free(offsets);
-    return known;
+    arena_clear(groups->client.arena);
+    if (!groups_read_lag(&groups->client, &state, 1) || !group_is_known(&groups->client, &state, KAFKA_NONE))
+        return groups_report(groups, group->group_id);
+    if (state.lags.count > 0)
+        print_offset_rows(groups, group, &state.lags);
+    return true;
 }
 
 bool group_table_state(const struct groups *groups, const struct pst_group_info *group)
@@ -192,26 +196,26 @@ void group_table_members(const struct pst_group_info *group, bool is_verbose)
     }
 }
 
-void group_table_reset(const char *group, const struct group_rows *rows)
+void group_table_reset(const char *group, const struct offsets_plan *plan)
 {
     static bool has_heading; /* several groups share one table */
-    int group_width = tool_widen(GROUP_COLUMN_WIDTH, group), topic_width = topic_column_width(rows);
+    int group_width = tool_widen(GROUP_COLUMN_WIDTH, group), topic_width = topic_column_width(plan);
 
     if (!has_heading)
         printf("\n%-*s %-*s PARTITION  NEW-OFFSET\n", group_width, "GROUP", topic_width, "TOPIC");
     has_heading = true;
-    for (size_t i = 0; i < rows->count; i++)
-        cli_printf(stdout, "%-*s %-*s %-10d %" PRId64 "\n", group_width, group, topic_width,
-                   rows->rows[i].topic, rows->rows[i].partition, rows->rows[i].target);
+    for (int32_t i = 0; i < plan->count; i++)
+        cli_printf(stdout, "%-*s %-*.*s %-10d %" PRId64 "\n", group_width, group, topic_width,
+                   STR_FORMAT(plan->at[i].topic), plan->at[i].partition, plan->at[i].target);
 }
 
-void group_table_deleted(const char *group, const struct group_rows *rows)
+void group_table_deleted(const char *group, const struct offsets_plan *plan)
 {
-    int width = topic_column_width(rows);
+    int width = topic_column_width(plan);
 
     cli_printf(stdout, "Request succeeded for deleting offsets from group %s.\n", group);
     printf("\n%-*s PARTITION  %-15s\n", width, "TOPIC", "STATUS");
-    for (size_t i = 0; i < rows->count; i++)
-        cli_printf(stdout, "%-*s %-10d %-15s\n", width, rows->rows[i].topic, rows->rows[i].partition,
-                   "Successful");
+    for (int32_t i = 0; i < plan->count; i++)
+        cli_printf(stdout, "%-*.*s %-10d %-15s\n", width, STR_FORMAT(plan->at[i].topic),
+                   plan->at[i].partition, "Successful");
 }

@@ -130,7 +130,7 @@ def every_broker_shows_all_groups() -> None:
     for broker in brokers():
         listed = broker.get("/groups?sort=-lag")
         found = {one["group"]: (one["members"], one["lag_records"], one["uncommitted_records"]) for one in listed["groups"]}
-        assert listed["complete"] and found == {"g0": (1, 2, 3), **{group: (0, 3, 0) for group in GROUPS[1:]}}, listed
+        assert listed["complete"] and found == {"g0": (1, 2, 3), **{group: (0, 3, 6) for group in GROUPS[1:]}}, listed
         assert [one["member"] for one in broker.get("/groups/g0/offsets")["partitions"]] == [None, member, member]
         assert broker.get("/overview")["groups"] == 4 and broker.ask("GET", "/groups/none")[0] == 404
 
@@ -138,7 +138,7 @@ def every_broker_shows_all_groups() -> None:
 def the_callers_permissions_hold_on_every_broker() -> None:
     for broker in brokers():
         assert [one["group"] for one in broker.get("/groups", login=READER)["groups"]] == ["g1"]
-        assert [one["topic"] for one in broker.get("/groups/g1/offsets", login=READER)["partitions"]] == ["open"]
+        assert [one["topic"] for one in broker.get("/groups/g1/offsets", login=READER)["partitions"]] == ["open"] * 3
         assert broker.get("/topics/open/records/2/0", login=READER)
         for method, path in (("GET", "/groups/g2"), ("GET", "/groups/g2/offsets"), ("DELETE", "/groups/g1"), ("GET", "/topics/closed/records"),
                              ("GET", "/topics/closed/records/0/0"), ("GET", "/topics/closed")):

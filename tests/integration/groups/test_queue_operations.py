@@ -132,10 +132,10 @@ def dead_letters_are_paged_and_chosen() -> None:
     assert "sent 7 " in queues("redrive dlq") and sorted(worker.finish(7)) == sorted(at.keys() - {"7", "3", "9", "0", "11"})
 
 
-def groups(line: str) -> subprocess.CompletedProcess:
+def groups(line: str, status: int = 0) -> subprocess.CompletedProcess:
     done = subprocess.run([os.path.join(BUILD, "penstock"), "groups", *line.split(), "-b", "127.0.0.1:%d" % broker.port],
                           capture_output=True, text=True, timeout=120)
-    assert done.returncode == 0, done
+    assert done.returncode == status, done
     return done
 
 
@@ -147,15 +147,14 @@ def the_progress_of_redrives_is_a_part_of_its_queue() -> None:
     for action in ("discard", "redrive"):
         broker.wait_for_event('action="%s" topic="kept"' % action)
     assert all("admin" in line for line in broker.text().splitlines() if " queue.redrive " in line and "kept" in line)
-    done = groups("delete " + group)
-    assert done.stdout == "deleted %s\n" % group and "delete-offsets %s -t kept.dead" % group in done.stderr, done
-    assert groups("delete --dry-run " + group).stderr == done.stderr
-    assert broker.ask("DELETE", "/groups/" + group)[0] == 204
+    refusal = groups("delete " + group, status=1).stderr
+    assert "delete-offsets %s -t kept.dead" % group in refusal and groups("delete --dry-run " + group, status=1).stderr == refusal
+    assert broker.ask("DELETE", "/groups/" + group)[0] == 422
     for version in range(4):
         assert ask(broker.client(), "DeleteGroups", version, {"groupsNames": [group]})["results"][0]["errorCode"] == 0
     broker.wait_for_event("queue.progress_kept")
     assert not any(" group.deleted " in line and group in line for line in broker.text().splitlines())
-    assert len(letters("kept")) == 1 and broker.get("/groups/" + group)["queue"] is None
+    assert len(letters("kept")) == 1 and broker.get("/groups/" + group)["queue"] == "kept"
     broker.cli("groups", "reset-offsets", group, "-t", "kept.dead", "--to-earliest", "--execute")
     assert len(letters("kept")) == 3
     assert queues("discard kept --all") == "discarded 3\n"

@@ -2,22 +2,22 @@
 import { html, useState } from './preact.js';
 import { groupPath, send, useDaemon, usePolled } from './api.js';
 import { Chart, Confirm, Empty, Heading, Loaded, QueueFact, Table, go, link } from './parts.js';
-import { GroupState, late, totalLag, totalLate } from './groups.js';
+import { GroupState, isOfRedrives, late, totalLag, totalLate } from './groups.js';
 import { ShareDelivery } from './share.js';
 import { HeldBack } from './transactions.js';
 import { count, plural, shellWord } from './text.js';
 
 const ROWS_MAX = 500;
 
-const columns = (isShare) => [
+const columns = (isShare, hasLag) => [
   { title: 'Topic', wide: true, cell: (p) => html`<a href=${link(['topics', p.topic])}>${p.topic}</a>` },
   { title: 'Partition', number: true, cell: (p) => p.partition },
   { title: isShare ? 'Start offset' : 'Committed', number: true, less: 2, cell: (p) => (p.committed == null ? html`<span class="dim">${isShare ? 'not started' : 'no commit'}</span>` : count(p.committed)) },
   { title: 'End offset', number: true, less: 2, cell: (p) => count(p.end) },
-  { title: 'Lag', number: true, cell: (p) => count(p.lag) },
-  { title: 'Time lag', number: true, less: 1, cell: (p) => late(p.lag_s) },
-  !isShare && { title: 'Member', less: 1, wide: true, cell: (p) => p.member ?? html`<span class="dim">unassigned</span>` },
-  !isShare && { title: 'Host', less: 1, cell: (p) => p.host },
+  hasLag && { title: 'Lag', number: true, cell: (p) => count(p.lag) },
+  hasLag && { title: 'Time lag', number: true, less: 1, cell: (p) => late(p.lag_s) },
+  hasLag && !isShare && { title: 'Member', less: 1, wide: true, cell: (p) => p.member ?? html`<span class="dim">unassigned</span>` },
+  hasLag && !isShare && { title: 'Host', less: 1, cell: (p) => p.host },
 ].filter(Boolean);
 
 const MEMBERS = [
@@ -50,15 +50,19 @@ function LagChart({ group }) {
     : null;
 }
 
+const RedriveProgress = ({ queue }) => html`<p class="intro">This group has no application. It records which dead letters were sent back or discarded, so that they do not run again.
+  ${queue && html` The <a href=${link(['queues', queue])}>queue's page</a> shows those that wait, and deleting the queue deletes the group.`}</p>`;
+
 function DeleteOffsets({ group, isShare, topics, onDone, onClose }) {
-  const [topic, setTopic] = useState(topics[0]);
+  const [chosen, setTopic] = useState(topics[0]);
+  const topic = topics.includes(chosen) ? chosen : '';
   const act = async () => {
     await send('DELETE', groupPath(group, '/offsets'), { topic });
     onDone();
   };
   return html`<${Confirm} title="Delete offsets" button="Delete" act=${act} onClose=${onClose}>
     <p>This deletes the group's committed offsets for one topic. Its consumers then start where ${isShare && 'share.'}auto.offset.reset says.</p>
-    <label class="field"><span>Topic</span><select value=${topic} onChange=${(e) => setTopic(e.target.value)}>${topics.map((name) => html`<option>${name}</option>`)}</select></label>
+    <label class="field"><span>Topic</span><select required value=${topic} onChange=${(e) => setTopic(e.target.value)}>${topics.map((name) => html`<option>${name}</option>`)}</select></label>
   <//>`;
 }
 
@@ -69,14 +73,14 @@ export function Group({ names: [group] }) {
   const offsets = usePolled(groupPath(group, '/offsets'));
   const topics = [...new Set(offsets.data?.partitions.filter((p) => p.committed != null).map((p) => p.topic))];
   const isShare = about.data?.protocol === 'share';
-  const isOfRedrives = group.startsWith('penstock-redrive:');
-  const needsReset = !isShare && !isOfRedrives; // these continue by themselves, and would repeat finished records
+  const hasLag = !isOfRedrives(group);
+  const needsReset = !isShare && hasLag; // these continue by themselves, and would repeat finished records
   const close = () => setDialog(null);
   const remove = async () => {
     await send('DELETE', groupPath(group));
     go('#/groups');
   };
-  const actions = can_write && about.data && about.data.queue !== group && html`
+  const actions = can_write && about.data && !about.data.queue && html`
     ${topics.length > 0 && about.data.can_reset && html`
       <a class="button" href=${link(['groups', group, 'reset'])}>Reset offsets…</a>
       ${about.data.can_delete && html`<button type="button" onClick=${() => setDialog('offsets')}>Delete offsets…</button>`}
@@ -87,15 +91,17 @@ export function Group({ names: [group] }) {
     <${Heading} path=${[['Groups', '#/groups']]} actions=${actions}>${group}<//>
     <${Loaded} from=${about}>${(g) => html`<dl class="facts">
       <div><dt>State</dt><dd><${GroupState} group=${g} members=${g.members.length} /></dd></div>
-      <div><dt>Lag</dt><dd>${totalLag(g)}</dd></div>
-      <div><dt>Time lag</dt><dd>${totalLate(g)}</dd></div>
+      ${hasLag && html`
+        <div><dt>Lag</dt><dd>${totalLag(g)}</dd></div>
+        <div><dt>Time lag</dt><dd>${totalLate(g)}</dd></div>`}
       <div><dt>Protocol</dt><dd>${g.protocol}, ${g.state}</dd></div>
       <${QueueFact} of=${g} />
     </dl>
+    ${!hasLag && html`<${RedriveProgress} queue=${g.queue} />`}
     ${g.state === 'NotReady' && html`<p class="note">The group cannot work: topics are missing or have the wrong number of partitions. The application's log names them.</p>`}
     ${g.missed_records > 0 && html`<p class="note">Up to ${plural(g.missed_records, 'record')} were deleted before the group read them. Raise the retention to prevent that.${needsReset && html` To continue at the oldest records that are left, stop the members${' '}
       and run <code>penstock groups reset-offsets ${shellWord(group)} --all-topics --shift-by 0 --execute</code>`}</p>`}
-    ${g.uncommitted_records > 0 && html`<p class="note">Assigned partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read.</p>`}
+    ${g.uncommitted_records > 0 && html`<p class="note">Partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read. A consumer that starts there follows auto.offset.reset.</p>`}
     ${alone === false && g.lag_complete && !g.lag_s_complete && html`<p class="intro">Broker ${node_id} knows the time lag only of the partitions that it has a replica of.</p>`}
     ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
     <${LagChart} group=${group} />
@@ -105,7 +111,7 @@ export function Group({ names: [group] }) {
     <h2>Partitions</h2>
     <${Loaded} from=${offsets}>${({ partitions }) =>
       partitions.length > 0
-        ? html`<${Table} caption="Partitions" columns=${columns(isShare)} rows=${partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
+        ? html`<${Table} caption="Partitions" columns=${columns(isShare, hasLag)} rows=${partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
             <${Shortened} rows=${partitions} />`
         : html`<${Empty}>The group has no committed offsets and no assigned partitions.<//>`}<//>
     ${about.data?.members?.length > 0 && html`<h2>Members</h2><${Table} caption="Members" columns=${MEMBERS} rows=${about.data.members.slice(0, ROWS_MAX)} id=${(m) => m.id} />`}
@@ -115,7 +121,7 @@ export function Group({ names: [group] }) {
     }} />`}
     ${dialog === 'delete' && html`<${Confirm} title="Delete group" button="Delete" word=${group} act=${remove} onClose=${close}>
       <p>This permanently deletes the group and all its offsets.</p>
-      ${isOfRedrives && html`<p>If the group belongs to a queue, however, it stays as long as it has offsets, so that redriven and discarded jobs do not run again.</p>`}
+      ${!hasLag && html`<p>The next redrive then sends all stored dead letters back again.</p>`}
     <//>`}
   `;
 }

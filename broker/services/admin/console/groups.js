@@ -5,6 +5,7 @@ import { Badge, Empty, Find, Heading, Loaded, Pages, QueueBadge, Table, link, re
 import { count, plural, span } from './text.js';
 
 const KINDS = { stalled: 'bad', 'missed records': 'bad', 'no commits': 'warn', behind: 'warn', stopped: 'warn', 'keeping up': 'ok' };
+export const isOfRedrives = (group) => group.startsWith('penstock-redrive:');
 const TRENDS = { '-1': '↓ catching up', 0: '', 1: '↑ falling behind' };
 
 /** The API also says "keeping up" of a group that has no members and nothing to read. */
@@ -21,10 +22,10 @@ export const totalLag = (g) => `${g.lag_records != null && (g.lag_complete === f
 export const totalLate = (g) => (g.lag_s_complete !== false && !g.uncommitted_records ? late(g.lag_s) : g.lag_s >= 1 ? `≥ ${late(g.lag_s)}` : '–');
 
 export const GROUP_COLUMNS = [
-  { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a><${QueueBadge} of=${g} />${!g.queue && ['share', 'streams'].includes(g.protocol) && html` <${Badge}>${g.protocol}<//>`}` },
+  { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a>${!isOfRedrives(g.group) && html`<${QueueBadge} of=${g} />`}${!g.queue && ['share', 'streams'].includes(g.protocol) && html` <${Badge}>${g.protocol}<//>`}` },
   { title: 'State', cell: (g) => html`<${GroupState} group=${g} members=${g.members} />` },
   { title: 'Members', number: true, less: 2, cell: (g) => count(g.members) },
-  { title: 'Lag', name: '-lag', number: true, cell: (g) => html`${totalLag(g)}${g.uncommitted_records > 0 && html` <span class="dim">(${count(g.uncommitted_records)} without a commit)</span>`}${g.missed_records > 0 && html` <span class="dim">(${count(g.missed_records)} missed)</span>`}` },
+  { title: 'Lag', name: '-lag', number: true, cell: (g) => html`${totalLag(g)}${g.uncommitted_records > 0 && html` <span class="dim less2">(${count(g.uncommitted_records)} without a commit)</span>`}${g.missed_records > 0 && html` <span class="dim">(${count(g.missed_records)} missed)</span>`}` },
   { title: 'Time lag', number: true, less: 2, cell: totalLate },
   { title: 'Trend', less: 1, cell: (g) => TRENDS[g.trend] },
 ];

@@ -2,7 +2,8 @@
 import { html, useState } from './preact.js';
 import { groupPath, send, usePolled } from './api.js';
 import { Field, Heading, Loaded, Refused, Table, link, useAction } from './parts.js';
-import { count, plural, zoneName } from './text.js';
+import { ZoneChoice, fromInput, useZone } from './record_time.js';
+import { count, plural } from './text.js';
 
 const ROWS_MAX = 500;
 
@@ -17,7 +18,7 @@ const WAYS = {
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (p) => p.topic },
   { title: 'Partition', number: true, cell: (p) => p.partition },
-  { title: 'Current', number: true, cell: (p) => count(p.old) },
+  { title: 'Current', number: true, cell: (p) => (p.old == null ? html`<span class="dim">no commit</span>` : count(p.old)) },
   { title: 'New', number: true, cell: (p) => count(p.new) },
   { title: 'Difference', number: true, less: 2, cell: (p) => (p.old == null || p.new == null ? '–' : p.new > p.old ? `+${count(p.new - p.old)}` : count(p.new - p.old)) },
 ];
@@ -29,66 +30,71 @@ function readTopics(topic, partitions) {
   return { [topic]: numbers.length ? numbers : null };
 }
 
-const summary = ({ again, skipped }) =>
-  [again > 0 && `${plural(again, 'record')} will be read again`, skipped > 0 && `${plural(skipped, 'record')} will be skipped`].filter(Boolean).join(', ') || 'No offset changes';
+const summary = ({ again, skipped }, verb) =>
+  [again > 0 && `${plural(again, 'record')} will be read again`, skipped > 0 && `${plural(skipped, 'record')} ${verb} skipped`].filter(Boolean).join(', ') || 'No record is repeated or skipped';
+
+const Offsets = ({ of: { partitions }, old }) => html`
+  <${Table} caption="New offsets" columns=${COLUMNS.map((column) => (column.title === 'Current' ? { ...column, title: old } : column))} rows=${partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
+  ${partitions.length > ROWS_MAX && html`<p class="dim">Showing the first ${count(ROWS_MAX)} of ${count(partitions.length)}.</p>`}`;
 
 export function Reset({ names: [group] }) {
-  const offsets = usePolled(groupPath(group, '/offsets'), false);
-  const [form, setForm] = useState({ to: 'earliest', value: '', topic: '', partitions: '' });
-  const [plan, setPlan] = useState(null);
-  const [done, setDone] = useState(null);
   const path = groupPath(group, '/offsets');
+  const offsets = usePolled(path, false);
+  const [zone, chooseZone] = useZone();
+  const [form, setForm] = useState({ to: 'earliest', value: '', topic: '', partitions: '' });
+  const { to, value } = form;
+  const body = { to, value: to === 'time' ? value && fromInput(value, zone) : to === 'offset' || to === 'shift' ? Number(value) : null, topics: readTopics(form.topic, form.partitions) };
+  const subject = JSON.stringify([group, body]);
+  const [last, setLast] = useState({});
+  const { plan, done, isReplaced } = last.subject === subject ? last : {}; // a response may arrive after the form has changed
   const set = (name) => (event) => {
-    const { value } = event.target;
-    setPlan(null); // the plan was for other input
-    setDone(null);
-    setForm((old) => ({ ...old, [name]: value, ...(name === 'to' ? { value: '' } : {}) }));
+    const typed = event.target.value;
+    setLast({});
+    setForm((old) => ({ ...old, [name]: typed, ...(name === 'to' ? { value: '' } : {}) }));
   };
-  const make = useAction(async () => {
-    setPlan(null);
-    setDone(null);
-    const { to, value } = form;
-    const body = {
-      to,
-      value: to === 'time' ? new Date(value).getTime() : to === 'offset' || to === 'shift' ? Number(value) : null,
-      topics: readTopics(form.topic, form.partitions),
-    };
-    setPlan({ body, ...(await send('POST', path, { ...body, execute: false, digest: null })) });
-  });
-  const execute = useAction(async () => {
-    const result = await send('POST', path, { ...plan.body, execute: true, digest: plan.digest });
-    setPlan(null);
-    setDone(result);
+  const preview = async (replaces) => setLast({ subject, plan: await send('POST', path, { ...body, execute: false }), isReplaced: replaces });
+  const action = useAction(async (digest) => {
+    try {
+      if (digest) setLast({ subject, done: await send('POST', path, { ...body, execute: true, digest }) });
+      else await preview(false);
+    } catch (problem) {
+      setLast({ subject });
+      if (problem.field !== 'digest') throw problem;
+      await preview(true);
+    }
   });
   const submit = (event) => {
     event.preventDefault();
-    make.run();
+    action.run();
   };
-  const changed = plan?.partitions.filter((p) => p.old !== p.new).length;
+  const changes = plan?.again > 0 || plan?.partitions.some((p) => p.old !== p.new);
   return html`
     <${Heading} path=${[['Groups', '#/groups'], [group, link(['groups', group])]]} title=${`Reset ${group}`}>Reset offsets<//>
     <${Loaded} from=${offsets}>${({ partitions }) => html`<form class="column" onSubmit=${submit}>
       <div class="tools">
         <${Field} label="Reset to"><select value=${form.to} onChange=${set('to')}>${Object.entries(WAYS).map(([way, text]) => html`<option value=${way}>${text}</option>`)}</select><//>
-        ${form.to === 'time' && html`<${Field} label=${`Time (${zoneName})`}><input type="datetime-local" step="1" required value=${form.value} onInput=${set('value')} /><//>`}
+        ${form.to === 'time' && html`<${Field} label=${`Time (${zone})`}><input type="datetime-local" step="1" max="9999-01-01T00:00" required value=${form.value} onInput=${set('value')} /><//>
+          <${Field} label="Time zone"><${ZoneChoice} zone=${zone} choose=${chooseZone} /><//>`}
         ${form.to === 'offset' && html`<${Field} label="Offset"><input type="number" min="0" required value=${form.value} onInput=${set('value')} /><//>`}
         ${form.to === 'shift' && html`<${Field} label="Records" hint="+1 skips one, -1 repeats one"><input type="number" required value=${form.value} onInput=${set('value')} /><//>`}
       </div>
       <div class="tools">
         <${Field} label="Topic"><select value=${form.topic} onChange=${set('topic')}><option value="">All</option>${[...new Set(partitions.map((p) => p.topic))].map((name) => html`<option>${name}</option>`)}</select><//>
-        ${form.topic && html`<${Field} label="Partitions" hint="Leave empty for all"><input pattern="[0-9, ]*" placeholder="0,1" value=${form.partitions} onInput=${set('partitions')} /><//>`}
+        ${form.topic && html`<${Field} label="Partitions"><input pattern="[0-9, ]*" placeholder="All, or such as 0,1" value=${form.partitions} onInput=${set('partitions')} /><//>`}
       </div>
-      <div class="buttons"><button class=${plan ? '' : 'main'} disabled=${make.busy}>Preview</button></div>
+      <div class="tools"><button class=${plan ? '' : 'main'} disabled=${action.busy}>Preview</button></div>
     </form>`}<//>
-    <${Refused} problem=${make.problem || execute.problem} />
+    <${Refused} problem=${last.subject === subject && action.problem} />
     <div role="status">
-      ${plan && html`<h2>${summary(plan)}</h2>`}
-      ${done && html`<p class="note">Done: ${plural(done.partitions.length, 'partition')} reset. <a href=${link(['groups', group])}>Back to the group</a></p>`}
+      ${isReplaced && html`<p class="note">Nothing was reset, because the group's offsets or its topics have changed since the preview. This is the new plan.</p>`}
+      ${plan && html`<h2>${summary(plan, 'will be')}</h2>`}
+      ${done && html`<p class="note"><span>Done: ${plural(done.partitions.length, 'partition')} reset. ${summary(done, done.skipped === 1 ? 'was' : 'were')}. <a href=${link(['groups', group])}>Back to the group</a></span></p>`}
     </div>
+    ${done && html`<${Offsets} of=${done} old="Before" />`}
     ${plan && html`
-      <${Table} caption="New offsets" columns=${COLUMNS} rows=${plan.partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
-      ${plan.partitions.length > ROWS_MAX && html`<p class="dim">Showing the first ${count(ROWS_MAX)} of ${count(plan.partitions.length)}.</p>`}
-      <div class="pages"><button type="button" class="danger" disabled=${!changed || execute.busy} onClick=${() => execute.run()}>Reset ${plural(changed, 'partition')}</button></div>
+      <${Offsets} of=${plan} old="Current" />
+      ${to === 'shift' && !form.topic && offsets.data.partitions.some((p) => p.committed == null) && html`<p class="dim">A shift leaves out the partitions without a committed offset.</p>`}
+      <div class="pages"><button type="button" class="danger" disabled=${!changes || action.busy} onClick=${() => action.run(plan.digest)}>Reset ${plural(plan.partitions.length, 'partition')}</button></div>
     `}
   `;
 }

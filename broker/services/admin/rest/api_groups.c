@@ -1,26 +1,29 @@
 #include "broker/services/admin/rest/api_groups.h"
 
+#include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/request/env.h"
-#include "broker/services/admin/rest/group_offsets.h"
-#include "broker/services/admin/rest/group_view.h"
+#include "broker/core/share/share_stats.h"
+#include "broker/services/admin/rest/group_call.h"
+#include "broker/services/admin/stats/group_lag.h"
 #include "broker/services/admin/stats/lag_series.h"
 #include "broker/services/admin/stats/series.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
 #include "common/json/json_writer.h"
+#include "protocol/access/redrive_group.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/groups/streams_tasks.h"
+#include "protocol/ops/groups/changes.h"
+#include "protocol/ops/groups/lag.h"
+#include "protocol/ops/queue/status.h"
 
-#include "msg/delete_groups.h"
 #include "msg/list_groups.h"
 
 #include <math.h>
-
-typedef struct list_groups_response_listed_group listed_group;
+#include <string.h>
 
 static int64_t ages_deadline_us(const struct http_call *call)
 {
@@ -32,21 +35,56 @@ static void put_age(struct buf *to, int64_t age_ms)
     json_put_real(to, "lag_s", age_ms < 0 ? NAN : (double)age_ms / 1000);
 }
 
-static void put_lag(struct http_call *call, const struct group_view *view, const struct group_lag *lags,
-                    int64_t deadline_us)
+/* Only the leaders know it. For a group that is no queue, this broker counts the partitions that it leads. */
+static bool waits_only_for_retries(struct group_call *groups, const struct group_state *group, bool is_queue)
 {
+    struct share_stats stats = {0};
+    struct queue_status status;
+    int64_t waiting = 0;
+
+    if (is_queue) {
+        queue_status_read(&groups->sender.base, &group->name, 1, &status);
+        return status.ready == 0 && status.running == 0;
+    }
+    if (!share_stats_get(groups->sender.call->admin->api->shares, groups->client.arena, &stats))
+        return false;
+    for (uint32_t i = 0; i < stats.partition_count; i++)
+        if (str_equal(stats.partitions[i].group_id, group->name))
+            waiting += stats.partitions[i].delayed + stats.partitions[i].behind_keys;
+    return waiting >= group->lags.total.records;
+}
+
+/* Writes the fields that a group has in the list too, except for its members. */
+static void put_group_facts(struct group_call *groups, const struct group_state *group, int64_t deadline_us)
+{
+    struct http_call *call = groups->sender.call;
+    const struct group_lag *lags = &group->lags;
+    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
+    bool is_of_redrives = str_starts_with(group->name, REDRIVE_GROUP_PREFIX);
+    struct str queue = is_of_redrives ? part_owner_name(PART_QUEUE_REDRIVES, group->name) : group->name;
+    bool is_queue = queue_is_in_service(image, queue);
     struct buf *to = &call->response_body;
     struct group_age age = group_lag_age(call->admin->api, lags, deadline_us);
     struct lag_series *history = series_lags(call->series);
-    const struct lag_trend no_trend = {0};
-    struct lag_trend recent = history == NULL ? no_trend : lag_series_trend(history, view->name);
-    const struct lag_evidence evidence = {.total = lags->total,
-                                          .has_members = view->member_count > 0,
-                                          .lacks_topics = str_equal_text(view->state, "NotReady"),
-                                          .oldest_ms = age.is_complete ? age.oldest_ms : -1,
-                                          .waiting_s = recent.still_s};
+    struct lag_trend recent =
+        history == NULL ? (struct lag_trend){0} : lag_series_trend(history, group->name);
+    struct lag_evidence evidence = {
+        .total = lags->total,
+        .has_members = group->member_count > 0,
+        .lacks_topics = str_equal_text(group->state, "NotReady"),
+        .oldest_ms = age.is_complete ? age.oldest_ms : -1,
+        .waiting_s = recent.still_s,
+        .is_paused = is_queue && extra_config_number(image, EXTRA_GROUP_QUEUE_PAUSED, group->name) != 0};
 
-    json_put_text(to, "word", str_of(lag_verdict(&evidence)));
+    metadata_release(image);
+    if (group_is_share(group) &&
+        (strcmp(lag_verdict(&evidence), "stalled") == 0 || strcmp(lag_verdict(&evidence), "behind") == 0))
+        evidence.is_retrying = waits_only_for_retries(groups, group, is_queue);
+    json_put_text(to, "group", group->name);
+    json_put_text(to, "protocol", group->type);
+    json_put_text(to, "state", group->state);
+    json_put_text(to, "queue", is_queue ? queue : str_null());
+    json_put_text(to, "word", str_of(is_of_redrives ? "redrive progress" : lag_verdict(&evidence)));
     json_put_known(to, "lag_records", lags->total.records);
     json_put_number(to, "uncommitted_records", lags->total.uncommitted);
     json_put_number(to, "missed_records", lags->total.missed);
@@ -71,42 +109,27 @@ static bool list_groups(struct http_call *call, struct list_groups_response *ret
     return false;
 }
 
-/* One row of the list. */
-struct group_row {
-    const listed_group *group;
-    struct group_lag *lags; /* NULL until the offsets are read */
-};
-
-static bool measure_rows(struct http_call *call, struct group_row **rows, size_t count)
+/* Then leaves in each group's lag only the partitions of `topic`, unless that is empty. */
+static bool measure_groups_of_call(struct group_call *groups, struct group_state *states, size_t count,
+                                   struct str topic)
 {
-    struct group_name *names = arena_array(call->arena, count, sizeof *names);
-    struct group_lag *lags = arena_array(call->arena, count, sizeof *lags);
+    struct http_call *call = groups->sender.call;
+    int64_t deadline_us;
 
-    if (names == NULL || lags == NULL) {
-        api_no_memory(call);
-        return false;
-    }
-    for (size_t i = 0; i < count; i++) {
-        names[i] =
-            (struct group_name){.id = rows[i]->group->group_id, .protocol = rows[i]->group->group_type};
-        rows[i]->lags = &lags[i];
-    }
-    return group_lag_read(call, names, (int32_t)count, lags);
-}
+    if (!groups_read_lag(&groups->client, states, count))
+        return group_call_fail(groups, NULL);
+    deadline_us = ages_deadline_us(call);
+    for (size_t g = 0; g < count; g++) {
+        struct group_lag *lags = &states[g].lags;
+        int32_t kept = 0;
 
-/* Leaves in the row's lag only the partitions of `topic`. Returns whether the group has any. */
-static bool narrow_row_to_topic(struct http_call *call, struct group_row *row, struct str topic,
-                                int64_t deadline_us)
-{
-    int32_t kept = 0;
-
-    for (int32_t i = 0; i < row->lags->count; i++) {
-        if (str_equal(row->lags->at[i].topic, topic))
-            row->lags->at[kept++] = row->lags->at[i];
+        for (int32_t i = 0; i < lags->count; i++)
+            if (topic.length == 0 || str_equal(lags->at[i].topic, topic))
+                lags->at[kept++] = lags->at[i];
+        lags->count = kept;
+        group_lag_sum(call->admin->api, lags, deadline_us);
     }
-    row->lags->count = kept;
-    group_lag_sum(call->admin->api, row->lags, deadline_us);
-    return kept > 0;
+    return true;
 }
 
 static int64_t rank_by_lag(const struct lag_total *total)
@@ -115,82 +138,52 @@ static int64_t rank_by_lag(const struct lag_total *total)
                                                         : total->records + total->uncommitted;
 }
 
-/* Selects the page from the groups that match `find`. Sorting by lag and the filter `topic` measure all of
- * them; otherwise only the page is measured. */
-static bool fill_list(struct http_call *call, const struct list_groups_response *response, bool by_lag,
-                      struct api_list *list)
+/* Sorting by lag and the filter `topic` measure all groups that match `find`; otherwise only the page is
+ * measured. */
+static bool put_page(struct group_call *groups, const struct list_groups_response *listed, bool by_lag,
+                     struct api_list *list)
 {
-    struct group_row *all = arena_array(call->arena, (size_t)response->groups_count, sizeof *all);
-    struct group_row **rows =
-        arena_array(call->arena, (size_t)response->groups_count, sizeof(struct group_row *));
+    struct http_call *call = groups->sender.call;
+    struct group_state *all = arena_array(groups->client.arena, (size_t)listed->groups_count, sizeof *all);
+    struct group_state *page = arena_array(groups->client.arena, list->limit, sizeof *page);
     struct str topic = http_query_find(&call->query, "topic");
-    bool fits = all != NULL && rows != NULL, measures_all = by_lag || topic.length > 0;
+    bool fits = all != NULL && page != NULL, measures_all = by_lag || topic.length > 0;
+    struct buf *to = &call->response_body;
     int64_t deadline_us;
     size_t count = 0;
 
-    for (int32_t i = 0; fits && i < response->groups_count; i++) {
-        all[i].group = &response->groups[i];
-        if (api_list_wants(list, all[i].group->group_id))
-            rows[count++] = &all[i];
+    for (int32_t i = 0; fits && i < listed->groups_count; i++) {
+        if (!api_list_wants(list, listed->groups[i].group_id))
+            continue;
+        all[count] = group_call_target(call, listed->groups[i].group_id, listed->groups[i].group_type);
+        all[count++].state = listed->groups[i].group_state;
     }
-    if (fits && measures_all && !measure_rows(call, rows, count))
+    if (fits && measures_all && !measure_groups_of_call(groups, all, count, topic))
         return false;
-    deadline_us = ages_deadline_us(call);
-    for (size_t i = 0; fits && i < count; i++) {
-        if (topic.length == 0 || narrow_row_to_topic(call, rows[i], topic, deadline_us))
-            fits = api_list_add(call, list, by_lag ? rank_by_lag(&rows[i]->lags->total) : 0,
-                                rows[i]->group->group_id, rows[i]);
-    }
+    for (size_t i = 0; fits && i < count; i++)
+        if (topic.length == 0 || all[i].lags.count > 0)
+            fits =
+                api_list_add(call, list, by_lag ? rank_by_lag(&all[i].lags.total) : 0, all[i].name, &all[i]);
     if (!fits) {
         api_no_memory(call);
         return false;
     }
     api_list_select_page(list);
     for (size_t i = 0; i < list->page_count; i++)
-        rows[i] = &all[(const struct group_row *)list->page[i].item - all];
-    return measures_all || measure_rows(call, rows, list->page_count);
-}
-
-static void put_queue_of_group(struct http_call *call, struct str group)
-{
-    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
-
-    json_put_text(&call->response_body, "queue", queue_is_in_service(image, group) ? group : str_null());
-    metadata_release(image);
-}
-
-static bool put_listed(struct http_call *call, const listed_group *group, const struct group_lag *lags,
-                       int64_t deadline_us)
-{
-    struct group_view view;
-
-    if (!group_view_read(call, group->group_id, group->group_type, &view))
+        page[i] = *(const struct group_state *)list->page[i].item;
+    if (!measures_all && !measure_groups_of_call(groups, page, list->page_count, topic))
         return false;
-    json_open(&call->response_body, NULL, '{');
-    json_put_text(&call->response_body, "group", group->group_id);
-    json_put_text(&call->response_body, "protocol", group->group_type);
-    json_put_text(&call->response_body, "state", group->group_state);
-    put_queue_of_group(call, group->group_id);
-    json_put_number(&call->response_body, "members", view.member_count);
-    put_lag(call, &view, lags, deadline_us);
-    json_close(&call->response_body, '}');
-    return true;
-}
-
-static bool put_page(struct http_call *call, const struct api_list *list)
-{
-    int64_t deadline_us = ages_deadline_us(call);
-
+    deadline_us = ages_deadline_us(call);
     api_list_open(call, list);
-    json_put_bool(&call->response_body, "complete", !call->lacks_groups);
-    json_open(&call->response_body, "groups", '[');
+    json_put_bool(to, "complete", !call->lacks_groups);
+    json_open(to, "groups", '[');
     for (size_t i = 0; i < list->page_count; i++) {
-        const struct group_row *row = list->page[i].item;
-
-        if (!put_listed(call, row->group, row->lags, deadline_us))
-            return false;
+        json_open(to, NULL, '{');
+        put_group_facts(groups, &page[i], deadline_us);
+        json_put_number(to, "members", page[i].member_count);
+        json_close(to, '}');
     }
-    json_close(&call->response_body, ']');
+    json_close(to, ']');
     return true;
 }
 
@@ -199,6 +192,7 @@ void handle_get_groups(struct http_call *call)
     struct str sort = http_query_find(&call->query, "sort");
     bool by_lag = str_equal_text(sort, "-lag");
     struct list_groups_response response;
+    struct group_call groups;
     struct api_list list;
 
     if (sort.length > 0 && !by_lag && !str_equal_text(sort, "name")) {
@@ -206,58 +200,39 @@ void handle_get_groups(struct http_call *call)
         return;
     }
     if (api_list_begin(call, by_lag, &list) && list_groups(call, &response) &&
-        fill_list(call, &response, by_lag, &list) && put_page(call, &list))
+        group_call_begin(call, &groups) && put_page(&groups, &response, by_lag, &list))
         api_list_end(call);
 }
 
 /* ---- one group ---- */
 
-static bool read_group(struct http_call *call, struct group_view *view, struct group_lag *lags)
+static bool read_group(struct http_call *call, struct group_call *groups, struct group_state *ret)
 {
-    if (!group_view_read(call, call->values[0], str_null(), view))
-        return false;
-    if (view->error != KAFKA_NONE) {
-        http_kafka_problem(call, view->error, view->error_text, NULL);
-        return false;
-    }
-    if (!group_lag_read(call, &(struct group_name){.id = view->name, .protocol = view->protocol}, 1, lags))
-        return false;
-    if (lags->error == KAFKA_NONE)
-        return true;
-    http_kafka_problem(call, lags->error, str_null(), NULL);
-    return false;
+    return group_call_open(call, ACL_DESCRIBE, groups, ret) &&
+           measure_groups_of_call(groups, ret, 1, str_null()) &&
+           (group_is_known(&groups->client, ret, KAFKA_NONE) || group_call_fail(groups, NULL));
 }
 
-/* Returns -1 unless the lag of every input is known. The broker does not know how far a standby is behind. */
-static int64_t task_lag_records(const struct described_task *task, const struct group_lag *lags)
+static void put_member_host(struct buf *to, const struct group_reader *member)
 {
-    int64_t sum = -1;
+    struct str host = member == NULL ? str_null() : member->host;
 
-    for (int32_t i = 0; task->role == DESCRIBED_ACTIVE && i < task->topic_count; i++) {
-        const struct partition_lag *input = group_lag_find(lags, task->topics[i], task->partition);
-        int64_t records = input == NULL ? -1 : partition_lag_records(input);
-
-        if (records >= 0)
-            sum = sum < 0 ? records : sum + records;
-        else if (input != NULL && (input->offsets.end < 0 || input->offsets.end > input->offsets.start))
-            return -1;
-    }
-    return sum;
+    str_take_prefix(&host, "/");
+    json_put_text(to, "host", host);
 }
 
-static void put_group_tasks(struct http_call *call, const struct group_view *view,
-                            const struct group_lag *lags)
+static void put_group_tasks(struct http_call *call, const struct group_state *group)
 {
     struct buf *to = &call->response_body;
 
     json_open(to, "tasks", '[');
-    for (const struct described_task *task = view->tasks; task < view->tasks + view->task_count; task++) {
+    for (const struct described_task *task = group->tasks; task < group->tasks + group->task_count; task++) {
         json_open(to, NULL, '{');
         json_put_text(to, "task", str_of(described_task_id(task, call->arena)));
         json_put_text(to, "role", str_of(described_role_name(task->role)));
-        json_put_text(to, "member", view->members[task->member].id);
-        json_put_text(to, "process", view->members[task->member].process);
-        json_put_known(to, "lag", task_lag_records(task, lags));
+        json_put_text(to, "member", group->members[task->member].id);
+        json_put_text(to, "process", group->members[task->member].process);
+        json_put_known(to, "lag", group_task_lag(group, task));
         json_close(to, '}');
     }
     json_close(to, ']');
@@ -265,51 +240,46 @@ static void put_group_tasks(struct http_call *call, const struct group_view *vie
 
 void handle_get_group(struct http_call *call)
 {
-    struct group_lag lags;
-    struct group_view view;
     struct buf *to = &call->response_body;
+    struct group_state group;
+    struct group_call groups;
 
-    if (!read_group(call, &view, &lags))
+    if (!read_group(call, &groups, &group))
         return;
     json_open(to, NULL, '{');
-    json_put_text(to, "group", view.name);
-    json_put_text(to, "protocol", view.protocol);
-    json_put_text(to, "state", view.state);
-    put_queue_of_group(call, view.name);
-    put_lag(call, &view, &lags, ages_deadline_us(call));
-    json_put_bool(to, "can_reset", api_may(call, ACL_READ, ACL_GROUP, view.name));
-    json_put_bool(to, "can_delete", api_may(call, ACL_DELETE, ACL_GROUP, view.name));
+    put_group_facts(&groups, &group, ages_deadline_us(call));
+    json_put_bool(to, "can_reset", api_may(call, ACL_READ, ACL_GROUP, group.name));
+    json_put_bool(to, "can_delete", api_may(call, ACL_DELETE, ACL_GROUP, group.name));
     json_open(to, "members", '[');
-    for (int32_t i = 0; i < view.member_count; i++) {
+    for (int32_t i = 0; i < group.member_count; i++) {
         json_open(to, NULL, '{');
-        json_put_text(to, "id", view.members[i].id);
-        json_put_text(to, "client_id", view.members[i].client_id);
-        json_put_text(to, "host", view.members[i].host);
-        json_put_number(to, "partitions", view.members[i].part_count);
+        json_put_text(to, "id", group.members[i].id);
+        json_put_text(to, "client_id", group.members[i].client_id);
+        put_member_host(to, &group.members[i]);
+        json_put_number(to, "partitions", group.members[i].partition_count);
         json_close(to, '}');
     }
     json_close(to, ']');
-    if (view.tasks != NULL)
-        put_group_tasks(call, &view, &lags);
+    if (group.tasks != NULL)
+        put_group_tasks(call, &group);
     json_close(to, '}');
     api_respond(call);
 }
 
 void handle_get_group_offsets(struct http_call *call)
 {
-    struct group_lag lags;
-    struct group_view view;
     struct buf *to = &call->response_body;
+    struct group_state group;
+    struct group_call groups;
     int64_t deadline_us;
 
-    if (!read_group(call, &view, &lags) || !group_view_find_readers(call, &view))
+    if (!read_group(call, &groups, &group))
         return;
     deadline_us = ages_deadline_us(call);
     json_open(to, NULL, '{');
     json_open(to, "partitions", '[');
-    for (int32_t i = 0; i < lags.count; i++) {
-        const struct partition_lag *entry = &lags.at[i];
-        const struct member_view *reader = group_view_reader(&view, entry->topic, entry->partition);
+    for (int32_t i = 0; i < group.lags.count; i++) {
+        const struct partition_lag *entry = &group.lags.at[i];
 
         json_open(to, NULL, '{');
         json_put_text(to, "topic", entry->topic);
@@ -319,8 +289,8 @@ void handle_get_group_offsets(struct http_call *call)
         json_put_known(to, "committed", entry->offsets.committed);
         json_put_known(to, "lag", partition_lag_records(entry));
         put_age(to, partition_lag_age_ms(call->admin->api, entry, deadline_us));
-        json_put_text(to, "member", reader == NULL ? str_null() : reader->id);
-        json_put_text(to, "host", reader == NULL ? str_null() : reader->host);
+        json_put_text(to, "member", entry->member == NULL ? str_null() : entry->member->id);
+        put_member_host(to, entry->member);
         json_close(to, '}');
     }
     json_close(to, ']');
@@ -330,19 +300,13 @@ void handle_get_group_offsets(struct http_call *call)
 
 void handle_delete_group(struct http_call *call)
 {
-    struct delete_groups_request request;
-    struct delete_groups_response response;
+    struct group_state group;
+    struct group_call groups;
 
-    message_init(&delete_groups_request_schema, &request);
-    request.groups_names = &call->values[0];
-    request.groups_names_count = 1;
-    if (!local_client_send_or_fail(call, API_DELETE_GROUPS, 2, &request, &response))
+    if (!group_call_open(call, ACL_DELETE, &groups, &group))
         return;
-    if (response.results_count != 1)
-        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the group");
-    else if (response.results[0].error_code != KAFKA_NONE)
-        http_kafka_problem(call, response.results[0].error_code, str_items(response.results[0].refusal),
-                           NULL);
-    else
+    if (group_plan_deletion(&groups.client, &group) && group_delete_whole(&groups.client, &group))
         http_respond(call, 204, API_JSON);
+    else
+        group_call_fail(&groups, NULL);
 }

@@ -1,70 +1,10 @@
 #include "broker/services/admin/stats/group_lag.h"
 
-#include "broker/core/metadata/image/image.h"
 #include "broker/core/partition/partition_gaps.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
 #include "broker/services/admin/stats/record_age.h"
-#include "common/compare.h"
-#include "protocol/error_codes.h"
-
-#include <stdlib.h>
-
-static int compare_partition_lags(const void *a, const void *b)
-{
-    const struct partition_lag *left = a, *right = b;
-
-    return compare_numbered_names(left->topic, left->partition, right->topic, right->partition);
-}
-
-bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *assigned,
-                            const struct metadata_image *image, struct arena *arena)
-{
-    size_t committed = (size_t)lags->count, count = committed;
-    struct partition_lag *all;
-
-    if (committed > 1)
-        qsort(lags->at, committed, sizeof *lags->at, compare_partition_lags);
-    if (assigned->count == 0)
-        return true;
-    all = arena_array(arena, committed + assigned->count, sizeof *all);
-    if (all == NULL)
-        return false;
-    if (committed > 0)
-        memcpy(all, lags->at, committed * sizeof *all);
-    for (size_t i = 0; i < assigned->count; i++) {
-        const struct partition_lag entry = {
-            .topic = metadata_topic_name(metadata_topic_find_by_id(image, &assigned->items[i].topic_id)),
-            .partition = assigned->items[i].partition,
-            .offsets.committed = -1};
-
-        if (bsearch(&entry, all, committed, sizeof *all, compare_partition_lags) == NULL)
-            all[count++] = entry;
-    }
-    if (count > committed)
-        qsort(all, count, sizeof *all, compare_partition_lags);
-    lags->at = all;
-    lags->count = (int32_t)count;
-    return true;
-}
-
-const struct partition_lag *group_lag_find(const struct group_lag *lags, struct str topic, int32_t partition)
-{
-    const struct partition_lag wanted = {.topic = topic, .partition = partition};
-
-    return lags->count == 0
-               ? NULL
-               : bsearch(&wanted, lags->at, (size_t)lags->count, sizeof wanted, compare_partition_lags);
-}
-
-void partition_lag_set_share(struct partition_lag *entry, enum kafka_error error, int64_t start_offset,
-                             int64_t lag)
-{
-    entry->offsets.committed = error == KAFKA_NONE ? start_offset : -1;
-    entry->has_share_lag = error != KAFKA_NONE || start_offset >= 0;
-    entry->share_lag = error == KAFKA_NONE ? lag : -1;
-}
 
 /* A local follower may be far behind, so the offsets come from the leader if that is another broker. */
 static void measure_partition_range(struct partition_lag *entry, struct leader_offsets *offsets)
@@ -111,24 +51,6 @@ static bool has_only_markers(const struct api_env *api, const struct partition_l
     return next.offset == entry->offsets.end;
 }
 
-/* Where offsets after the commit are finished too, this lowers the end, so that only the lag remains. */
-static struct consumer_offsets offsets_for_lag(const struct partition_lag *entry)
-{
-    struct consumer_offsets offsets = entry->offsets;
-    int64_t lag = entry->has_share_lag ? consumer_share_lag(offsets, entry->share_lag) : 0;
-
-    if (lag < 0)
-        offsets.end = -1;
-    else if ((entry->has_only_markers || entry->has_share_lag) && consumer_lag(offsets) > lag)
-        offsets.end -= consumer_lag(offsets) - lag;
-    return offsets;
-}
-
-int64_t partition_lag_records(const struct partition_lag *entry)
-{
-    return consumer_lag(offsets_for_lag(entry));
-}
-
 int64_t partition_lag_between(const struct api_env *api, const struct partition_lag *entry, int64_t first,
                               int64_t end)
 {
@@ -147,15 +69,9 @@ int64_t partition_lag_between(const struct api_env *api, const struct partition_
 
 void group_lag_sum(const struct api_env *api, struct group_lag *lags, int64_t deadline_us)
 {
-    lags->total = LAG_TOTAL_INIT;
-    lags->total.unknown = lags->error != KAFKA_NONE;
-    for (int32_t i = 0; i < lags->count; i++) {
-        struct partition_lag *entry = &lags->at[i];
-
-        entry->has_only_markers = has_only_markers(api, entry, deadline_us);
-        if (!entry->is_left)
-            lag_total_add(&lags->total, offsets_for_lag(entry));
-    }
+    for (int32_t i = 0; i < lags->count; i++)
+        lags->at[i].has_only_markers = has_only_markers(api, &lags->at[i], deadline_us);
+    group_lag_total(lags);
 }
 
 int64_t partition_lag_age_ms(const struct api_env *api, const struct partition_lag *entry,

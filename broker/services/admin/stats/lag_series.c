@@ -16,7 +16,7 @@ struct charted_group {
     uint64_t since;              /* the first sample that included the group */
     uint64_t seen;               /* the latest such sample */
     uint64_t moved;              /* the latest sample with a new commit or without lag */
-    uint64_t committed;          /* the sum of all committed offsets */
+    uint64_t committed;          /* a sum that changes whenever the group makes progress */
     int64_t used_ms;             /* see struct seen_group */
 };
 
@@ -109,8 +109,10 @@ static void sample_group(struct lag_series *history, const struct seen_group *se
 
         if (lags->total.records >= 0)
             lag = max_i64(lag, 0) + lags->total.records;
-        for (int32_t k = 0; k < lags->count; k++)
-            committed += (uint64_t)lags->at[k].offsets.committed;
+        /* A share group finishes records while one of them holds its start offset back. */
+        for (const struct partition_lag *row = lags->at; row < lags->at + lags->count; row++)
+            committed += (uint64_t)(row->has_share_lag ? row->offsets.end - partition_lag_records(row)
+                                                       : row->offsets.committed);
     }
     /* a gap: its coordinator was loading */
     while (group->seen >= group->since && group->seen + 1 < history->samples)

@@ -12,6 +12,7 @@
 #include "common/minmax.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
+#include "protocol/access/redrive_group.h"
 
 #include <stdlib.h>
 
@@ -69,7 +70,8 @@ static struct seen_group *copy_group(const struct lag_snapshot *snapshot, const 
     seen->topics = arena_array(arena, topics_max, sizeof *seen->topics);
     if (seen->topics == NULL)
         return NULL;
-    for (uint32_t i = 0; i < group->offsets.count; i++) {
+    /* The offsets of a redrive's group are no lag: they do not tell how many dead letters wait. */
+    for (uint32_t i = 0; i < group->offsets.count && !str_starts_with(seen->id, REDRIVE_GROUP_PREFIX); i++) {
         const struct offsets_topic *topic = &group->offsets.topics[i];
 
         if (group_has_unsubscribed(group, topic->name))
@@ -107,8 +109,9 @@ static bool add_assigned_topics(const struct lag_snapshot *snapshot, struct seen
             at++;
         if (at == group->topic_count)
             group->topics[group->topic_count++] = (struct seen_group_topic){.name = name};
-        if (!group_lag_add_assigned(&group->topics[at].lags, &set, snapshot->image, snapshot->arena))
-            return false;
+        for (size_t i = 0; i < set.count; i++)
+            if (group_lag_add(&group->topics[at].lags, snapshot->arena, name, set.items[i].partition) == NULL)
+                return false;
     }
     return true;
 }

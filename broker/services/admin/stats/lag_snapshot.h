@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_LAG_SNAPSHOT_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_STATS_LAG_SNAPSHOT_H
 
+#include "broker/core/group/core/partition_set.h"
 #include "broker/core/group/group_snapshot.h"
 #include "broker/services/admin/stats/group_lag.h"
 

@@ -36,6 +36,7 @@ static bool read_batch_facts(struct partition *partition, int64_t offset, struct
 {
     struct batch_reader reader =
         BATCH_READER(.partition = partition, .may_block = true, .reads_headers = true, .offset = offset);
+    reader.value_max = STREAM_SMALL_VALUE_BYTES;
     bool is_known = batch_reader_open(&reader, 1) == PST_OK && batch_reader_next(&reader) == PST_OK;
 
     if (is_known) {
@@ -43,6 +44,14 @@ static bool read_batch_facts(struct partition *partition, int64_t offset, struct
 
         *ret = (struct batch_facts){.timestamp_ms = reader.batch.max_timestamp_ms,
                                     .after_marker = is_marker ? reader.batch.last_offset + 1 : 0};
+    }
+    if (is_known && ret->after_marker == 0 && reader.batch.record_count > 1 &&
+        (reader.batch.attributes & RECORD_BATCH_LOG_APPEND_TIME) == 0) {
+        enum pst_status status = batch_reader_record(&reader);
+
+        if (status == PST_OK)
+            ret->timestamp_ms = reader.record.timestamp_ms;
+        is_known = status == PST_OK || status == PST_EOF; /* compaction may have removed the last records */
     }
     batch_reader_free(&reader);
     return is_known;

@@ -1,6 +1,6 @@
-/* Finds the first record that a group has not read, using only batch headers.
+/* Finds the first record that a group has not read.
  *
- * Recently read headers are cached. Thread: any that may block. */
+ * Recent results are cached. Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_RECORD_AGE_H
 #define PENSTOCK_BROKER_SERVICES_ADMIN_STATS_RECORD_AGE_H
 
@@ -12,7 +12,7 @@ struct partition;
 
 struct next_record {
     int64_t offset;       /* the first offset after the markers; `end` if only markers follow */
-    int64_t timestamp_ms; /* the batch's maximum timestamp; -1 if it is unknown or there is no record */
+    int64_t timestamp_ms; /* of that record; -1 if it is unknown or there is no record */
 };
 
 /* Skips the transaction markers at `offset`, up to `end`. */
