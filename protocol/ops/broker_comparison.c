@@ -2,18 +2,26 @@
 
 #include "common/minmax.h"
 #include "common/text/disk_limit.h"
+#include "protocol/api.h"
 #include "protocol/mirror_setting.h"
+
+#include "msg/describe_configs.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-#define NO_LIMIT       INT64_MAX
-#define POLICY_KEY     "cleanup.policy"
-#define AUTHORIZER_KEY "authorizer.class.name"
-#define ALLOW_KEY      "allow.everyone.if.no.acl.found"
-#define OFFSETS_KEY    "offsets.retention.minutes"
-#define OFFSETS_TOPIC  "__consumer_offsets"
+#define COMPARED_KEYS_MAX  6u
+#define COMPARED_NAMES_MAX 500u /* in one query */
+#define RESPONSE_BYTES_MAX (64u << 20)
+#define TOPIC_RESOURCE     2
+#define BROKER_RESOURCE    4
+#define NO_LIMIT           INT64_MAX
+#define POLICY_KEY         "cleanup.policy"
+#define AUTHORIZER_KEY     "authorizer.class.name"
+#define ALLOW_KEY          "allow.everyone.if.no.acl.found"
+#define OFFSETS_KEY        "offsets.retention.minutes"
+#define OFFSETS_TOPIC      "__consumer_offsets"
 
 enum cleanup_action { CLEANUP_DELETE, CLEANUP_COMPACT, CLEANUP_ACTION_COUNT };
 
@@ -31,6 +39,23 @@ static const struct {
     {"delete.retention.ms", "log.cleaner.delete.retention.ms", CLEANUP_COMPACT},
 };
 #define LIMIT_COUNT (sizeof cleanup_limits / sizeof cleanup_limits[0])
+
+/* One DescribeConfigs request. */
+struct settings_query {
+    int32_t broker;
+    bool is_about_broker; /* otherwise the names are topics */
+    const char *const *names;
+    size_t count;
+    struct str *keys;
+    size_t key_count;
+};
+
+/* The response for one name. */
+struct described_settings {
+    enum kafka_error error;
+    bool is_listed[COMPARED_KEYS_MAX];     /* in the order of the query's keys */
+    const char *values[COMPARED_KEYS_MAX]; /* NULL if missing or hidden */
+};
 
 /* What one broker does with one topic. */
 struct topic_cleanup {
@@ -87,8 +112,8 @@ struct broker_comparison *broker_comparison_new(struct compared_cluster *cluster
 
 /* ---- asking a broker ---- */
 
-bool described_settings_add(struct described_settings *to, struct arena *arena,
-                            const struct settings_query *query, struct str key, struct str value)
+static bool described_settings_add(struct described_settings *to, struct arena *arena,
+                                   const struct settings_query *query, struct str key, struct str value)
 {
     for (size_t i = 0; i < query->key_count; i++) {
         if (!str_equal(query->keys[i], key))
@@ -123,6 +148,54 @@ static struct topic_cleanup read_topic_cleanup(const struct described_settings *
     return cleanup;
 }
 
+/* The results need not be in the query's order. */
+static bool take_described_resource(struct compared_cluster *cluster, const struct settings_query *query,
+                                    const struct describe_configs_response_result *result,
+                                    struct described_settings *ret)
+{
+    size_t at = 0;
+
+    while (at < query->count && !str_equal_text(result->resource_name, query->names[at]))
+        at++;
+    if (at == query->count)
+        return false;
+    ret[at].error = result->error_code;
+    cluster->was_refused |= ret[at].error == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
+                            ret[at].error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    for (int32_t i = 0; i < result->configs_count; i++)
+        if (!described_settings_add(&ret[at], cluster->arena, query, result->configs[i].name,
+                                    result->configs[i].value))
+            return false;
+    return true;
+}
+
+/* Fills a zeroed entry for each name.  Returns false without a response, or if memory runs out. */
+static bool describe_compared(struct compared_cluster *cluster, const struct settings_query *query,
+                              struct described_settings *ret)
+{
+    struct describe_configs_request_resource resources[COMPARED_NAMES_MAX];
+    struct describe_configs_request request = {.resources = resources,
+                                               .resources_count = (int32_t)query->count};
+    struct describe_configs_response response = {0};
+    const struct outgoing_request outgoing = {
+        query->broker,   API_DESCRIBE_CONFIGS, 4, &request, &response, arena_new(RESPONSE_BYTES_MAX),
+        .version_min = 1};
+    bool is_whole;
+
+    for (size_t i = 0; i < query->count; i++)
+        resources[i] = (struct describe_configs_request_resource){
+            .resource_type = query->is_about_broker ? BROKER_RESOURCE : TOPIC_RESOURCE,
+            .resource_name = str_of(query->names[i]),
+            .configuration_keys = query->keys,
+            .configuration_keys_count = (int32_t)query->key_count};
+    is_whole = outgoing.arena != NULL && cluster->sender->send(cluster->sender, &outgoing) == KAFKA_NONE &&
+               response.results_count == request.resources_count;
+    for (int32_t i = 0; is_whole && i < response.results_count; i++)
+        is_whole = take_described_resource(cluster, query, &response.results[i], ret);
+    arena_free(outgoing.arena);
+    return is_whole;
+}
+
 static bool ask_about_topics(const struct broker_comparison *comparison, int32_t id,
                              struct compared_broker *broker)
 {
@@ -139,7 +212,7 @@ static bool ask_about_topics(const struct broker_comparison *comparison, int32_t
     for (size_t first = 0; first < cluster->topic_count; first += query.count) {
         query.names = cluster->topics + first;
         query.count = min_size(cluster->topic_count - first, COMPARED_NAMES_MAX);
-        if (!cluster->describe(cluster, &query, found + first))
+        if (!describe_compared(cluster, &query, found + first))
             return false;
     }
     for (size_t i = 0; i < cluster->topic_count; i++) {
@@ -185,7 +258,7 @@ static bool ask_about_broker(const struct broker_comparison *comparison, int32_t
     struct described_settings found = {0};
 
     snprintf(name, sizeof name, "%" PRId32, id);
-    if (!comparison->cluster->describe(comparison->cluster, &query, &found))
+    if (!describe_compared(comparison->cluster, &query, &found))
         return false;
     broker->access = read_default_access(&found);
     authorizer = found.values[AT_AUTHORIZER];

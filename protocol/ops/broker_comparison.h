@@ -8,11 +8,9 @@
 
 #include "common/arena.h"
 #include "common/str.h"
-#include "protocol/error_codes.h"
+#include "protocol/ops/sender.h"
 
 #define DIFFERENCE_TEXT_BYTES 768
-#define COMPARED_KEYS_MAX     6u
-#define COMPARED_NAMES_MAX    500u /* in one query */
 #define ANY_TOPIC             SIZE_MAX
 
 /* Ordered from least to most severe. */
@@ -29,23 +27,6 @@ struct broker_difference {
     char text[DIFFERENCE_TEXT_BYTES]; /* a sentence with the remedy; not set for DIFFERENCE_NONE */
 };
 
-/* One DescribeConfigs request. */
-struct settings_query {
-    int32_t broker;
-    bool is_about_broker; /* otherwise the names are topics */
-    const char *const *names;
-    size_t count;
-    struct str *keys;
-    size_t key_count;
-};
-
-/* The response for one name. */
-struct described_settings {
-    enum kafka_error error;
-    bool is_listed[COMPARED_KEYS_MAX];     /* in the order of the query's keys */
-    const char *values[COMPARED_KEYS_MAX]; /* NULL if missing or hidden */
-};
-
 /* What is compared, and how the brokers are asked.  The command line and the daemon each embed
  * this struct. */
 struct compared_cluster {
@@ -54,19 +35,13 @@ struct compared_cluster {
     size_t broker_count;
     const char *const *topics;
     size_t topic_count;
-    /* Fills a zeroed entry for each name.  Returns false without a response, or if memory runs out. */
-    bool (*describe)(struct compared_cluster *cluster, const struct settings_query *query,
-                     struct described_settings *ret);
+    struct request_sender *sender;
+    bool was_refused; /* out: the user may not read some settings */
     /* Returns false if the ACLs cannot be read.  Only a comparison of access to one topic needs it. */
     bool (*has_acls)(struct compared_cluster *cluster, const char *topic);
     /* Returns the result of mirror_status_request.  If it is NULL, copies are not checked. */
     enum kafka_error (*ask_about_copies)(struct compared_cluster *cluster, int32_t broker);
 };
-
-/* Copies a setting of the response into `to`, if the query has asked for it.  Returns false if memory runs
- * out. */
-bool described_settings_add(struct described_settings *to, struct arena *arena,
-                            const struct settings_query *query, struct str key, struct str value);
 
 struct broker_comparison;
 

@@ -25,7 +25,7 @@ static bool grow_problems(struct replica_problems *problems)
     return true;
 }
 
-void replica_problems_add(struct replica_problems *problems, struct replica_problem problem)
+static void replica_problems_add(struct replica_problems *problems, struct replica_problem problem)
 {
     problem.topic.at = arena_str_dup(problems->arena, problem.topic);
     if (problem.topic.at == NULL || (problems->count == problems->capacity && !grow_problems(problems)))

@@ -19,8 +19,6 @@ struct replica_problems {
     bool is_incomplete; /* memory ran out */
 };
 
-/* Copies the problem and its topic's name into the list. */
-void replica_problems_add(struct replica_problems *problems, struct replica_problem problem);
 /* Adds the problems of all replicas of this broker. */
 void replica_problems_find(struct replica_problems *problems, struct partition_table *partition_table,
                            int32_t node_id);

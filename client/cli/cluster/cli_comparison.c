@@ -1,41 +1,9 @@
 #include "client/cli/cluster/cli_comparison.h"
 
-#include "client/admin/admin_configs.h"
-#include "client/cli/ops/cli_sender.h"
 #include "common/list.h"
 #include "protocol/ops/mirror/status.h"
 
 #include <stdlib.h>
-
-static bool describe_through_client(struct compared_cluster *base, const struct settings_query *query,
-                                    struct described_settings *ret)
-{
-    const struct cli_comparison *asking = CONTAINER_OF(base, struct cli_comparison, base);
-    struct pst_resource resources[COMPARED_NAMES_MAX];
-    const struct config_query wanted = {.resources = resources,
-                                        .count = query->count,
-                                        .broker = query->broker,
-                                        .keys = query->keys,
-                                        .key_count = (int32_t)query->key_count};
-    const struct pst_configs *configs;
-    bool is_whole = true;
-
-    for (size_t i = 0; i < query->count; i++)
-        resources[i] = (struct pst_resource){
-            query->is_about_broker ? PST_RESOURCE_BROKER : PST_RESOURCE_TOPIC, query->names[i]};
-    if (admin_query_configs(asking->cli->client, &wanted, asking->timeout_ms, &configs, NULL) != 0)
-        return false;
-    for (size_t i = 0; i < query->count; i++) {
-        const struct pst_resource_configs *found = &configs->resources[i];
-
-        ret[i].error = found->code < 0 ? KAFKA_UNKNOWN_SERVER_ERROR : (enum kafka_error)found->code;
-        for (size_t k = 0; k < found->value_count; k++)
-            is_whole &= described_settings_add(&ret[i], base->arena, query, str_of(found->values[k].name),
-                                               str_of(found->values[k].value));
-    }
-    pst_result_free(configs);
-    return is_whole;
-}
 
 static bool has_matching_acls(struct compared_cluster *base, const char *topic)
 {
@@ -55,9 +23,7 @@ static bool has_matching_acls(struct compared_cluster *base, const char *topic)
 
 static enum kafka_error ask_broker_about_copies(struct compared_cluster *base, int32_t broker)
 {
-    const struct cli_comparison *asking = CONTAINER_OF(base, struct cli_comparison, base);
-    struct cli_sender sender = cli_sender_of(asking->cli, asking->timeout_ms);
-    struct mirror_status status = {.sender = &sender.base, .arena = base->arena};
+    struct mirror_status status = {.sender = base->sender, .arena = base->arena};
     struct describe_log_dirs_response response;
 
     return mirror_status_request(&status, broker, false, &response);
@@ -84,12 +50,13 @@ struct broker_comparison *cli_comparison_begin(struct cli_comparison *asking,
         ids[i] = cluster->brokers[i].id;
     for (size_t i = 0; i < topics->count; i++)
         names[i] = topics->topics[i].name;
+    asking->sender = cli_sender_of(asking->cli, asking->timeout_ms);
     asking->base = (struct compared_cluster){.arena = arena,
                                              .brokers = ids,
                                              .broker_count = cluster->broker_count,
                                              .topics = names,
                                              .topic_count = topics->count,
-                                             .describe = describe_through_client,
+                                             .sender = &asking->sender.base,
                                              .has_acls = has_matching_acls,
                                              .ask_about_copies = ask_broker_about_copies};
     return require_memory(asking->cli, broker_comparison_new(&asking->base));

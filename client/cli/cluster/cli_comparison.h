@@ -3,11 +3,13 @@
 #define PENSTOCK_CLIENT_CLI_CLUSTER_CLI_COMPARISON_H
 
 #include "client/cli/core/cli.h"
+#include "client/cli/ops/cli_sender.h"
 #include "protocol/ops/broker_comparison.h"
 
 /* The caller sets the last two fields. */
 struct cli_comparison {
     struct compared_cluster base;
+    struct cli_sender sender;
     const struct cli *cli;
     int64_t timeout_ms; /* for each request */
 };

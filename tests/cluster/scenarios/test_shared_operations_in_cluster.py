@@ -13,6 +13,11 @@ def a_broker_without_replicas_is_down() -> None:
     eventually(lambda: not any(cases.problems_of_overview(node) for node in nodes), 120)
 
 
+def differing_settings_are_found() -> None:
+    nodes[0].cli("configs", "set", "-n", "2", "log.retention.bytes=1000000000")
+    cases.await_agreement(nodes, "settings differ")
+
+
 def redrives_and_discards() -> None:
     cases.jobs_that_fail_again_are_sent_back_once(nodes[0])
     cases.a_plan_covers_only_what_it_has_counted(nodes[1])
@@ -47,5 +52,5 @@ with cluster:
              for node_id in (1, 2, 3)]
     for added in nodes:
         added.start()
-    run(a_broker_without_replicas_is_down, redrives_and_discards, transactions, a_node_without_a_replica_sees_partitions_that_refuse_writes,
-        a_dead_broker_that_nobody_can_fence_is_not_online)
+    run(a_broker_without_replicas_is_down, redrives_and_discards, transactions, differing_settings_are_found,
+        a_node_without_a_replica_sees_partitions_that_refuse_writes, a_dead_broker_that_nobody_can_fence_is_not_online)

@@ -10,8 +10,8 @@
 #include "broker/services/admin/stats/remote_logs.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
+#include "broker/services/http/http_sender.h"
 #include "broker/services/http/local_client.h"
-#include "broker/services/http/other_brokers.h"
 #include "common/json/json_writer.h"
 #include "common/minmax.h"
 #include "protocol/api.h"
@@ -153,35 +153,12 @@ void handle_get_partitions(struct http_call *call)
 
 /* ---- adding partitions ---- */
 
-struct growth_call {
-    struct request_sender sender;
-    struct http_call *call;
-};
-
-static enum kafka_error send_for_growth_call(struct request_sender *sender,
-                                             const struct outgoing_request *outgoing)
-{
-    struct http_call *call = CONTAINER_OF(sender, struct growth_call, sender)->call;
-    const struct broker_client client =
-        http_broker_client(call->admin, call->principal, outgoing->arena, TIMEOUT_MS);
-    enum pst_status status =
-        send_to_broker(&client, outgoing->broker < 0 ? client.api->node_id : outgoing->broker,
-                       outgoing->api_key, outgoing->version, outgoing->request, outgoing->response);
-
-    return error_of_send(client.api, outgoing->api_key, status);
-}
-
-static bool pause_growth_call(struct request_sender *sender, int64_t wait_us)
-{
-    return http_stream_wait(CONTAINER_OF(sender, struct growth_call, sender)->call, wait_us);
-}
-
 /* Returns false if it has ended the call. */
 static bool check_wanted_growth(struct http_call *call, int32_t count)
 {
-    struct growth_call growth = {{send_for_growth_call, pause_growth_call}, call};
+    struct http_sender sender = http_sender_of(call, TIMEOUT_MS);
     char problem[GROWTH_PROBLEM_BYTES];
-    enum kafka_error error = topic_growth_check(&growth.sender, call->values[0], count, problem);
+    enum kafka_error error = topic_growth_check(&sender.base, call->values[0], count, problem);
 
     if (error != KAFKA_NONE)
         http_kafka_problem(call, error, str_of(problem), "count");

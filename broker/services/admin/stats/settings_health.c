@@ -1,81 +1,37 @@
 #include "broker/services/admin/stats/settings_health.h"
 
 #include "broker/core/metadata/image/image.h"
-#include "broker/core/request/peer_calls.h"
+#include "broker/core/server/network/broker_client.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_service.h"
-#include "protocol/api.h"
 #include "protocol/ops/broker_comparison.h"
 
-#include "msg/describe_configs.h"
-
 #define COMPARISON_ARENA_BYTES (64u << 20)
-#define COMPARISON_VERSION     4 /* of DescribeConfigs */
 #define COMPARISON_PAUSE_US    INT64_C(30000000)
 #define REFUSED_PAUSE_US       INT64_C(3600000000) /* the other brokers log each refusal */
 
 struct peer_comparison {
     struct compared_cluster base;
+    struct request_sender sender;
     const struct api_env *api;
     const char **names;
-    bool was_refused;
     bool differs;
 };
 
-/* The results need not be in the query's order. */
-static bool take_described_resource(struct peer_comparison *asking, const struct settings_query *query,
-                                    const struct describe_configs_response_result *result,
-                                    struct described_settings *ret)
+/* The broker asks in its own name. */
+static enum kafka_error send_for_comparison(struct request_sender *sender,
+                                            const struct outgoing_request *outgoing)
 {
-    size_t at = 0;
+    const struct api_env *api = CONTAINER_OF(sender, struct peer_comparison, sender)->api;
+    struct peer_call call = {.broker_id = outgoing->broker,
+                             .api_key = outgoing->api_key,
+                             .version = outgoing->version,
+                             .request = outgoing->request,
+                             .response = outgoing->response};
 
-    while (at < query->count && !str_equal_text(result->resource_name, query->names[at]))
-        at++;
-    if (at == query->count)
-        return false;
-    ret[at].error = result->error_code;
-    asking->was_refused |= ret[at].error == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
-                           ret[at].error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-    for (int32_t i = 0; i < result->configs_count; i++)
-        if (!described_settings_add(&ret[at], asking->base.arena, query, result->configs[i].name,
-                                    result->configs[i].value))
-            return false;
-    return true;
-}
-
-static bool describe_through_peers(struct compared_cluster *base, const struct settings_query *query,
-                                   struct described_settings *ret)
-{
-    struct peer_comparison *asking = CONTAINER_OF(base, struct peer_comparison, base);
-    struct arena *arena = arena_new(COMPARISON_ARENA_BYTES);
-    struct describe_configs_request request = {
-        .resources = arena == NULL ? NULL : arena_array(arena, query->count, sizeof *request.resources),
-        .resources_count = (int32_t)query->count};
-    struct describe_configs_response response = {0};
-    struct peer_call call = {.broker_id = query->broker,
-                             .api_key = API_DESCRIBE_CONFIGS,
-                             .version = COMPARISON_VERSION,
-                             .request = &request,
-                             .response = &response};
-    bool is_whole;
-
-    if (request.resources == NULL) {
-        arena_free(arena);
-        return false;
-    }
-    for (size_t i = 0; i < query->count; i++)
-        request.resources[i] = (struct describe_configs_request_resource){
-            .resource_type = query->is_about_broker ? METADATA_RESOURCE_BROKER : METADATA_RESOURCE_TOPIC,
-            .resource_name = str_of(query->names[i]),
-            .configuration_keys = query->keys,
-            .configuration_keys_count = (int32_t)query->key_count};
-    peer_calls_run(&(struct peer_calls){asking->api, .at = &call, .count = 1, .timeout_ms = PEER_CALL_MS},
-                   arena);
-    is_whole = call.status == PST_OK && response.results_count == request.resources_count;
-    for (int32_t i = 0; is_whole && i < response.results_count; i++)
-        is_whole = take_described_resource(asking, query, &response.results[i], ret);
-    arena_free(arena);
-    return is_whole;
+    peer_calls_run(&(struct peer_calls){api, .at = &call, .count = 1, .timeout_ms = PEER_CALL_MS},
+                   outgoing->arena);
+    return error_of_send(api, call.api_key, call.status);
 }
 
 static bool list_compared_topic(void *arg, const struct metadata_topic *topic)
@@ -100,7 +56,9 @@ bool do_settings_differ(const struct api_env *api, const struct metadata_image *
                         size_t count)
 {
     struct peer_comparison asking = {
-        .base = {.brokers = brokers, .broker_count = count, .describe = describe_through_peers}, .api = api};
+        .base = {.brokers = brokers, .broker_count = count, .sender = &asking.sender},
+        .sender.send = send_for_comparison,
+        .api = api};
     struct admin *admin = admin_of(api);
     int64_t now_us = clock_monotonic_us(api->clock);
     struct broker_comparison *comparison;
@@ -116,6 +74,7 @@ bool do_settings_differ(const struct api_env *api, const struct metadata_image *
     }
     arena_free(asking.base.arena);
     if (!asking.differs)
-        admin->comparison_due_us = now_us + (asking.was_refused ? REFUSED_PAUSE_US : COMPARISON_PAUSE_US);
+        admin->comparison_due_us =
+            now_us + (asking.base.was_refused ? REFUSED_PAUSE_US : COMPARISON_PAUSE_US);
     return asking.differs;
 }
