@@ -100,9 +100,9 @@ def all_views_show_a_missing_broker() -> None:
         assert scrape(broker)["penstock_leaderless_partitions"] == len(leaderless)
         assert scrape(broker)['penstock_brokers{state="fenced"}'] == 1
     assert summed("under_replicated_partitions") == 8 and summed("under_min_isr_partitions") == 2
-    assert summed('health_problems{check="under_min_insync"}') == 2, "each is counted by its leader"
     for broker in living():
         assert [scrape(broker)['penstock_health_problems{check="%s"}' % check] for check in ("broker_down", "no_leader")] == [1, len(leaderless)]
+        assert scrape(broker)['penstock_health_problems{check="under_min_insync"}'] == 2
         assert broker.get("/overview")["health"][0]["level"] == "bad"
     assert summed("isr_shrinks_total") > 0
 
