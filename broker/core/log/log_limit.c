@@ -7,13 +7,11 @@
 #include "broker/core/log/retention.h"
 #include "broker/core/log/summary.h"
 #include "common/minmax.h"
+#include "common/text/disk_limit.h"
 #include "protocol/record_batch.h"
 
-/* Some tools write "for ever" as a huge number. Debezium does so for its schema history. */
-#define ENDLESS_RETENTION_MS    (INT64_C(100) * 365 * 86400000)
-#define ENDLESS_RETENTION_BYTES INT64_C(1000000000000000000)
 /* A broker at its limit asks for a confirmation every second. */
-#define CONFIRMED_US            3000000
+#define CONFIRMED_US 3000000
 
 /* ---- the floor ---- */
 
@@ -69,12 +67,6 @@ void log_await_confirmation(struct log *log)
 
 /* ---- what stays ---- */
 
-static bool keeps_records_for_ever(const struct log_config *config)
-{
-    return (config->retention_ms < 0 || config->retention_ms >= ENDLESS_RETENTION_MS) &&
-           (config->retention_bytes < 0 || config->retention_bytes >= ENDLESS_RETENTION_BYTES);
-}
-
 /* Returns NULL if the settings let the limit take segments. */
 static const char *reason_to_spare(const struct log_config *config)
 {
@@ -90,7 +82,7 @@ static const char *reason_to_spare(const struct log_config *config)
         return "holds the broker's own state";
     if (config->writer != LOG_WRITER_CLIENTS)
         return "is a copy of another cluster's topic";
-    if (!config->delete_expired || keeps_records_for_ever(config))
+    if (!config->delete_expired || disk_limit_spares(config->retention_ms, config->retention_bytes))
         return "has no retention";
     return NULL;
 }

@@ -63,7 +63,7 @@ static bool is_override(struct str entry)
            number >= 0 && number <= INT32_MAX;
 }
 
-static enum pst_status check_connections(const struct broker_options *options, struct buf *reason)
+enum pst_status listener_rules_check_limits(const struct broker_options *options, struct buf *reason)
 {
     struct str overrides = str_of(options->max_connections_per_ip_overrides);
     struct str entry;
@@ -102,7 +102,7 @@ static bool any_listener_uses_tls(const struct broker_options *options,
 enum pst_status listener_rules_check(const struct broker_options *options,
                                      const struct listener_addresses *listeners, struct buf *reason)
 {
-    enum pst_status status = check_connections(options, reason);
+    enum pst_status status = listener_rules_check_limits(options, reason);
     bool has_sasl = false;
 
     for (unsigned i = 0; i < listeners->count; i++)
