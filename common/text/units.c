@@ -1,5 +1,7 @@
 #include "common/text/units.h"
 
+#include "common/text/properties.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -199,15 +201,15 @@ const char *units_convert_setting(const char *key, const char *value, char text[
                                        [UNIT_HOURS] = 3600000,
                                        [UNIT_BYTES] = 1};
     enum setting_unit unit = units_of_setting(key);
+    struct str bare = properties_trim(str_of(value));
     int64_t number = 0;
 
     /* The broker or the library checks words and plain numbers, such as -1 and 1.0E7. */
-    if (unit == UNIT_NONE || !has_digit_at(str_of(value), 0) ||
-        value[strspn(value, "0123456789+-.,eE \t")] == '\0')
+    if (unit == UNIT_NONE || !has_digit_at(bare, 0) || value[strspn(value, "0123456789+-.,eE \t")] == '\0')
         return value;
     if (strcmp(key, "penstock.share.retry.backoff.ms") == 0)
-        return convert_duration_list(str_of(value), text);
-    if (!(unit == UNIT_BYTES ? units_parse_size : units_parse_duration)(str_of(value), &number) ||
+        return convert_duration_list(bare, text);
+    if (!(unit == UNIT_BYTES ? units_parse_size : units_parse_duration)(bare, &number) ||
         number % divisors[unit] != 0)
         return NULL;
     snprintf(text, UNITS_TEXT_BYTES, "%" PRId64, number / divisors[unit]);

@@ -1,6 +1,7 @@
 #include "broker/core/reconfig/dynamic_options.h"
 
 #include "broker/core/metadata/acls.h"
+#include "broker/core/options/listener_rules.h"
 #include "broker/core/reconfig/kept_defaults.h"
 #include "broker/core/reconfig/option_rules.h"
 #include "common/os/conditions.h"
@@ -96,6 +97,79 @@ static void settle_contradictions(struct broker_options *next, const struct brok
     }
 }
 
+static const char *const address_limit_keys[] = {"max.connections.per.ip",
+                                                 "max.connections.per.ip.overrides"};
+
+/* An earlier release, or a change of another layer, may have left limits that lock every client out. */
+static void settle_address_limits(struct broker_options *next, const struct broker_options *file)
+{
+    struct buf text;
+
+    buf_init(&text, MESSAGE_BYTES_MAX);
+    if (listener_rules_check_limits(next, &text) != PST_OK) {
+        LOG_WARN("options.altered",
+                 "text=\"%.*s: the limits for each address keep their values from the file\"",
+                 STR_FORMAT(buf_view(&text)));
+        note_unapplied_setting(address_limit_keys[0]);
+        copy_row(next, file, options_find(address_limit_keys[0]));
+        copy_row(next, file, options_find(address_limit_keys[1]));
+    }
+    buf_free(&text);
+}
+
+/* Returns the dynamic value after the change, or a null string. */
+static struct str value_after_alteration(const struct metadata_image *image,
+                                         const struct metadata_altered_resource *resource, struct str key,
+                                         bool *is_touched)
+{
+    struct str value =
+        metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_BROKER, resource->name), key);
+
+    *is_touched |= resource->replace;
+    value = resource->replace ? str_null() : value;
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        if (str_equal(resource->changes[i].name, key)) {
+            *is_touched = true;
+            value =
+                resource->changes[i].op == METADATA_CONFIG_DELETE ? str_null() : resource->changes[i].value;
+        }
+    }
+    return !str_is_null(value) || resource->name.length == 0
+               ? value
+               : metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL("")),
+                                     key);
+}
+
+enum pst_status dynamic_options_check_limits(const struct broker_options *file,
+                                             const struct metadata_image *image,
+                                             const struct metadata_altered_resource *resource,
+                                             struct buf *reason)
+{
+    bool is_touched = false;
+    const struct str values[] = {
+        value_after_alteration(image, resource, str_of(address_limit_keys[0]), &is_touched),
+        value_after_alteration(image, resource, str_of(address_limit_keys[1]), &is_touched)};
+    struct broker_options next;
+    enum pst_status status;
+
+    if (!is_touched)
+        return PST_OK;
+    status = options_init(&next) == PST_OK ? options_copy(&next, file) : PST_NOMEM;
+    next.strict_providers = true;
+    for (size_t i = 0; i < 2 && status == PST_OK; i++) {
+        char *text = str_is_null(values[i]) ? NULL : str_dup(values[i]);
+
+        if (!str_is_null(values[i]))
+            status =
+                text == NULL ? PST_NOMEM : options_set(&next, address_limit_keys[i], text, "altered", reason);
+        free(text);
+    }
+    if (status == PST_OK)
+        status = listener_rules_check_limits(&next, reason);
+    options_free(&next);
+    return status;
+}
+
 static void warn_of_acls(const struct metadata_image *image)
 {
     size_t count = metadata_acl_count(image);
@@ -144,6 +218,7 @@ void dynamic_options_apply(struct broker_options *live, const struct broker_opti
         apply_of_listeners(&next, own);
         kept_defaults_apply(&(struct kept_defaults){file, image, node_id}, &next);
         settle_contradictions(&next, file);
+        settle_address_limits(&next, file);
         for (unsigned i = 0; i < count; i++) {
             if ((rows[i].flags & RELOADABLE) != 0)
                 copy_row(live, &next, &rows[i]);

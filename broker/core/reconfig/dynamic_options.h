@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_BROKER_CORE_RECONFIG_DYNAMIC_OPTIONS_H
 #define PENSTOCK_BROKER_CORE_RECONFIG_DYNAMIC_OPTIONS_H
 
-#include "broker/core/metadata/image/image.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 
 /* Sets every reloadable option of `live`. A dynamic value that is invalid on this broker or contradicts
@@ -13,5 +13,11 @@
  * but no authorizer enforces them. */
 void dynamic_options_apply(struct broker_options *live, const struct broker_options *file,
                            const struct metadata_image *image, int32_t node_id);
+/* Judges the limits for each address that a change of a broker's or the cluster's settings leads to, as those
+ * of a file are judged. Returns PST_INVALID with a reason appended, or PST_NOMEM. */
+MUST_CHECK enum pst_status dynamic_options_check_limits(const struct broker_options *file,
+                                                        const struct metadata_image *image,
+                                                        const struct metadata_altered_resource *resource,
+                                                        struct buf *reason);
 
 #endif

@@ -7,6 +7,7 @@
 #include "broker/core/security/authorizer.h"
 #include "broker/services/http/context.h"
 #include "common/json/json_writer.h"
+#include "common/text/setting_mistakes.h"
 #include "common/text/units.h"
 #include "protocol/error_codes.h"
 
@@ -340,7 +341,7 @@ void api_no_memory(struct http_call *call)
 
 bool api_convert_units(struct http_call *call, struct str setting, struct str *value)
 {
-    const char *name, *text;
+    const char *name, *text, *converted;
     char *number;
 
     if (str_is_null(*value))
@@ -352,7 +353,11 @@ bool api_convert_units(struct http_call *call, struct str setting, struct str *v
         api_no_memory(call);
         return false;
     }
-    if (strlen(text) == value->length && units_convert_setting(name, text, number) == number)
+    converted = strlen(text) == value->length ? units_convert_setting(name, text, number) : text;
+    if (converted == NULL)
+        http_problem(call, 422, kafka_error_name(KAFKA_INVALID_CONFIG), name, "%s=%s: %s", name, text,
+                     setting_unit_mistake(name, text));
+    else if (converted == number)
         *value = str_of(number);
-    return true;
+    return converted != NULL;
 }

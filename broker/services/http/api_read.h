@@ -108,7 +108,7 @@ void api_list_open(struct http_call *call, const struct api_list *list);
 void api_list_end(struct http_call *call);
 
 /* Turns a setting's "7d" or "10GB" into a number. Other values stay as they are, for the broker to check.
- * Returns false, and ends the call, if out of memory. */
+ * Returns false, and ends the call, if the unit is wrong or memory runs out. */
 bool api_convert_units(struct http_call *call, struct str setting, struct str *value);
 
 /* Sends the response with status 200, which ends the call. */

@@ -5,6 +5,8 @@
 #include "broker/core/api/admin/extra_changes.h"
 #include "broker/core/api/admin/filter_wait.h"
 #include "broker/core/reconfig/broker_config_rules.h"
+#include "broker/core/reconfig/dynamic_options.h"
+#include "broker/core/request/call_access.h"
 #include "broker/core/request/change_log.h"
 #include "broker/core/request/forward.h"
 #include "broker/core/request/handlers.h"
@@ -80,6 +82,13 @@ static enum kafka_error check_broker_values(const struct call *call,
     buf_init(&reason, REASON_BYTES_MAX);
     error =
         broker_config_check_values(call->env->options, resource->name.length == 0, configs, count, &reason);
+    if (error == KAFKA_NONE && call_may(call, ACL_ALTER_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        const struct metadata_image *image = metadata_acquire(call->env->metadata);
+
+        if (dynamic_options_check_limits(call->env->file_options, image, resource, &reason) != PST_OK)
+            error = KAFKA_INVALID_REQUEST;
+        metadata_release(image);
+    }
     if (error != KAFKA_NONE)
         *ret_text = arena_str_dup(call->arena, buf_view(&reason));
     buf_free(&reason);

@@ -63,11 +63,12 @@ static bool whole_number_fits(const struct config_row *row, struct str value, st
     bool is_gzip_level = strcmp(row->name, config_rows[TOPIC_COMPRESSION_GZIP_LEVEL].name) == 0;
     int64_t number;
 
-    if (!parse_config_number(row, value, &number))
+    if (!str_parse_i64(bare_value(row, value), &number))
         return refuse_config_value(
             row, value, row->type == CONFIG_INT ? "Not a number of type INT" : "Not a number of type LONG",
             reason);
-    if (number >= row->min && number <= row->max && (number != 0 || !is_gzip_level))
+    if (parse_config_number(row, value, &number) && number >= row->min && number <= row->max &&
+        (number != 0 || !is_gzip_level))
         return true;
     if (row == &config_rows[SUBSCRIPTION_INTERVAL_MS]) {
         buf_printf(reason,
